@@ -1,18 +1,14 @@
-//! The commands that change something, with upstream's messages.
-//!
-//! `apply` keeps the manifest in an annotation, so that the next one takes away what is no longer named. Differs: it says nothing of
-//! objects that were made without.
+//! The commands that change what is there, with upstream's messages; [`super::apply`] has those that make it.
 
 use ::http::Method;
 use serde_json::{Value, json};
 
-use super::args::{Delete, File, Marks, Scale, Which};
+use super::args::{Delete, Marks, Scale, Which};
 use super::target::{name_of, namespace_of, singular, title};
 use super::{Files, Kubectl, KubectlError, Print};
 use crate::kube::client::ApiError;
 use crate::kube::kind::KindId;
 use crate::kube::release::Release;
-use crate::kube::store::strategic;
 use crate::rt::time::{Duration, sleep};
 
 /// Between two looks at an object that is to become something.
@@ -23,8 +19,12 @@ pub(super) fn usage(why: impl Into<String>) -> KubectlError {
 }
 
 impl Kubectl {
-    /// The objects of the files, in order.
-    fn manifests(&self, names: &[String], files: Files<'_>) -> Result<Vec<(KindId, Value)>, KubectlError> {
+    /// The objects of the files, in order, each with its file.
+    pub(super) fn manifests<'a>(
+        &self,
+        names: &'a [String],
+        files: Files<'_>,
+    ) -> Result<Vec<(&'a str, KindId, Value)>, KubectlError> {
         let mut found = Vec::new();
         for name in names {
             let text = files(name).ok_or_else(|| usage(format!("the path \"{name}\" does not exist")))?;
@@ -41,63 +41,15 @@ impl Kubectl {
                         namespace_of(&document)
                     ))
                 })?;
-                found.push((known, document));
+                found.push((name.as_str(), known, document));
             }
         }
         Ok(found)
     }
 
-    fn own_namespace<'a>(&self, object: &'a Value, namespace: &'a str) -> &'a str {
+    pub(super) fn own_namespace<'a>(&self, object: &'a Value, namespace: &'a str) -> &'a str {
         let own = namespace_of(object);
         if own.is_empty() { namespace } else { own }
-    }
-
-    pub(super) async fn create(
-        &self,
-        file: &File,
-        namespace: &str,
-        files: Files<'_>,
-        print: Print<'_>,
-    ) -> Result<(), KubectlError> {
-        for (kind, object) in self.manifests(&file.filename, files)? {
-            let entry = self.kinds.get(kind);
-            let path = entry.path(self.scope(kind, self.own_namespace(&object, namespace)));
-            let made = self.send(Method::POST, path, Some(&object)).await?;
-            print(&format!("{} created\n", title(entry, name_of(&made))));
-        }
-        Ok(())
-    }
-
-    pub(super) async fn apply(
-        &self,
-        file: &File,
-        namespace: &str,
-        files: Files<'_>,
-        print: Print<'_>,
-    ) -> Result<(), KubectlError> {
-        for (kind, object) in self.manifests(&file.filename, files)? {
-            let entry = self.kinds.get(kind);
-            let namespace = self.own_namespace(&object, namespace).to_owned();
-            let path = self.path(kind, &namespace, name_of(&object));
-            let object = with_last_applied(object, self.scope(kind, &namespace));
-            let done = match self.send(Method::GET, path.clone(), None).await {
-                Ok(live) => {
-                    let strategic = "application/strategic-merge-patch+json";
-                    let media = if entry.custom { "application/merge-patch+json" } else { strategic };
-                    let patch = strategic::applied(&last_applied(&live), &object, !entry.custom);
-                    let next = self.patch(path, media, &patch).await?;
-                    let version = |object: &Value| object.pointer("/metadata/resourceVersion").cloned();
-                    if version(&live) == version(&next) { "unchanged" } else { "configured" }
-                }
-                Err(error) if error.is_not_found() => {
-                    self.send(Method::POST, entry.path(self.scope(kind, &namespace)), Some(&object)).await?;
-                    "created"
-                }
-                Err(error) => return Err(error.into()),
-            };
-            print(&format!("{} {done}\n", title(entry, name_of(&object))));
-        }
-        Ok(())
     }
 
     pub(super) async fn delete(
@@ -151,7 +103,7 @@ impl Kubectl {
                 }
             }
         }
-        if failed.is_empty() { Ok(()) } else { Err(KubectlError::Several(failed)) }
+        all_done(failed)
     }
 
     /// What is to go.
@@ -163,7 +115,7 @@ impl Kubectl {
     ) -> Result<Vec<(KindId, String, String)>, KubectlError> {
         if !delete.filename.is_empty() {
             let all = self.manifests(&delete.filename, files)?;
-            let one = |(kind, o): &(KindId, Value)| {
+            let one = |(_, kind, o): &(&str, KindId, Value)| {
                 (*kind, name_of(o).to_owned(), self.own_namespace(o, namespace).to_owned())
             };
             return Ok(all.iter().map(one).collect());
@@ -284,28 +236,9 @@ impl Kubectl {
     }
 }
 
-/// The annotation in which `apply` keeps what it applied.
-pub(super) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-
-/// A manifest that carries itself in the annotation.
-fn with_last_applied(mut object: Value, namespace: &str) -> Value {
-    if !namespace.is_empty() {
-        object["metadata"]["namespace"] = namespace.into();
-    }
-    let annotations = &mut object["metadata"]["annotations"];
-    if !annotations.is_object() {
-        *annotations = json!({});
-    }
-    annotations.as_object_mut().map(|annotations| annotations.remove(LAST_APPLIED));
-    let text = format!("{object}\n");
-    object["metadata"]["annotations"][LAST_APPLIED] = text.into();
-    object
-}
-
-/// What the annotation of an object holds; nothing if it was never applied.
-fn last_applied(live: &Value) -> Value {
-    let text = live["metadata"]["annotations"][LAST_APPLIED].as_str();
-    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+/// Nothing, or all that the server refused.
+pub(super) fn all_done(failed: Vec<ApiError>) -> Result<(), KubectlError> {
+    if failed.is_empty() { Ok(()) } else { Err(KubectlError::Several(failed)) }
 }
 
 /// The taints of a node after the marks, and whether any were added.

@@ -5,8 +5,8 @@
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::apply::LAST_APPLIED;
 use super::args::Get;
-use super::change::LAST_APPLIED;
 use super::table::Table;
 use super::target::{Target, name_of, namespace_of, title};
 use super::{Kubectl, KubectlError, Print, columns, jsonpath};

@@ -5,6 +5,7 @@
 //! refused.
 
 mod args;
+mod apply;
 mod change;
 mod columns;
 mod container;

@@ -59,6 +59,21 @@ fn apply_takes_away_what_the_manifest_had_and_has_no_more() {
 }
 
 #[test]
+fn one_object_that_is_refused_does_not_keep_the_others_away() {
+    const A: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
+    const B: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: b}}";
+    const LOST: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: c, namespace: nowhere}}";
+    let lines = vec!["create -f a", "create -f a -f b", "apply -f lost -f a -f b"];
+    let want = [
+        "configmap/a created\n",
+        "configmap/b created\n! Error from server (AlreadyExists): error when creating \"a\": configmaps \"a\" already exists",
+        "configmap/a configured\nconfigmap/b configured\n\
+         ! Error from server (NotFound): error when creating \"lost\": namespaces \"nowhere\" not found",
+    ];
+    assert_eq!(typed(Release::default(), lines, &[("a", A), ("b", B), ("lost", LOST)]), want);
+}
+
+#[test]
 fn words_are_those_of_the_version() {
     const LB: &str = "
         {apiVersion: v1, kind: Service, metadata: {name: lb}, spec: {type: LoadBalancer, ports: [{port: 80}]}}

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Page, pairs};
 use crate::kube::clock;
-use crate::kube::kubectl::change::LAST_APPLIED;
+use crate::kube::kubectl::apply::LAST_APPLIED;
 use crate::kube::kubectl::columns::{at, list, node_status, or_none, text};
 use crate::kube::kubectl::table::age;
 use crate::kube::kubectl::target::{name_of, namespace_of};
