@@ -23,14 +23,16 @@ Each seed runs in two child processes with their whole traces kept. Where they d
 Examples:
   stormglass check goosefs-leader-crash --seed 7
   stormglass check goosefs-leader-crash --seeds 0..20
+  stormglass check scenarios/storms --seeds 0..100
   stormglass check goosefs-leader-crash --seed 7 --engine turmoil";
 
 /// Run the same seed twice, in two processes, and compare.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario file, or the name of one in `scenarios/`.
-    scenario: String,
+    /// Scenario files, names of some in `scenarios/`, or folders with some.
+    #[arg(required = true, value_name = "SCENARIO")]
+    scenarios: Vec<String>,
     /// The seed.
     #[arg(long, value_name = "N", default_value = "0", conflicts_with = "seeds")]
     seed: Seed,
@@ -61,33 +63,38 @@ struct Checked {
 
 /// Checks; gives the exit code.
 pub fn run(args: &Args) -> u8 {
-    let Some(scenario) = scenario::open(&args.scenario) else { return BAD_INPUT };
+    let Some(scenarios) = scenario::open_all(&args.scenarios) else { return BAD_INPUT };
     if !run::available(args.engine) {
         return BAD_INPUT;
     }
-    let seeds = args.seeds.unwrap_or(Seeds::one(args.seed)).all();
-    let bar = run::bar(seeds.len(), args.quiet);
+    let seeds = args.seeds.unwrap_or(Seeds::one(args.seed));
+    let bar = run::bar(seeds.all().len() * scenarios.len(), args.quiet);
     let limit = Duration::from_secs(args.patience);
     let jobs = args.jobs.unwrap_or_else(os::cores);
-    let mut all: Vec<Checked> = Vec::new();
-    os::each(
-        seeds,
-        jobs,
-        |seed| check(&Trial { scenario: &scenario, engine: args.engine, seed }, limit),
-        |checked| {
-            if !checked.difference.is_empty() {
-                bar.suspend(|| os::painted(&format!("{}\n\n", checked.difference)));
-            }
-            bar.inc(1);
-            all.push(checked);
-        },
-    );
+    let mut differ: Vec<Outcome> = Vec::new();
+    for scenario in &scenarios {
+        let mut all: Vec<Checked> = Vec::new();
+        os::each(
+            seeds.all(),
+            jobs,
+            |seed| check(&Trial { scenario, engine: args.engine, seed }, limit),
+            |checked| {
+                if !checked.difference.is_empty() {
+                    bar.suspend(|| os::painted(&format!("{}\n\n", checked.difference)));
+                }
+                bar.inc(1);
+                all.push(checked);
+            },
+        );
+        bar.suspend(|| conclude(&all));
+        differ.extend(all.into_iter().filter(|checked| !checked.difference.is_empty()).map(|checked| checked.outcome));
+    }
     bar.finish_and_clear();
-    all.sort_by_key(|checked| checked.outcome.seed);
-    conclude(&all)
+    sweep::exit_code(&differ)
 }
 
-fn conclude(all: &[Checked]) -> u8 {
+/// Tells what came of a scenario.
+fn conclude(all: &[Checked]) {
     let paint = os::out_paint();
     let differ = all.iter().filter(|checked| !checked.difference.is_empty()).count();
     let name = all.first().map_or("", |checked| checked.outcome.scenario.as_str());
@@ -100,9 +107,6 @@ fn conclude(all: &[Checked]) -> u8 {
     if let ([one], 0) = (all, differ) {
         os::out(&format!("trace {}\n", one.outcome.trace_hash));
     }
-    let outcomes: Vec<Outcome> =
-        all.iter().filter(|checked| !checked.difference.is_empty()).map(|checked| checked.outcome.clone()).collect();
-    sweep::exit_code(&outcomes)
 }
 
 fn check(trial: &Trial<'_>, limit: Duration) -> Checked {

@@ -52,7 +52,7 @@ const USUAL: Span = Span::secs(600);
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario files, or names of some in `scenarios/`.
+    /// Scenario files, names of some in `scenarios/`, or folders with some.
     scenarios: Vec<String>,
     /// Real time after which no more runs begin, such as 10m or 8h.
     #[arg(long = "for", value_name = "TIME")]
@@ -253,11 +253,7 @@ pub fn run(args: &Args) -> u8 {
 
 /// What is hunted in.
 fn scenarios(args: &Args) -> Option<Vec<Scenario>> {
-    if args.scenarios.is_empty() {
-        storms()
-    } else {
-        args.scenarios.iter().map(|named| scenario::open(named)).collect()
-    }
+    if args.scenarios.is_empty() { storms() } else { scenario::open_all(&args.scenarios) }
 }
 
 /// The storms that come with the program; says so if there are none.

@@ -32,7 +32,7 @@ fn bad_input_exits_with_2_and_says_where() {
         &["run", "scenarios/none.yaml"][..],
         &["run", "src"],
         &["run", "scenarios/storms", "--trace", "target/x"],
-        &["check", "scenarios"],
+        &["check", "src"],
         &["hunt", "--shard", "0/4"],
         &["merge", "src"],
         &["explain", "scenarios/none.yaml"],
