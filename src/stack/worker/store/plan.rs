@@ -62,7 +62,7 @@ impl Slot {
     }
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 struct Space {
     level: usize,
     quota: u64,
@@ -325,19 +325,29 @@ impl Plan {
 
     /// The facts that always hold: what is counted is what there is, the clock is ahead of every use, uses are told apart.
     pub fn check(&self) -> Result<(), String> {
-        let mut counted: Vec<Space> = self.dirs.iter().map(|dir| Space::new(dir.level, dir.quota)).collect();
-        self.slots.iter().for_each(|(block, slot)| counted[slot.dir].count(*block, slot));
-        if let Some((known, found)) = self.dirs.iter().zip(&counted).find(|(known, found)| known != found) {
-            return Err(format!("a directory is taken for {known:?}, and is {found:?}"));
-        }
-        if !self.slots.iter().filter(|(_, slot)| slot.is_going()).map(|(block, _)| block).eq(&self.going) {
+        let mut slots: Vec<(BlockId, &Slot)> = self.slots.iter().map(|(block, slot)| (*block, slot)).collect();
+        if !slots.iter().filter(|(_, slot)| slot.is_going()).map(|(block, _)| block).eq(&self.going) {
             return Err(format!("other blocks are to go than {:?}", self.going));
         }
-        let mut times: Vec<u64> = self.slots.values().map(|s| s.used_at).collect();
-        times.sort_unstable();
-        times.dedup();
-        if times.len() != self.slots.len() || times.last().is_some_and(|t| *t > self.clock) {
+        slots.sort_unstable_by_key(|(_, slot)| slot.used_at);
+        let last = slots.last().map_or(0, |(_, slot)| slot.used_at);
+        if last > self.clock || slots.windows(2).any(|pair| pair[0].1.used_at == pair[1].1.used_at) {
             return Err("two blocks were used at once, or one in the future".to_owned());
+        }
+        // This runs after every sweep of a debug build: by their last use, idle blocks are compared without another map.
+        let mut found: Vec<_> = self.dirs.iter().map(|dir| (0, 0, dir.idle.iter())).collect();
+        for (block, slot) in &slots {
+            let (used, going, idle) = &mut found[slot.dir];
+            *used += slot.bytes;
+            *going += if slot.is_going() { slot.bytes } else { 0 };
+            if slot.may_leave() && idle.next() != Some((&slot.used_at, block)) {
+                return Err(format!("{block:?} may leave, and is not known to"));
+            }
+        }
+        for (dir, (used, going, mut idle)) in self.dirs.iter().zip(found) {
+            if (dir.used, dir.going) != (used, going) || idle.next().is_some() {
+                return Err(format!("a directory has {used} bytes, {going} of them going, and is taken for {dir:?}"));
+            }
         }
         Ok(())
     }
