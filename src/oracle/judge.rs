@@ -157,7 +157,12 @@ pub fn judge(record: &RunRecord) -> Judgement {
     if !idle.is_empty() && judgement.violations.is_empty() {
         let asked = if record.history.is_empty() { ": no client asked for anything" } else { "" };
         let what = format!("{} had nothing to check{asked}", idle.join(" and "));
-        judgement.violations.push(Violation::NothingChecked { what });
+        // A storm can keep everybody away from a cache until it is taken down.
+        if record.by_budget && record.healed.is_none() {
+            judgement.notes.push(what);
+        } else {
+            judgement.violations.push(Violation::NothingChecked { what });
+        }
     }
     judgement.verdict = verdict(record, &judgement.violations);
     judgement.violations.sort_by_key(|found| verdict_of(record, found).gravity());

@@ -7,7 +7,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::core::params::ListParams;
 use serde_json::json;
 
@@ -89,7 +89,10 @@ async fn reconcile(
     let mut finalizers = dataset.metadata.finalizers.clone().unwrap_or_default();
     let kept = finalizers.iter().any(|finalizer| finalizer == FINALIZER);
     if dataset.metadata.deletion_timestamp.is_some() {
-        let pods = client.list::<Pod>(&key.namespace, &ListParams::default()).await?.items;
+        // A pod that waits for a claim which is gone would keep the dataset for ever, and so itself waiting.
+        let claimed = client.find::<PersistentVolumeClaim>(&key.namespace, &key.name).await?.is_some();
+        let pods =
+            if claimed { client.list::<Pod>(&key.namespace, &ListParams::default()).await?.items } else { Vec::new() };
         if let Some(why) = in_use(&dataset, &pods) {
             events.event(&dataset, EventType::Warning, "ErrorDeleteDataset", format!("the dataset is in use: {why}"));
             return Ok(Some(config.in_use_retry));

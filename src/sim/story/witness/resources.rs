@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::kube::csi::mount::MountTable;
-use crate::kube::store::Selection;
+use crate::kube::kind::Kind;
+use crate::kube::store::{Object, Selection};
 use crate::oracle::cluster::ResourceCount;
 use crate::sim::kubernetes::Kubernetes;
 
@@ -37,11 +38,16 @@ fn count(kubernetes: &Kubernetes) -> Counts {
     counts.insert("volumes in use".into(), kubernetes.shown().len() as u64);
     kubernetes.server.look(|store| {
         for (id, kind) in store.kinds().iter().filter(|(_, kind)| !PASSING.contains(&kind.kind.as_ref())) {
-            let objects = store.list(id, &Selection::default()).count();
+            let objects = store.list(id, &Selection::default()).filter(|object| !is_of_a_user(kind, object)).count();
             counts.insert(format!("objects of kind {}", kind.kind), objects as u64);
         }
     });
     counts
+}
+
+/// Whether it is a pod that somebody made by hand and nobody has deleted: it is theirs to keep.
+fn is_of_a_user(kind: &Kind, object: &Object) -> bool {
+    kind.kind == "Pod" && object.meta.owner_references.is_none() && !object.is_deleting()
 }
 
 impl Resources {
