@@ -39,10 +39,13 @@ impl Content {
             index = index.wrapping_add(1);
             rest = tail;
         }
-        for chunk in rest.chunks_mut(WORD as usize) {
-            chunk.copy_from_slice(&self.word(index)[..chunk.len()]);
+        // A copy whose length is not known is a call: for each word that would cost more than the word.
+        let (words, tail) = rest.as_chunks_mut();
+        for word in words {
+            *word = self.word(index);
             index = index.wrapping_add(1);
         }
+        tail.copy_from_slice(&self.word(index)[..tail.len()]);
     }
 
     /// The bytes at `offset .. offset + length`.
