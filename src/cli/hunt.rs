@@ -21,6 +21,7 @@ use super::{BAD_INPUT, run, scenario, store};
 use crate::base::Seed;
 use crate::base::planted::Bug;
 use crate::hunt::campaign::{Campaign, Record};
+use crate::hunt::canary;
 use crate::report::{campaign, ci, run as report};
 use crate::sim::outcome::Outcome;
 use crate::sim::scenario::{Scenario, Span, planted};
@@ -39,10 +40,6 @@ Examples:
 
 /// The storms that come with the program.
 const STORMS: &str = "scenarios/storms";
-/// One run in so many has a bug planted, to see whether the hunt bites.
-const CANARY_EVERY: u64 = 51;
-/// The bugs of those runs: one needs several masters, one clients that write, one secrets.
-const CANARIES: [Bug; 3] = [Bug::StandbyReads, Bug::RetryCacheForgets, Bug::KeysInLog];
 /// The log of a hunt, in its folder.
 pub const LOG: &str = "hunt.jsonl";
 /// How long a hunt goes on that is told no end.
@@ -147,11 +144,13 @@ impl<'a> Next<'a> {
     }
 }
 
-/// The bug that is planted in a run of a hunt to see whether it bites, if one is. Chance spreads them over all scenarios, and over all
-/// parts of a hunt that machines share.
-fn canary(number: u64) -> Option<Bug> {
-    let mut dice = Seed(number).stream("canary", 0);
-    (planted::POSSIBLE && dice.ratio(1, CANARY_EVERY)).then(|| dice.pick(&CANARIES).copied()).flatten()
+/// The storms in which the canaries of a hunt fly; none where no bug can be planted, or one is in every run.
+fn cages(args: &Args, scenarios: &[Scenario]) -> Option<Vec<Scenario>> {
+    if args.plant.is_some() || !planted::POSSIBLE {
+        return Some(Vec::new());
+    }
+    let own: Vec<Scenario> = scenarios.iter().filter(|scenario| canary::fits(scenario)).cloned().collect();
+    if own.is_empty() { Some(vec![scenario::open(canary::HOME)?]) } else { Some(own) }
 }
 
 /// Hunts; gives the exit code.
@@ -161,6 +160,7 @@ pub fn run(args: &Args) -> u8 {
         os::err("error: this build has no planted bugs\n  = build it with the feature `planted`\n");
         return BAD_INPUT;
     }
+    let Some(cages) = cages(args, &scenarios) else { return BAD_INPUT };
     let folder = args.shard.map_or_else(|| args.failures.clone(), |shard| args.failures.join(shard.folder()));
     let log = folder.join(LOG);
     // Kept until the hunt ends.
@@ -182,22 +182,29 @@ pub fn run(args: &Args) -> u8 {
     let mut campaign = Campaign::default();
     done.iter().for_each(|(_, record)| campaign.add(record));
     if !done.is_empty() && !args.quiet {
-        os::err(&format!("goes on after {} runs of {}\n", done.len(), log.display()));
+        os::err(&format!("goes on after {} runs of {}\n", campaign.runs, log.display()));
     }
-    let numbers: BTreeSet<u64> = done.iter().map(|(number, _)| *number).collect();
+    // Canaries have numbers of their own.
+    let numbers: BTreeSet<(u64, bool)> = done.iter().map(|(number, record)| (*number, record.canary)).collect();
     let begun = os::now();
     let spent = || before + begun.elapsed();
     let lasting = args.lasting.or((args.seeds.is_none() && args.until_failures.is_none()).then_some(USUAL));
-    let (stop, full) = (AtomicBool::new(false), plan.seeds.map(|seeds| seeds * scenarios.len() as u64));
+    let enough = |campaign: &Campaign| args.until_failures.is_some_and(|most| campaign.failed() >= most.max(1));
+    let (stop, full) = (AtomicBool::new(enough(&campaign)), plan.seeds.map(|seeds| seeds * scenarios.len() as u64));
     let interrupted = os::interrupts();
     let more = |number: &u64| {
         let late = lasting.is_some_and(|lasting| spent() >= lasting.0);
         !late && !stop.load(Ordering::Relaxed) && !interrupted() && full.is_none_or(|full| *number < full)
     };
-    let next =
-        |number: u64| Next::new(&scenarios, (plan.base, plan.seeds), number, args.plant.or_else(|| canary(number)));
     let own = |number: &u64| args.shard.is_none_or(|shard| shard.has(*number));
-    let work = (0u64..).take_while(more).filter(|number| own(number) && !numbers.contains(number)).map(next);
+    let storms = (0u64..).take_while(more).filter(|number| own(number) && !numbers.contains(&(*number, false)));
+    let mut storms = storms.map(|number| Next::new(&scenarios, (plan.base, plan.seeds), number, args.plant)).fuse();
+    let caught = AtomicBool::new(campaign.canaries.1 > 0);
+    let wanted = |_: &u64| !cages.is_empty() && !caught.load(Ordering::Relaxed) && !interrupted();
+    let canaries = (0..canary::MOST).take_while(wanted).filter(|number| !numbers.contains(&(*number, true)));
+    let canaries = canaries.map(|number| Next::new(&cages, (plan.base, None), number, Some(canary::BUG)));
+    // Canaries come early, for a hunt may be ended at any time; after one storm, so that the shortest hunt has one.
+    let work = storms.next().into_iter().chain(canaries).chain(storms);
     let full = full.map(|full| args.shard.map_or(full, |shard| shard.count(full)));
     let bar = bar(lasting, full, args.quiet);
     let limit = Duration::from_secs(args.patience);
@@ -210,7 +217,8 @@ pub fn run(args: &Args) -> u8 {
             let canary = args.plant.is_none() && next.plant.is_some();
             let record = Record::of(&next.scenario.path, &outcome, canary);
             campaign.add(&record);
-            if args.until_failures.is_some_and(|most| campaign.failed() >= most) {
+            caught.store(campaign.canaries.1 > 0, Ordering::Relaxed);
+            if enough(&campaign) {
                 // Before its folder is written, for that takes longer than many a run.
                 stop.store(true, Ordering::Relaxed);
             }
@@ -344,21 +352,4 @@ fn bar(lasting: Option<Span>, full: Option<u64>, quiet: bool) -> ProgressBar {
     let unit = if full.is_some() { "storms" } else { "s" };
     let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {unit}: {{msg}}"));
     run::bar(length as usize, quiet).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_scenario_and_every_part_of_a_hunt_has_its_canaries() {
-        let planted: Vec<(u64, Bug)> = (0..5_000).filter_map(|number| Some((number, canary(number)?))).collect();
-        assert!((70..130).contains(&planted.len()), "{}", planted.len());
-        for of in [2, 6, 7, 16] {
-            for part in 0..of {
-                assert!(planted.iter().any(|(number, _)| number % of == part), "{part} of {of}");
-            }
-        }
-        assert!(CANARIES.iter().all(|bug| planted.iter().filter(|(_, own)| own == bug).count() > 15));
-    }
 }

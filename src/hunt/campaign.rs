@@ -7,16 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::canary;
 use super::signature::signature;
 use crate::base::Seed;
 use crate::base::points::{Part, Point};
 use crate::oracle::Verdict;
 use crate::sim::outcome::Outcome;
 
-/// A kind of fault is missed only where it had so many chances.
-const CHANCES: u64 = 20;
-/// So many canaries must have been let out before silence means something: a storm catches one of two.
-const CANARIES: u64 = 8;
+/// A kind of fault is missed only once so many runs had it: those of one run often miss together.
+const CHANCES: u64 = 50;
 
 /// What is kept of one run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +72,8 @@ pub struct Campaign {
     pub failures: BTreeMap<String, (u64, String, Seed)>,
     /// By kind of fault: injected, acted.
     pub faults: BTreeMap<String, (u64, u64)>,
+    /// By kind of fault: the runs that had it.
+    pub chances: BTreeMap<String, u64>,
     /// By point of the code: the runs that passed it, and how often they did.
     pub reached: BTreeMap<String, (u64, u64)>,
     /// Bugs that were planted to be caught, and those that were.
@@ -86,7 +87,8 @@ impl Campaign {
     pub fn add(&mut self, record: &Record) {
         if record.canary {
             self.canaries.0 += 1;
-            self.canaries.1 += u64::from(record.failure.is_some());
+            // A run that crashed or was killed has not shown that an oracle fires.
+            self.canaries.1 += u64::from(record.failure.is_some() && record.verdict == Verdict::Safety);
             return;
         }
         self.runs += 1;
@@ -94,6 +96,7 @@ impl Campaign {
         for (kind, (injected, acted)) in &record.faults {
             let all = self.faults.entry(kind.clone()).or_default();
             *all = (all.0 + injected, all.1 + acted);
+            *self.chances.entry(kind.clone()).or_default() += 1;
         }
         for (point, times) in &record.reached {
             let all = self.reached.entry(point.clone()).or_default();
@@ -103,7 +106,7 @@ impl Campaign {
             let first = || (0, record.scenario.clone(), record.seed);
             self.failures.entry(name.clone()).or_insert_with(first).0 += 1;
             let both = self.gravest.into_iter().chain([record.verdict]);
-            self.gravest = both.min_by_key(|verdict| Verdict::GRAVEST_FIRST.iter().position(|other| other == verdict));
+            self.gravest = both.min_by_key(|verdict| verdict.gravity());
         }
     }
 
@@ -114,7 +117,8 @@ impl Campaign {
 
     /// Kinds of fault that had their chances and never acted.
     pub fn inert(&self) -> Vec<&str> {
-        let inert = self.faults.iter().filter(|(_, (injected, acted))| *injected >= CHANCES && *acted == 0);
+        let tried = |kind: &str| self.chances.get(kind).is_some_and(|runs| *runs >= CHANCES);
+        let inert = self.faults.iter().filter(|(kind, (_, acted))| *acted == 0 && tried(kind));
         inert.map(|(kind, _)| kind.as_str()).collect()
     }
 
@@ -128,13 +132,15 @@ impl Campaign {
 
     /// Whether bugs were planted and none was caught: the hunt is blind.
     pub const fn blind(&self) -> bool {
-        self.canaries.0 >= CANARIES && self.canaries.1 == 0
+        self.canaries.0 >= canary::MOST && self.canaries.1 == 0
     }
 
     /// The exit code: that of the gravest failure; that of a vacuous run where the hunt itself proves nothing.
     pub fn exit_code(&self) -> u8 {
         let hollow = self.blind() || !self.inert().is_empty() || self.runs == 0;
         match self.gravest {
+            // What the scenario declares did not come.
+            Some(Verdict::Pass) => Verdict::Vacuous.exit_code(),
             Some(verdict) => verdict.exit_code(),
             None if hollow => Verdict::Vacuous.exit_code(),
             None => 0,
@@ -163,7 +169,10 @@ mod tests {
     fn the_gravest_failure_names_the_exit_code() {
         let pass = || record(Verdict::Pass, None, 3);
         let (late, lost) = (record(Verdict::Liveness, Some("late"), 0), record(Verdict::Safety, Some("lost"), 0));
+        let undeclared = record(Verdict::Pass, Some("pass"), 3);
         for (records, code) in [
+            (vec![undeclared.clone()], 13),
+            (vec![undeclared, lost.clone()], 10),
             (vec![], 13),
             (vec![pass(), pass()], 0),
             (vec![pass(), late.clone()], 11),
@@ -175,10 +184,13 @@ mod tests {
 
     #[test]
     fn a_fault_that_never_acts_is_a_finding_once_it_had_its_chances() {
-        let still = || record(Verdict::Pass, None, 0);
-        assert_eq!(of(&[still()]).inert(), [""; 0]);
-        assert_eq!(of(&[still(), still()]).inert(), ["kill"]);
-        assert_eq!(of(&[still(), still(), record(Verdict::Pass, None, 1)]).exit_code(), 0);
+        let still = record(Verdict::Pass, None, 0);
+        let mut campaign = of(&vec![still.clone(); CHANCES as usize - 1]);
+        assert_eq!(campaign.inert(), [""; 0]);
+        campaign.add(&still);
+        assert_eq!((campaign.inert(), campaign.exit_code()), (vec!["kill"], 13));
+        campaign.add(&record(Verdict::Pass, None, 1));
+        assert_eq!(campaign.exit_code(), 0);
     }
 
     #[test]
@@ -193,8 +205,10 @@ mod tests {
     #[test]
     fn a_canary_counts_for_itself_and_must_be_caught() {
         let canary = |failure| Record { canary: true, ..record(Verdict::Safety, failure, 1) };
-        let mut blind = of(&[vec![canary(None); CANARIES as usize], vec![record(Verdict::Pass, None, 1)]].concat());
+        let mut blind = of(&[vec![canary(None); canary::MOST as usize], vec![record(Verdict::Pass, None, 1)]].concat());
         assert_eq!((blind.runs, blind.blind(), blind.exit_code()), (1, true, 13));
+        blind.add(&Record { verdict: Verdict::Crash, ..canary(Some("crashed")) });
+        assert!(blind.blind(), "no oracle has fired");
         blind.add(&canary(Some("lost")));
         assert_eq!((blind.failed(), blind.blind(), blind.exit_code()), (0, false, 0));
     }

@@ -11,6 +11,8 @@ pub mod explain;
 
 pub mod campaign;
 
+pub mod canary;
+
 pub mod check;
 
 pub mod compare;

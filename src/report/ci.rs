@@ -201,8 +201,9 @@ mod tests {
 
     #[test]
     fn a_hunt_that_proves_nothing_has_failed() {
-        let blind = Campaign { runs: 9, canaries: (9, 0), ..Campaign::default() };
-        let inert = Campaign { runs: 9, faults: [("kill".to_owned(), (30, 0))].into(), ..Campaign::default() };
+        let blind = Campaign { runs: 9, canaries: (crate::hunt::canary::MOST, 0), ..Campaign::default() };
+        let (faults, chances) = ([("kill".to_owned(), (300, 0))].into(), [("kill".to_owned(), 90)].into());
+        let inert = Campaign { runs: 90, faults, chances, ..Campaign::default() };
         for (campaign, fails) in [(blind, true), (inert, true), (Campaign { runs: 9, ..Campaign::default() }, false)] {
             let all = Case::all_of(&campaign, "failures", "sg");
             assert_eq!((all.len(), all[0].failure.is_some()), (1, fails), "{all:?}");

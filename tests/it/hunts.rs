@@ -5,6 +5,9 @@
 use std::fs;
 use std::process::Output;
 
+use stormglass::hunt::campaign::Record;
+use stormglass::oracle::Verdict;
+
 use crate::cli::{stormglass, text, variant};
 
 #[test]
@@ -66,6 +69,19 @@ fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
     let second = hunt();
     assert_eq!(second.status.code(), Some(2));
     assert!(text(&second.stderr).contains("another hunt writes to "), "{second:?}");
+}
+
+#[test]
+fn the_shortest_hunt_catches_a_canary_and_runs_its_seed_without_one() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let folder = dir.path().to_string_lossy();
+    let hunt =
+        stormglass(&["hunt", "goosefs-leader-crash", "--seeds", "0..1", "--format", "json", "--failures", &folder]);
+    let records =
+        text(&hunt.stdout).lines().map(|line| serde_json::from_str(line).expect("a record")).collect::<Vec<Record>>();
+    let (canaries, runs): (Vec<_>, Vec<_>) = records.iter().partition(|record| record.canary);
+    assert!(canaries.iter().any(|canary| canary.verdict == Verdict::Safety), "{canaries:?}");
+    assert_eq!((runs.len(), hunt.status.code()), (1, Some(0)));
 }
 
 #[test]
