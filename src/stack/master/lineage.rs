@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BytesMut;
+use futures_util::future::join_all;
 
 use super::persist::read;
 use super::service::Service;
@@ -20,6 +21,8 @@ use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, WorkerAddress};
 
 /// Between two looks.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// Files that are made side by side, each with one block in memory: readers of the last would give up if they came in turn.
+const JOBS: usize = 16;
 /// Bytes asked for, or sent, at once.
 const CHUNK: u64 = 1 << 20;
 /// For one such piece, and for a block's commit.
@@ -36,13 +39,15 @@ pub(super) async fn run(service: &Service, term: &Term) {
         if term.safe_mode() {
             continue;
         }
-        for (file, inputs) in lost(service, term) {
-            if planted(Bug::JobForgotten) && !begun.insert(file) {
-                continue;
-            }
-            match make(service, term, file, &inputs).await {
-                Ok(()) => reachable!(FileMadeAgain),
-                Err(error) => tracing::warn!(file = file.0, %error, "cannot make a lost file again yet"),
+        let mut files = lost(service, term);
+        files.retain(|(file, _)| !planted(Bug::JobForgotten) || begun.insert(*file));
+        for some in files.chunks(JOBS) {
+            let made = join_all(some.iter().map(|(file, inputs)| make(service, term, *file, inputs))).await;
+            for ((file, _), made) in some.iter().zip(made) {
+                match made {
+                    Ok(()) => reachable!(FileMadeAgain),
+                    Err(error) => tracing::warn!(file = file.0, %error, "cannot make a lost file again yet"),
+                }
             }
         }
     }
