@@ -23,11 +23,17 @@ steps:
   - run: kubectl uncordon 10.0.1.10 && kubectl uncordon 10.0.1.15
   - wait: 40s
   - run: kubectl create -f databackup.yaml
-  - wait: 30s
+  # Whoever got no backup there begins without one.
+  - run: dataset=dataset-read-write.yaml
+  - run: >-
+      kubectl wait databackup/hbase-backup --for=condition=Complete --timeout=60s &&
+      kubectl wait databackup/hbase-backup '--for=jsonpath={.status.infos.BackupLocationNodeName}=10.0.1.2' --timeout=1s &&
+      dataset=dataset-restored.yaml
   - run: kubectl delete -f databackup.yaml
   - run: kubectl delete -f dataset-read-write.yaml -f runtime-with-one-master.yaml
   - wait: 10s
-  - run: kubectl create -f dataset-restored.yaml -f runtime-with-one-master.yaml
+  # Half a cache would be made beside one that has not gone yet.
+  - run: kubectl get dataset hbase || kubectl get alluxioruntime hbase || kubectl create -f $dataset -f runtime-with-one-master.yaml
   - run: kubectl create -f nginx.yaml
 storm:
   for: 120s

@@ -123,6 +123,8 @@ registry! {
     ElectionNodeStays = "election-node-stays",
     /// A lost file whose job has died is never made again (B-07).
     JobForgotten = "job-forgotten",
+    /// A backup counts as complete before its name is synced.
+    BackupNameUnsynced = "backup-name-unsynced",
 }
 
 impl Bug {

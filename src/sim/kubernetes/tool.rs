@@ -3,6 +3,8 @@
 //! Differs: `setReplication` has nothing to set, for no job takes copies above a bound away.
 
 use super::images::Launch;
+use super::machine::make_dir;
+use crate::base::planted::{Bug, planted};
 use crate::kube::fluid::probe::{Answer, Content, ProbeError};
 use crate::kube::fluid::tool::CacheTool;
 use crate::rt::fs;
@@ -93,17 +95,17 @@ impl ClientTool {
         Ok(())
     }
 
-    /// Writes a file of the container, aside first, with its directories.
+    /// Writes a file of the container, aside first, with its directories. It is durable then: people delete what it is a copy of.
     async fn put(&self, file: &str, bytes: &[u8]) -> Result<(), String> {
         let real = self.launch.real(file)?;
         let aside = format!("{real}.new");
+        let dir = real.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/");
         let written = async {
-            if let Some((parent, _)) = real.rsplit_once('/') {
-                fs::create_dir_all(parent).await?;
-            }
+            make_dir(dir).await?;
             fs::write(&aside, bytes).await?;
             fs::File::open(&aside).await?.sync_all().await?;
-            fs::rename(&aside, &real).await
+            fs::rename(&aside, &real).await?;
+            if planted(Bug::BackupNameUnsynced) { Ok(()) } else { fs::sync_dir(dir).await }
         };
         written.await.map_err(|error| format!("{file}: {error}"))
     }

@@ -45,7 +45,7 @@ impl Machine {
 
 /// Makes a directory and what is missing above it. All their names are durable: ext4 brings them to the platter within 5 s
 /// (`commit`), and with the first file below that is synced, so that a reboot finds the volumes of pods.
-async fn make_dir(path: &str) -> io::Result<()> {
+pub async fn make_dir(path: &str) -> io::Result<()> {
     fs::create_dir_all(path).await?;
     let mut at = path.trim_end_matches('/');
     while let Some((above, _)) = at.rsplit_once('/') {
