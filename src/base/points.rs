@@ -77,6 +77,7 @@ registry! {
         ContainersAdopted = "a kubelet that starts finds its containers",
         DetachForced = "a disk is taken from a node by force",
         MountsRenewed = "Fluid mounts under-stores again",
+        MajorityLost = "too many journals are lost for the masters to go on",
         RoundBroken = "a round of Fluid's ends early",
     }
     PutBack: {

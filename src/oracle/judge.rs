@@ -158,7 +158,7 @@ pub fn judge(record: &RunRecord) -> Judgement {
         let asked = if record.history.is_empty() { ": no client asked for anything" } else { "" };
         let what = format!("{} had nothing to check{asked}", idle.join(" and "));
         // A storm can keep everybody away from a cache until it is taken down.
-        if record.by_budget && record.healed.is_none() {
+        if record.by_budget && record.taken_down {
             judgement.notes.push(what);
         } else {
             judgement.violations.push(Violation::NothingChecked { what });
@@ -277,6 +277,13 @@ mod tests {
                 "M2", "M3"
             ]
         );
+    }
+
+    #[test]
+    fn a_storm_upon_a_cache_that_never_was_proves_nothing() {
+        for (taken_down, want) in [(false, Verdict::Vacuous), (true, Verdict::Pass)] {
+            assert_eq!(judge(&RunRecord { by_budget: true, taken_down, ..RunRecord::default() }).verdict, want);
+        }
     }
 
     #[test]

@@ -2,8 +2,8 @@
 //! together, and nothing hangs.
 //!
 //! Bounds count from the heal, or from the end of a time beyond the fault budget if that is later. While faults are on, or
-//! when no majority can ever come back, nothing is promised in time. What the run did not live to see is not held against
-//! the system.
+//! when no majority can ever come back, nothing is promised in time but that the masters run again. What the run did not live
+//! to see is not held against the system.
 
 use super::history::{Operation, Outcome};
 use super::judge::Finding;
@@ -64,8 +64,8 @@ pub fn completion(record: &RunRecord) -> Finding {
 /// L3: what is due after the heal comes. The first that does not is told: without it the others cannot come.
 pub fn recovery(record: &RunRecord) -> Finding {
     let mut finding = Finding::default();
-    let Some(well) = well_since(record) else { return finding };
     for due in record.due.iter().filter(|due| due.step.is_none()) {
+        let Some(well) = (if due.needs_core { well_since(record) } else { record.healed }) else { continue };
         let Some(seen) = &due.instead else {
             finding.check(None);
             continue;
@@ -188,6 +188,14 @@ mod tests {
         ] {
             assert_eq!(names(recovery(&RunRecord { due, core, ..healed(200_000) })), want);
         }
+    }
+
+    #[test]
+    fn masters_that_are_never_brought_back_do_not_excuse_that() {
+        let (wanted, instead) = ("every master runs".into(), Some("master-0 does not run".into()));
+        let due = vec![Due { step: None, wanted, instead, since: at(10_000), at: at(900_000), needs_core: false }];
+        let record = RunRecord { due, core: Core::Beyond(vec![outage(1, None)]), ..healed(900_000) };
+        assert_eq!(names(recovery(&record)), ["NotRecovered"]);
     }
 
     #[test]

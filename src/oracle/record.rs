@@ -46,6 +46,8 @@ pub struct RunRecord {
     /// They were drawn, and the verdict follows from the fault budget: one that hits nothing makes the run weaker, not
     /// vacuous, and what lay on nothing that lasts may be gone.
     pub by_budget: bool,
+    /// Whether there was a cache, and its user has deleted it.
+    pub taken_down: bool,
     /// What the scenario wanted to reach.
     pub goals: Vec<Goal>,
     /// What had to come about: what steps expected, and the recovery after the heal. In order of time.

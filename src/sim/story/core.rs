@@ -84,6 +84,11 @@ impl CoreWatch {
         self.late
     }
 
+    /// Whether a majority is missing now.
+    pub fn is_out(&self) -> bool {
+        [&self.apart, &self.hampered].iter().any(|spans| spans.all.last().is_some_and(|(_, until, _)| until.is_none()))
+    }
+
     /// Looks at the masters. Before all of them have once worked, the cluster is still forming. Gives whether an outage has ended.
     pub fn look(&mut self, cluster: &Cluster, faults: &Faults, now: SimTime) -> bool {
         if let Some(lack) = shared::lack(cluster, faults) {

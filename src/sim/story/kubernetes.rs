@@ -72,7 +72,7 @@ impl Story<'_> {
     }
 
     /// Keeps the screen of a command, for whoever asks why.
-    fn show(&mut self, line: &str) -> Result<(), End> {
+    pub(super) fn show(&mut self, line: &str) -> Result<(), End> {
         let at = self.now();
         let parsed = line.parse().map_err(|error: LineError| End::Stuck(format!("{line}: {error}")))?;
         let printed = self.type_as_user(&parsed, self.files())?;

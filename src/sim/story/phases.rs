@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use super::{End, Story};
-use crate::base::SimTime;
+use crate::base::{SimTime, sometimes};
 use crate::oracle::Due;
-use crate::oracle::cluster::BACK_OFF_MAX;
+use crate::oracle::cluster::{BACK_OFF_MAX, PODS_CONVERGE, PODS_GO};
 use crate::sim::outcome::Phase;
+use crate::sim::scenario::ExpectedVerdict;
 use crate::sim::scenario::target::Role;
+use crate::stack::observe::Role as Raft;
 
 /// A cluster must form within this: the longest election of Alluxio's defaults twice, safe mode, and some more.
 const FORMS_WITHIN: Duration = Duration::from_secs(120);
@@ -187,6 +189,7 @@ impl Story<'_> {
         self.recovered("the final scan sees the whole tree", since, instead);
         self.wait_for(Duration::from_secs(30), |story| story.equal())?;
         self.arrive()?;
+        self.masters_return()?;
         self.leave();
         Ok(())
     }
@@ -199,6 +202,39 @@ impl Story<'_> {
         let left = self.scenario.spec.limits.time.0.saturating_sub(self.now().elapsed());
         self.wait_for(left, |story| story.witness.arrived(healed, story.now()))?;
         Ok(())
+    }
+
+    /// Masters that have lost their journals may stay without a majority for good. That Kubernetes does not bring them back, or that they
+    /// end again and again, is no such excuse.
+    fn masters_return(&mut self) -> Result<(), End> {
+        let by_budget = self.scenario.spec.verdict == ExpectedVerdict::ByBudget;
+        let owed = by_budget && self.cluster.kubernetes.is_some() && self.core.is_out() && !self.going_down();
+        let Some(since) = self.healed.filter(|_| owed) else { return Ok(()) };
+        // One pod goes, and the next one comes.
+        let until = (since + PODS_GO + PODS_CONVERGE).max(self.now());
+        self.wait_for(until.since(self.now()), |story| story.absent_master().is_none())?;
+        let (wanted, instead) = ("every master runs under its name".to_owned(), self.absent_master());
+        if instead.is_some() {
+            self.show("kubectl get pod -A -o wide")?;
+            self.show("kubectl get events -A")?;
+        }
+        sometimes!(instead.is_none() && self.core.is_out(), MajorityLost);
+        self.due.push(Due { step: None, wanted, instead, since, at: self.now(), needs_core: false });
+        Ok(())
+    }
+
+    /// What Kubernetes still owes the first master that lacks something.
+    fn absent_master(&self) -> Option<String> {
+        let kubernetes = self.cluster.kubernetes.as_ref()?;
+        self.cluster.of(Role::Master).find_map(|master| {
+            let name = &self.cluster.members[master].plan.name;
+            let runs = self.cluster.facts(master).is_some_and(|facts| facts.role != Raft::Down);
+            if runs {
+                (!kubernetes.finds(name)).then(|| format!("nobody finds {name}"))
+            } else {
+                Some(format!("{name} does not run"))
+            }
+        })
     }
 
     /// Every master has applied the same.

@@ -45,7 +45,7 @@ impl Story<'_> {
 
     fn record(&mut self) -> RunRecord {
         let panics = self.lab.world.panics();
-        let (lives, setup) = (self.lives(), self.setup());
+        let (lives, setup, taken_down) = (self.lives(), self.setup(), self.had_a_cache());
         let cluster = self.testimony();
         let (reached, broken) = points::passed();
         self.outcome.reached = reached;
@@ -66,6 +66,7 @@ impl Story<'_> {
             goals: std::mem::take(&mut self.goals),
             due: std::mem::take(&mut self.due),
             lives,
+            taken_down,
             // Of a cluster that was taken down nobody expects a leader.
             healed: self.healed.filter(|_| !self.torn_down()),
             ended: self.now(),

@@ -26,26 +26,27 @@ struct Ends {
 }
 
 /// One cluster of masters.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Formed {
     /// When nobody knew the one before any more; masters answer before they know what theirs is called.
     from: SimTime,
-    /// The same, where others were between that had no name yet: since when.
-    between: Option<SimTime>,
+    /// The same of each that was between, and had no name yet.
+    between: Vec<SimTime>,
     /// When a master that knows it was seen last.
     last: SimTime,
     after: Ends,
 }
 
 /// A time in which no master knows a cluster.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 struct Nobody {
     since: SimTime,
     /// When none had even an entry of a journal, the last time.
     empty: SimTime,
-    /// Whether one had, and whether none had again after that: a cluster that was over before it had a name.
+    /// Whether one has.
     begun: bool,
-    nameless: bool,
+    /// When none had again after that: each time a cluster was over before it had a name.
+    over: Vec<SimTime>,
 }
 
 /// All that were seen.
@@ -86,13 +87,16 @@ impl Clusters {
 
     /// Whether any master knows a cluster, or has at least begun a journal: one that was over before it had a name is none.
     fn note(&mut self, known: bool, begun: bool, now: SimTime) {
-        let new = Nobody { since: now, empty: now, begun, nameless: false };
-        let before = self.nobody.unwrap_or(new);
-        self.nobody = match (known, begun) {
-            (true, _) => None,
-            (false, true) => Some(Nobody { begun, ..before }),
-            (false, false) => Some(Nobody { empty: now, nameless: before.nameless || before.begun, begun, ..before }),
-        };
+        if known {
+            self.nobody = None;
+        } else {
+            let nobody = self.nobody.get_or_insert(Nobody { since: now, empty: now, begun, over: Vec::new() });
+            if !begun {
+                nobody.empty = now;
+                nobody.over.extend(nobody.begun.then_some(now));
+            }
+            nobody.begun = begun;
+        }
         self.looked = now;
     }
 
@@ -103,9 +107,13 @@ impl Clusters {
         }
         let before = self.formed.values().map(|formed| formed.last).max();
         let unseen = self.looked + Duration::from_nanos(1);
-        let nobody = self.nobody.filter(|nobody| before.is_none_or(|before| nobody.since > before));
+        let nobody = self.nobody.as_ref().filter(|nobody| before.is_none_or(|before| nobody.since > before));
         let from = nobody.map_or(unseen, |nobody| nobody.empty);
-        let between = nobody.filter(|nobody| nobody.nameless).map(|nobody| nobody.since);
+        // Each began when the one before was over.
+        let began = |nobody: &Nobody| {
+            [&nobody.since].into_iter().chain(&nobody.over).take(nobody.over.len()).copied().collect()
+        };
+        let between = nobody.map_or_else(Vec::new, began);
         self.formed.insert(name, Formed { from, between, last: now, after: self.ends });
     }
 
@@ -121,6 +129,11 @@ impl Clusters {
         let set = kubernetes.object("statefulsets", &meta.namespace, &flavor.master(&meta.name));
         let replicas = set.and_then(|set| set.at("spec.replicas").and_then(Value::as_u64));
         self.masters_are_wanted(replicas.is_some_and(|replicas| replicas > 0));
+    }
+
+    /// Whether there ever was a runtime.
+    pub const fn were_wanted(&self) -> bool {
+        self.runtime.is_some()
     }
 
     fn masters_are_wanted(&mut self, wanted: bool) {
@@ -147,10 +160,11 @@ impl Clusters {
         let mut last: Option<SimTime> = None;
         let mut lives = Vec::new();
         for formed in all {
+            let begins = formed.between.iter().copied().chain([formed.from]);
             match last {
-                Some(last) if formed.from > last => lives.extend(formed.between.into_iter().chain([formed.from])),
-                // The first that there was had no name yet when it was over.
-                None if formed.between.is_some() => lives.push(formed.from),
+                Some(last) if formed.from > last => lives.extend(begins),
+                // The first that there was follows none.
+                None => lives.extend(begins.skip(1)),
                 _ => {}
             }
             last = last.max(Some(formed.last));
@@ -219,6 +233,7 @@ mod tests {
             ("a restart", &[(1, 7), (2, 0), (3, 7)], &[]),
             ("another", &[(1, 7), (2, 0), (3, 0), (4, 1), (5, 8), (9, 8)], &[3]),
             ("one was over before it had a name", &[(1, 7), (2, 0), (3, 1), (4, 0), (5, 1), (6, 8)], &[2, 4]),
+            ("two were", &[(1, 7), (2, 0), (3, 1), (4, 0), (5, 1), (6, 0), (7, 8)], &[2, 4, 6]),
             ("the first was over before it had a name", &[(1, 1), (2, 0), (3, 1), (4, 8)], &[2]),
             ("another, and nobody was gone", &[(1, 7), (5, 8)], &[1]),
             ("a third", &[(1, 7), (2, 0), (3, 8), (4, 0), (5, 9)], &[2, 4]),

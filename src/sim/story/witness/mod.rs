@@ -118,6 +118,11 @@ impl Story<'_> {
         self.witness.clusters.lives()
     }
 
+    /// Whether there was a cache, and the story has taken it down.
+    pub(super) fn had_a_cache(&self) -> bool {
+        self.witness.clusters.were_wanted() && self.torn_down()
+    }
+
     /// The namespace before the history begins.
     pub(super) fn setup(&self) -> Setup {
         self.witness.clusters.setup(self.workload.directories())
