@@ -11,6 +11,8 @@ pub mod kind;
 
 pub mod store;
 
+pub mod trouble;
+
 pub mod apiserver;
 
 pub mod client;

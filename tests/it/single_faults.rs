@@ -57,6 +57,8 @@ const FAULTS: &[(&str, &str, &[&[&str]])] = &[
     ("clock_jump", "target: T, by: D, back: true", &[MASTERS, WORKER, FUSE, NODE]),
     ("delete_pod", "T", PODS),
     ("out_of_memory", "T", PODS),
+    ("api_fails", "target: T, answers: error, odds: 1/2, for: D", &[NODE]),
+    ("api_fails", "target: T, answers: lost, odds: 1/2, for: D", &[NODE]),
     ("drain", "target: T, for: D", &[NODE]),
     ("taint", "target: T, for: D", &[NODE]),
 ];
@@ -64,8 +66,8 @@ const FAULTS: &[(&str, &str, &[&[&str]])] = &[
 /// They hit who connects, looks up a name or reads from a disk anew, and within a minute that may be nobody.
 const QUIET: [&str; 4] = ["connect_fails", "dns", "disk_error", "store_fails"];
 
-/// Kinds that are no outage of one host: they end others, or put volumes back behind everybody's back.
-const OTHERS: [&str; 5] = ["thaw", "restart", "heal", "snapshot_volumes", "restore_volumes"];
+/// Kinds that are no outage of one host: they end others, or need disks of the cloud and have scenarios of their own.
+const OTHERS: [&str; 6] = ["thaw", "restart", "heal", "snapshot_volumes", "restore_volumes", "attach_fails"];
 
 #[derive(Clone, Copy)]
 struct Case {

@@ -4,38 +4,40 @@
 //! Rule: no body is ever logged, because it may be a Secret's. Differs: no authentication, no protobuf, no paging (a list
 //! is given whole, whatever `limit` says).
 
+mod answer;
 mod body;
+mod failure;
 mod route;
 mod watch;
 
 use std::convert::Infallible;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::clock;
 use super::kind::{KindId, Kinds};
-use super::store::failure::{bad_request, unsupported_patch};
-use super::store::{
-    Change, DeleteOptions, Deleted, Object, Part, Patch, Refusal, Selection, Store, StoreConfig, Validation,
-};
-use super::{clock, json};
+use super::store::failure::{bad_request, storage_failed, timed_out};
+use super::store::{Change, Refusal, Selection, Store, StoreConfig};
+use super::trouble::Troubles;
 use crate::base::{Seed, lock};
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
 use crate::rt::net::{TcpListener, TcpStream};
 use crate::rt::task::Scope;
-use crate::rt::time::{Duration, Instant, interval};
+use crate::rt::time::{Duration, Instant, interval, sleep};
+use answer::{Answer, answer};
 use body::ApiBody;
+pub use failure::ApiFailure;
 use route::{Route, WatchQuery};
 use watch::{Hub, WatchBody, Watcher};
 
@@ -88,12 +90,11 @@ struct State {
 
 /// A cluster's objects and the program that serves them.
 pub struct ApiServer {
+    /// What goes wrong, by the address of the client.
+    pub troubles: Troubles<IpAddr, ApiFailure>,
     config: ApiServerConfig,
     state: Mutex<State>,
 }
-
-/// An answer that is not a watch: status and body.
-type Answer = (StatusCode, Bytes);
 
 impl ApiServer {
     /// A new cluster. `seed` gives uids and generated names.
@@ -102,7 +103,7 @@ impl ApiServer {
         let mut store = Store::new(Arc::new(kinds), config.store, chance, clock::now());
         store.take_events();
         let state = State { store, hub: Hub::default(), counters: ApiCounters::default() };
-        Arc::new(Self { config, state: Mutex::new(state) })
+        Arc::new(Self { troubles: Troubles::default(), config, state: Mutex::new(state) })
     }
 
     /// Looks at the objects directly.
@@ -114,7 +115,7 @@ impl ApiServer {
     pub fn with_store<R>(&self, f: impl FnOnce(&mut Store) -> R) -> R {
         let mut state = lock(&self.state);
         let result = f(&mut state.store);
-        state.publish(self.config.watch_lines_max);
+        self.publish(&mut state);
         result
     }
 
@@ -138,13 +139,13 @@ impl ApiServer {
         let connections = Scope::new();
         connections.spawn("api-ticks", self.clone().tick());
         loop {
-            let (stream, _) = listener.accept().await?;
-            connections.spawn("api-connection", self.clone().connection(stream));
+            let (stream, peer) = listener.accept().await?;
+            connections.spawn("api-connection", self.clone().connection(stream, peer.ip()));
         }
     }
 
-    async fn connection(self: Arc<Self>, stream: TcpStream) {
-        let service = service_fn(|request| self.clone().respond(request));
+    async fn connection(self: Arc<Self>, stream: TcpStream, peer: IpAddr) {
+        let service = service_fn(|request| self.clone().respond(request, peer));
         let mut http = http1::Builder::new();
         // hyper reads the machine's clock for both of these.
         http.auto_date_header(false).header_read_timeout(None);
@@ -154,13 +155,26 @@ impl ApiServer {
         }
     }
 
-    async fn respond(self: Arc<Self>, request: Request<Incoming>) -> Result<Response<ApiBody>, Infallible> {
+    async fn respond(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        peer: IpAddr,
+    ) -> Result<Response<ApiBody>, Infallible> {
         let (parts, body) = request.into_parts();
         let kinds = lock(&self.state).store.kinds().clone();
-        let answered = match route::route(&kinds, &parts.method, parts.uri.path(), parts.uri.query().unwrap_or("")) {
+        let route = route::route(&kinds, &parts.method, parts.uri.path(), parts.uri.query().unwrap_or(""));
+        let draw = |route| self.look(|store| self.troubles.draw(&peer, |how| how.fits(route, store)));
+        let trouble = route.as_ref().ok().and_then(draw);
+        match (trouble, &route) {
+            (Some(ApiFailure::Slow), _) => sleep(failure::SLOW).await,
+            (Some(ApiFailure::Conflict), Ok(route)) => self.with_store(|store| failure::overtake(store, route)),
+            _ => {}
+        }
+        let answered = match route {
+            _ if trouble == Some(ApiFailure::Error) => Err(storage_failed()),
             Ok(Route::Watch(kind, selection, query)) => {
                 lock(&self.state).counters.requests += 1;
-                let watch = self.watch(kind, selection, &query);
+                let watch = self.watch(kind, selection, &query, peer);
                 return Ok(respond(StatusCode::OK, ApiBody::Watch(Box::new(watch))));
             }
             Ok(route) => match Limited::new(body, self.config.body_bytes_max).collect().await {
@@ -169,6 +183,7 @@ impl ApiServer {
             },
             Err(refusal) => Err(refusal),
         };
+        let answered = if trouble == Some(ApiFailure::Lost) { Err(timed_out()) } else { answered };
         let mut state = lock(&self.state);
         state.counters.requests += 1;
         let (status, bytes) = answered.unwrap_or_else(|refusal| {
@@ -186,13 +201,13 @@ impl ApiServer {
     fn answer(&self, kinds: &Kinds, route: Route, headers: &HeaderMap, body: &[u8]) -> Result<Answer, Refusal> {
         let mut state = lock(&self.state);
         let answered = answer(kinds, &mut state.store, route, headers, body, clock::now());
-        state.publish(self.config.watch_lines_max);
+        self.publish(&mut state);
         answered
     }
 
     /// Begins a watch.
-    fn watch(self: Arc<Self>, kind: KindId, selection: Selection, query: &WatchQuery) -> WatchBody {
-        let watcher = Watcher::new(selection.clone(), query.bookmarks);
+    fn watch(self: Arc<Self>, kind: KindId, selection: Selection, query: &WatchQuery, peer: IpAddr) -> WatchBody {
+        let watcher = Watcher::new(selection.clone(), query.bookmarks, peer);
         let max = usize::MAX;
         let mut state = lock(&self.state);
         let State { store, hub, .. } = &mut *state;
@@ -249,12 +264,12 @@ impl ApiServer {
     fn forget(&self, id: (KindId, u64)) {
         lock(&self.state).hub.remove(id);
     }
-}
 
-impl State {
-    fn publish(&mut self, max: usize) {
-        for (kind, event) in self.store.take_events() {
-            self.counters.told += self.hub.publish(kind, &event, max);
+    /// Tells the watches what has happened.
+    fn publish(&self, state: &mut State) {
+        let expires = |peer| self.troubles.draw(&peer, |how| how == ApiFailure::Expired).is_some();
+        for (kind, event) in state.store.take_events() {
+            state.counters.told += state.hub.publish(kind, &event, self.config.watch_lines_max, expires);
         }
     }
 }
@@ -273,117 +288,4 @@ fn status_json(status: &kube::core::Status) -> Bytes {
         head.extend(rest);
     }
     value.to_string().into()
-}
-
-fn answer(
-    kinds: &Kinds,
-    store: &mut Store,
-    route: Route,
-    headers: &HeaderMap,
-    body: &[u8],
-    now: Timestamp,
-) -> Result<Answer, Refusal> {
-    let ok = |object: Arc<Object>| Ok((StatusCode::OK, object.json().clone()));
-    let value = |value: Value| Ok((StatusCode::OK, Bytes::from(value.to_string())));
-    match route {
-        Route::Health => Ok((StatusCode::OK, Bytes::from_static(b"ok"))),
-        Route::Version => value(json!({"major": "1", "minor": "37", "gitVersion": "v1.37.0", "platform": "glass"})),
-        Route::List(kind, selection) => Ok((StatusCode::OK, list(kinds, store, kind, &selection))),
-        Route::Watch(..) => Err(bad_request("a watch has no body")),
-        Route::Get(kind, key) => ok(store.get(kind, &key)?),
-        Route::Create(kind, namespace, validation) => {
-            let entry = kinds.get(kind);
-            let looked_at = entry.begins_without_status() || validation == Validation::Strict;
-            let own = if looked_at { None } else { entry.decode_own(body) };
-            let made = match own {
-                Some(parts) => store.create_decoded(kind, &namespace, parts, now)?,
-                None => store.create(kind, &namespace, parse(body)?, validation, now)?,
-            };
-            Ok((StatusCode::CREATED, made.json().clone()))
-        }
-        Route::Update(kind, key, part, validation) => {
-            let entry = kinds.get(kind);
-            let own = if part == Part::Status { entry.decode_own_status(body) } else { entry.decode_own(body) };
-            ok(match own {
-                Some(parts) => store.update_decoded(kind, &key, parts, part)?,
-                None => store.update(kind, &key, &parse(body)?, part, validation)?,
-            })
-        }
-        Route::Patch(kind, key, part, validation) => {
-            ok(store.patch(kind, &key, &patch(headers, body)?, part, validation)?)
-        }
-        Route::Delete(kind, key) => {
-            let options = options(body)?;
-            Ok(deleted(kinds, kind, store.delete(kind, &key, &options, now)?))
-        }
-        Route::DeleteAll(kind, selection) => {
-            store.delete_all(kind, &selection, &options(body)?, now)?;
-            Ok((StatusCode::OK, list(kinds, store, kind, &selection)))
-        }
-        Route::GetScale(kind, key) => value(store.scale(kind, &key)?),
-        Route::UpdateScale(kind, key) => value(store.update_scale(kind, &key, &parse(body)?)?),
-        Route::PatchScale(kind, key) => value(store.patch_scale(kind, &key, &patch(headers, body)?)?),
-        Route::Bind(kind, key) => {
-            store.bind(kind, &key, &parse(body)?, now)?;
-            let status =
-                json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201});
-            Ok((StatusCode::CREATED, status.to_string().into()))
-        }
-        Route::Evict(kind, key) => {
-            store.evict(kind, &key, &parse(body)?, now)?;
-            let status =
-                json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201});
-            Ok((StatusCode::CREATED, status.to_string().into()))
-        }
-    }
-}
-
-/// The error of serde_json would show nothing but line and column, and even those are not for a Secret's body.
-fn parse(body: &[u8]) -> Result<Value, Refusal> {
-    json::read(body).map_err(|_| bad_request("the body of the request is not valid JSON"))
-}
-
-fn options(body: &[u8]) -> Result<DeleteOptions, Refusal> {
-    if body.is_empty() { Ok(DeleteOptions::default()) } else { Ok(DeleteOptions::of(&parse(body)?)) }
-}
-
-fn patch(headers: &HeaderMap, body: &[u8]) -> Result<Patch, Refusal> {
-    let media_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    Patch::of(media_type, parse(body)?).ok_or_else(|| unsupported_patch(&Patch::MEDIA_TYPES))
-}
-
-/// A list, out of its objects' own JSON.
-fn list(kinds: &Kinds, store: &Store, kind: KindId, selection: &Selection) -> Bytes {
-    let entry = kinds.get(kind);
-    let head = format!(
-        "{{\"kind\":\"{}List\",\"apiVersion\":\"{}\",\"metadata\":{{\"resourceVersion\":\"{}\"}},\"items\":[",
-        entry.kind,
-        entry.api_version(),
-        store.revision()
-    );
-    let mut all = BytesMut::from(head.as_bytes());
-    for (index, object) in store.list(kind, selection).enumerate() {
-        if index > 0 {
-            all.extend_from_slice(b",");
-        }
-        all.extend_from_slice(object.json());
-    }
-    all.extend_from_slice(b"]}");
-    all.freeze()
-}
-
-/// The object if it stays for a while, else a `Status` that names it.
-fn deleted(kinds: &Kinds, kind: KindId, deleted: Deleted) -> Answer {
-    let entry = kinds.get(kind);
-    match deleted {
-        Deleted::Marked(object) => (StatusCode::OK, object.json().clone()),
-        Deleted::Gone(object) => {
-            let details =
-                json!({"name": object.key.name, "group": entry.group, "kind": entry.plural, "uid": object.uid()});
-            let status = json!({
-                "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details,
-            });
-            (StatusCode::OK, status.to_string().into())
-        }
-    }
 }

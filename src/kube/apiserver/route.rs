@@ -31,6 +31,16 @@ pub(super) enum Route {
     Evict(KindId, ObjectKey),
 }
 
+impl Route {
+    /// Whether it changes nothing.
+    pub(super) const fn only_reads(&self) -> bool {
+        matches!(
+            self,
+            Self::Health | Self::Version | Self::List(..) | Self::Watch(..) | Self::Get(..) | Self::GetScale(..)
+        )
+    }
+}
+
 /// The parameters of a watch.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(super) struct WatchQuery {

@@ -6,15 +6,17 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
 
-use super::ApiServer;
+use super::{ApiServer, status_json};
 use crate::base::lock;
 use crate::kube::kind::{Kind, KindId, Kinds};
+use crate::kube::store::failure::too_old;
 use crate::kube::store::{Change, Event, Object, Selection};
 use crate::rt::time::{Duration, Sleep, sleep};
 
@@ -31,12 +33,14 @@ pub(super) struct Watcher {
     selection: Selection,
     /// Whether it asked for bookmarks.
     bookmarks: bool,
+    /// Who watches.
+    peer: IpAddr,
     queue: Mutex<Queue>,
 }
 
 impl Watcher {
-    pub(super) fn new(selection: Selection, bookmarks: bool) -> Arc<Self> {
-        Arc::new(Self { selection, bookmarks, queue: Mutex::default() })
+    pub(super) fn new(selection: Selection, bookmarks: bool, peer: IpAddr) -> Arc<Self> {
+        Arc::new(Self { selection, bookmarks, peer, queue: Mutex::default() })
     }
 
     /// An empty line, unless another is about to go out.
@@ -114,12 +118,17 @@ impl Hub {
         std::mem::take(&mut self.watchers).values().for_each(|watcher| watcher.end());
     }
 
-    /// Tells those who see it. Gives how many did.
-    pub(super) fn publish(&self, kind: KindId, event: &Event, max: usize) -> u64 {
+    /// Tells those who see it, unless their watch `expires`. Gives how many were told.
+    pub(super) fn publish(&self, kind: KindId, event: &Event, max: usize, expires: impl Fn(IpAddr) -> bool) -> u64 {
         let mut lines: [Option<Bytes>; 3] = [None, None, None];
         let mut told = 0;
         for (_, watcher) in self.watchers.range((kind, 0)..=(kind, u64::MAX)) {
             let Some(change) = watcher.selection.sees(event) else { continue };
+            if expires(watcher.peer) {
+                watcher.push(error(&status_json(&too_old(event.version - 1, event.version))), max);
+                watcher.end();
+                continue;
+            }
             let line = lines[change as usize].get_or_insert_with(|| line_of(event, change));
             watcher.push(line.clone(), max);
             told += 1;
@@ -217,7 +226,7 @@ mod tests {
         let id = |word: &str| kinds.by_word(word).unwrap();
         let mut hub = Hub::default();
         let watchers = [("pods", true), ("pods", false), ("nodes", true), ("pods", true)].map(|(word, bookmarks)| {
-            let watcher = Watcher::new(Selection::default(), bookmarks);
+            let watcher = Watcher::new(Selection::default(), bookmarks, IpAddr::from([10, 0, 0, 1]));
             hub.add(id(word), watcher.clone());
             watcher
         });

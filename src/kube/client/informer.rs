@@ -207,6 +207,10 @@ impl<K: ApiObject> Shared<K> {
         for (key, object) in &next {
             match cache.objects.remove(key) {
                 Some(old) if old.meta().resource_version == object.meta().resource_version => {}
+                // Deleted and made anew between two looks. Differs: client-go tells of an update, and each handler compares uids.
+                Some(old) if old.meta().uid != object.meta().uid => {
+                    events.extend([InformerEvent::Deleted(old), InformerEvent::Added(object.clone())]);
+                }
                 Some(old) => events.push(InformerEvent::Modified(old, object.clone())),
                 None => events.push(InformerEvent::Added(object.clone())),
             }

@@ -155,14 +155,7 @@ impl Kubelet {
                 Either::Left(None) => std::future::pending().await,
             };
             match &event {
-                InformerEvent::Added(pod) => self.upsert(pod).await,
-                InformerEvent::Modified(old, pod) => {
-                    // Deleted and made anew between two looks.
-                    if old.metadata.uid != pod.metadata.uid {
-                        self.removed(old);
-                    }
-                    self.upsert(pod).await;
-                }
+                InformerEvent::Added(pod) | InformerEvent::Modified(_, pod) => self.upsert(pod).await,
                 InformerEvent::Deleted(pod) => self.removed(pod),
             }
             self.workers.retain(|_, worker| !worker.is_closed());

@@ -110,6 +110,16 @@ pub fn denied(why: &str) -> Refusal {
     status(500, "", why).boxed()
 }
 
+/// 500: etcd did not take the request.
+pub fn storage_failed() -> Refusal {
+    status(500, "InternalError", "Internal error occurred: etcdserver: leader changed").boxed()
+}
+
+/// 504: it may have been done all the same.
+pub fn timed_out() -> Refusal {
+    status(504, "Timeout", "Timeout: request did not complete within the allotted timeout").boxed()
+}
+
 /// 403.
 pub fn forbidden(kind: &Kind, name: &str, why: &str) -> Refusal {
     let message = format!("{} \"{name}\" is forbidden: {why}", kind.resource());

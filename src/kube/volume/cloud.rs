@@ -10,7 +10,11 @@ use std::pin::Pin;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
 use crate::base::{SimTime, lock};
+use crate::kube::trouble::Troubles;
 use crate::rt::time::{Instant, sleep};
 
 /// What the cloud refuses.
@@ -40,6 +44,32 @@ pub enum CloudError {
         /// Where it is.
         machine: String,
     },
+    /// Nothing was done.
+    #[error("the service is unavailable")]
+    Unavailable,
+    /// It may have been done all the same.
+    #[error("context deadline exceeded")]
+    TimedOut,
+}
+
+/// How long a slow attach or detach waits for its turn.
+const SLOW: Duration = Duration::from_secs(60);
+
+/// What is wrong with an attach or a detach.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AttachFailure {
+    /// It is refused.
+    Error,
+    /// It takes a minute longer.
+    Slow,
+    /// It is done, and the driver is told that it timed out.
+    Lost,
+}
+
+impl AttachFailure {
+    /// All of them.
+    pub const ALL: [Self; 3] = [Self::Error, Self::Slow, Self::Lost];
 }
 
 /// An answer that takes time.
@@ -203,6 +233,8 @@ impl Default for CloudTimes {
 /// A cloud in memory, for tests and for worlds that need no real disks behind it.
 #[derive(Debug)]
 pub struct MemoryCloud {
+    /// What goes wrong, by machine.
+    pub troubles: Troubles<String, AttachFailure>,
     times: CloudTimes,
     began: Instant,
     state: Mutex<Disks>,
@@ -211,7 +243,7 @@ pub struct MemoryCloud {
 impl MemoryCloud {
     /// Without machines and disks. To be made inside the world whose clock it shall follow.
     pub fn new(times: CloudTimes) -> Self {
-        Self { times, began: Instant::now(), state: Mutex::default() }
+        Self { troubles: Troubles::default(), times, began: Instant::now(), state: Mutex::default() }
     }
 
     /// Looks at, or changes, the state as it is now.
@@ -224,6 +256,21 @@ impl MemoryCloud {
 
     fn now(&self) -> SimTime {
         SimTime::ZERO + self.began.elapsed()
+    }
+
+    /// A request about a machine, with whatever goes wrong there.
+    fn troubled(&self, machine: &String, request: Request, takes: Duration) -> CloudFuture<'_, ()> {
+        let Some(trouble) = self.troubles.draw(machine, |_| true) else { return self.request(request, takes) };
+        Box::pin(async move {
+            match trouble {
+                AttachFailure::Error => Err(CloudError::Unavailable),
+                AttachFailure::Slow => {
+                    sleep(SLOW).await;
+                    self.request(request, takes).await
+                }
+                AttachFailure::Lost => self.request(request, takes).await.and(Err(CloudError::TimedOut)),
+            }
+        })
     }
 
     fn request(&self, request: Request, takes: Duration) -> CloudFuture<'_, ()> {
@@ -250,10 +297,10 @@ impl DiskCloud for MemoryCloud {
     }
 
     fn attach(&self, disk: String, machine: String) -> CloudFuture<'_, ()> {
-        self.request(Request::Attach(disk, machine), self.times.attach)
+        self.troubled(&machine, Request::Attach(disk, machine.clone()), self.times.attach)
     }
 
     fn detach(&self, disk: String, machine: String) -> CloudFuture<'_, ()> {
-        self.request(Request::Detach(disk, machine), self.times.detach)
+        self.troubled(&machine, Request::Detach(disk, machine.clone()), self.times.detach)
     }
 }

@@ -144,9 +144,9 @@ pub async fn run(client: Client, cloud: Arc<dyn DiskCloud>, config: DriverConfig
         let now = SimTime::ZERO + began.elapsed();
         while let Ok((work, good)) = finished.try_recv() {
             busy.remove(&work);
-            let attempts = tries.get(&work).map_or(0, |(attempts, _)| *attempts) + 1;
-            let until = now + backoff(config.retry_initial, config.retry_max, attempts);
-            let _ = if good { tries.remove(&work) } else { tries.insert(work, (attempts, until)) };
+            let failures = if good { 0 } else { tries.get(&work).map_or(0, |(failures, _)| *failures) + 1 };
+            // What was done waits too: until the caches hear of it, it looks undone.
+            tries.insert(work, (failures, now + backoff(config.retry_initial, config.retry_max, failures.max(1))));
         }
         let mut due = SimTime::NEVER;
         let work = caches.work(&config);

@@ -1,12 +1,13 @@
 //! A fault at the moment it strikes: whom it means, and what kinds of faults have in common.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::part::{Meter, Part, Site};
-use crate::base::{HostId, Stream};
+use crate::base::{HostId, Seed, Stream};
+use crate::kube::trouble::{Trouble, Troubles};
 use crate::sim::cluster::Cluster;
 use crate::sim::kubernetes::Barrier;
-use crate::sim::scenario::{Direction, Span, Targets};
+use crate::sim::scenario::{Direction, Odds, Span, Targets};
 use crate::world::disk::DiskFault;
 use crate::world::engine::LinkCounters;
 use crate::world::lab::Lab;
@@ -125,6 +126,27 @@ impl Strike<'_> {
             Some(Part::new(member, end).on_disk(disk).metered(Meter::new(lab, move |lab| lab.disks.hits(id))))
         };
         self.members.iter().filter_map(part).collect()
+    }
+
+    /// Lets requests to a service go wrong for `clients`, each with the member that it was found by.
+    pub fn on_service<Whom: Clone + PartialEq + 'static, How: Copy + 'static>(
+        &mut self,
+        troubles: &Troubles<Whom, How>,
+        clients: BTreeMap<Whom, usize>,
+        how: How,
+        odds: Odds,
+    ) -> Vec<Part> {
+        let part = |(whom, member)| {
+            let chance = Seed(self.chance.bits()).stream("trouble", 0);
+            let id = troubles.begin(Trouble { whom, how, odds: (odds.num, odds.den), chance });
+            let (counted, ended) = (troubles.clone(), troubles.clone());
+            let end = move |_: &mut Site<'_>| {
+                ended.end(id);
+                0
+            };
+            Part::new(member, end).metered(Meter::new(self.site.lab, move |_| counted.hits(id)))
+        };
+        clients.into_iter().map(part).collect()
     }
 
     /// The nodes of Kubernetes on the members' hosts, each once, with the member that it was found by.

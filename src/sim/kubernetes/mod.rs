@@ -246,6 +246,12 @@ impl Kubernetes {
         self.nodes.iter().position(|node| node.machine.id.host == host)
     }
 
+    /// Where requests from a host come from, if it is a node or has the control plane.
+    pub fn address(&self, host: HostId) -> Option<IpAddr> {
+        let nodes = self.nodes.iter().map(|node| (node.machine.id.host, node.machine.id.ip));
+        nodes.chain([self.plane_host]).find(|(own, _)| *own == host).map(|(_, ip)| ip.into())
+    }
+
     /// Pulls the plug of a node. Gives whether it had power.
     pub fn power_loss(&mut self, lab: &Lab, node: usize) -> bool {
         let node = &mut self.nodes[node];

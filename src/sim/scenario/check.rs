@@ -140,16 +140,11 @@ pub fn spec(path: &str, spec: &Spec) -> Vec<Problem> {
     found.0
 }
 
-/// Faults that hit what only Kubernetes has.
-const OF_KUBERNETES: [&str; 6] =
-    ["delete_pod", "out_of_memory", "drain", "taint", "snapshot_volumes", "restore_volumes"];
-
 fn commands(found: &mut Problems, spec: &Spec) {
     for (i, step) in spec.steps.iter().enumerate() {
-        let name = step.name();
-        if spec.kubernetes.is_none() && OF_KUBERNETES.contains(&name) {
-            let message = format!("`{name}` without Kubernetes");
-            found.add(format!("steps.{i}.{name}"), message, "add `kubernetes: {}` to the scenario");
+        if let Some(fault) = step.fault().filter(|fault| spec.kubernetes.is_none() && fault.needs_kubernetes()) {
+            let message = format!("`{}` without Kubernetes", fault.name());
+            found.add(format!("steps.{i}.{}", step.name()), message, "add `kubernetes: {}` to the scenario");
         }
         let Step::Run(run) = step else { continue };
         if !run.command.uses_kubectl() {

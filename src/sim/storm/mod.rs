@@ -14,11 +14,18 @@ mod timing;
 pub use scene::Scene;
 
 use crate::base::{Seed, Stream};
-use crate::sim::scenario::{ExpectedVerdict, Fault, LoadError, Scenario, Spec, load, text};
+use crate::sim::scenario::{ExpectedVerdict, Fault, LoadError, Scenario, Span, Spec, load, text};
 
 /// The faults that storms can bring, by their keys in scenario files.
 pub fn names() -> impl Iterator<Item = &'static str> {
     Fault::in_storms()
+}
+
+/// Whether a world has anything that a kind of fault hits.
+pub fn can_bring(scenario: &Scenario, name: &str) -> bool {
+    let scene = Scene::of(scenario);
+    // One draw may pick a role that nobody has.
+    (0..32).any(|draw| Fault::draw(name, &scene, &mut chance(Seed(draw), name, 0), Span::secs(1)).is_some())
 }
 
 /// One storm in so many lasts so many times longer: some things are given up, or done by force, only after minutes.

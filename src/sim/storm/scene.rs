@@ -15,6 +15,8 @@ pub struct Scene {
     zookeeper: Vec<Target>,
     nodes: Vec<Target>,
     control: Vec<Target>,
+    /// Whether the cloud has disks for them.
+    volumes: bool,
 }
 
 impl Scene {
@@ -36,6 +38,7 @@ impl Scene {
             zookeeper: of(Role::ZooKeeper),
             nodes: of(Role::Node),
             control: of(Role::Control),
+            volumes: scenario.spec.kubernetes.as_ref().is_some_and(|spec| !spec.storage_classes.is_empty()),
         }
     }
 
@@ -130,6 +133,11 @@ impl Scene {
     /// A node of Kubernetes.
     pub fn node(&self, dice: &mut Stream) -> Option<Targets> {
         one(&self.nodes, dice)
+    }
+
+    /// Some nodes, where disks of the cloud are attached to nodes.
+    pub fn nodes_with_volumes(&self, dice: &mut Stream) -> Option<Targets> {
+        some(&self.nodes, dice).filter(|_| self.volumes)
     }
 
     /// An under-store, and its kind.

@@ -65,9 +65,11 @@ fn storms_bring_every_fault_and_no_storm_all_of_them() {
         };
         let each: Vec<BTreeSet<&str>> = (0..100).map(kinds).collect();
         let all: BTreeSet<&str> = each.iter().flatten().copied().collect();
-        let on_kubernetes = |name: &&str| matches!(*name, "delete_pod" | "out_of_memory" | "drain" | "taint");
+        let on_kubernetes =
+            |name: &&str| matches!(*name, "delete_pod" | "out_of_memory" | "drain" | "taint" | "api_fails");
         let wanted = names().filter(|name| scenario.spec.kubernetes.is_some() || !on_kubernetes(name));
-        assert_eq!(all, wanted.collect());
+        // Neither has disks of the cloud.
+        assert_eq!(all, wanted.filter(|name| *name != "attach_fails").collect());
         assert!(each.iter().all(|one| one.len() < all.len()));
     }
 }
@@ -105,6 +107,15 @@ fn what_people_type_in_a_session_keeps_its_order() {
         }
     }
     assert!(typed > 100);
+}
+
+#[test]
+fn a_fault_that_is_named_and_has_nothing_to_hit_is_refused() {
+    let [_, scenario] = both();
+    let storm = Some(Storm { faults: vec!["api_fails".into(), "attach_fails".into()], ..Storm::default() });
+    let refused = read(&scenario, &Spec { storm, ..scenario.spec.clone() }).unwrap_err();
+    assert_eq!(refused.0.len(), 1, "{refused}");
+    assert!(refused.to_string().contains("nothing here that `attach_fails` hits"), "{refused}");
 }
 
 #[test]

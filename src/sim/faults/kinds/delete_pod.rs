@@ -12,6 +12,7 @@ impl FaultKind for Kind {
     type Fields = Targets;
 
     const NAME: &'static str = "delete_pod";
+    const NEEDS_KUBERNETES: bool = true;
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Targets>> = Some(|scene, dice, _| scene.pod(dice));
 

@@ -15,6 +15,7 @@ impl FaultKind for Kind {
     type Fields = Pause;
 
     const NAME: &'static str = "drain";
+    const NEEDS_KUBERNETES: bool = true;
     const DRAW: Option<Draw<Pause>> =
         Some(|scene, dice, lasting| Some(Pause { target: scene.node(dice)?, lasting: Some(lasting) }));
 

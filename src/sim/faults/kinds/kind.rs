@@ -65,6 +65,8 @@ pub trait FaultKind {
     const REMEDY: bool = false;
     /// Whether it is meant to end the leadership of a leader that it hits.
     const ENDS_LEADERSHIP: bool = false;
+    /// Whether it hits what only Kubernetes has.
+    const NEEDS_KUBERNETES: bool = false;
     /// How storms draw it; those without are for written scenarios.
     const DRAW: Option<Draw<Self::Fields>> = None;
 
@@ -117,6 +119,13 @@ macro_rules! registry {
             pub const fn ends_leadership(&self) -> bool {
                 match self {
                     $(Self::$variant(_) => $kind::Kind::ENDS_LEADERSHIP,)+
+                }
+            }
+
+            /// Whether it hits what only Kubernetes has.
+            pub const fn needs_kubernetes(&self) -> bool {
+                match self {
+                    $(Self::$variant(_) => $kind::Kind::NEEDS_KUBERNETES,)+
                 }
             }
 

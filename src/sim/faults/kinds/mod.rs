@@ -7,6 +7,8 @@
 mod kind;
 mod short;
 
+mod api_fails;
+mod attach_fails;
 mod bit_rot;
 mod clock_jump;
 mod connect_fails;
@@ -39,6 +41,8 @@ use serde::{Deserialize, Serialize};
 
 pub use kind::{Draw, FaultKind, Hits};
 
+pub use api_fails::ApiFails;
+pub use attach_fails::AttachFails;
 pub use bit_rot::BitRot;
 pub use clock_jump::ClockJump;
 pub use connect_fails::{ConnectFails, ConnectFailure};
@@ -122,6 +126,10 @@ kind::registry! {
     Taint(Taint) = taint,
     /// Replace files in an under-store behind the cache's back. Acts if there was one.
     Overwrite(Overwrite) = overwrite,
+    /// Let the API server answer kubelets and controllers badly. Kubernetes only. Acts if it spoiled an answer.
+    ApiFails(ApiFails) = api_fails,
+    /// Let the cloud fail to attach and detach disks. Kubernetes only. Acts if it was asked to.
+    AttachFails(AttachFails) = attach_fails,
 }
 
 /// `kill leader`, `partition leader -> masters`, as reports print it.

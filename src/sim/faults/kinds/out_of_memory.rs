@@ -13,6 +13,7 @@ impl FaultKind for Kind {
     type Fields = Targets;
 
     const NAME: &'static str = "out_of_memory";
+    const NEEDS_KUBERNETES: bool = true;
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Targets>> = Some(|scene, dice, _| scene.pod(dice));
 

@@ -12,6 +12,7 @@ impl FaultKind for Kind {
     type Fields = VolumeImage;
 
     const NAME: &'static str = "restore_volumes";
+    const NEEDS_KUBERNETES: bool = true;
 
     fn begin(image: &VolumeImage, strike: &mut Strike<'_>) -> Begun {
         let site = &mut strike.site;

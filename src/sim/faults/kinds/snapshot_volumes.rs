@@ -27,6 +27,7 @@ impl FaultKind for Kind {
     type Fields = VolumeImage;
 
     const NAME: &'static str = "snapshot_volumes";
+    const NEEDS_KUBERNETES: bool = true;
 
     fn begin(image: &VolumeImage, strike: &mut Strike<'_>) -> Begun {
         let site = &mut strike.site;

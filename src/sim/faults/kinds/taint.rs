@@ -48,6 +48,7 @@ impl FaultKind for Kind {
     type Fields = Taint;
 
     const NAME: &'static str = "taint";
+    const NEEDS_KUBERNETES: bool = true;
     const DRAW: Option<Draw<Taint>> = Some(|scene, dice, lasting| {
         let effect = if dice.ratio(1, 4) { TaintEffect::NoSchedule } else { TaintEffect::NoExecute };
         Some(Taint { target: scene.node(dice)?, effect, lasting: Some(lasting) })

@@ -10,6 +10,7 @@ use crate::sim::scenario::step::{LeaderExpect, Step};
 use crate::sim::scenario::target::{Role, Target, Targets};
 use crate::sim::scenario::world::StoreKind;
 use crate::sim::scenario::{Burst, Fault, Latency, Odds, PlannedHost, Scenario};
+use crate::sim::storm;
 
 /// Problems of names: hosts in steps and links that are not in the cluster.
 pub fn names(scenario: &Scenario) -> Vec<Problem> {
@@ -38,6 +39,11 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
         }
         let fine = link.bandwidth.as_ref().is_none_or(|b| b.get() > 0);
         found.unless(fine, &format!("links.{i}.bandwidth"), "a link without bandwidth", "write one such as 1Gi");
+    }
+    for (i, name) in scenario.spec.storm.iter().flat_map(|storm| &storm.faults).enumerate() {
+        let fine = storm::names().all(|known| known != name) || storm::can_bring(scenario, name);
+        let help = "leave it out, or add what it hits: `kubernetes`, its `storage_classes`, `under_stores`";
+        found.unless(fine, &format!("storm.faults.{i}"), &format!("there is nothing here that `{name}` hits"), help);
     }
     let (mut hit, mut typed) = (false, false);
     for (i, step) in scenario.spec.steps.iter().enumerate() {

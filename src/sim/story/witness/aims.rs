@@ -9,7 +9,9 @@ use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::chain::failed_plane;
 use crate::base::SimTime;
+use crate::kube::apiserver::ApiFailure;
 use crate::kube::fluid::api::Mount;
 use crate::kube::fluid::probe::PodRef;
 use crate::kube::store::Object;
@@ -26,7 +28,8 @@ const SLACK: Duration = Duration::from_secs(30);
 pub(super) struct Aims {
     aims: BTreeMap<String, Aim>,
     looked: bool,
-    /// A container that crashed again and again had to wait until it might start, and the dataset with it.
+    /// A container that crashed again and again had to wait until it might start, and the dataset with it. A controller waits as
+    /// long for the event of a pod that came and went while its watch was expired.
     backed_off: bool,
 }
 
@@ -36,7 +39,7 @@ impl Aims {
         self.looked = true;
         let meta = &scenario.dataset.metadata;
         let all = kubernetes.objects("pods");
-        self.backed_off |= all.iter().any(backs_off);
+        self.backed_off |= all.iter().any(backs_off) || failed_plane(kubernetes, &[ApiFailure::Expired]) > 0;
         let mut seen = pods(kubernetes, scenario, &all);
         if let Some(dataset) = kubernetes.object("datasets", &meta.namespace, &meta.name) {
             let within = DATASET_CONVERGES + if self.backed_off { BACK_OFF_MAX } else { Duration::ZERO };

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 
-use super::chain::missing;
+use super::chain::{failed_plane, missing};
 use crate::base::SimTime;
+use crate::kube::apiserver::ApiFailure;
 use crate::kube::client::decoded;
 use crate::kube::kind::{ApiObject, ObjectKey};
 use crate::kube::store::{Change, Object, Selection, Store};
@@ -65,6 +66,8 @@ pub(super) struct Bindings {
     settled: SimTime,
     /// Whether the API server or the scheduler was away at the last look.
     away: bool,
+    /// How often its watches or bindings may have been held up until then.
+    held_up: u64,
 }
 
 fn typed<T: ApiObject>(object: &Object) -> Option<Arc<T>> {
@@ -79,7 +82,9 @@ impl Bindings {
     /// Notes the pods that got a node since the last look.
     pub fn look(&mut self, cluster: &Cluster, kubernetes: &Kubernetes, now: SimTime) {
         let away = missing(cluster, &[Component::ApiServer, Component::Scheduler]).is_some();
-        if std::mem::replace(&mut self.away, away) && !away {
+        let back = std::mem::replace(&mut self.away, away) && !away;
+        let held_up = failed_plane(kubernetes, &[ApiFailure::Expired, ApiFailure::Error, ApiFailure::Slow]);
+        if std::mem::replace(&mut self.held_up, held_up) != held_up || back {
             // Until then the scheduler may not have heard of all that happened.
             self.settled = self.settled.max(now + RELIST_MAX);
         }

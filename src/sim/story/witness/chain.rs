@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::base::SimTime;
+use crate::kube::apiserver::ApiFailure;
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::fluid::install::runtime_controller;
 use crate::kube::kubelet::node::LEASE_NAMESPACE;
@@ -27,6 +28,8 @@ const NEEDED: [Component; 3] = [Component::ApiServer, Component::ControllerManag
 pub(super) struct Chain {
     /// The version of its lease, and since when it is that.
     leases: BTreeMap<String, (u64, SimTime)>,
+    /// Answers of the API server that had been spoiled at the last look.
+    spoiled: u64,
 }
 
 impl Chain {
@@ -44,8 +47,11 @@ impl Chain {
             silent.extend(kubernetes.nodes.iter().filter(is_silent).map(|node| node.machine.id.node.as_str()));
             silent.iter().find(|node| is_ready(store, node)).copied()
         });
+        let hits = kubernetes.server.troubles.hits_of(|_, _| true);
+        let spoiled = std::mem::replace(&mut self.spoiled, hits) != hits;
         unasked(cluster)
             .or_else(|| missing(cluster, &NEEDED))
+            .or_else(|| spoiled.then(|| "the API server answers badly".into()))
             .or_else(|| unwritten(kubernetes, flavor, &silent))
             .or_else(|| kubernetes.keeps_fluid_waiting().then(|| "nobody answers Fluid".into()))
             .or_else(|| unmissed.map(|node| format!("{node} is silent and not missed yet")))
@@ -99,6 +105,11 @@ pub(super) fn missing(cluster: &Cluster, needed: &[Component]) -> Option<String>
     let mut control = cluster.of(Role::Control).map(|index| &cluster.members[index]);
     let missing = control.find(|member| needed(&member.plan.name) && member.life != Life::Up)?;
     Some(format!("{} does not run", missing.plan.name))
+}
+
+/// How often the API server has failed the control plane in one of these ways.
+pub(super) fn failed_plane(kubernetes: &Kubernetes, ways: &[ApiFailure]) -> u64 {
+    kubernetes.server.troubles.hits_of(|whom, how| *whom == kubernetes.plane_host.1 && ways.contains(&how))
 }
 
 /// Nobody writes the rows while their controller is away: its pod tolerates every taint and stays on a node that is dead.

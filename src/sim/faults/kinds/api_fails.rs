@@ -1,0 +1,63 @@
+//! `api_fails`: the API server runs, and answers some hosts badly.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::kind::{Draw, FaultKind, hits};
+use super::{always, everyone};
+use crate::kube::apiserver::ApiFailure;
+use crate::sim::faults::part::Begun;
+use crate::sim::faults::strike::Strike;
+use crate::sim::scenario::check::FaultCheck;
+use crate::sim::scenario::{Odds, Span, Targets};
+
+/// Requests to the API server that go wrong. What users type is served.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ApiFails {
+    /// Whose: those of all programs on their hosts. The control plane has one host.
+    #[serde(default = "everyone")]
+    pub target: Targets,
+    /// How.
+    pub answers: ApiFailure,
+    /// How many answers.
+    #[serde(default = "always")]
+    pub odds: Odds,
+    /// How long. Without it, until healed.
+    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasting: Option<Span>,
+}
+
+hits!(ApiFails: target, for lasting);
+
+/// What there is to know of it.
+pub struct Kind;
+
+impl FaultKind for Kind {
+    type Fields = ApiFails;
+
+    const NAME: &'static str = "api_fails";
+    const NEEDS_KUBERNETES: bool = true;
+    const DRAW: Option<Draw<ApiFails>> = Some(|scene, dice, lasting| {
+        let node = scene.node(dice)?;
+        let target = if dice.ratio(1, 3) { node } else { everyone() };
+        let answers = dice.pick(&ApiFailure::ALL).copied()?;
+        Some(ApiFails { target, answers, odds: Odds { num: 1, den: 1 << dice.below(4) }, lasting: Some(lasting) })
+    });
+
+    fn check(api: &ApiFails, check: &mut FaultCheck<'_>) {
+        check.odds("odds", api.odds);
+    }
+
+    fn begin(api: &ApiFails, strike: &mut Strike<'_>) -> Begun {
+        let cluster = &*strike.site.cluster;
+        let Some(kubernetes) = &cluster.kubernetes else { return Begun::default() };
+        let client = |&member: &usize| Some((kubernetes.address(cluster.members[member].host)?, member));
+        let clients: BTreeMap<IpAddr, usize> = strike.members.iter().filter_map(client).collect();
+        let troubles = kubernetes.server.troubles.clone();
+        Begun::later("answers spoiled", strike.on_service(&troubles, clients, api.answers, api.odds))
+    }
+}

@@ -1,0 +1,66 @@
+//! `attach_fails`: the cloud has trouble giving disks to nodes and taking them back.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::always;
+use super::kind::{Draw, FaultKind, hits};
+use crate::kube::volume::cloud::AttachFailure;
+use crate::sim::faults::part::Begun;
+use crate::sim::faults::strike::Strike;
+use crate::sim::scenario::check::FaultCheck;
+use crate::sim::scenario::{Odds, Role, Span, Targets};
+
+/// Attaches and detaches that go wrong.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AttachFails {
+    /// At which nodes.
+    pub target: Targets,
+    /// How.
+    pub answers: AttachFailure,
+    /// How many answers.
+    #[serde(default = "always")]
+    pub odds: Odds,
+    /// How long. Without it, until healed.
+    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasting: Option<Span>,
+}
+
+hits!(AttachFails: target, for lasting);
+
+/// Disks move seldom: in a storm it lasts this long at least, or it would meet none.
+const SHORTEST: Span = Span::secs(30);
+
+/// What there is to know of it.
+pub struct Kind;
+
+impl FaultKind for Kind {
+    type Fields = AttachFails;
+
+    const NAME: &'static str = "attach_fails";
+    const NEEDS_KUBERNETES: bool = true;
+    const DRAW: Option<Draw<AttachFails>> = Some(|scene, dice, lasting| {
+        let target = scene.nodes_with_volumes(dice)?;
+        let answers = dice.pick(&AttachFailure::ALL).copied()?;
+        let lasting = Some(Span(lasting.0.max(SHORTEST.0)));
+        Some(AttachFails { target, answers, odds: Odds { num: 1, den: 1 << dice.below(2) }, lasting })
+    });
+
+    fn check(attach: &AttachFails, check: &mut FaultCheck<'_>) {
+        let fine = check.only(&attach.target, Role::Node);
+        check.field("target", fine, "disks are attached to nodes", "write nodes, node/0 or a node's name");
+        check.odds("odds", attach.odds);
+    }
+
+    fn begin(attach: &AttachFails, strike: &mut Strike<'_>) -> Begun {
+        let Some(kubernetes) = &strike.site.cluster.kubernetes else { return Begun::default() };
+        let named = |(member, node): (usize, usize)| (kubernetes.nodes[node].machine.id.node.clone(), member);
+        let machines = strike.nodes().into_iter().map(named).collect();
+        let troubles = kubernetes.cloud.troubles.clone();
+        Begun::later(
+            "attaches and detaches spoiled",
+            strike.on_service(&troubles, machines, attach.answers, attach.odds),
+        )
+    }
+}
