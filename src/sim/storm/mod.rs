@@ -3,6 +3,8 @@
 //! What is drawn hangs on the seed and on the name of its place alone, so that a step that is taken out changes none of
 //! the others. The plan is text before it is run: a plan that somebody wrote to a file and runs is the same run.
 
+mod fencing;
+
 mod knobs;
 
 pub mod scene;

@@ -52,6 +52,13 @@ impl Scene {
         !self.zookeeper.is_empty()
     }
 
+    /// Who keeps a journal that is shared, and who says whose it is.
+    pub fn shared_journal(&self) -> Option<(Targets, Targets)> {
+        let hdfs = self.stores.iter().filter(|(_, kind)| *kind == StoreKind::Hdfs);
+        let hdfs = Targets(hdfs.map(|(store, _)| store.clone()).collect());
+        (self.shares_journal() && !hdfs.0.is_empty()).then(|| (hdfs, Targets(self.zookeeper.clone())))
+    }
+
     /// The role of those hosts, if they are no under-stores.
     pub fn role(&self, targets: &Targets) -> Option<Role> {
         let first = targets.0.first()?;

@@ -12,6 +12,9 @@ const KUBERNETES: &str = include_str!("../../../scenarios/storms/goosefs-storm-o
 fn storm(name: &str, text: &str) -> Scenario {
     let read = |path: &str| match path.rsplit('/').next() {
         Some("dataset.yaml") => Ok(include_bytes!("../../../scenarios/manifests/goosefs/dataset.yaml").to_vec()),
+        Some("tachyon-env-three-zookeepers.sh") => {
+            Ok(include_bytes!("../../../scenarios/manifests/tachyon/tachyon-env-three-zookeepers.sh").to_vec())
+        }
         _ => Ok(include_bytes!("../../../scenarios/manifests/goosefs/runtime.yaml").to_vec()),
     };
     load::parse(&format!("scenarios/storms/{name}.yaml"), text.into(), &read).unwrap_or_else(|error| panic!("{error}"))
@@ -89,6 +92,19 @@ fn a_kind_that_is_left_out_changes_none_of_the_others() {
             alone.iter().map(|(_, f)| f).collect::<Vec<_>>()
         );
     }
+}
+
+#[test]
+fn now_and_then_a_leader_is_cut_off_while_its_shared_journal_is_slow() {
+    let mut scenario = storm("tachyon-storm", include_str!("../../../scenarios/storms/tachyon-storm.yaml"));
+    let together = |scenario: &Scenario| {
+        let pair =
+            |steps: &[Step]| matches!(steps, [Step::Fault(Fault::StoreFails(_)), Step::Fault(Fault::Partition(_))]);
+        (0..60).filter(|seed| planned(scenario, *seed).spec.steps.windows(2).any(pair)).count()
+    };
+    assert!((1..15).contains(&together(&scenario)));
+    scenario.spec.storm = Some(Storm { faults: vec!["partition".into()], ..Storm::default() });
+    assert_eq!(together(&scenario), 0);
 }
 
 #[test]

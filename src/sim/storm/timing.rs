@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::chance;
 use super::scene::Scene;
+use super::{chance, fencing};
 use crate::base::{Seed, Stream};
 use crate::sim::scenario::storm::Storm;
 use crate::sim::scenario::{Fault, Moment, Role, Run, Scenario, Span, Step, Targets};
@@ -80,6 +80,10 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed) -> Vec<
             let again = soon_after(storm, &scene, &mut chance(seed, &format!("soon after {kind}"), number));
             told.extend(again.map(|(wait, fault)| (at + wait, fault)).filter(|(at, _)| *at < storm.lasting.0));
         }
+    }
+    if let Some((at, faults)) = fencing::draw(&scene, storm.lasting.0, &mut chance(seed, "fencing", 0)) {
+        let faults = faults.into_iter().filter(|fault| allowed(storm, fault.name()));
+        told.extend(faults.map(|fault| (at, Step::Fault(fault))));
     }
     let calms = calms(storm, seed);
     told.retain(|(at, _)| !calms.iter().any(|(from, until)| (*from..*until).contains(at)));
