@@ -2,6 +2,7 @@
 //!
 //! Follows Linux: SYNs are sent again after 1, 3, 7, 15, 31 and 63 s and given up at 127 s; a full queue drops the SYN;
 //! a closed port answers RST. An ACK that got lost is repaired by the first data or by the server's SYN-ACK timer.
+//! Handshakes under way take no room in the queue, as with SYN cookies: one deaf client keeps no other out.
 
 use std::collections::VecDeque;
 use std::io;
@@ -28,8 +29,6 @@ pub struct Listener {
     pub addr: SocketAddrV4,
     /// Established and not yet accepted, oldest first.
     pub queue: VecDeque<SlabKey>,
-    /// Handshakes under way.
-    pub pending: u32,
     waker: Option<Waker>,
 }
 
@@ -42,7 +41,7 @@ impl Net {
             addr.set_port(host.free_port()?);
         }
         host.may_bind(addr)?;
-        let key = self.listeners.insert(Listener { owner, addr, queue: VecDeque::new(), pending: 0, waker: None });
+        let key = self.listeners.insert(Listener { owner, addr, queue: VecDeque::new(), waker: None });
         host.listening.push((addr, key));
         let (host, bytes) = (owner.host, addr.port().into());
         cx.note(NetTrace { what: NetWhat::Listen, conn: 0, from: host, to: host, bytes, digest: 0 });
@@ -163,7 +162,8 @@ impl Net {
         let end = &mut conn.end[side];
         end.armed = false;
         if !matches!(end.phase, Phase::SynSent | Phase::SynReceived) {
-            return;
+            // A client that has let go sends nothing again: the server, if it still waits, must find that out.
+            return self.arm_handshake(cx, key);
         }
         end.attempts += 1;
         let attempts = end.attempts;
@@ -173,6 +173,7 @@ impl Net {
             }
             cx.note(conn.line(NetWhat::TimedOut, side, 0));
             conn.kill(side, Some(libc::ETIMEDOUT));
+            self.arm_handshake(cx, key);
         } else {
             end.syn_at = cx.now;
             if attempts <= self.config.tcp.synack_retries {
@@ -225,11 +226,10 @@ impl Net {
         }
         let found = host.listener(addr).and_then(|l| Some((l, self.listeners.get_mut(l)?)));
         let Some((slot, listener)) = found else { return self.send_reset(cx, key, SERVER) };
-        if listener.queue.len() as u32 + listener.pending >= self.config.tcp.backlog {
+        if listener.queue.len() as u32 >= self.config.tcp.backlog {
             cx.note(conn.line(NetWhat::BacklogFull, CLIENT, 0));
             return self.arm_handshake(cx, key);
         }
-        listener.pending += 1;
         let end = &mut conn.end[SERVER];
         (end.phase, end.holder, end.syn_at) = (Phase::SynReceived, Holder::Listener(slot), cx.now);
         self.send_handshake(cx, key, SERVER, Kind::SynAck);
@@ -270,7 +270,6 @@ impl Net {
         if conn.end[SERVER].phase == Phase::SynReceived {
             conn.end[SERVER].phase = Phase::Up;
             cx.note(conn.line(NetWhat::Queued, SERVER, 0));
-            listener.pending -= 1;
             listener.queue.push_back(key);
             if let Some(waker) = listener.waker.take() {
                 waker.wake();
@@ -282,11 +281,8 @@ impl Net {
     pub(super) fn leave_listener(&mut self, key: SlabKey) {
         let Some(conn) = self.conns.get_mut(key) else { return };
         let end = &mut conn.end[SERVER];
-        if let (Phase::SynReceived, Holder::Listener(slot)) = (end.phase, end.holder) {
+        if let (Phase::SynReceived, Holder::Listener(_)) = (end.phase, end.holder) {
             (end.phase, end.holder) = (Phase::Dead, Holder::Nobody);
-            if let Some(listener) = self.listeners.get_mut(slot) {
-                listener.pending -= 1;
-            }
         }
     }
 }

@@ -119,12 +119,34 @@ fn a_server_forgets_a_client_that_vanished_in_the_handshake() {
 }
 
 #[test]
+fn clients_that_heard_no_answer_keep_nobody_out_and_are_forgotten() {
+    for patience in [100 * MS, 130 * SEC] {
+        let mut config = config();
+        config.tcp.backlog = 1;
+        let mut sim = Sim::new(config);
+        let listener = sim.listen(B, 80);
+        sim.net.block(B, A);
+        let deaf = sim.connect(A, addr(B, 80));
+        sim.run(patience);
+        sim.close(deaf);
+        let other = sim.connect(B, addr(B, 80));
+        sim.run(10 * MS);
+        assert_eq!((sim.connected(other), sim.accept(listener).is_some()), (Some(Ok(())), true));
+        sim.drain();
+        assert_eq!(sim.net.connections(), 1, "after {patience:?}");
+    }
+}
+
+#[test]
 fn a_full_queue_drops_syns_until_somebody_accepts() {
     let mut config = config();
     config.tcp.backlog = 2;
     let mut sim = Sim::new(config);
     let listener = sim.listen(B, 80);
-    let clients = [0; 3].map(|_| sim.connect(A, addr(B, 80)));
+    let clients = [0; 3].map(|_| {
+        sim.run(10 * MS);
+        sim.connect(A, addr(B, 80))
+    });
     sim.run(500 * MS);
     assert_eq!(clients.map(|c| sim.connected(c)), [Some(Ok(())), Some(Ok(())), None]);
     assert_eq!(sim.seen(NetWhat::BacklogFull), 1);
