@@ -70,6 +70,17 @@ pub enum Work {
     Detach(String),
 }
 
+impl Work {
+    /// Whether the two must take turns, as in a queue with one key for each object. A detach that overtook its attach would let the
+    /// attachment go, and the disk would come to the node after all, and stay.
+    fn clashes(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Attach(own) | Self::Detach(own), Self::Attach(other) | Self::Detach(other)) => own == other,
+            _ => self == other,
+        }
+    }
+}
+
 /// Why it was not done.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
@@ -151,7 +162,7 @@ pub async fn run(client: Client, cloud: Arc<dyn DiskCloud>, config: DriverConfig
         let mut due = SimTime::NEVER;
         let work = caches.work(&config);
         tries.retain(|known, _| work.contains(known));
-        for work in work.into_iter().filter(|work| !busy.contains(work)).collect::<Vec<_>>() {
+        for work in work.into_iter().filter(|work| !busy.iter().any(|busy| busy.clashes(work))).collect::<Vec<_>>() {
             let until = tries.get(&work).map_or(SimTime::ZERO, |(_, until)| *until);
             if until > now {
                 due = due.min(until);
