@@ -17,13 +17,13 @@ use crate::rt::time::{Duration, Instant, sleep_until};
 pub struct QueueConfig {
     /// After the first failure, doubling: `ItemExponentialFailureRateLimiter`'s 5 ms.
     pub backoff: Duration,
-    /// At most: 1000 s.
+    /// At most: a minute. `Differs:` upstream goes on to 1000 s, which every bound of liveness would have to allow for.
     pub backoff_max: Duration,
 }
 
 impl Default for QueueConfig {
     fn default() -> Self {
-        Self { backoff: Duration::from_millis(5), backoff_max: Duration::from_secs(1000) }
+        Self { backoff: Duration::from_millis(5), backoff_max: Duration::from_secs(60) }
     }
 }
 
@@ -240,7 +240,7 @@ mod tests {
     #[test]
     fn failures_wait_longer_and_longer() {
         let config = QueueConfig::default();
-        let rows = [(0, 5), (1, 10), (2, 20), (10, 5_120), (17, 655_360), (18, 1_000_000), (40, 1_000_000)];
+        let rows = [(0, 5), (1, 10), (2, 20), (10, 5_120), (13, 40_960), (14, 60_000), (40, 60_000)];
         for (failures, want) in rows {
             assert_eq!(backoff(&config, failures), Duration::from_millis(want), "{failures}");
         }
