@@ -48,6 +48,7 @@ impl Aims {
             let due = |seen: &Seen| whole(seen) || !taken_for_the_one_before(kubernetes, scenario);
             seen.extend(mounted(&dataset, cluster, scenario, within).filter(due));
         }
+        seen.extend(unmade(kubernetes, scenario, &all));
         seen.extend(mounts(kubernetes, scenario));
         let mut next = BTreeMap::new();
         for (what, wanted, is, within) in seen {
@@ -86,6 +87,28 @@ fn pods(kubernetes: &Kubernetes, scenario: &Scenario, pods: &[Arc<Object>]) -> V
         (!late || !over && !waits(kubernetes, pod, pods, &scenario.dataset.metadata.name)).then_some(aim)
     };
     pods.iter().filter_map(aim).collect()
+}
+
+/// StatefulSets that lack pods: one that nobody makes again would else be missed by nobody. A written scenario may want that.
+fn unmade(kubernetes: &Kubernetes, scenario: &Scenario, pods: &[Arc<Object>]) -> Vec<Seen> {
+    if scenario.spec.verdict != ExpectedVerdict::ByBudget {
+        return Vec::new();
+    }
+    let aim = |set: &Arc<Object>| {
+        let owns = |pod: &&Arc<Object>| {
+            pod.meta.owner_references.iter().flatten().any(|owner| Some(&owner.uid) == set.meta.uid.as_ref())
+        };
+        let ready: Vec<bool> = pods.iter().filter(owns).map(|pod| pod.is_true("Ready")).collect();
+        set_aim(&set.meta, set.at("spec.replicas")?.as_u64()?, &ready)
+    };
+    kubernetes.objects("statefulsets").iter().filter_map(aim).collect()
+}
+
+/// While one of its pods is not `ready` a set may wait for that one, which is an aim itself.
+fn set_aim(meta: &ObjectMeta, replicas: u64, ready: &[bool]) -> Option<Seen> {
+    let lacks = (ready.len() as u64) < replicas && !ready.contains(&false) && meta.deletion_timestamp.is_none();
+    let what = format!("statefulset {}/{}", meta.namespace.as_ref()?, meta.name.as_ref()?);
+    lacks.then(|| (what, format!("{replicas}/{replicas}"), format!("{}/{replicas}", ready.len()), PODS_CONVERGE))
 }
 
 /// Whether a pod wants a disk that one node at a time may have, and another has it: it waits for as long as that one's pod stays. Or one
@@ -223,6 +246,16 @@ mod tests {
         ] {
             let want = want.map(|(wanted, is)| (wanted.to_owned(), is.to_owned()));
             assert_eq!(aim_of(status.clone(), meta), want, "{status}");
+        }
+    }
+
+    #[test]
+    fn a_set_owes_the_pods_that_it_has_not_made() {
+        let meta = serde_json::from_value(json!({ "namespace": "default", "name": "masters" })).unwrap();
+        let rows: [(&[bool], _); 4] =
+            [(&[], Some("0/2")), (&[true], Some("1/2")), (&[false], None), (&[true, true], None)];
+        for (ready, want) in rows {
+            assert_eq!(set_aim(&meta, 2, ready).map(|(_, _, is, _)| is).as_deref(), want, "{ready:?}");
         }
     }
 
