@@ -79,7 +79,9 @@ impl<K: RuntimeKind> Controller<K> {
             self.update_phases(key, b).await?;
         }
         self.update_dataset(key, |status| {
-            if ![DatasetPhase::Updating, health.dataset].contains(&status.phase) {
+            // `Updating` is left for `remount` to end, which a round that fails here does not get to.
+            let updating = status.phase == DatasetPhase::Updating && health.dataset != DatasetPhase::Failed;
+            if !updating && status.phase != health.dataset {
                 status.phase = health.dataset;
                 conditions::of_dataset(&mut status.conditions, health.dataset);
             }
