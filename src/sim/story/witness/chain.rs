@@ -16,6 +16,7 @@ use crate::kube::store::Store;
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::kubernetes::{Component, Kubernetes, Node};
 use crate::sim::scenario::target::Role;
+use crate::world::lab::Lab;
 
 /// A lease may be renewed so much later than it should.
 const LATE: Duration = Duration::from_secs(2);
@@ -30,12 +31,15 @@ pub(super) struct Chain {
     leases: BTreeMap<String, (u64, SimTime)>,
     /// Answers of the API server that had been spoiled at the last look.
     spoiled: u64,
+    /// The same of lookups, where controllers run. A kubelet beside them keeps its connection, and its lease shows nothing.
+    misled: u64,
 }
 
 impl Chain {
     /// Why whoever writes the rows cannot know better now.
     pub fn broken(
         &mut self,
+        lab: &Lab,
         cluster: &Cluster,
         kubernetes: &Kubernetes,
         flavor: Flavor,
@@ -49,12 +53,16 @@ impl Chain {
         });
         let hits = kubernetes.server.troubles.hits_of(|_, _| true);
         let spoiled = std::mem::replace(&mut self.spoiled, hits) != hits;
+        let hosts = writer(kubernetes, flavor).map(|node| node.machine.id.host).into_iter();
+        let lookups: u64 = hosts.chain([kubernetes.plane_host.0]).map(|host| lab.world.dns_affected(host)).sum();
+        let misled = std::mem::replace(&mut self.misled, lookups) < lookups;
         unasked(cluster)
             .or_else(|| missing(cluster, &NEEDED))
             .or_else(|| spoiled.then(|| "the API server answers badly".into()))
             .or_else(|| unwritten(kubernetes, flavor, &silent))
             .or_else(|| kubernetes.keeps_fluid_waiting().then(|| "nobody answers Fluid".into()))
             .or_else(|| unmissed.map(|node| format!("{node} is silent and not missed yet")))
+            .or_else(|| misled.then(|| "the controllers' lookups go wrong".into()))
     }
 
     /// Whether a node's lease is renewed as often as it should be.
@@ -112,11 +120,17 @@ pub(super) fn failed_plane(kubernetes: &Kubernetes, ways: &[ApiFailure]) -> u64 
     kubernetes.server.troubles.hits_of(|whom, how| *whom == kubernetes.plane_host.1 && ways.contains(&how))
 }
 
+/// The node on which the rows' controller runs.
+fn writer(kubernetes: &Kubernetes, flavor: Flavor) -> Option<&Node> {
+    let controller = runtime_controller(flavor);
+    let own = |pod: &str| pod.strip_prefix(controller.as_str()).is_some_and(|rest| rest.starts_with('-'));
+    kubernetes.running(own, |_| true).map(|(node, _)| node)
+}
+
 /// Nobody writes the rows while their controller is away: its pod tolerates every taint and stays on a node that is dead.
 fn unwritten(kubernetes: &Kubernetes, flavor: Flavor, silent: &[&str]) -> Option<String> {
     let controller = runtime_controller(flavor);
-    let own = |pod: &str| pod.strip_prefix(controller.as_str()).is_some_and(|rest| rest.starts_with('-'));
-    let Some((node, _)) = kubernetes.running(own, |_| true) else { return Some(format!("no {controller} runs")) };
+    let Some(node) = writer(kubernetes, flavor) else { return Some(format!("no {controller} runs")) };
     let name = node.machine.id.node.as_str();
     silent.contains(&name).then(|| format!("{controller} is on {name}, which is silent"))
 }

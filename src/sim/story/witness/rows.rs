@@ -158,7 +158,7 @@ impl Rows {
     fn signs(&mut self, scene: Scene<'_>) -> Signs {
         let Scene { kubernetes, scenario, now, .. } = scene;
         let truth = self.truth(scene);
-        let blind = self.chain.broken(scene.cluster, kubernetes, scenario.runtime.flavor(), now);
+        let blind = self.chain.broken(scene.lab, scene.cluster, kubernetes, scenario.runtime.flavor(), now);
         Signs { revision: kubernetes.server.look(Store::decisive_revision), truth, blind }
     }
 
