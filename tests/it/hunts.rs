@@ -85,6 +85,23 @@ fn the_shortest_hunt_catches_a_canary_and_runs_its_seed_without_one() {
 }
 
 #[test]
+fn the_budget_excuses_no_pod_that_its_set_never_makes_again() {
+    let whole = include_str!("../../scenarios/goosefs-leader-crash.yaml");
+    let story = &whole[whole.find("under_stores:").expect("an under-store")..];
+    // The set lets go of a pod with other labels, and cannot make another of its name.
+    let own = "\
+under_stores: [{url: 'https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/', files: [{path: a, size: 9}]}]
+kubernetes: {fluid: goosefs}
+workload: {clients: 0}
+verdict: by_budget
+steps: [{run: kubectl label pod hbase-master-1 role=other --overwrite}]
+";
+    let run = stormglass(&["run", &variant("disowned", &[(story, own)]), "--seed", "0", "--quiet"]);
+    let told = "NotConverged: statefulset default/hbase-master is `2/3` and should be `3/3`";
+    assert!(!run.status.success() && text(&run.stdout).contains(told), "{run:?}");
+}
+
+#[test]
 fn a_hunt_ends_with_the_failure_that_it_was_to_end_with() {
     let dir = tempfile::tempdir().expect("a folder");
     let folder = dir.path().to_string_lossy();

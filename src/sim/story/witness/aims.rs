@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::chain::failed_plane;
 use crate::base::SimTime;
 use crate::kube::apiserver::ApiFailure;
+use crate::kube::controllers::meta::controlled_by;
 use crate::kube::fluid::api::Mount;
 use crate::kube::fluid::probe::PodRef;
 use crate::kube::store::Object;
@@ -95,9 +96,7 @@ fn unmade(kubernetes: &Kubernetes, scenario: &Scenario, pods: &[Arc<Object>]) ->
         return Vec::new();
     }
     let aim = |set: &Arc<Object>| {
-        let owns = |pod: &&Arc<Object>| {
-            pod.meta.owner_references.iter().flatten().any(|owner| Some(&owner.uid) == set.meta.uid.as_ref())
-        };
+        let owns = |pod: &&Arc<Object>| controlled_by(&pod.meta, &set.meta);
         let ready: Vec<bool> = pods.iter().filter(owns).map(|pod| pod.is_true("Ready")).collect();
         set_aim(&set.meta, set.at("spec.replicas")?.as_u64()?, &ready)
     };

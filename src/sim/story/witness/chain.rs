@@ -53,13 +53,15 @@ impl Chain {
         });
         let hits = kubernetes.server.troubles.hits_of(|_, _| true);
         let spoiled = std::mem::replace(&mut self.spoiled, hits) != hits;
-        let hosts = writer(kubernetes, flavor).map(|node| node.machine.id.host).into_iter();
+        let controller = runtime_controller(flavor);
+        let writer = writer(kubernetes, &controller);
+        let hosts = writer.map(|node| node.machine.id.host).into_iter();
         let lookups: u64 = hosts.chain([kubernetes.plane_host.0]).map(|host| lab.world.dns_affected(host)).sum();
         let misled = std::mem::replace(&mut self.misled, lookups) < lookups;
         unasked(cluster)
             .or_else(|| missing(cluster, &NEEDED))
             .or_else(|| spoiled.then(|| "the API server answers badly".into()))
-            .or_else(|| unwritten(kubernetes, flavor, &silent))
+            .or_else(|| unwritten(&controller, writer, &silent))
             .or_else(|| kubernetes.keeps_fluid_waiting().then(|| "nobody answers Fluid".into()))
             .or_else(|| unmissed.map(|node| format!("{node} is silent and not missed yet")))
             .or_else(|| misled.then(|| "the controllers' lookups go wrong".into()))
@@ -121,16 +123,14 @@ pub(super) fn failed_plane(kubernetes: &Kubernetes, ways: &[ApiFailure]) -> u64 
 }
 
 /// The node on which the rows' controller runs.
-fn writer(kubernetes: &Kubernetes, flavor: Flavor) -> Option<&Node> {
-    let controller = runtime_controller(flavor);
-    let own = |pod: &str| pod.strip_prefix(controller.as_str()).is_some_and(|rest| rest.starts_with('-'));
+fn writer<'k>(kubernetes: &'k Kubernetes, controller: &str) -> Option<&'k Node> {
+    let own = |pod: &str| pod.strip_prefix(controller).is_some_and(|rest| rest.starts_with('-'));
     kubernetes.running(own, |_| true).map(|(node, _)| node)
 }
 
 /// Nobody writes the rows while their controller is away: its pod tolerates every taint and stays on a node that is dead.
-fn unwritten(kubernetes: &Kubernetes, flavor: Flavor, silent: &[&str]) -> Option<String> {
-    let controller = runtime_controller(flavor);
-    let Some(node) = writer(kubernetes, flavor) else { return Some(format!("no {controller} runs")) };
+fn unwritten(controller: &str, writer: Option<&Node>, silent: &[&str]) -> Option<String> {
+    let Some(node) = writer else { return Some(format!("no {controller} runs")) };
     let name = node.machine.id.node.as_str();
     silent.contains(&name).then(|| format!("{controller} is on {name}, which is silent"))
 }
