@@ -20,6 +20,9 @@ jobs:
       CARGO_INCREMENTAL: "0"
     steps:
       - uses: actions/checkout@v4
+        with:
+          # .ci/released-scenarios reads the commit of the release.
+          fetch-depth: 0
       - uses: actions/cache@v4
         with:
           path: |
