@@ -14,9 +14,11 @@ steps:
   - wait: 10s
   - run: tachyon tfs mkdir /before
   - run: tachyon format
+  - expect: {output: {contains: [stop all masters first]}}
   - kill: masters
   - run: tachyon format
   - run: {command: TACHYON_MASTER_ADDRESS=cluster05 && tachyon-start.sh master, on: master/0}
+  - expect: {output: {contains: [Could not create ServerSocket]}}
   - run: {command: TACHYON_MASTER_ADDRESS=tachyon-master-0 && tachyon-start.sh master, on: master/0}
   - run: {command: TACHYON_MASTER_ADDRESS=tachyon-master-1 && tachyon-start.sh master, on: master/1}
   - expect: {leader: present, within: 30s}

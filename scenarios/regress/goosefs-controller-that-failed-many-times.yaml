@@ -2,7 +2,7 @@
 name: goosefs-controller-that-failed-many-times
 about: >-
   Found by a storm. A master's pod cannot be made again, and each change of the other pods is one more failure that doubles the controller's
-  wait. That wait must stay within what the bounds of liveness allow for.
+  wait. It reaches client-go's 1,000 s: the upstream hazard `controller-backoff`.
 
 nodes: [node-a, node-b, node-c]
 kubernetes: {fluid: goosefs}
@@ -27,4 +27,4 @@ steps:
   - run: kubectl label pod hbase-master-0 seen6=yes
   - wait: 150s
   - run: kubectl get pod
-  - expect: {output: {contains: [hbase-master-2]}}
+  - expect: {output: {lacks: [hbase-master-2]}}

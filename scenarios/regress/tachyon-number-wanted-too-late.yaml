@@ -35,7 +35,7 @@ steps:
   # Master 1 has claimed number 2 by now, and has yet to see that it is too late.
   - kill: tachyon-master-2
   - thaw: tachyon-master-0
-  - run: {command: tachyon tfs mkdir /lost, on: tachyon-master-0, name: made}
+  - run: {command: tachyon tfs mkdir /lost || true, on: tachyon-master-0, name: made}
   - run: {command: tachyon tfs ls /, on: tachyon-master-0, name: then}
   - wait: 10s
   - restart: tachyon-master-2

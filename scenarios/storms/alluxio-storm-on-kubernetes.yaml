@@ -22,13 +22,14 @@ under_stores:
       - {path: old/2.4.12/CHANGES.md, size: 7000}
       - {path: old/2.4.13/CHANGES.md, size: 8000}
 
-# Applications that read. What they write would be in the workers alone, which users restart here and scale in.
-workload: {clients: 2, programs: [copies], mix: {mkdir: 0, create: 0, rename: 0, delete: 0, list: 2, stat: 3, read: 6}}
+# Small files: what is not persisted cannot be evicted.
+workload: {clients: 2, programs: [copies], file_size: {min: 0, max: 8Ki}}
 
 steps:
   - run: kubectl create -f runtime-with-a-small-cache.yaml
   - run: kubectl create -f dataset.yaml
 storm:
+  coverage: {runs: 95, files: 95, operations: 95}
   for: 120s
   commands:
     - kubectl rollout restart statefulset hbase-master

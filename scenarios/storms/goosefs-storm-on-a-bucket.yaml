@@ -25,6 +25,13 @@ manifests:
                 valueFrom: {secretKeyRef: {name: access-key, key: fs.oss.accessKeyId}}
               - name: fs.oss.accessKeySecret
                 valueFrom: {secretKeyRef: {name: access-key, key: fs.oss.accessKeySecret}}
+          - mountPoint: oss://stormglass-archive/2021
+            name: archive
+            readOnly: true
+            options:
+              fs.oss.endpoint: oss-cn-hangzhou-internal.aliyuncs.com
+              fs.oss.accessKeyId: made-up-archive-id
+              fs.oss.accessKeySecret: made-up-archive-key
   - inline: |
       apiVersion: data.fluid.io/v1alpha1
       kind: GooseFSRuntime
@@ -34,6 +41,11 @@ manifests:
         replicas: 3
         tieredstore:
           levels:
+            - mediumtype: SSD
+              path: /mnt/ssd1,/mnt/ssd2
+              quota: 1G
+              high: "0.9"
+              low: "0.7"
             - mediumtype: HDD
               path: /mnt/disk1
               quota: 2G
@@ -53,10 +65,13 @@ under_stores:
       - {path: docs/book/intro.html, size: 90000}
       - {path: old/2.4.12/CHANGES.md, size: 7000}
       - {path: old/2.4.13/CHANGES.md, size: 8000}
+  - url: oss://stormglass-archive/2021/
+    endpoint: oss-cn-hangzhou-internal.aliyuncs.com
+    credentials: {keys: {id: made-up-archive-id, secret: made-up-archive-key}}
+    files:
+      - {path: CHANGES.md, size: 21000}
+      - {path: notes/april.txt, size: 3000}
 
 workload: {root: /data/work}
 storm:
-  # All but `delete_pod`: masters that lost their journals begin without mounts, what clients write at that place in the meantime keeps
-  # Fluid from mounting there again, and somebody has to move it away.
-  faults: [kill, power_loss, terminate, freeze, partition, hold, degrade, reset_connections, connect_fails, dns, store_fails, disk_full,
-    disk_error, disk_stall, bit_rot, clock_jump, out_of_memory]
+  coverage: {runs: 95, files: 95, operations: 95}

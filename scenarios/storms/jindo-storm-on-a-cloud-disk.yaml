@@ -24,13 +24,14 @@ under_stores:
       - {path: docs/index.html, size: 12000}
       - {path: docs/book/intro.html, size: 90000}
 
-# Applications that read.
-workload: {clients: 2, programs: [copies], mix: {mkdir: 0, create: 0, rename: 0, delete: 0, list: 2, stat: 3, read: 6}}
+# Small files: what is not persisted cannot be evicted.
+workload: {clients: 2, programs: [copies], file_size: {min: 0, max: 8Ki}}
 
 steps:
   - run: kubectl create -f secret.yaml -f pvc.yaml -f dataset-with-a-small-cache.yaml -f pod.yaml
   - wait: 40s
 storm:
+  coverage: {runs: 95, files: 95, operations: 95}
   for: 120s
   sessions:
     - [kubectl delete -f pod.yaml --wait=false, kubectl create -f pod.yaml, kubectl exec nginx -- ls /data]

@@ -2,7 +2,7 @@
 name: tachyon-storm
 about: >-
   Whatever the seed brings, upon a Tachyon whose masters share a journal, upon the HDFS that keeps it and upon the ZooKeeper that
-  says who writes it. While one master reaches the journal it serves, and it loses nothing in any case.
+  says who writes it. While one master reaches the journal it serves, and it loses only files whose every copy the faults destroy.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: ../manifests/tachyon/tachyon-env-three-zookeepers.sh}
@@ -14,4 +14,17 @@ under_stores:
       - {path: logs/old/2013.txt, size: 9000}
       - {path: words.txt, size: 120000}
 
-storm: {}
+workload:
+  final_checks:
+    - run: tachyon tfs mkdir /final/a && tachyon tfs touch /final/a/empty && tachyon tfs mv /final/a /final/b
+    - {run: tachyon tfs lsr /final, contains: [/final/b/empty], lacks: [/final/a]}
+    - run: tachyon tfs rm /final/b/empty && tachyon tfs rmr /final
+    - {run: tachyon tfs ls /, lacks: [/final]}
+    - run: tachyon loadufs /final hdfs://cluster04:9000/data/logs/old/ && tachyon tfs load /final/2013.txt
+    - {run: tachyon tfs du /final, contains: ["9000"]}
+    - {run: tachyon tfs location /final/2013.txt, contains: [tachyon-worker-]}
+    - {run: tachyon tfs leader, contains: [tachyon-master-]}
+    - {run: tachyon format || echo refused, contains: [refused]}
+
+storm:
+  coverage: {runs: 95, files: 95, operations: 95}

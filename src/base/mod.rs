@@ -2,6 +2,7 @@
 
 pub mod planted;
 pub mod points;
+pub mod thresholds;
 
 pub use points::{always, reachable, sometimes};
 pub use stormglass_lab::base::*;

@@ -33,9 +33,9 @@ pub struct Args {
     /// Scenario files, names of some in `scenarios/`, or folders with some.
     #[arg(required = true, value_name = "SCENARIO")]
     scenarios: Vec<String>,
-    /// The seed.
-    #[arg(long, value_name = "N", default_value = "0", conflicts_with = "seeds")]
-    seed: Seed,
+    /// The seed; the scenario's own, or 0, if not given.
+    #[arg(long, value_name = "N", conflicts_with = "seeds")]
+    seed: Option<Seed>,
     /// A range of seeds: A..B without B, A..=B with it.
     #[arg(long, value_name = "A..B")]
     seeds: Option<Seeds>,
@@ -67,12 +67,12 @@ pub fn run(args: &Args) -> u8 {
     if !run::available(args.engine) {
         return BAD_INPUT;
     }
-    let seeds = args.seeds.unwrap_or(Seeds::one(args.seed));
-    let bar = run::bar(seeds.all().len() * scenarios.len(), args.quiet);
+    let bar = run::bar(args.seeds.map_or(1, |seeds| seeds.all().len()) * scenarios.len(), args.quiet);
     let limit = Duration::from_secs(args.patience);
     let jobs = args.jobs.unwrap_or_else(os::cores);
     let mut differ: Vec<Outcome> = Vec::new();
     for scenario in &scenarios {
+        let seeds = args.seeds.unwrap_or(Seeds::one(args.seed.or(scenario.spec.seed).unwrap_or_default()));
         let mut all: Vec<Checked> = Vec::new();
         os::each(
             seeds.all(),

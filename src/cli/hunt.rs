@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::children::{self, Trial};
 use super::failures::Failures;
 use super::os;
+use super::results::{FailOn, Logged, Results};
 use super::run::Format;
 use super::seeds::Seeds;
 use super::shard::Shard;
@@ -22,7 +23,8 @@ use crate::base::Seed;
 use crate::base::planted::Bug;
 use crate::hunt::campaign::{Campaign, Record};
 use crate::hunt::canary;
-use crate::report::{campaign, ci, run as report};
+use crate::hunt::totals::Sum;
+use crate::report::run as report;
 use crate::sim::outcome::Outcome;
 use crate::sim::scenario::{Scenario, Span, planted};
 use crate::trace::{Digest, Rolling};
@@ -76,6 +78,9 @@ pub struct Args {
     /// Folder for failures and for the log of the hunt.
     #[arg(long, value_name = "DIR", default_value = "failures")]
     failures: PathBuf,
+    /// Count this verdict as a failure under `by_budget`.
+    #[arg(long, value_enum, value_name = "VERDICT")]
+    fail_on: Option<FailOn>,
     /// Real seconds after which one run is killed and counts as over budget.
     #[arg(long, value_name = "SECONDS", default_value_t = 120)]
     patience: u64,
@@ -98,6 +103,10 @@ struct Plan {
     /// Of what the scenarios say and of the program: what another one found is not taken over.
     #[serde(default)]
     digest: Option<Digest>,
+    #[serde(default)]
+    shard: Option<Shard>,
+    #[serde(default)]
+    fail_on: Option<FailOn>,
 }
 
 /// One line of the log.
@@ -110,7 +119,7 @@ enum Line {
         /// Milliseconds of real time since the hunt began, pauses left out.
         at: u64,
         #[serde(flatten)]
-        record: Record,
+        record: Box<Logged>,
     },
     End {},
 }
@@ -179,18 +188,19 @@ pub fn run(args: &Args) -> u8 {
             return BAD_INPUT;
         }
     };
-    let mut campaign = Campaign::default();
-    done.iter().for_each(|(_, record)| campaign.add(record));
+    let mut results = Results::default();
+    done.iter().for_each(|(_, run)| results.add(run));
+    let campaign = &results.campaign;
     if !done.is_empty() && !args.quiet {
         os::err(&format!("goes on after {} runs of {}\n", campaign.runs, log.display()));
     }
     // Canaries have numbers of their own.
-    let numbers: BTreeSet<(u64, bool)> = done.iter().map(|(number, record)| (*number, record.canary)).collect();
+    let numbers: BTreeSet<(u64, bool)> = done.iter().map(|(number, run)| (*number, run.record.canary)).collect();
     let begun = os::now();
     let spent = || before + begun.elapsed();
     let lasting = args.lasting.or((args.seeds.is_none() && args.until_failures.is_none()).then_some(USUAL));
     let enough = |campaign: &Campaign| args.until_failures.is_some_and(|most| campaign.failed() >= most.max(1));
-    let (stop, full) = (AtomicBool::new(enough(&campaign)), plan.seeds.map(|seeds| seeds * scenarios.len() as u64));
+    let (stop, full) = (AtomicBool::new(enough(campaign)), plan.seeds.map(|seeds| seeds * scenarios.len() as u64));
     let interrupted = os::interrupts();
     let more = |number: &u64| {
         let late = lasting.is_some_and(|lasting| spent() >= lasting.0);
@@ -212,20 +222,23 @@ pub fn run(args: &Args) -> u8 {
     os::each(
         work,
         args.jobs.unwrap_or_else(os::cores),
-        |next| (next.run(limit), next),
+        |next| (FailOn::apply(args.fail_on, next.run(limit)), next),
         |(outcome, next)| {
             let canary = args.plant.is_none() && next.plant.is_some();
             let record = Record::of(&next.scenario.path, &outcome, canary);
-            campaign.add(&record);
+            let minimum = next.scenario.spec.storm.as_ref().map(|storm| storm.coverage).unwrap_or_default();
+            let run = Logged { record, coverage: Some(Sum::of(&outcome, minimum)) };
+            results.add(&run);
+            let campaign = &results.campaign;
             caught.store(campaign.canaries.1 > 0, Ordering::Relaxed);
-            if enough(&campaign) {
+            if enough(campaign) {
                 // Before its folder is written, for that takes longer than many a run.
                 stop.store(true, Ordering::Relaxed);
             }
             if args.format == Format::Json {
-                os::json(&record);
+                os::json(&run);
             }
-            if let Some(name) = record.failure.as_ref().filter(|_| !canary) {
+            if let Some(name) = run.record.failure.as_ref().filter(|_| !canary) {
                 if let Err(error) = failures.keep(name, (next.scenario, next.seed, next.plant), &outcome) {
                     let place = folder.join(name);
                     bar.suspend(|| os::lost(&place.to_string_lossy(), &error));
@@ -236,7 +249,7 @@ pub fn run(args: &Args) -> u8 {
                 }
             }
             let at = spent().as_millis() as u64;
-            if let Err(error) = append(&log, &Line::Run { number: next.number, at, record }) {
+            if let Err(error) = append(&log, &Line::Run { number: next.number, at, record: Box::new(run) }) {
                 bar.suspend(|| os::lost(&log.display().to_string(), &error));
             }
             let done = if full.is_some() { campaign.runs } else { spent().as_secs() };
@@ -249,14 +262,7 @@ pub fn run(args: &Args) -> u8 {
         // Nothing is left to go on with.
         let _ = append(&log, &Line::End {});
     }
-    let folder = folder.to_string_lossy();
-    match args.format {
-        Format::Text => os::painted(&campaign::summary(&campaign, spent(), &folder, os::out_paint())),
-        Format::Json => {}
-        Format::Junit => os::out(&ci::junit(&ci::Case::all_of(&campaign, &folder, &os::program()))),
-        Format::Markdown => os::out(&ci::markdown_of(&campaign, &folder, &os::program())),
-    }
-    campaign.exit_code()
+    results.conclude(args.format, spent(), &folder.to_string_lossy())
 }
 
 /// What is hunted in.
@@ -276,7 +282,7 @@ pub fn storms() -> Option<Vec<Scenario>> {
 }
 
 /// The plan, the runs that were done before, and how long they took.
-type Begun = (Plan, Vec<(u64, Record)>, Duration);
+type Begun = (Plan, Vec<(u64, Logged)>, Duration);
 
 /// Of all that a run follows from, but its seed.
 fn digest(scenarios: &[Scenario]) -> Digest {
@@ -300,6 +306,8 @@ fn begin(args: &Args, scenarios: &[Scenario], folder: &Path) -> Result<Begun, St
         seeds: args.seeds.map(|seeds| seeds.all().len() as u64),
         plant: args.plant.map(|bug| bug.name().to_owned()),
         digest: Some(digest(scenarios)),
+        shard: args.shard,
+        fail_on: args.fail_on,
     };
     if let Some((old, done, spent)) = unfinished(log) {
         // Who names no seed means those of before.
@@ -314,9 +322,22 @@ fn begin(args: &Args, scenarios: &[Scenario], folder: &Path) -> Result<Begun, St
 }
 
 /// The runs of the last hunt of a log, with their numbers, and how long they took.
-pub fn logged(log: &Path) -> Option<(Vec<(u64, Record)>, Duration)> {
-    let (_, runs, spent) = last(log)?.0;
-    Some((runs, spent))
+pub fn logged(log: &Path) -> Option<Part> {
+    let ((plan, runs, spent), ended) = last(log)?;
+    // Logs of older releases do not name their shard.
+    let shard = plan.shard.or_else(|| Shard::of_folder(log.parent()?.file_name()?.to_str()?));
+    let runs = runs.into_iter().map(|(_, run)| run).collect();
+    Some(Part { runs, spent, shard, seeds: plan.seeds.map(|count| (plan.base, count)), ended })
+}
+
+/// A hunt or one of its shards, as its log has it.
+pub struct Part {
+    pub runs: Vec<Logged>,
+    pub spent: Duration,
+    pub shard: Option<Shard>,
+    /// The first seed and how many, if it was given a range.
+    pub seeds: Option<(Seed, u64)>,
+    pub ended: bool,
 }
 
 /// The last hunt of a log, if it did not end.
@@ -332,7 +353,7 @@ fn last(log: &Path) -> Option<(Begun, bool)> {
         match (line, &mut last) {
             (Line::Hunt(plan), _) => last = Some(((plan, Vec::new(), Duration::ZERO), false)),
             (Line::Run { number, at, record }, Some(((_, done, spent), _))) => {
-                done.push((number, record));
+                done.push((number, *record));
                 *spent = Duration::from_millis(at);
             }
             (Line::End {}, Some((_, ended))) => *ended = true,

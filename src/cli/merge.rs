@@ -1,16 +1,17 @@
 //! `stormglass merge`: what several machines found, as one hunt.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::hunt::{LOG, logged};
+use super::results::{FailOn, Logged, Results};
 use super::run::Format;
 use super::{BAD_INPUT, failures, os, store};
-use crate::hunt::campaign::Campaign;
-use crate::report::{campaign, ci};
+use crate::oracle::Verdict;
 
 const EXAMPLES: &str = "\
-Each folder is that of a hunt, or holds the folders of its parts. A run that several of them have counts once, and of each way to fail the smallest example is kept. The exit code is that of a hunt; see `stormglass --help`.
+Each folder is that of a hunt, or holds the folders of its parts. A run that several of them have counts once, and of each way to fail the smallest example is kept. A missing shard, or one that did not finish its seeds, makes the result vacuous. The exit code is that of a hunt; see `stormglass --help`.
 
 Examples:
   stormglass merge failures
@@ -26,6 +27,9 @@ pub struct Args {
     /// Folder for the failures of all of them; without it they stay where they are.
     #[arg(long, value_name = "DIR")]
     into: Option<PathBuf>,
+    /// Exit with the code of this verdict if a run ended with it.
+    #[arg(long, value_enum, value_name = "VERDICT")]
+    fail_on: Option<FailOn>,
     /// How the summary is printed.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
@@ -44,18 +48,34 @@ pub fn run(args: &Args) -> u8 {
             Err(why) => return refuse(format!("{}: {why}", folder.display())),
         }
     }
-    let (mut records, mut took) = (Vec::new(), Duration::ZERO);
+    let (mut records, mut took) = (Vec::<Logged>::new(), Duration::ZERO);
+    let (mut results, mut shards) = (Results::default(), BTreeSet::new());
     for hunt in &hunts {
-        let Some((runs, spent)) = logged(&hunt.join(LOG)) else {
+        let Some(part) = logged(&hunt.join(LOG)) else {
             return refuse(format!("{}: there is no hunt in it", hunt.join(LOG).display()));
         };
-        records.extend(runs.into_iter().map(|(_, record)| record));
-        took = took.max(spent);
+        if part.seeds.is_some() && !part.ended {
+            results
+                .totals
+                .gaps
+                .insert(format!("{} did not finish its seeds; run its hunt again to resume it", hunt.display()));
+        }
+        shards.extend(part.shard.map(|shard| (part.seeds, shard)));
+        records.extend(part.runs);
+        took = took.max(part.spent);
     }
-    records.sort_by(|a, b| (&a.scenario, a.seed, a.canary).cmp(&(&b.scenario, b.seed, b.canary)));
-    records.dedup_by(|a, b| (&a.scenario, a.seed, a.canary) == (&b.scenario, b.seed, b.canary));
-    let mut campaign = Campaign::default();
-    records.iter().for_each(|record| campaign.add(record));
+    let firsts: BTreeSet<_> = shards.iter().filter_map(|(seeds, shard)| Some((*seeds, shard.all().next()?))).collect();
+    for (seeds, first) in firsts {
+        let missing = first.all().filter(|shard| !shards.contains(&(seeds, *shard)));
+        results
+            .totals
+            .gaps
+            .extend(missing.map(|shard| format!("{} is missing; run it, or name its folder too", shard.folder())));
+    }
+    let key = |run: &Logged| (run.record.scenario.clone(), run.record.seed, run.record.canary);
+    records.sort_by_cached_key(key);
+    records.dedup_by_key(|run| key(run));
+    records.iter().for_each(|run| results.add(run));
     if let Some(into) = &args.into {
         for hunt in hunts.iter().filter(|hunt| *hunt != into) {
             if let Err(error) = failures::join(hunt, into) {
@@ -65,13 +85,14 @@ pub fn run(args: &Args) -> u8 {
     }
     let folder = args.into.as_ref().or(args.folders.first()).map(|folder| folder.to_string_lossy().into_owned());
     let folder = folder.unwrap_or_default();
-    match args.format {
-        Format::Text => os::painted(&campaign::summary(&campaign, took, &folder, os::out_paint())),
-        Format::Json => records.iter().for_each(os::json),
-        Format::Junit => os::out(&ci::junit(&ci::Case::all_of(&campaign, &folder, &os::program()))),
-        Format::Markdown => os::out(&ci::markdown(&ci::Case::all_of(&campaign, &folder, &os::program()))),
+    if args.format == Format::Json {
+        records.iter().for_each(os::json);
     }
-    campaign.exit_code()
+    let lost = args.fail_on == Some(FailOn::DataLoss) && results.campaign.verdicts.contains_key(&Verdict::DataLoss);
+    match results.conclude(args.format, took, &folder) {
+        0 if lost => Verdict::DataLoss.exit_code(),
+        code => code,
+    }
 }
 
 /// The hunts in a folder: its own, or those of its parts.

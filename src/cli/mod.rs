@@ -17,6 +17,7 @@ mod progress;
 
 mod children;
 
+mod results;
 mod run;
 
 mod sweep;
@@ -76,6 +77,7 @@ Exit codes:
   17  skipped: the engine cannot do a fault of the scenario, and nothing else went wrong
   18  disagreement: engines do not agree on a scenario
   19  unwritten: output that was asked for could not be written
+  20  data loss: the faults destroyed every copy that the configuration keeps
 
 Examples:
   stormglass list
@@ -176,7 +178,7 @@ mod tests {
 
     #[test]
     fn help_names_every_exit_code() {
-        for verdict in Verdict::ALL {
+        for verdict in Verdict::BY_SEVERITY {
             let line = format!("\n  {:>2}  {verdict}", verdict.exit_code());
             assert!(EXIT_CODES.contains(&line), "{line}");
         }

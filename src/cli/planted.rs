@@ -21,7 +21,7 @@ use crate::report::table::{render, table};
 use crate::sim::scenario::{Scenario, Span, planted};
 
 const EXAMPLES: &str = "\
-Plants one bug after the other and runs the storms that come with the program until enough of them have failed; then it makes the smallest of those as small as it can. A hunt that finds no planted bug says little when it finds no other. The exit code is 0 if all of them were found, else 13.
+Plants one bug after the other and runs the storms that come with the program until enough of them have failed; then it makes the smallest of those as small as it can. A failure counts only if the same seed passes without the bug. A hunt that finds no planted bug says little when it finds no other. The exit code is 0 if all of them were found, else 13.
 
 Examples:
   stormglass planted
@@ -144,7 +144,9 @@ fn hunted(
         args.jobs.unwrap_or_else(os::cores),
         |next| {
             let outcome = next.run(limit);
-            let failure = signature(&outcome);
+            // A run that was cut short shows nothing, and neither does a seed that fails without the bug.
+            let control = || Next { plant: None, ..next }.run(limit).as_declared();
+            let failure = signature(&outcome).filter(|_| outcome.verdict != Verdict::OverBudget && control());
             found.fetch_add(u64::from(failure.is_some()), Ordering::Relaxed);
             (outcome, failure, next)
         },

@@ -13,6 +13,7 @@ use super::failures::Failures;
 use super::live::Live;
 use super::os;
 use super::progress::Lines;
+use super::results::FailOn;
 use super::seeds::Seeds;
 use super::shell::moved;
 use super::{BAD_INPUT, children, scenario, store, sweep};
@@ -76,6 +77,9 @@ pub struct Args {
     /// Folder for failures: one for each way to fail, with a page, and a scenario that shows it again.
     #[arg(long, value_name = "DIR")]
     pub failures: Option<PathBuf>,
+    /// Count this verdict as a failure under `by_budget`.
+    #[arg(long, value_enum, value_name = "VERDICT")]
+    pub fail_on: Option<FailOn>,
     /// How outcomes are printed: a report, one line of JSON per run, or as a CI job shows them.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub format: Format,
@@ -177,7 +181,7 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         let mut film = film.clone().map_or_else(|| Box::new(Silent) as Box<dyn Progress>, |film| Box::new(film));
         let trial = Trial { scenario, engine: args.engine, seed };
         let told = guarded(&trial, || sim::run(scenario, options, &mut progress::Both(&mut *progress, &mut *film)));
-        Outcome { plant: args.plant.map(|bug| bug.name().to_owned()), ..told }
+        FailOn::apply(args.fail_on, Outcome { plant: args.plant.map(|bug| bug.name().to_owned()), ..told })
     };
     if let (Some(path), Some(film)) = (&args.report, film)
         && let Err(error) = store::write(path, &page::page(film, &outcome, &os::program()))

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 /// The `place`-th of `of` parts, from 0.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct Shard {
     place: u64,
     of: u64,
@@ -13,6 +13,16 @@ pub struct Shard {
 const MOST: u64 = 100_000;
 
 impl Shard {
+    /// The shard that a folder's name stands for.
+    pub fn of_folder(name: &str) -> Option<Self> {
+        Self::read(&name.strip_prefix("shard-")?.replace("-of-", "/"), &|_| None).ok()
+    }
+
+    /// All shards of the same hunt.
+    pub fn all(self) -> impl Iterator<Item = Self> {
+        (0..self.of.min(MOST)).map(move |place| Self { place, ..self })
+    }
+
     /// Whether a run is in it, by its number.
     pub const fn has(self, number: u64) -> bool {
         number % self.of == self.place

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::children::{self, Trial};
 use super::failures::Failures;
 use super::os::{self, Surroundings};
+use super::results::FailOn;
 use super::run::{Args, Format, bar};
 use crate::base::Seed;
 use crate::hunt::signature::signature;
@@ -43,7 +44,13 @@ pub fn run(scenarios: &[Scenario], args: &Args) -> u8 {
     let plant: Vec<String> = args.plant.iter().flat_map(|bug| ["--plant", bug.name()]).map(str::to_owned).collect();
     let one = |(number, (scenario, seed)): (usize, (&Scenario, Seed))| {
         let trial = Trial { scenario, engine: args.engine, seed };
-        (number, children::run_with(&trial, plant.clone(), None, &Surroundings::default(), limit))
+        (
+            number,
+            FailOn::apply(
+                args.fail_on,
+                children::run_with(&trial, plant.clone(), None, &Surroundings::default(), limit),
+            ),
+        )
     };
     let mut failures = args.failures.as_deref().map(|folder| Failures::new(folder, limit));
     // Those that came before their turn wait for it.

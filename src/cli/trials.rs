@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::children::{self, Trial};
+use super::results::FailOn;
 use super::shell::moved;
 use super::{os, scenario, store};
 use crate::base::Seed;
@@ -76,7 +77,7 @@ impl Trials {
     /// What the plan's failure is called, and its run; says so if it does not fail.
     pub fn failure(&self, named: &str) -> Option<(String, Outcome)> {
         let outcome = self.run(&text::value(&self.plan.spec))?;
-        let wanted = signature(&outcome);
+        let wanted = failure(&outcome);
         if wanted.is_none() {
             os::err(&format!(
                 "error: {named} ends as it declares with seed {}: there is no failure in it\n",
@@ -117,7 +118,7 @@ impl Trials {
     }
 
     fn fails(&self, variant: &Value, wanted: &str) -> bool {
-        self.run(variant).as_ref().and_then(signature).is_some_and(|failure| failure == wanted)
+        self.run(variant).as_ref().and_then(failure).is_some_and(|failure| failure == wanted)
     }
 
     /// What comes of a variant; none if it is no scenario.
@@ -158,4 +159,9 @@ pub fn small(path: &str) -> PathBuf {
 
 fn stem(path: &Path) -> String {
     path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default()
+}
+
+/// The failure signature. Data loss can be shrunk and explained even where `by_budget` accepts it.
+fn failure(outcome: &Outcome) -> Option<String> {
+    signature(&FailOn::apply(Some(FailOn::DataLoss), outcome.clone()))
 }

@@ -19,5 +19,8 @@ pub fn fits(scenario: &Scenario) -> bool {
     let spec = &scenario.spec;
     let stormy = spec.storm.as_ref().is_some_and(|storm| storm.faults.is_empty());
     let standbys = spec.tachyon.is_none() && scenario.runtime.masters() > 1;
-    stormy && standbys && spec.workload == Workload::default() && spec.planted.is_none()
+    stormy
+        && standbys
+        && Workload { final_checks: Vec::new(), ..spec.workload.clone() } == Workload::default()
+        && spec.planted.is_none()
 }

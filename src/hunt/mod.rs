@@ -11,6 +11,8 @@ pub mod explain;
 
 pub mod campaign;
 
+pub(crate) mod totals;
+
 pub mod canary;
 
 pub mod check;

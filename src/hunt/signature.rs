@@ -27,6 +27,7 @@ pub fn signature(outcome: &Outcome) -> Option<String> {
 fn of(violation: &Violation) -> String {
     let fields = serde_json::to_value(violation).unwrap_or_default();
     let telling = TELLING.iter().filter_map(|field| fields.get(field).and_then(Value::as_str)).map(role);
+    let wanted = if let Violation::NotRecovered { wanted, .. } = violation { Some(role(wanted)) } else { None };
     let name = violation.name().chars().fold(String::new(), |mut name, letter| {
         if letter.is_ascii_uppercase() && !name.is_empty() {
             name.push('-');
@@ -34,7 +35,8 @@ fn of(violation: &Violation) -> String {
         name.push(letter.to_ascii_lowercase());
         name
     });
-    let parts: Vec<String> = std::iter::once(name).chain(telling).filter(|part| !part.is_empty()).collect();
+    let parts: Vec<String> =
+        std::iter::once(name).chain(telling).chain(wanted).filter(|part| !part.is_empty()).collect();
     parts.join("-")
 }
 

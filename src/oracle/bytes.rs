@@ -3,15 +3,18 @@
 //!
 //! Bytes are a pure function of (key, version, offset), so the harness compares them and this oracle judges which content
 //! was legal: for a file that a client wrote, what was completed under its inode; for an under-store's file, one of the versions
-//! that were there by the end of the read, and always the same one: masters look at an under-store once and not again, as with
-//! Alluxio's `metadata.sync.interval` of -1, so what was replaced since may be shown for ever. Failed reads promise nothing.
+//! that were there by the end of the read, and always the same one for an inode. Cached blocks of a replaced object may be
+//! served for ever, as with Alluxio's `metadata.sync.interval` of -1. Whether a file can be read at all is checked by S2.
 
 use std::collections::BTreeMap;
 
+use super::coverage::Reason;
+use super::evidence::Run;
 use super::history::{Answer, BytesSeen, Call, Content, Operation, Outcome};
 use super::judge::Finding;
 use super::model::within;
 use super::record::RunRecord;
+use super::tally::{Tally, alone};
 use super::violation::Violation;
 use crate::base::SimTime;
 use crate::stack::wire::InodeId;
@@ -21,7 +24,14 @@ const TELLING: u64 = 8;
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
+    alone(record, tally)
+}
+
+/// The error of a read whose bytes the harness cannot compare.
+pub(crate) const UNKNOWN_CONTENT: &str = "nobody knows the content of this file";
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
     let mut written: BTreeMap<InodeId, Vec<&Content>> = BTreeMap::new();
     for op in &record.history {
         if let Call::Complete { file, content, .. } = &op.call {
@@ -37,6 +47,7 @@ pub fn check(record: &RunRecord) -> Finding {
             continue;
         };
         match bytes {
+            BytesSeen::Failed(error) if error == UNKNOWN_CONTENT => finding.skip(Reason::NoReference),
             BytesSeen::Failed(_) => {}
             BytesSeen::Mismatch { offset, expected, got, zeros, worker } => {
                 finding.check(Some(Violation::WrongBytes {
@@ -58,6 +69,8 @@ pub fn check(record: &RunRecord) -> Finding {
                     }
                 };
                 if legal.is_empty() && !record.under_store.iter().any(|v| v.path == *path) {
+                    // Written in an earlier incarnation: the bytes matched the one content that the harness knows for it.
+                    finding.check(None);
                     continue;
                 }
                 let wrong = (!legal.contains(content)).then(|| Violation::WrongVersion {
@@ -96,7 +109,10 @@ fn births(history: &[Operation]) -> BTreeMap<InodeId, (&str, u64)> {
 fn stale(record: &RunRecord, read: &Operation, birth: Option<(&str, u64)>, opened: SimTime) -> Option<Violation> {
     let (path, made) = birth?;
     // A renamed file may live on elsewhere.
-    let renamed = |op: &Operation| matches!(&op.call, Call::Rename { from, .. } if within(path, from));
+    let renamed = |op: &Operation| {
+        let later = !matches!(op.outcome, Outcome::Acked { index, .. } if index < made || !op.acked_change());
+        later && matches!(&op.call, Call::Rename { from, .. } if within(path, from))
+    };
     if record.history.iter().any(renamed) {
         return None;
     }

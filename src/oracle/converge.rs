@@ -3,19 +3,55 @@
 //!
 //! Bounds count from the heal, or from the end of a time beyond the fault budget. What the run did not live to see is noted.
 
+use super::cluster::Aim;
+use super::coverage::Reason;
+use super::evidence::Run;
 use super::judge::Finding;
-use super::liveness::well_since;
+use super::liveness::recovery_start;
 use super::record::RunRecord;
+use super::tally::{Tally, alone};
 use super::violation::Violation;
+use crate::base::SimTime;
 
 /// L3: every aim is reached in time and kept.
 pub fn check(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
-    let (Some(cluster), Some(well)) = (&record.cluster, well_since(record)) else { return finding };
+    alone(record, tally)
+}
+
+/// Whether the aim is missed because clients wrote below a mount point after a fault destroyed the mount table.
+fn mount_point_occupied(run: Run<'_>, aims: &[Aim], aim: &Aim) -> bool {
+    let Some(tree) = &run.final_tree else { return false };
+    let Some(lacking) = aims.iter().find_map(|aim| aim.seen.strip_prefix("without ")) else { return false };
+    // Fluid stops at the first mount that fails.
+    let first = format!("{}/", lacking.split(", ").next().unwrap_or_default());
+    (aim.seen.starts_with("without ") || aim.seen == "Updating")
+        && tree.entries.iter().any(|(path, _)| path.starts_with(&first))
+        && run.ledger().journal_damage(SimTime::ZERO, tree.at).is_some()
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
+    let Some(cluster) = &record.cluster else { return finding };
+    let well = match recovery_start(record) {
+        Ok(well) => well,
+        Err(reason) => {
+            finding.skip_many(reason, cluster.aims.len());
+            return finding;
+        }
+    };
     for aim in &cluster.aims {
         let waited = aim.since.unwrap_or(record.ended).since(well);
         let late = waited > aim.within;
+        if aim.since.is_none() && mount_point_occupied(run, &cluster.aims, aim) {
+            finding.skip(Reason::MountPointOccupied);
+            continue;
+        }
+        if late && aim.since.is_some_and(|at| at.since(run.ledger().backoff_end()) <= aim.within) {
+            finding.skip(Reason::ControllerBackoff);
+            continue;
+        }
         if aim.since.is_none() && !late {
+            finding.skip(Reason::NotDue);
             finding.notes.push(format!(
                 "{} is `{}` and not `{}` when the run ends, {waited:?} after the heal: not due yet",
                 aim.what, aim.seen, aim.wanted

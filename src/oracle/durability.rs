@@ -4,26 +4,21 @@
 //! made by an acknowledged change after which nothing, acknowledged or unknown, may have removed or replaced them. S1
 //! replays the whole scan besides; this oracle still answers where that search had to give up.
 //!
-//! Bytes too: a file whose completion was acknowledged can be read for as long as it exists. Clients write as Alluxio's
-//! `MUST_CACHE` does: no under-store holds the bytes, and one worker holds the only copy. The worker acknowledged it once it
-//! was durable on its disk, so crashes, power losses, full disks and failing calls are no excuse, nor is a majority that was
-//! missing; a medium that destroyed the copy itself ([`Damage`]) is one, since nothing was promised beyond that disk. So is a power loss
-//! where that disk is memory, as on Tachyon's workers.
-//!
-//! A completion that nobody heard of promises nothing, but if the file is there as a whole one, then its bytes were durable before.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! The contents of files are checked in `copies`.
 
 use super::facts::Facts;
 use super::history::{Call, Operation};
 use super::judge::Finding;
-use super::observation::{Damage, FinalTree, Unreadable};
 use super::record::RunRecord;
+use super::tally::{Tally, alone};
 use super::violation::Violation;
-use crate::stack::wire::InodeId;
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
+    alone(record, |run| Tally::from(names(run.record)).and(super::copies::tally(run)))
+}
+
+pub(super) fn names(record: &RunRecord) -> Finding {
     let mut finding = Finding::default();
     let Some(tree) = &record.final_tree else { return finding };
     let facts = Facts::new(record);
@@ -40,48 +35,7 @@ pub fn check(record: &RunRecord) -> Finding {
         };
         finding.check(evidence.map(|evidence| lost(write, path, evidence)));
     }
-    bytes(record, tree, &mut finding);
     finding
-}
-
-/// Holds every acknowledged file of the scan against what could be read of it.
-fn bytes(record: &RunRecord, tree: &FinalTree, finding: &mut Finding) {
-    let damaged: BTreeSet<InodeId> = record.damage.iter().map(|Damage { block, .. }| block.file()).collect();
-    let unreadable: BTreeMap<InodeId, &Unreadable> = tree.unreadable.iter().map(|file| (file.file, file)).collect();
-    let there: BTreeSet<InodeId> = tree.entries.iter().map(|(_, seen)| seen.id).collect();
-    let mut acked: BTreeSet<InodeId> = BTreeSet::new();
-    for write in record.history.iter().filter(|op| op.acked_change()) {
-        let Call::Complete { file, .. } = &write.call else { continue };
-        acked.insert(*file);
-        if !there.contains(file) {
-            continue;
-        }
-        match unreadable.get(file) {
-            Some(lost) if damaged.contains(file) => {
-                finding.notes.push(format!("{} is lost with the medium of its only copy", lost.path));
-            }
-            Some(lost) if record.may_be_half_gone(&lost.path) => {
-                finding.notes.push(format!("{} is lost with a change of which nobody heard", lost.path));
-            }
-            lost => finding.check(lost.map(|lost| Violation::LostAckedBytes {
-                write: Box::new(write.clone()),
-                path: lost.path.clone(),
-                error: lost.error.clone(),
-            })),
-        }
-    }
-    // The scan reads only what counts as complete.
-    for write in record.history.iter().rev().filter(|op| !op.acked_change()) {
-        let Call::Complete { file, .. } = &write.call else { continue };
-        if there.contains(file) && !damaged.contains(file) && acked.insert(*file) {
-            let half = unreadable.get(file).filter(|half| !record.may_be_half_gone(&half.path));
-            finding.check(half.map(|half| Violation::CompleteWithoutBytes {
-                write: Box::new(write.clone()),
-                path: half.path.clone(),
-                error: half.error.clone(),
-            }));
-        }
-    }
 }
 
 fn lost(write: &Operation, path: &str, evidence: String) -> Violation {
@@ -94,7 +48,9 @@ mod tests {
     use crate::oracle::record::{Core, Setup};
     use crate::oracle::testing::{History, at, file, outage, seen};
     use crate::oracle::{Answer, Refusal};
+    use crate::oracle::{Damage, FinalTree, Unreadable};
     use crate::stack::wire::BlockId;
+    use crate::stack::wire::InodeId;
 
     fn names(h: &History, entries: Vec<(&str, crate::oracle::Seen)>) -> Vec<&'static str> {
         let entries = entries.into_iter().map(|(path, seen)| (path.to_string(), seen)).collect();
@@ -153,30 +109,6 @@ mod tests {
         let beyond = Core::Beyond(vec![outage(1, None)]);
         for core in [Core::Kept, beyond] {
             assert_eq!(unread(&h, vec![], core), ["LostAckedBytes"]);
-        }
-    }
-
-    #[test]
-    fn a_delete_that_nobody_heard_of_may_have_reached_the_under_store_alone() {
-        for (mount, removed, answered, want) in [
-            ("/data", "/data/d", false, 0),
-            ("/data", "/data/d/f", false, 0),
-            ("/data", "/data/d/f", true, 1),
-            ("/data", "/data/d/f2", false, 1),
-            ("/other", "/data/d/f", false, 1),
-        ] {
-            let mut h = History::default();
-            h.complete("/data/d/f", 7, 10).span(0, 1).acked(1);
-            let delete = h.delete(removed).span(2, 3);
-            if answered {
-                delete.acked_with(2, Answer::Refused(Refusal::Busy));
-            }
-            let unreadable = vec![Unreadable { path: "/data/d/f".into(), file: InodeId(7), error: "gone".into() }];
-            let entries = vec![("/data/d/f".to_string(), file("/data/d/f", 7, 10))];
-            let final_tree = Some(FinalTree { at: at(1000), entries, unreadable });
-            let setup = Setup { external: vec![mount.into()], ..Setup::default() };
-            let record = RunRecord { history: h.ops, final_tree, setup, ..RunRecord::default() };
-            assert_eq!(check(&record).violations.len(), want, "{mount} {removed} {answered}");
         }
     }
 

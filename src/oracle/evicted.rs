@@ -1,9 +1,8 @@
 //! S9: data that was acknowledged and has no other copy is not evicted.
 //!
 //! A worker may drop what an under-store has too. A block of a file that nobody can read at the end, and that lay whole on
-//! a worker's disk and does so no more, was dropped before it was persisted. That holds of files that clients wrote: one of the
-//! under-store that somebody replaced there cannot be read again either, and was never promised. What a medium destroyed, or what
-//! went with a disk that was replaced, is not the worker's doing.
+//! a worker's disk and does so no more, was dropped before it was persisted. That holds of files that clients wrote.
+//! S2 decides whether the ledger explains an unreadable file; this oracle names the worker for those that it does not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +14,11 @@ use super::violation::Violation;
 
 /// Checks one run: every block that lay whole on a disk and was looked for again.
 pub fn check(record: &RunRecord) -> Finding {
+    among(record, |_| true)
+}
+
+/// The same, for the unreadable files that are `unexplained`, by path.
+pub(super) fn among(record: &RunRecord, unexplained: impl Fn(&str) -> bool) -> Finding {
     let mut finding = Finding::default();
     let completed = |op: &Operation| if let Call::Complete { file, .. } = op.call { Some(file) } else { None };
     let written: BTreeSet<_> = record.history.iter().filter_map(completed).collect();
@@ -22,7 +26,7 @@ pub fn check(record: &RunRecord) -> Finding {
         .final_tree
         .iter()
         .flat_map(|tree| &tree.unreadable)
-        .filter(|lost| written.contains(&lost.file) && !record.may_be_half_gone(&lost.path))
+        .filter(|lost| written.contains(&lost.file) && unexplained(&lost.path))
         .map(|lost| (lost.file, lost.path.as_str()))
         .collect();
     let rotted = |worker: &str, block| record.damage.iter().any(|d| d.worker == worker && d.block == block);
@@ -48,6 +52,9 @@ pub fn check(record: &RunRecord) -> Finding {
                 at: gone.at,
             }));
         }
+    }
+    if record.final_tree.is_none() {
+        return finding;
     }
     let mut lives: BTreeMap<(&str, u32), Vec<&WorkerObservation>> = BTreeMap::new();
     record.workers.iter().for_each(|seen| lives.entry((&seen.name, seen.storage)).or_default().push(seen));

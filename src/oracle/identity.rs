@@ -9,9 +9,12 @@
 use std::collections::BTreeMap;
 
 use super::cluster::{DiskUse, PodProcess};
+use super::coverage::Reason;
+use super::evidence::Run;
 use super::judge::Finding;
 use super::placed;
 use super::record::RunRecord;
+use super::tally::Tally;
 use super::violation::Violation;
 use crate::base::SimTime;
 
@@ -23,6 +26,13 @@ pub fn check(record: &RunRecord) -> Finding {
     disks(&cluster.disks, &mut finding);
     placed::check(&cluster.placements, &mut finding);
     finding
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let mut tally = Tally::from(check(run.record));
+    let placements = run.cluster.iter().flat_map(|cluster| &cluster.placements);
+    tally.skip_many(Reason::NotDue, placements.filter(|placement| placed::cache_may_explain(placement)).count());
+    tally
 }
 
 /// Whether both spans share more than a moment.

@@ -5,13 +5,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::history::{Operation, Outcome};
+use super::coverage::{Coverage, LossKind, Reason};
+use super::evidence::{Evidence, Run, Window};
+use super::history::Call;
 use super::record::{Core, RunRecord};
+use super::tally::{Tally, alone};
 use super::verdict::Verdict;
 use super::violation::Violation;
 use super::{
-    agreement, bytes, converge, corruption, durability, evicted, identity, leadership, linearizable, liveness, meta,
-    once, programs, restore, rows, secrets, stored,
+    agreement, bytes, converge, copies, corruption, durability, evicted, identity, incarnations, leadership,
+    linearizable, liveness, meta, once, programs, restore, rows, secrets, stored,
 };
 use crate::base::SimTime;
 
@@ -27,13 +30,6 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Both.
-    fn and(mut self, other: Self) -> Self {
-        self.violations.extend(other.violations);
-        self.notes.extend(other.notes);
-        Self { checks: self.checks + other.checks, ..self }
-    }
-
     /// Counts one check; keeps the violation if it failed.
     pub fn check(&mut self, violation: Option<Violation>) {
         self.checks += 1;
@@ -73,7 +69,8 @@ pub const ORACLES: &[Oracle] = &[
     oracle("S15", "what an under-store has is seen", false, stored::check),
     oracle("L1", "a leader within the bound", false, liveness::leader),
     oracle("L2", "every operation ends", false, liveness::completion),
-    oracle("L3", "everything converges", false, converges),
+    oracle("L3", "everything converges", false, |record| alone(record, converges)),
+    oracle("L4", "no exit without a cause", false, |record| alone(record, liveness::tally_exits)),
     oracle("L5", "no deadlock", false, liveness::deadlock),
     oracle("L6", "resources return to their baseline", false, converge::resources),
     oracle("M1", "the same seed gives the same trace", false, meta::determinism),
@@ -86,11 +83,51 @@ const fn oracle(id: &'static str, promise: &'static str, must_check: bool, check
 }
 
 /// The cluster, and on Kubernetes every object.
-fn converges(record: &RunRecord) -> Finding {
-    liveness::recovery(record).and(converge::check(record))
+fn converges(run: Run<'_>) -> Tally {
+    liveness::tally_recovery(run).and(converge::tally(run))
 }
 
 impl Oracle {
+    /// Checks a run with its evidence. `found` are the violations of the oracles before this one.
+    fn tally(&self, run: Run<'_>, incarnations: &[(Window, RunRecord)], found: &[Violation]) -> Tally {
+        let each = |oracle: &dyn Fn(Run<'_>) -> Tally| {
+            incarnations
+                .iter()
+                .map(|(span, record)| oracle(Run { record, span: *span, ..run }))
+                .fold(Tally::default(), Tally::and)
+        };
+        match self.id {
+            "S1" => {
+                let mut tally = each(&linearizable::tally);
+                let of_metadata = run.history.iter().filter(|op| !matches!(op.call, Call::Read { .. }));
+                let straddling = of_metadata.filter(|op| incarnations::straddles(op, &run.lives)).count();
+                tally.skip_many(Reason::NoReference, straddling);
+                tally.operations.of += straddling as u64;
+                tally
+            }
+            "S2" => each(&|run| durability::names(run.record).into()).and(copies::tally(run)),
+            "S6" => restore::tally(run),
+            "S7" => each(&bytes::tally),
+            "S9" => {
+                let lost = |file: &str| {
+                    found.iter().any(|found| matches!(found, Violation::LostAckedBytes { path, .. } if path == file))
+                };
+                evicted::among(run.record, lost).into()
+            }
+            "S11" => identity::tally(run),
+            "S12" => rows::tally(run),
+            "S15" => stored::tally(run),
+            "L1" => liveness::tally_leader(run),
+            "L2" => liveness::tally_completion(run),
+            "L3" => converges(run),
+            "L4" => liveness::tally_exits(run),
+            "M2" => meta::tally_effects(run),
+            "M3" => meta::tally_expectations(run),
+            _ if self.of_one_cache => each(&|run| (self.check)(run.record).into()),
+            _ => (self.check)(run.record).into(),
+        }
+    }
+
     const fn of_one_cache(self) -> Self {
         Self { of_one_cache: true, ..self }
     }
@@ -127,27 +164,44 @@ pub struct Judgement {
 
 /// Holds the record against every promise.
 pub fn judge(record: &RunRecord) -> Judgement {
+    assess(Run::new(record, &Evidence::of(record))).0
+}
+
+/// Checks every invariant, and tells how much was checked.
+pub(crate) fn assess(run: Run<'_>) -> (Judgement, Coverage) {
+    let record = run.record;
+    let mut coverage = Coverage::default();
     let mut judgement =
         Judgement { verdict: Verdict::Pass, violations: vec![], counts: vec![], oracles: vec![], notes: vec![] };
     judgement.violations.extend(record.crashes.iter().map(|message| Violation::Crashed { message: message.clone() }));
     judgement
         .violations
         .extend(record.over_budget.iter().map(|what| Violation::BudgetExhausted { what: what.clone() }));
-    let lives = lives(record);
+    let incarnations = incarnations::split(run);
     let mut idle = Vec::new();
-    let anew =
-        |at: &SimTime| format!("the masters formed a new cluster at {at:.3} s, which owes nothing of the one before");
-    judgement.notes.extend(record.lives.iter().map(anew));
+    let began = |at: &SimTime| format!("at {at:.3} s the masters started over, empty or from a backup or snapshot");
+    judgement.notes.extend(record.lives.iter().map(began));
     for oracle in ORACLES {
-        let of_lives = lives.iter().filter(|_| oracle.of_one_cache).map(oracle.check).reduce(Finding::and);
-        let finding = of_lives.unwrap_or_else(|| (oracle.check)(record));
+        let mut tally = oracle.tally(run, &incarnations, &judgement.violations);
+        run.evidence.skipped.iter().filter(|(id, _)| *id == oracle.id).for_each(|(_, reason)| tally.skip(*reason));
+        if let (None, "S9" | "S14" | "S15", Err(reason)) =
+            (&record.final_tree, oracle.id, liveness::recovery_start(record))
+        {
+            // These need the final scan.
+            tally.skip(reason);
+        }
+        let Tally { finding, skipped, losses, files, operations } = tally;
+        coverage.skipped.extend((!skipped.is_empty()).then(|| (oracle.id.to_owned(), skipped)));
+        coverage.losses.extend(losses);
+        coverage.files += files;
+        coverage.operations += operations;
         judgement.oracles.push(OracleReport {
             id: oracle.id.into(),
             promise: oracle.promise.into(),
             checks: finding.checks,
             violations: finding.violations.len() as u64,
         });
-        if finding.checks == 0 && oracle.must_check && record.core == Core::Kept {
+        if finding.checks == 0 && oracle.must_check && !coverage.skipped.contains_key(oracle.id) {
             idle.push(format!("{} ({})", oracle.id, oracle.promise));
         }
         judgement.violations.extend(finding.violations);
@@ -157,17 +211,20 @@ pub fn judge(record: &RunRecord) -> Judgement {
     if !idle.is_empty() && judgement.violations.is_empty() {
         let asked = if record.history.is_empty() { ": no client asked for anything" } else { "" };
         let what = format!("{} had nothing to check{asked}", idle.join(" and "));
-        // A storm can keep everybody away from a cache until it is taken down.
-        if record.by_budget && record.taken_down {
+        // A drawn storm can keep every client away. A hunt counts such runs against the storm's minimum coverage.
+        if record.by_budget && (record.taken_down || record.core != Core::Kept) {
             judgement.notes.push(what);
         } else {
             judgement.violations.push(Violation::NothingChecked { what });
         }
     }
-    judgement.verdict = verdict(record, &judgement.violations);
+    coverage.within_tolerance =
+        record.core == Core::Kept && coverage.losses.iter().all(|loss| loss.kind != LossKind::Metadata);
+    coverage.losses.sort_by_key(|loss| (loss.kind, loss.at));
+    judgement.verdict = verdict(record, &judgement.violations, !coverage.losses.is_empty());
     judgement.violations.sort_by_key(|found| verdict_of(record, found).gravity());
     (judgement.violations, judgement.counts) = by_cause(judgement.violations);
-    judgement
+    (judgement, coverage)
 }
 
 /// The first violation of each cause, and how many there were.
@@ -182,52 +239,6 @@ fn by_cause(all: Vec<Violation>) -> (Vec<Violation>, Vec<u64>) {
     causes.into_iter().unzip()
 }
 
-/// The record of each life, if there was more than one. An answer is of the life in which it came; what nobody answered may
-/// have taken effect in any that it saw. What a later life began with is not known: it may have come from a backup, so that
-/// its namespace is ordered, not replayed.
-fn lives(record: &RunRecord) -> Vec<RunRecord> {
-    if record.lives.is_empty() {
-        return Vec::new();
-    }
-    let history: Vec<Operation> = record.history.iter().map(|op| unsure(op, &record.lives)).collect();
-    let begins = [SimTime::ZERO].into_iter().chain(record.lives.iter().copied());
-    let ends = record.lives.iter().copied().chain([SimTime::NEVER]);
-    let life = |(number, (from, until)): (usize, (SimTime, SimTime))| {
-        let within = |at: SimTime| (from..until).contains(&at);
-        let told = |op: &&Operation| match op.outcome {
-            Outcome::Acked { returned, .. } => within(returned),
-            Outcome::Pending | Outcome::Unknown { .. } => {
-                op.invoked < until && op.returned().is_none_or(|returned| returned >= from)
-            }
-        };
-        let last = number == record.lives.len();
-        let mut one = RunRecord {
-            final_tree: record.final_tree.clone().filter(|_| last),
-            history: history.iter().filter(told).cloned().collect(),
-            masters: record.masters.iter().filter(|seen| within(seen.at)).cloned().collect(),
-            workers: record.workers.iter().filter(|seen| within(seen.at)).cloned().collect(),
-            lives: Vec::new(),
-            ..record.clone()
-        };
-        if number > 0 {
-            one.setup.external = vec!["/".into()];
-        }
-        one
-    };
-    begins.zip(ends).enumerate().map(life).collect()
-}
-
-/// An answer to what was asked before another life began, and came after, may be of either.
-fn unsure(op: &Operation, lives: &[SimTime]) -> Operation {
-    let mut op = op.clone();
-    if let Outcome::Acked { returned, .. } = op.outcome
-        && lives.iter().any(|begin| op.invoked < *begin && *begin <= returned)
-    {
-        op.outcome = Outcome::Unknown { returned, error: "it was on its way meanwhile".into(), documented: true };
-    }
-    op
-}
-
 /// The verdict that one violation gives this run. What a fault without effect would have brought about, nobody knows.
 fn verdict_of(record: &RunRecord, found: &Violation) -> Verdict {
     let inert = |until: SimTime| record.faults.iter().any(|fault| fault.effects == 0 && fault.at <= until);
@@ -235,9 +246,10 @@ fn verdict_of(record: &RunRecord, found: &Violation) -> Verdict {
 }
 
 /// Which of several verdicts wins; see [`Verdict`].
-fn verdict(record: &RunRecord, violations: &[Violation]) -> Verdict {
+fn verdict(record: &RunRecord, violations: &[Violation], lost: bool) -> Verdict {
     // Beyond the budget a correct cluster refuses service, whether or not a majority came back later.
     let calm = match record.core {
+        _ if lost => Verdict::DataLoss,
         Core::Beyond(_) => Verdict::ExpectedUnavailability,
         Core::Kept => Verdict::Pass,
     };
@@ -292,9 +304,7 @@ mod tests {
         for (asked, answered, sure) in [(1, 4, true), (4, 5, false), (4, 9, false), (5, 9, true)] {
             let mut h = History::default();
             h.create("/f").span(asked, answered).acked(1);
-            let op = unsure(&h.ops[0], &lives);
-            assert_eq!(matches!(op.outcome, Outcome::Acked { .. }), sure, "{asked} to {answered}");
-            assert_eq!(op.returned(), Some(at(answered)));
+            assert_eq!(!incarnations::straddles(&h.ops[0], &lives), sure, "{asked} to {answered}");
         }
     }
 

@@ -1,36 +1,55 @@
-//! L1, L2, L3, L5: after the heal, on a healthy core, somebody leads, every operation ends, the cluster comes back
-//! together, and nothing hangs.
+//! L1 to L5: a master leads, every operation ends, the cluster recovers, nothing exits without a cause, and nothing hangs.
 //!
-//! Bounds count from the heal, or from the end of a time beyond the fault budget if that is later. While faults are on, or
-//! when no majority can ever come back, nothing is promised in time but that the masters run again. What the run did not live
-//! to see is not held against the system.
+//! The bounds apply while the faults are within tolerance, and again from the heal or from the end of the last outage.
 
-use super::history::{Operation, Outcome};
+use super::coverage::Reason;
+use super::evidence::Run;
+use super::history::{Call, Operation, Outcome};
 use super::judge::Finding;
 use super::observation::Role;
 use super::record::{Core, RunRecord};
+use super::tally::{Tally, alone};
 use super::violation::Violation;
 use crate::base::SimTime;
 
-/// Since when the system has all it needs; none if to the end it has not.
-pub(super) fn well_since(record: &RunRecord) -> Option<SimTime> {
-    let healed = record.healed?;
+/// Since when the system has all it needs, or why it never had.
+pub(super) fn recovery_start(record: &RunRecord) -> Result<SimTime, Reason> {
+    let healed = record.healed.ok_or(if record.taken_down { Reason::DeletedByUser } else { Reason::NotDue })?;
     match &record.core {
-        Core::Kept => Some(healed),
-        Core::Beyond(outages) => outages.iter().try_fold(healed, |well, outage| Some(well.max(outage.until?))),
+        Core::Kept => Ok(healed),
+        Core::Beyond(outages) => {
+            outages.iter().try_fold(healed, |well, outage| Ok(well.max(outage.until.ok_or(Reason::NoQuorum)?)))
+        }
     }
 }
 
 /// L1: a leader within the bound. It shows by acknowledging a change, or by being seen to lead and to acknowledge.
 pub fn leader(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
-    let Some(since) = well_since(record) else { return finding };
+    alone(record, tally_leader)
+}
+
+pub(super) fn tally_leader(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
     let bound = record.bounds.leader;
+    for (window, gap) in &run.evidence.tolerated {
+        let waited = gap.length();
+        if gap.until == window.until && !waited.is_zero() && waited <= bound {
+            finding.skip(Reason::NotDue);
+        } else {
+            finding.check((waited > bound).then_some(Violation::NoLeader { since: gap.from, waited, bound }));
+        }
+    }
+    let Ok(since) = recovery_start(record).map_err(|reason| finding.skip(reason)) else { return finding };
     let leads = record.masters.iter().filter(|m| m.role == Role::Leader && m.acks_writes).map(|m| m.at);
     let acks = record.history.iter().filter(|op| op.acked_change()).filter_map(Operation::returned);
     let first = leads.chain(acks).filter(|t| *t >= since).min();
     let waited = first.unwrap_or(record.ended).since(since);
+    if waited > bound && first.is_some_and(|at| at.since(run.ledger().backoff_end()) <= bound) {
+        finding.skip(Reason::ControllerBackoff);
+        return finding;
+    }
     if first.is_none() && waited <= bound {
+        finding.skip(Reason::NotDue);
         finding.notes.push(format!("the run ended {waited:?} after the heal, before a leader was due"));
         return finding;
     }
@@ -40,16 +59,37 @@ pub fn leader(record: &RunRecord) -> Finding {
 
 /// L2: every operation ends within the bound, and if it fails, with a documented error.
 pub fn completion(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
-    let bound = record.bounds.operation;
+    alone(record, tally_completion)
+}
+
+pub(super) fn tally_completion(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
+    let (calm, calm_bound) = &run.evidence.calm;
     for op in &record.history {
         if let Outcome::Unknown { error, documented: false, .. } = &op.outcome {
             finding
                 .check(Some(Violation::UndocumentedFailure { operation: Box::new(op.clone()), error: error.clone() }));
         }
-        let Some(since) = well_since(record) else { continue };
-        let waited = op.returned().unwrap_or(record.ended).since(op.invoked.max(since));
+        let ended = op.returned().unwrap_or(record.ended);
+        // A read also needs the worker that has the block, whose loss is not tolerated.
+        let calm = calm.iter().filter(|_| !matches!(op.call, Call::Read { .. }));
+        let calm = calm.filter(|window| window.from <= ended && op.invoked < window.until);
+        let in_storm = calm.map(|window| ended.min(window.until).since(op.invoked.max(window.from))).max();
+        let (waited, bound) = match (in_storm, recovery_start(record)) {
+            (Some(waited), _) if waited > *calm_bound => (waited, *calm_bound),
+            (_, Ok(since)) if ended >= since => (ended.since(op.invoked.max(since)), record.bounds.operation),
+            (Some(waited), _) => (waited, *calm_bound),
+            (None, Err(reason)) if record.healed.is_some_and(|healed| ended >= healed) => {
+                finding.skip(reason);
+                continue;
+            }
+            (None, _) => {
+                finding.skip(Reason::Blocked);
+                continue;
+            }
+        };
         if op.returned().is_none() && waited <= bound {
+            finding.skip(Reason::NotDue);
             continue;
         }
         finding.check((waited > bound).then(|| Violation::OperationStuck {
@@ -63,18 +103,21 @@ pub fn completion(record: &RunRecord) -> Finding {
 
 /// L3: what is due after the heal comes. The first that does not is told: without it the others cannot come.
 pub fn recovery(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
+    alone(record, tally_recovery)
+}
+
+pub(super) fn tally_recovery(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
     for due in record.due.iter().filter(|due| due.step.is_none()) {
-        let Some(well) = (if due.needs_core { well_since(record) } else { record.healed }) else { continue };
+        let well = if due.needs_core { recovery_start(record) } else { Ok(due.since) };
+        let Ok(well) = well.map_err(|reason| finding.skip(reason)) else { continue };
         let Some(seen) = &due.instead else {
             finding.check(None);
             continue;
         };
-        let waited = due.at.since(well.max(due.since));
-        if waited < record.bounds.leader && record.core != Core::Kept {
-            finding
-                .notes
-                .push(format!("{waited:?} after the last time without a majority it was not so that {}", due.wanted));
+        // Only an outage during the wait itself shortens it.
+        if well > due.since && due.at.since(well) < record.bounds.leader && record.core != Core::Kept {
+            finding.skip(Reason::NoQuorum);
             continue;
         }
         finding.check(Some(Violation::NotRecovered {
@@ -86,6 +129,19 @@ pub fn recovery(record: &RunRecord) -> Finding {
         break;
     }
     finding
+}
+
+/// L4: every exit of a process and every removal of a pod has a cause.
+pub(super) fn tally_exits(run: Run<'_>) -> Tally {
+    let mut tally = Tally::default();
+    for exit in &run.evidence.exits {
+        // With the time of the first, a crash loop is one violation with a count.
+        let first =
+            || run.evidence.exits.iter().find(|other| !other.explained && other.what == exit.what).unwrap_or(exit).at;
+        let message = || format!("{} without a cause at {:.3} s: no fault or command explains it", exit.what, first());
+        tally.check((!exit.explained).then(|| Violation::Crashed { message: message() }));
+    }
+    tally
 }
 
 /// L5: no deadlock, as the engine tells it.

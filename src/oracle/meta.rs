@@ -4,8 +4,11 @@
 //! proves nothing. A fault that the engine cannot express is noted as skipped; a goal not reached is as bad as an inert
 //! fault.
 
+use super::coverage::Reason;
+use super::evidence::Run;
 use super::judge::Finding;
 use super::record::{Core, Outage, RunRecord};
+use super::tally::{Tally, alone};
 use super::violation::Violation;
 
 /// M1: all hashes of the seed agree, and whoever compared the runs found no other difference. With one hash nobody compared,
@@ -26,13 +29,18 @@ pub fn determinism(record: &RunRecord) -> Finding {
 
 /// M2: every fault acted, every goal was reached.
 pub fn effects(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
+    alone(record, tally_effects)
+}
+
+pub(super) fn tally_effects(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
     for fault in &record.faults {
         if let Some(why) = &fault.skipped {
             finding.notes.push(format!("`{}` was skipped: {why}", fault.fault));
             continue;
         }
         if record.by_budget && fault.effects == 0 {
+            finding.skip(Reason::StepMissed);
             finding.notes.push(format!("`{}` at {:.3} s hit nothing", fault.fault, fault.at));
             continue;
         }
@@ -50,15 +58,23 @@ pub fn effects(record: &RunRecord) -> Finding {
 
 /// M3: every expectation came true. What takes a majority of masters is not owed while there is none.
 pub fn expectations(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
+    alone(record, tally_expectations)
+}
+
+pub(super) fn tally_expectations(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
     for due in &record.due {
         let (Some(step), Some(seen)) = (&due.step, &due.instead) else {
             finding.checks += u64::from(due.step.is_some());
             continue;
         };
         let outages = if let Core::Beyond(outages) = &record.core { &outages[..] } else { &[] };
-        let without = |outage: &&Outage| outage.from < due.at && outage.until.is_none_or(|until| due.since < until);
+        let without = |outage: &&Outage| {
+            outage.from < due.at
+                && outage.until.is_none_or(|until| due.since < until && due.at.since(until) < record.bounds.leader)
+        };
         if let Some(outage) = outages.iter().find(without).filter(|_| due.needs_core) {
+            finding.skip(Reason::NoQuorum);
             finding.notes.push(format!("{step} was not met, and need not be: {}", outage.why));
             continue;
         }

@@ -1,5 +1,5 @@
-//! What must be true: pure functions over client history and observations. No waiting, no chance, no I/O, no knowledge of
-//! the faults that were injected.
+//! What must be true: pure functions over client history and observations. They do no I/O and use no randomness. Each fact is
+//! checked, violated, or skipped for a [`Reason`]; only the injector's ledger excuses a loss or a delay.
 //!
 //! | property | source | module |
 //! |---|---|---|
@@ -17,7 +17,7 @@
 //! | S13 secrets stay where they belong | Fluid's `encryptOptions` | [`secrets`] |
 //! | S14 programs of the load leave what they must | FoundationDB's Cycle workload | [`programs`] |
 //! | S15 what an under-store has is seen through the cache | Alluxio loads metadata once | [`stored`] |
-//! | L1 a leader within the bound, L2 operations end, L5 no deadlock | Alluxio issue 16725, PR 16042 | [`liveness`] |
+//! | L1 a leader within the bound, L2 operations end, L4 no exit without a cause, L5 no deadlock | Alluxio issue 16725, PR 16042 | [`liveness`] |
 //! | L3 everything converges, L6 resources return to their baseline | Fluid issues 3283, 3399; Kubernetes issues 45191, 81097 | [`converge`] |
 //! | M1 the same seed, the same trace; M2 every fault acts; M3 what a step expects comes | FoundationDB's and TigerBeetle's simulators | [`meta`] |
 
@@ -25,7 +25,14 @@ pub mod agreement;
 pub mod bytes;
 pub mod cluster;
 pub mod converge;
+mod copies;
 pub mod corruption;
+pub mod coverage;
+pub(crate) mod evidence;
+pub(crate) mod fault_ledger;
+mod incarnations;
+mod journals;
+mod tally;
 pub mod durability;
 pub mod evicted;
 pub mod facts;
@@ -52,8 +59,11 @@ pub mod violation;
 
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod reason_tests;
 
 pub use cluster::ClusterRecord;
+pub use coverage::{Coverage, Loss, Reason};
 pub use history::{Answer, BytesSeen, Call, Content, Operation, Outcome, Refusal, Seen};
 pub use judge::{Judgement, OracleReport, judge};
 pub use observation::{

@@ -21,7 +21,7 @@ const CACHE_LAG: Duration = Duration::from_secs(2);
 /// Checks all bindings of a run.
 pub fn check(placements: &[Placement], finding: &mut Finding) {
     for placement in placements {
-        if placement.decided < placement.settled + CACHE_LAG {
+        if cache_may_explain(placement) {
             continue;
         }
         finding.check(broken(placement).map(|rule| Violation::PlacedAgainstRules {
@@ -31,6 +31,11 @@ pub fn check(placements: &[Placement], finding: &mut Finding) {
             at: placement.decided,
         }));
     }
+}
+
+/// Whether the binding breaks a rule by a state that the scheduler's cache may not have had yet.
+pub(super) fn cache_may_explain(placement: &Placement) -> bool {
+    placement.decided < placement.settled + CACHE_LAG && broken(placement).is_some()
 }
 
 /// The first rule that the binding breaks.

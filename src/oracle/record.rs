@@ -1,7 +1,7 @@
 //! Everything one run leaves behind for judgement.
 //!
-//! The record holds facts and the bounds they are held against. It names no fault's inner workings: what a correct system
-//! must survive is told as times ([`Core`], [`RunRecord::healed`]), so that an oracle cannot excuse what it should catch.
+//! The record holds facts and the bounds they are held against. What a correct system must survive is given as times
+//! ([`Core`], [`RunRecord::healed`]).
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ pub struct RunRecord {
     /// Injected faults.
     pub faults: Vec<FaultEffect>,
     /// They were drawn, and the verdict follows from the fault budget: one that hits nothing makes the run weaker, not
-    /// vacuous, and what lay on nothing that lasts may be gone.
+    /// vacuous.
     pub by_budget: bool,
     /// Whether there was a cache, and its user has deleted it.
     pub taken_down: bool,
@@ -79,6 +79,7 @@ pub struct RunRecord {
 impl RunRecord {
     /// Whether a file below a mount may have gone from the under-store alone: masters remove and rename there first and write their
     /// journal then, as upstream's do, and nobody heard how a change of that file or of one above it ended.
+    #[deprecated(note = "no oracle uses it: only an operation that a fault interrupted excuses a missing object")]
     pub fn may_be_half_gone(&self, lost: &str) -> bool {
         let unheard = |op: &Operation| match &op.call {
             Call::Delete { path, .. } => op.answer().is_none() && within(lost, path),

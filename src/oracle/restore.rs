@@ -9,21 +9,61 @@
 //! together and form a new cluster: that is no second one, but what the first had committed is lost, and is said to be.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::cluster::JournalSeen;
+use super::coverage::Reason;
+use super::evidence::Run;
+use super::fault_ledger::{Effect, FaultLedger, Layer, before};
 use super::judge::Finding;
 use super::observation::{LogDigest, LogId, MasterObservation, Role};
 use super::record::RunRecord;
+use super::tally::{Tally, alone};
 use super::violation::Violation;
+use crate::base::SimTime;
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
-    let Some(cluster) = &record.cluster else { return finding };
-    epochs(&cluster.journals, &mut finding);
-    groups(&cluster.journals, record.by_budget, &mut finding);
-    prefixes(record, &cluster.journals, &mut finding);
-    finding
+    alone(record, tally)
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let mut tally = super::journals::tally(run);
+    let Some(cluster) = &run.cluster else { return tally };
+    epochs(&cluster.journals, run, &mut tally);
+    groups(&cluster.journals, run.ledger(), &mut tally);
+    let rollbacks = || run.ledger().entries.iter().filter(|entry| matches!(entry.effect, Effect::RolledBack(_)));
+    // A master that refuses an old journal still appends to it. That is not the cluster's log.
+    let rolled_back = rollbacks().next().is_some();
+    let masters: Vec<&MasterObservation> = run.masters.iter().filter(|seen| !rolled_back || seen.acks_writes).collect();
+    // After a rollback that nobody could notice, the log goes on differently. The audit checks what the snapshot held.
+    let served = |after| cluster.journals.iter().find(|journal| journal.at > after && journal.serving);
+    let unnoticed = |at: &SimTime| served(*at).is_some_and(|journal| rollback_unwitnessed(run, journal.at));
+    let forks: Vec<SimTime> = rollbacks().map(|entry| entry.from).filter(unnoticed).collect();
+    tally.skip_many(Reason::OlderState, forks.len());
+    let branch = |at| forks.partition_point(|fork| *fork < at);
+    for journals in cluster.journals.chunk_by(|a, b| branch(a.at) == branch(b.at)) {
+        let own = masters.iter().copied().filter(|seen| branch(seen.at) == branch(journals[0].at));
+        prefixes(own, journals, &mut tally);
+    }
+    tally
+}
+
+/// Workers that were undisturbed for so long know how far the journal is.
+const WITNESSED_WITHIN: Duration = Duration::from_secs(20);
+
+/// Whether the journal was rolled back and no worker could tell the master so: workers remember the newer state only in memory,
+/// and need the network to report it.
+fn rollback_unwitnessed(run: Run<'_>, now: SimTime) -> bool {
+    run.ledger().during(SimTime::ZERO, now).any(|entry| {
+        matches!(entry.effect, Effect::RolledBack(_))
+            && run.ledger().during(before(entry.from, WITNESSED_WITHIN), now).any(|other| match &other.effect {
+                Effect::Blocked { layer: Layer::Process, member, .. } | Effect::PodRemoved(member) => {
+                    other.from < entry.from || !run.evidence.masters.contains(member)
+                }
+                effect => matches!(effect, Effect::Blocked { .. }),
+            })
+    })
 }
 
 /// The most that a home was known to hold.
@@ -33,7 +73,7 @@ struct Held {
     kept: u64,
 }
 
-fn epochs(journals: &[JournalSeen], finding: &mut Finding) {
+fn epochs(journals: &[JournalSeen], run: Run<'_>, finding: &mut Tally) {
     let mut homes: BTreeMap<&str, Held> = BTreeMap::new();
     for now in journals {
         let held = homes.entry(&now.home).or_default();
@@ -46,6 +86,11 @@ fn epochs(journals: &[JournalSeen], finding: &mut Finding) {
             }
             // Nothing is promised of a home that nobody works with; what it held before still counts.
             None if back && !now.serving => continue,
+            None if back && rollback_unwitnessed(run, now.at) => {
+                finding.skip(Reason::OlderState);
+                *held = Held { term: now.term, kept: now.kept };
+                continue;
+            }
             _ => {}
         }
         finding.check(back.then(|| Violation::EpochWentBack {
@@ -63,7 +108,7 @@ fn epochs(journals: &[JournalSeen], finding: &mut Finding) {
     }
 }
 
-fn groups(journals: &[JournalSeen], by_budget: bool, finding: &mut Finding) {
+fn groups(journals: &[JournalSeen], ledger: &FaultLedger, finding: &mut Finding) {
     // The most that each cluster was known to have committed.
     let mut kept: BTreeMap<&str, &JournalSeen> = BTreeMap::new();
     // The clusters of each group, the one that was presented last behind. Of a group that is split one pair is told.
@@ -78,16 +123,15 @@ fn groups(journals: &[JournalSeen], by_budget: bool, finding: &mut Finding) {
         let last = all.last().copied().filter(|last| last.cluster != now.cluster);
         // What begins anew ends what was before: a cluster that comes back was there all the time.
         let back = last.is_some() && all.iter().any(|before| before.cluster == now.cluster);
-        let anew = (now.volatile || now.noticed.is_some()) && !back;
-        if let Some(lost) = last.filter(|_| anew && now.noticed.is_none()).and_then(|last| kept.get(&*last.cluster)) {
-            let why = format!(
-                "{} serves a new cluster: the journals of {} were on nothing that outlives a pod, and went together",
-                now.member, now.group
-            );
-            if by_budget {
-                finding.notes.push(format!("from {:.3} s on {why}", now.at));
-            }
-            finding.check((lost.kept > 0 && !by_budget).then(|| Violation::CommittedLost {
+        // The audits check each journal, and report the loss.
+        let destroyed = last.is_some_and(|last| ledger.journal_damage(last.at, now.at).is_some());
+        let anew = (destroyed || now.volatile || now.noticed.is_some()) && !back;
+        if let Some(lost) =
+            last.filter(|_| anew && !destroyed && now.noticed.is_none()).and_then(|last| kept.get(&*last.cluster))
+        {
+            let why =
+                format!("{} serves a new cluster, and no fault destroyed the journals of {}", now.member, now.group);
+            finding.check((lost.kept > 0).then(|| Violation::CommittedLost {
                 committed: LogId { term: lost.term, index: lost.kept },
                 seen_by: lost.member.to_string(),
                 now: why,
@@ -115,7 +159,11 @@ struct Known<'a> {
     states: BTreeMap<u64, (u128, &'a str)>,
 }
 
-fn prefixes(record: &RunRecord, journals: &[JournalSeen], finding: &mut Finding) {
+fn prefixes<'a>(
+    masters: impl Iterator<Item = &'a MasterObservation>,
+    journals: &'a [JournalSeen],
+    finding: &mut Finding,
+) {
     let mut known: BTreeMap<(&str, &str, &str), Known> = BTreeMap::new();
     for now in journals {
         let of = known.entry(cluster_of(now)).or_default();
@@ -132,7 +180,7 @@ fn prefixes(record: &RunRecord, journals: &[JournalSeen], finding: &mut Finding)
         lasting || homes.contains(&*JournalSeen::home_within(&master.name, master.storage))
     };
     if let Some(mut only) = known.first_entry().filter(|_| one) {
-        for master in record.masters.iter().filter(|master| master.role != Role::Down && known_home(master)) {
+        for master in masters.filter(|master| master.role != Role::Down && known_home(master)) {
             for entry in master.log.iter().filter(|entry| entry.id.index <= master.committed) {
                 only.get_mut().entries.entry(entry.id.index).or_insert((*entry, &master.name));
             }

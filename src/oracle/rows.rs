@@ -8,14 +8,22 @@
 use std::collections::BTreeMap;
 
 use super::cluster::{Cell, RowSeen, Share};
+use super::coverage::Reason;
+use super::evidence::Run;
+use super::fault_ledger::{Effect, FaultLedger};
 use super::judge::Finding;
 use super::record::RunRecord;
+use super::tally::{Tally, alone};
 use super::violation::Violation;
 use crate::base::{ByteSize, SimTime};
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
+    alone(record, tally)
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let (record, mut finding) = (run.record, Tally::default());
     let Some(cluster) = &record.cluster else { return finding };
     let mut objects: BTreeMap<&str, Vec<&RowSeen>> = BTreeMap::new();
     for row in &cluster.rows {
@@ -23,13 +31,13 @@ pub fn check(record: &RunRecord) -> Finding {
     }
     for rows in objects.values_mut() {
         rows.sort_by_key(|row| row.at);
-        object(rows, &mut finding);
+        object(rows, run.ledger(), &mut finding);
     }
     finding
 }
 
 /// All that was seen of one object, in order of time.
-fn object(rows: &[&RowSeen], finding: &mut Finding) {
+fn object(rows: &[&RowSeen], ledger: &FaultLedger, finding: &mut Tally) {
     // One violation a cell tells the story; a frozen one would fill the report.
     let mut told: Vec<(&str, &str)> = Vec::new();
     let mut blind: Option<&str> = None;
@@ -52,13 +60,22 @@ fn object(rows: &[&RowSeen], finding: &mut Finding) {
             told.retain(|old| *old != (cell.name.as_str(), "untrue"));
         }
         let interval = interval(&rows[..=i], row);
-        if !may_be_judged(interval, row) {
+        let cells = row.cells.iter().filter(|cell| cell.name != "cachedPercentage");
+        finding.skip_many(Reason::NoReference, cells.filter(|cell| cell.truth.is_empty()).count());
+        let cells = row.cells.iter().filter(|cell| !cell.truth.is_empty());
+        if let Some(reason) = unjudged(interval, row) {
+            finding.skip_many(reason, cells.count());
             continue;
         }
-        for cell in row.cells.iter().filter(|cell| !cell.truth.is_empty()) {
+        for cell in cells {
             let counts = if cell.once { &rows[..=i] } else { interval };
             let untrue = !is_true(counts, cell);
             if untrue && !cell.once && !is_known(interval, cell) {
+                finding.skip(Reason::NotDue);
+                continue;
+            }
+            if untrue && ledger.find(&Effect::Backoff, horizon(row), row.at).is_some() {
+                finding.skip(Reason::ControllerBackoff);
                 continue;
             }
             let new = untrue && !told.contains(&(&cell.name, "untrue"));
@@ -88,10 +105,14 @@ fn horizon(row: &RowSeen) -> SimTime {
     SimTime::ZERO + row.at.elapsed().saturating_sub(row.within)
 }
 
-/// Whether the whole interval was watched, and whoever writes the row could see.
-fn may_be_judged(interval: &[&RowSeen], row: &RowSeen) -> bool {
+/// Why the row cannot be judged: its interval was not watched whole, or its controller was blocked.
+fn unjudged(interval: &[&RowSeen], row: &RowSeen) -> Option<Reason> {
     let watched = interval[0].at <= horizon(row) && row.at.elapsed() >= row.within;
-    watched && interval.iter().all(|other| other.blind.is_none())
+    if watched {
+        interval.iter().any(|other| other.blind.is_some()).then_some(Reason::Blocked)
+    } else {
+        Some(Reason::NotDue)
+    }
 }
 
 /// The same cell of other rows.
@@ -194,7 +215,9 @@ fn range(text: &str) -> Option<(u64, u64)> {
     let size = number(text)?;
     let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
     let unit = format!("1{unit}").parse::<ByteSize>().ok()?.0;
-    Some((size.saturating_sub(unit / 200), size.saturating_add(unit / 200)))
+    // Parsing the text has dropped a fraction of a byte.
+    let slack = unit / 200 + u64::from(unit > 1);
+    Some((size.saturating_sub(slack), size.saturating_add(slack)))
 }
 
 #[cfg(test)]

@@ -2,22 +2,63 @@
 //!
 //! A cache lists a directory once and remembers it: a listing that failed, or came half, must not count as one.
 
+use super::copies::store_differs;
+use super::evidence::{ImportKind, Run};
+use super::fault_ledger::Effect;
 use super::history::Call;
 use super::judge::Finding;
 use super::model::within;
 use super::record::RunRecord;
+use super::tally::Tally;
 use super::violation::Violation;
+use crate::base::SimTime;
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
+    seen(record, &record.setup.external)
+}
+
+/// Also checks that a file gets a new inode only after its object was replaced.
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let mut mounts = if run.evidence.imports.is_some() { Vec::new() } else { run.setup.external.clone() };
+    let mut tally = Tally::default();
+    for import in run.imports() {
+        let current = run.lives.last().is_none_or(|begin| import.at >= *begin);
+        match &import.kind {
+            ImportKind::Revalidate { url, .. } => {
+                let replaced =
+                    run.ledger().find(&Effect::ObjectReplaced(url.clone()), SimTime::ZERO, import.at).is_some();
+                match store_differs(run, &import.path, import.at) {
+                    _ if replaced => tally.check(None),
+                    Some(reason) => tally.skip(reason),
+                    None => tally.check(Some(Violation::ProgramBroken {
+                        program: "revalidation".into(),
+                        seen: format!(
+                            "{} got a new inode at {:.3} s, and no fault replaced its object",
+                            import.path, import.at
+                        ),
+                    })),
+                }
+            }
+            _ if !current => {}
+            ImportKind::Mount { .. } => mounts.push(import.path.clone()),
+            ImportKind::Restore { mounts: all, .. } => mounts.extend(all.iter().map(|(path, _)| path.clone())),
+            ImportKind::Unmount => mounts.retain(|mount| *mount != import.path),
+        }
+    }
+    tally.and(seen(run.record, &mounts).into())
+}
+
+fn seen(record: &RunRecord, mounts: &[String]) -> Finding {
     let mut finding = Finding::default();
     let Some(tree) = &record.final_tree else { return finding };
     let stands = |path: &str| tree.entries.iter().any(|(at, _)| at == path);
     // Nothing is promised of what is not mounted.
-    let mounted: Vec<&String> = record.setup.external.iter().filter(|mount| stands(mount)).collect();
+    let mounted: Vec<&String> = mounts.iter().filter(|mount| *mount == "/" || stands(mount)).collect();
     let taken: Vec<&str> = record
         .history
         .iter()
+        .filter(|op| op.acked_change() || op.answer().is_none())
         .filter_map(|op| match &op.call {
             Call::Delete { path: gone, .. } | Call::Rename { from: gone, .. } => Some(gone.as_str()),
             _ => None,

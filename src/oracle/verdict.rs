@@ -11,6 +11,7 @@
 //! | 15 | crash: a process or the harness panicked |
 //! | 16 | over budget: the run or an oracle's search was cut short, so nobody knows |
 //! | 17 | skipped: the engine cannot do a fault of the scenario, and nothing else went wrong |
+//! | 20 | data loss: the faults destroyed every copy that the configuration keeps |
 //!
 //! Code 1 stays with the operating system's ways to die, 2 with bad input.
 
@@ -18,7 +19,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The one word. Where several apply the first of safety, crash, nondeterministic, over budget, liveness, vacuous wins:
+/// The one word. Where several apply the first of safety, crash, nondeterministic, over budget, liveness, vacuous, data loss wins:
 /// a broken promise stays broken whatever else happened, and a run cut short says nothing about liveness. A run that is
 /// vacuous for want of a skipped fault is skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -42,10 +43,27 @@ pub enum Verdict {
     OverBudget,
     /// Kept every promise without a fault that the engine cannot do.
     Skipped,
+    /// The faults destroyed every copy of some acknowledged data.
+    DataLoss,
 }
 
 impl Verdict {
-    /// All that are not a plain pass, the gravest first: of several, the first names the run, and the sweep.
+    /// All verdicts, the most severe first: of several, the first names the run, and the sweep.
+    pub const BY_SEVERITY: &[Self] = &[
+        Self::Safety,
+        Self::Crash,
+        Self::Nondeterministic,
+        Self::OverBudget,
+        Self::Liveness,
+        Self::Vacuous,
+        Self::DataLoss,
+        Self::Skipped,
+        Self::ExpectedUnavailability,
+        Self::Pass,
+    ];
+
+    /// [`Self::BY_SEVERITY`] without a pass and data loss.
+    #[deprecated(note = "lacks `DataLoss`; use `BY_SEVERITY`")]
     pub const GRAVEST_FIRST: [Self; 8] = [
         Self::Safety,
         Self::Crash,
@@ -57,12 +75,13 @@ impl Verdict {
         Self::ExpectedUnavailability,
     ];
 
-    /// Its place among [`Self::GRAVEST_FIRST`]; a pass comes last.
+    /// Its place in [`Self::BY_SEVERITY`].
     pub fn gravity(self) -> usize {
-        Self::GRAVEST_FIRST.iter().position(|verdict| *verdict == self).unwrap_or(Self::GRAVEST_FIRST.len())
+        Self::BY_SEVERITY.iter().take_while(|verdict| **verdict != self).count()
     }
 
-    /// All of them, by exit code.
+    /// All but data loss, by exit code.
+    #[deprecated(note = "lacks `DataLoss`; use `BY_SEVERITY`")]
     pub const ALL: [Self; 9] = [
         Self::Pass,
         Self::Safety,
@@ -87,6 +106,7 @@ impl Verdict {
             Self::Crash => 15,
             Self::OverBudget => 16,
             Self::Skipped => 17,
+            Self::DataLoss => 20,
         }
     }
 
@@ -108,6 +128,7 @@ impl fmt::Display for Verdict {
             Self::Crash => "crash",
             Self::OverBudget => "over budget",
             Self::Skipped => "skipped",
+            Self::DataLoss => "data loss",
         })
     }
 }
@@ -118,7 +139,7 @@ mod tests {
 
     #[test]
     fn exit_codes_are_distinct_and_leave_one_and_two_alone() {
-        let mut codes: Vec<u8> = Verdict::ALL.iter().map(|v| v.exit_code()).collect();
+        let mut codes: Vec<u8> = Verdict::BY_SEVERITY.iter().map(|v| v.exit_code()).collect();
         codes.sort_unstable();
         codes.dedup();
         assert_eq!(codes, [0, 10, 11, 12, 13, 14, 15, 16, 17]);

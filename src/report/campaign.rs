@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Paint;
 use super::table::{render, table};
 use crate::hunt::campaign::Campaign;
+use crate::hunt::totals::Totals;
 
 /// From so many storms on it is worth a word what none of them reached.
 const MANY: u64 = 100;
@@ -17,6 +18,11 @@ pub(super) fn never_reached(campaign: &Campaign) -> Vec<&'static str> {
 
 /// The summary. `folder` is where the failures lie.
 pub fn summary(campaign: &Campaign, took: Duration, folder: &str, paint: Paint) -> String {
+    summary_with(campaign, &Totals::default(), took, folder, paint)
+}
+
+/// The same, ending with what was checked, skipped and lost.
+pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration, folder: &str, paint: Paint) -> String {
     let rows = campaign.verdicts.iter().map(|(verdict, n)| vec![verdict.to_string(), n.to_string()]).collect();
     let mut out = render(&table("verdicts", &["VERDICT", "STORMS"], rows), 0);
     let row =
@@ -36,6 +42,11 @@ pub fn summary(campaign: &Campaign, took: Duration, folder: &str, paint: Paint) 
     for point in never_reached(campaign) {
         let _ = writeln!(out, "\nnever reached: {point}");
     }
+    out += &super::coverage::tables(totals);
+    let shortfalls = totals.shortfalls();
+    for why in &shortfalls {
+        let _ = writeln!(out, "\n{}", paint.bad(&crate::base::visible_line(why)));
+    }
     for kind in campaign.inert() {
         let _ = writeln!(out, "\n{}", paint.bad(&format!("`{kind}` never acted: nobody knows what it would do")));
     }
@@ -49,9 +60,15 @@ pub fn summary(campaign: &Campaign, took: Duration, folder: &str, paint: Paint) 
     }
     let (runs, failed, kinds) = (campaign.runs, campaign.failed(), campaign.failures.len());
     let word = match failed {
+        0 if !shortfalls.is_empty() => paint.bad("vacuous"),
         0 => paint.good("no failure"),
         _ => paint.bad(&format!("{failed} failed, in {kinds} way{}", if kinds == 1 { "" } else { "s" })),
     };
-    let _ = writeln!(out, "\n{runs} storms in {} s: {word}", took.as_secs());
+    let lost = campaign
+        .verdicts
+        .get(&crate::oracle::Verdict::DataLoss)
+        .map(|runs| format!("; {runs} lost data by design"))
+        .unwrap_or_default();
+    let _ = writeln!(out, "\n{runs} storms in {} s: {word}{lost}", took.as_secs());
     out
 }

@@ -8,6 +8,7 @@ use std::fmt::Write;
 use super::campaign::never_reached;
 use crate::base::{visible, visible_line};
 use crate::hunt::campaign::Campaign;
+use crate::hunt::totals::Totals;
 use crate::sim::outcome::Outcome;
 
 /// Failures that are told whole in Markdown: GitHub shows a MiB.
@@ -38,7 +39,12 @@ pub struct Failure {
 impl Case {
     /// Of one run.
     pub fn of(outcome: &Outcome, program: &str) -> Self {
-        let found: Vec<String> = outcome.violations.iter().map(ToString::to_string).collect();
+        let found: Vec<String> = outcome
+            .violations
+            .iter()
+            .map(ToString::to_string)
+            .chain(outcome.coverage.losses.iter().map(ToString::to_string))
+            .collect();
         let failure = || Failure {
             kind: outcome.violations.first().map_or_else(|| outcome.verdict.to_string(), |first| first.name().into()),
             text: if found.is_empty() { "not as the scenario declares".into() } else { found.join("\n") },
@@ -117,8 +123,27 @@ pub fn markdown(cases: &[Case]) -> String {
 
 /// A hunt as Markdown: each way to fail once, and all storms counted.
 pub fn markdown_of(campaign: &Campaign, folder: &str, program: &str) -> String {
-    let cases = Case::all_of(campaign, folder, program);
+    markdown_with(campaign, &Totals::default(), folder, program)
+}
+
+/// [`Case::all_of`], and a failed case if the coverage falls short.
+pub(crate) fn cases_with(campaign: &Campaign, totals: &Totals, folder: &str, program: &str) -> Vec<Case> {
+    let mut cases = Case::all_of(campaign, folder, program);
+    let text = totals.shortfalls().join("\n");
+    if !text.is_empty() {
+        let failure = Some(Failure { kind: "vacuous".into(), text, again: format!("{program} merge {folder}") });
+        cases.push(Case { group: "hunt".into(), name: "coverage".into(), failure });
+    }
+    cases
+}
+
+/// [`markdown_of`], with what was checked, skipped and lost.
+pub(crate) fn markdown_with(campaign: &Campaign, totals: &Totals, folder: &str, program: &str) -> String {
+    let cases = cases_with(campaign, totals, folder, program);
     let mut out = told(&cases, &[("hunt", campaign.runs, campaign.failed())]);
+    if !totals.scenarios.is_empty() {
+        let _ = writeln!(out, "\n<pre>{}</pre>", markup(&super::coverage::tables(totals)));
+    }
     for point in never_reached(campaign) {
         let _ = writeln!(out, "\nnever reached: {}", markup(point));
     }

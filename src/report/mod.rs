@@ -12,6 +12,8 @@ pub mod sweep;
 
 pub mod campaign;
 
+mod coverage;
+
 pub mod failure;
 
 pub mod snapshot;

@@ -42,6 +42,7 @@ pub fn ending(outcome: &Outcome, program: &str, paint: Paint) -> String {
             let _ = writeln!(out, "  {}{times}: {}", paint.bad(name), visible(rest));
         }
     }
+    losses(&mut out, outcome, paint);
     if !outcome.notes.is_empty() {
         section(&mut out, "notes", paint);
         for note in &outcome.notes {
@@ -69,6 +70,7 @@ pub fn headline(outcome: &Outcome, paint: Paint) -> String {
         (_, true) => ", as the scenario declares".into(),
         (ExpectedVerdict::ByBudget, _) => String::new(),
         (ExpectedVerdict::Unavailable, false) => ", but the scenario declares expected unavailability".into(),
+        (ExpectedVerdict::DataLoss, false) => ", but the scenario declares data loss".into(),
         (ExpectedVerdict::Violation(names), false) => format!(", but the scenario declares {}", names.join(" or ")),
     };
     format!(
@@ -77,6 +79,28 @@ pub fn headline(outcome: &Outcome, paint: Paint) -> String {
         outcome.seed,
         visible_line(&declared)
     )
+}
+
+/// What was lost by design, and the upstream hazards that the run met.
+fn losses(out: &mut String, outcome: &Outcome, paint: Paint) {
+    const LISTED: usize = 10;
+    let losses = &outcome.coverage.losses;
+    if !losses.is_empty() {
+        section(out, "data loss", paint);
+    }
+    for loss in losses.iter().take(LISTED) {
+        let _ = writeln!(out, "  {}", visible_line(&loss.to_string()));
+    }
+    if losses.len() > LISTED {
+        let _ = writeln!(out, "  and {} more; --format json lists all", losses.len() - LISTED);
+    }
+    let hazards = outcome.coverage.hazards();
+    if !hazards.is_empty() {
+        section(out, "known upstream hazards", paint);
+    }
+    for hazard in hazards {
+        let _ = writeln!(out, "  {hazard}: {}", hazard.meaning());
+    }
 }
 
 fn section(out: &mut String, title: &str, paint: Paint) {
@@ -162,10 +186,23 @@ fn oracles(out: &mut String, outcome: &Outcome, paint: Paint) {
     }
     section(out, "oracles", paint);
     let row = |oracle: &OracleReport| {
-        vec![oracle.id.clone(), oracle.checks.to_string(), oracle.violations.to_string(), oracle.promise.clone()]
+        let skipped = outcome.coverage.skipped.get(&oracle.id).map(super::coverage::reasons).unwrap_or_default();
+        vec![
+            oracle.id.clone(),
+            oracle.checks.to_string(),
+            oracle.violations.to_string(),
+            oracle.promise.clone(),
+            skipped,
+        ]
     };
     let rows = outcome.oracles.iter().map(row).collect();
-    *out += &render(&table("oracles", &["ID", "CHECKS", "VIOLATIONS", "PROMISE"], rows), 2);
+    *out += &render(&table("oracles", &["ID", "CHECKS", "VIOLATIONS", "PROMISE", "SKIPPED"], rows), 2);
+    let (files, operations) = (outcome.coverage.files, outcome.coverage.operations);
+    let _ = writeln!(
+        out,
+        "  {} of {} files checked, {} of {} operations replayed",
+        files.part, files.of, operations.part, operations.of
+    );
 }
 
 fn counters(out: &mut String, outcome: &Outcome, paint: Paint) {

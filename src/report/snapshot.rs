@@ -22,6 +22,12 @@ fn one(outcome: &Outcome) -> String {
     if !names.is_empty() {
         let _ = writeln!(out, "  violations: {}", names.join(", "));
     }
+    if outcome.coverage.files.of > 0 {
+        let _ = writeln!(out, "  files checked: {}", outcome.coverage.files);
+    }
+    for hazard in outcome.coverage.hazards() {
+        let _ = writeln!(out, "  upstream hazard: {hazard}");
+    }
     let phases: Vec<String> = outcome.phases.iter().map(|p| format!("{} {:.0} s", p.phase, p.until)).collect();
     if !phases.is_empty() {
         let _ = writeln!(out, "  phases end: {}", phases.join(", "));

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::Paint;
 use super::table::{render, table};
+use crate::hunt::totals::{Sum, Totals};
 use crate::oracle::Verdict;
 use crate::sim::outcome::Outcome;
 
@@ -22,6 +23,9 @@ pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
     }
     let rows = counts.iter().map(|(verdict, n)| vec![verdict.to_string(), n.to_string()]).collect();
     let mut out = render(&table("verdicts", &["VERDICT", "SEEDS"], rows), 0);
+    let mut totals = Totals::default();
+    outcomes.iter().for_each(|outcome| totals.add(&outcome.path, &Sum::of(outcome, Default::default())));
+    out += &super::coverage::tables(&totals);
     failover_times(&mut out, outcomes);
     let bad: Vec<&Outcome> = outcomes.iter().filter(|o| !o.as_declared()).collect();
     if !bad.is_empty() {
@@ -67,7 +71,7 @@ fn failover_times(out: &mut String, outcomes: &[Outcome]) {
 /// and that of a vacuous run where a declared violation was not found.
 pub fn exit_code(outcomes: &[Outcome]) -> u8 {
     let bad: Vec<Verdict> = outcomes.iter().filter(|o| !o.as_declared()).map(|o| o.verdict).collect();
-    let gravest = Verdict::GRAVEST_FIRST.iter().find(|verdict| bad.contains(verdict));
+    let gravest = Verdict::BY_SEVERITY.iter().find(|verdict| **verdict != Verdict::Pass && bad.contains(verdict));
     match (bad.is_empty(), gravest) {
         (true, _) => 0,
         (false, Some(verdict)) => verdict.exit_code(),

@@ -29,7 +29,7 @@ use self::scenario::Scenario;
 use self::story::Story;
 use crate::base::Seed;
 use crate::base::planted::plant;
-use crate::base::points;
+use crate::base::{points, thresholds};
 use crate::oracle::Violation;
 use crate::rt::interpose;
 use crate::rt::log::WorldLog;
@@ -83,6 +83,7 @@ fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, prompt
         Err(why) => return unrun(scenario, seed, engine, why),
     };
     let spec = &scenario.spec;
+    let _lowered = thresholds::lower(spec.parameters.low_thresholds.iter().map(|low| low.0));
     let schedule = match spec.parameters.schedule {
         scenario::params::Schedule::Random => Schedule::Seeded,
         scenario::params::Schedule::Fifo => Schedule::Fifo,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::scenario::{ExpectedVerdict, Scenario};
 use crate::base::{Seed, SimTime, visible_line};
-use crate::oracle::{FaultEffect, OracleReport, Verdict, Violation};
+use crate::oracle::{Coverage, FaultEffect, OracleReport, Verdict, Violation};
 use crate::trace::Digest;
 use crate::world::engine::EngineKind;
 
@@ -40,6 +40,9 @@ pub struct Outcome {
     pub violation_counts: Vec<u64>,
     /// What each oracle checked.
     pub oracles: Vec<OracleReport>,
+    /// What they skipped and why, and what was lost by design.
+    #[serde(default)]
+    pub coverage: Coverage,
     /// What a reader should know besides.
     pub notes: Vec<String>,
     /// Phases that were reached, in order.
@@ -182,6 +185,7 @@ impl Outcome {
             violations: Vec::new(),
             violation_counts: Vec::new(),
             oracles: Vec::new(),
+            coverage: Coverage::default(),
             notes: scenario.notes.clone(),
             phases: Vec::new(),
             failovers: Vec::new(),
@@ -208,9 +212,13 @@ impl Outcome {
         match &self.expected {
             ExpectedVerdict::Pass => self.verdict == Verdict::Pass,
             ExpectedVerdict::Unavailable => self.verdict == Verdict::ExpectedUnavailability,
-            ExpectedVerdict::ByBudget => matches!(self.verdict, Verdict::Pass | Verdict::ExpectedUnavailability),
+            ExpectedVerdict::ByBudget => self.verdict.good() || self.verdict == Verdict::DataLoss,
+            ExpectedVerdict::DataLoss => self.verdict == Verdict::DataLoss,
             ExpectedVerdict::Violation(names) => {
-                self.violations.iter().any(|found| names.iter().any(|name| found.is_called(name)))
+                let lost = |name: &str| {
+                    self.verdict == Verdict::DataLoss && self.coverage.losses.iter().any(|loss| loss.is_called(name))
+                };
+                names.iter().any(|name| lost(name) || self.violations.iter().any(|found| found.is_called(name)))
             }
         }
     }
@@ -264,6 +272,7 @@ pub(crate) mod tests {
                 checks: 1200,
                 violations: 0,
             }],
+            coverage: Coverage::default(),
             notes: vec!["a note".into()],
             phases: vec![phase(Phase::Boot, 0, 12), phase(Phase::Safety, 12, 90)],
             failovers: vec![Failover {

@@ -104,6 +104,43 @@ pub struct MasterFacts {
 #[derive(Debug, Default)]
 pub struct Observer {
     facts: Mutex<MasterFacts>,
+    events: Mutex<VecDeque<NamespaceEvent>>,
+}
+
+/// Events kept for a reader; older ones are dropped.
+const EVENTS_KEPT: usize = 1024;
+
+/// A journal entry that changed the namespace and is no file operation of a client.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct NamespaceEvent {
+    /// The ID of the cluster.
+    pub cluster: Option<u64>,
+    /// The entry.
+    pub entry: EntryId,
+    /// What it did.
+    pub change: NamespaceChange,
+}
+
+/// What such an entry did.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum NamespaceChange {
+    /// A new cluster took its first state, empty or from a backup.
+    Bootstrapped,
+    /// An under-store was mounted.
+    Mounted {
+        /// The mount point.
+        path: String,
+        /// The under-store's location.
+        url: String,
+        /// Whether changes below it are refused.
+        read_only: bool,
+    },
+    /// The mount at this path was removed.
+    Unmounted(String),
+    /// The file at this path got a new inode, for another version in the under-store.
+    Revalidated(String),
 }
 
 impl Observer {
@@ -115,6 +152,19 @@ impl Observer {
     /// Looks at the facts without a copy. `look` must not call back.
     pub fn look<R>(&self, look: impl FnOnce(&MasterFacts) -> R) -> R {
         look(&lock(&self.facts))
+    }
+
+    /// Takes the namespace events since the last call, oldest first.
+    pub fn take_events(&self) -> VecDeque<NamespaceEvent> {
+        std::mem::take(&mut lock(&self.events))
+    }
+
+    pub(crate) fn event(&self, event: NamespaceEvent) {
+        let mut events = lock(&self.events);
+        if events.len() == EVENTS_KEPT {
+            events.pop_front();
+        }
+        events.push_back(event);
     }
 
     pub(crate) fn update(&self, update: impl FnOnce(&mut MasterFacts)) {

@@ -25,6 +25,7 @@ mod masters;
 mod object_store;
 mod prompt;
 mod raft_appends;
+mod reasons;
 mod relay;
 mod scenario_in_rust;
 mod seam;

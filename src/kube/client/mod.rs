@@ -39,7 +39,7 @@ pub use informers::Informers;
 pub use lease::{Election, ElectionConfig, LostLease};
 pub use memo::decode as decoded;
 pub use mutations::MutationCache;
-pub use queue::{QueueConfig, WorkQueue};
+pub use queue::{BACKS_OFF, QueueConfig, WorkQueue};
 pub use recorder::{EventRecorder, EventType, RecorderConfig};
 pub use watch::{Watch, WatchError};
 

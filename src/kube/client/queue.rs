@@ -17,13 +17,18 @@ use crate::rt::time::{Duration, Instant, sleep_until};
 pub struct QueueConfig {
     /// After the first failure, doubling: `ItemExponentialFailureRateLimiter`'s 5 ms.
     pub backoff: Duration,
-    /// At most: a minute. `Differs:` upstream goes on to 1000 s, which every bound of liveness would have to allow for.
+    /// At most: 1000 s.
     pub backoff_max: Duration,
 }
 
+/// A retry that waits longer than this is logged.
+const LONG_BACKOFF: Duration = Duration::from_secs(60);
+/// How that log line begins. The seconds follow.
+pub const BACKS_OFF: &str = "retry backs off, seconds: ";
+
 impl Default for QueueConfig {
     fn default() -> Self {
-        Self { backoff: Duration::from_millis(5), backoff_max: Duration::from_secs(60) }
+        Self { backoff: Duration::from_millis(5), backoff_max: Duration::from_secs(1000) }
     }
 }
 
@@ -154,6 +159,9 @@ impl<T: Ord + Clone> WorkQueue<T> {
         let wait = backoff(&self.0.config, *failures);
         *failures = failures.saturating_add(1);
         drop(state);
+        if wait > LONG_BACKOFF {
+            tracing::warn!("{BACKS_OFF}{}", wait.as_secs() + 1);
+        }
         self.add_after(key, wait);
     }
 
@@ -240,7 +248,7 @@ mod tests {
     #[test]
     fn failures_wait_longer_and_longer() {
         let config = QueueConfig::default();
-        let rows = [(0, 5), (1, 10), (2, 20), (10, 5_120), (13, 40_960), (14, 60_000), (40, 60_000)];
+        let rows = [(0, 5), (1, 10), (2, 20), (10, 5_120), (17, 655_360), (18, 1_000_000), (40, 1_000_000)];
         for (failures, want) in rows {
             assert_eq!(backoff(&config, failures), Duration::from_millis(want), "{failures}");
         }

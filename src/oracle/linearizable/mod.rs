@@ -15,11 +15,13 @@ mod generated;
 
 use std::collections::BTreeMap;
 
+use super::coverage::{Fraction, Reason};
+use super::evidence::{Checkpoint, Import, ImportKind, Run};
 use super::history::{Answer, Call, Operation, Outcome, Seen};
 use super::judge::Finding;
 use super::model::{split, within};
-use super::observation::FinalTree;
 use super::record::{RunRecord, Setup};
+use super::tally::{Tally, alone};
 use crate::base::SimTime;
 use crate::stack::wire::OpId;
 use footprint::Whereabouts;
@@ -28,45 +30,87 @@ use search::{Placing, Search, Window};
 /// `client` of the listings that the final scan is replayed as.
 pub const SCAN_CLIENT: u32 = u32::MAX;
 
+/// `client` of the operations that hold the places of imports.
+const IMPORT: u32 = u32::MAX - 2;
+/// Client ID on the wire of the operations that no client made.
+const MADE_UP: u64 = u64::MAX;
+
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
-    let scanned = record.final_tree.as_ref().map(|tree| scan(tree, &record.setup)).unwrap_or_default();
-    let history: Vec<&Operation> = record.history.iter().chain(&scanned).collect();
+    alone(record, tally)
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    // With imports the model starts empty and knows everything that comes in.
+    let setup = if run.evidence.imports.is_some() { &Setup::default() } else { &run.setup };
+    let imports: Vec<&Import> = run.imports().collect();
+    let mut extra: Vec<Operation> = imports.iter().zip(0..).map(|(import, seq)| place_of(import, seq)).collect();
+    for checkpoint in run.evidence.checkpoints.iter().filter(|checkpoint| run.span.contains(checkpoint.at)) {
+        extra.extend(listings(checkpoint, SimTime::ZERO));
+    }
+    if let Some(tree) = &run.final_tree {
+        let (index, at) = run.evidence.scanned.unwrap_or((u64::MAX, SimTime::NEVER));
+        let scan = Checkpoint { at, index, entries: tree.entries.clone(), unlisted: Vec::new() };
+        extra.extend(listings(&scan, tree.at));
+    }
+    let history: Vec<&Operation> = run.history.iter().chain(&extra).collect();
     let mut sorted = order::sort(history.iter().copied());
-    let mut finding = Finding { checks: sorted.placed.len() as u64, ..Finding::default() };
-    finding.violations.extend(order::against_time(&sorted.placed));
-    finding.violations.extend(order::shared_indexes(&sorted.placed));
-    let external = search::without_external(&mut sorted, &record.setup);
-    if external > 0 {
-        finding.notes.push(format!("{external} operations below mount points were ordered, not replayed"));
-    }
-    if sorted.unplaced > 0 {
-        finding.notes.push(format!("{} answers carried no journal index and were not replayed", sorted.unplaced));
-    }
+    let mut tally = Tally::default();
+    tally.violations.extend(order::against_time(&sorted.placed));
+    tally.violations.extend(order::shared_indexes(&sorted.placed));
+
+    let of_clients = |sorted: &order::Sorted<'_>| sorted.placed.iter().filter(|p| p.op.op.client != MADE_UP).count();
+    let acked = of_clients(&sorted) + sorted.unplaced as usize;
+    search::without_external(&mut sorted, setup);
+    let replayed = of_clients(&sorted);
+    tally.skip_many(Reason::NoReference, acked - replayed);
+    tally.operations = Fraction { part: 0, of: acked as u64 };
+
     let places = Whereabouts::new(history.iter().copied());
-    let search =
-        |window| Search::new(&sorted, &history, &places, &record.setup, window, record.bounds.search_steps).run();
+    let search = |window| {
+        Search::new(&sorted, &history, &places, setup, window, run.bounds.search_steps).with_imports(&imports).run()
+    };
     let placing = match search(Window::WhileAwaited) {
-        Placing::Found { steps, effects } => Placing::Found { steps, effects },
+        found @ Placing::Found { .. } => found,
         _ => search(Window::AnyTime),
     };
     match placing {
-        Placing::Found { steps, effects } if !sorted.floating.is_empty() => finding.notes.push(format!(
+        Placing::Found { steps, effects } if !sorted.floating.is_empty() => tally.notes.push(format!(
             "{} of {} unknown outcomes must have taken effect ({steps} steps)",
             effects.len(),
             sorted.floating.len()
         )),
         Placing::Found { .. } => {}
-        // Nobody can look at each of a thousand storms: those in which too much went unanswered say so.
-        Placing::Undecided(undecided) if record.by_budget => finding.notes.push(format!("not decided: {undecided}")),
-        Placing::Impossible(violation) | Placing::Undecided(violation) => finding.violations.push(*violation),
+        Placing::Impossible(violation) => tally.violations.push(*violation),
+        Placing::Undecided(undecided) => {
+            // In a hunt this counts against the storm's minimum coverage.
+            tally.skip_many(Reason::TooLarge, replayed);
+            if run.by_budget {
+                tally.notes.push(format!("not decided: {undecided}"));
+            } else {
+                tally.violations.push(*undecided);
+            }
+            return tally;
+        }
     }
-    finding
+    tally.operations.part = replayed as u64;
+    tally.checks = sorted.placed.iter().filter(|p| p.op.client != IMPORT).count() as u64;
+    tally
 }
 
-/// The final scan as listings that come after everything.
-fn scan(tree: &FinalTree, setup: &Setup) -> Vec<Operation> {
-    let external = |path: &str| setup.external.iter().any(|mount| within(path, mount));
+/// An operation that touches the same paths as the import, so that the search orders unknown outcomes around it.
+fn place_of(import: &Import, seq: u64) -> Operation {
+    let path = import.path.clone();
+    let call = match import.kind {
+        ImportKind::Mount { .. } | ImportKind::Restore { .. } => Call::Mkdir { path, recursive: false },
+        ImportKind::Unmount | ImportKind::Revalidate { .. } => Call::Delete { path, recursive: true },
+    };
+    let outcome = Outcome::Acked { returned: import.at, index: import.index, term: 0, answer: Answer::Done };
+    Operation { client: IMPORT, op: OpId { client: MADE_UP, seq }, call, invoked: SimTime::ZERO, attempts: 1, outcome }
+}
+
+/// A whole tree as one listing for each directory.
+fn listings(tree: &Checkpoint, invoked: SimTime) -> Vec<Operation> {
     let mut listings: BTreeMap<&str, Vec<Seen>> = BTreeMap::from([("/", vec![])]);
     for (path, seen) in &tree.entries {
         listings.entry(split(path).0).or_default().push(seen.clone());
@@ -74,24 +118,25 @@ fn scan(tree: &FinalTree, setup: &Setup) -> Vec<Operation> {
             listings.entry(path).or_default();
         }
     }
-    let listing = |(seq, (path, mut entries)): (usize, (&str, Vec<Seen>))| {
+    listings.retain(|path, _| !tree.unlisted.iter().any(|dir| within(path, dir)));
+    let listing = |((path, mut entries), seq): ((&str, Vec<Seen>), u64)| {
         entries.sort_by(|a, b| a.name.cmp(&b.name));
-        let answer = Answer::Entries(entries);
         Operation {
             client: SCAN_CLIENT,
-            op: OpId { client: u64::MAX, seq: seq as u64 },
+            op: OpId { client: MADE_UP, seq },
             call: Call::List { path: path.into() },
-            invoked: tree.at,
+            invoked,
             attempts: 1,
-            outcome: Outcome::Acked { returned: SimTime::NEVER, index: u64::MAX, term: u64::MAX, answer },
+            outcome: Outcome::Acked { returned: tree.at, index: tree.index, term: 0, answer: Answer::Entries(entries) },
         }
     };
-    listings.into_iter().filter(|(path, _)| !external(path)).enumerate().map(listing).collect()
+    listings.into_iter().zip(0..).map(listing).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::oracle::FinalTree;
     use crate::oracle::history::Refusal;
     use crate::oracle::testing::{History, at, file, seen};
     use crate::oracle::violation::Violation;

@@ -12,6 +12,7 @@ use super::diagnose::{Evidence, explain};
 use super::footprint::{Solid, Whereabouts, reads, touches, writes};
 use super::order::{Sorted, external};
 use crate::base::seed::mix;
+use crate::oracle::evidence::Import;
 use crate::oracle::history::Operation;
 use crate::oracle::model::Model;
 use crate::oracle::record::Setup;
@@ -76,6 +77,7 @@ struct Frame {
 pub struct Search<'a> {
     sorted: &'a Sorted<'a>,
     history: &'a [&'a Operation],
+    imports: &'a [&'a Import],
     model: Model,
     floating: Vec<Floating<'a>>,
     groups: Components<'a>,
@@ -137,6 +139,7 @@ impl<'a> Search<'a> {
         Self {
             sorted,
             history,
+            imports: &[],
             model: Model::new(setup),
             floating,
             groups,
@@ -151,6 +154,11 @@ impl<'a> Search<'a> {
             budget,
             furthest: None,
         }
+    }
+
+    /// With the imports that the operations of [`super::IMPORT`] stand for, by their sequence numbers.
+    pub fn with_imports(self, imports: &'a [&'a Import]) -> Self {
+        Self { imports, ..self }
     }
 
     /// Steps back one choice at a time, never over several: slower, and right even if the groups were wrong. For tests.
@@ -237,6 +245,10 @@ impl<'a> Search<'a> {
     fn go(&mut self, pos: usize) -> Result<(), Blame> {
         self.steps += 1;
         let p = &self.sorted.placed[pos];
+        if p.op.client == super::IMPORT {
+            self.model.import(self.imports[p.op.op.seq as usize]);
+            return Ok(());
+        }
         let mark = self.model.mark();
         let Err(wrong) = self.model.step(&p.op.call, p.ordinal, p.index, p.answer) else { return Ok(()) };
         self.model.undo_to(mark);
@@ -352,10 +364,8 @@ fn collide(a: &Operation, b: &Operation, places: &Whereabouts) -> bool {
     a.op != b.op && (hits(a, b) || hits(b, a))
 }
 
-/// Takes out what the model cannot replay. How many operations that was.
-pub fn without_external(sorted: &mut Sorted<'_>, setup: &Setup) -> usize {
-    let before = sorted.placed.len() + sorted.floating.len();
+/// Takes out what the model cannot replay.
+pub fn without_external(sorted: &mut Sorted<'_>, setup: &Setup) {
     sorted.placed.retain(|p| !external(&p.op.call, setup));
     sorted.floating.retain(|(_, op)| !external(&op.call, setup));
-    before - sorted.placed.len() - sorted.floating.len()
 }

@@ -1,10 +1,11 @@
 //! A naive namespace: what the master promises, written from the protocol's comments and not from the master's code.
 //!
 //! A tree of nodes with an undo log, so that a search can take steps back. What a client cannot know (the inode of a file
-//! whose create was never answered) is left open and bound by the first answer that shows it. Not here: mounts, blocks,
-//! workers, times; where something is mounted at times, it may be there or not.
+//! whose create was never answered) is left open and bound by the first answer that shows it. Mounts and restores
+//! bring in trees that the harness read itself. Blocks, workers and times are not modelled.
 
 mod answers;
+mod imports;
 mod rules;
 
 use std::collections::BTreeMap;
@@ -63,6 +64,7 @@ pub enum Gap {
 #[derive(Debug, Clone)]
 enum Undo {
     Made,
+    Mounts { protected: Vec<String>, read_only: Vec<String> },
     Child { parent: NodeIx, name: Box<str>, was: Option<NodeIx> },
     Parent { node: NodeIx, was: Option<NodeIx> },
     Attr { node: NodeIx, was: Attr },
@@ -76,6 +78,8 @@ pub struct Model {
     by_id: BTreeMap<InodeId, NodeIx>,
     /// Mount points that are there for good.
     protected: Vec<String>,
+    /// Those of them that refuse changes.
+    read_only: Vec<String>,
     /// Where something is mounted at times.
     passing: Vec<String>,
     undo: Vec<Undo>,
@@ -87,7 +91,15 @@ impl Model {
     pub fn new(setup: &Setup) -> Self {
         let lasts = |path: &String| path == "/" || setup.directories.contains(path);
         let (protected, passing) = setup.external.iter().cloned().partition(lasts);
-        let mut model = Self { nodes: vec![], by_id: BTreeMap::new(), protected, passing, undo: vec![], hash: 0 };
+        let mut model = Self {
+            nodes: vec![],
+            by_id: BTreeMap::new(),
+            protected,
+            read_only: vec![],
+            passing,
+            undo: vec![],
+            hash: 0,
+        };
         model.make(true, NOBODY, 0);
         for path in &setup.directories {
             model.make_directories(path, NOBODY);
@@ -113,6 +125,9 @@ impl Model {
                 Some(Undo::Made) => {
                     self.hash ^= self.attr_hash(self.nodes.len() as NodeIx - 1);
                     self.nodes.pop();
+                }
+                Some(Undo::Mounts { protected, read_only }) => {
+                    (self.protected, self.read_only) = (protected, read_only)
                 }
                 Some(Undo::Child { parent, name, was }) => self.put_child(parent, name, was),
                 Some(Undo::Parent { node, was }) => self.nodes[node as usize].parent = was,
@@ -314,7 +329,7 @@ pub(super) fn split(path: &str) -> (&str, &str) {
 }
 
 /// Whether `path` is `above` or lies below it.
-pub(super) fn within(path: &str, above: &str) -> bool {
+pub(crate) fn within(path: &str, above: &str) -> bool {
     above == "/" || path.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 

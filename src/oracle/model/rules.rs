@@ -69,6 +69,18 @@ impl Allowed {
 impl Model {
     /// Which answers to `call` are right now.
     pub fn allowed(&self, call: &Call) -> Allowed {
+        let read_only = match call {
+            Call::Mkdir { path, .. } => self.is_read_only(path) && self.walk(path).is_err(),
+            Call::Create { path } | Call::Delete { path, .. } | Call::Rename { to: path, .. } => {
+                self.is_read_only(path)
+            }
+            _ => false,
+        };
+        let rule = self.tree_rule(call);
+        if read_only { rule.and(Allowed::no(&[Refusal::ReadOnly])) } else { rule }
+    }
+
+    fn tree_rule(&self, call: &Call) -> Allowed {
         match call {
             Call::Mkdir { path, recursive } => self.mkdir_rule(path, *recursive),
             Call::Create { path } => match self.walk(path) {

@@ -20,6 +20,8 @@ const SCRIPT: &str = include_str!("page.js");
 
 /// Moves on network and disks that a page holds, those nearest to the moment.
 const MOVES: usize = 100_000;
+/// Losses that are listed.
+const LOSSES: usize = 10;
 /// What a page shows first where no operations prove a violation: this long before the moment that matters, and after it.
 const OPENS: (u64, u64) = (6_000_000, 3_000_000);
 /// The shortest time between such operations that is shown for itself.
@@ -61,7 +63,10 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
     let proofs: Vec<String> =
         violations().flat_map(|found| found.operations()).map(|op| Asker(op.client, op.op).to_string()).collect();
     scenes.operations.iter_mut().for_each(|operation| operation.proof = proofs.contains(&operation.asker));
-    let broken = violations().find_map(|found| found.shown_at()).map(micros);
+    let broken = violations()
+        .find_map(|found| found.shown_at())
+        .or(outcome.coverage.losses.first().map(|loss| loss.at))
+        .map(micros);
     let moment = broken.or(scenes.faults.first().map(|fault| fault.at));
     let ended = micros(outcome.ended);
     keep_nearest(&mut scenes, moment.unwrap_or(0));
@@ -82,6 +87,11 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
                 name: found.name(),
                 text: visible(&found.to_string()).into_owned(),
             })
+            .chain(outcome.coverage.losses.iter().take(LOSSES).map(|loss| Broken {
+                at: Some(micros(loss.at)),
+                name: "DataLoss",
+                text: visible(&format!("DataLoss: {loss}")).into_owned(),
+            }))
             .collect(),
         scenes,
     };

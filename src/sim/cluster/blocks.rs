@@ -39,7 +39,7 @@ pub fn block_files(lab: &Lab, cluster: &Cluster, member: usize) -> Vec<BlockFile
 }
 
 /// The directories of a store, as the host's disks have them.
-fn by_disk(lab: &Lab, host: HostId, store: &[String]) -> BTreeMap<DiskId, Vec<String>> {
+pub(crate) fn by_disk(lab: &Lab, host: HostId, store: &[String]) -> BTreeMap<DiskId, Vec<String>> {
     let mut mounts = lab.disks.mounts(host);
     mounts.sort_by_key(|(at, _)| std::cmp::Reverse(at.len()));
     let mut by_disk: BTreeMap<DiskId, Vec<String>> = BTreeMap::new();

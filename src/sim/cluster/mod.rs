@@ -6,6 +6,7 @@
 mod blocks;
 mod build;
 mod member;
+mod objects;
 mod pods;
 mod programs;
 mod servers;
@@ -14,10 +15,13 @@ mod target;
 use std::ops::Range;
 use std::sync::Arc;
 
+pub(crate) use blocks::by_disk;
 pub use blocks::{BlockFile, block_files, cached_bytes, disk_changes, whole_blocks};
 use build::address;
 pub use build::{build, burst, latency, ratio};
 pub use member::{Life, Member};
+pub(crate) use objects::StoredObject;
+pub(crate) use programs::JOURNAL_DIR;
 pub use programs::{
     JOURNAL_PORT, MASTER_PORT, Programs, WORKER_PORT, client_options, master_config, url_path, web_options,
     worker_tuning,

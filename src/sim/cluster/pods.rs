@@ -28,7 +28,7 @@ impl Kubernetes {
     fn of(&self, member: &Member) -> Option<(&Node, Seen)> {
         let name = &member.plan.name;
         match member.plan.role {
-            Role::Master => self.running(|pod| pod == name, |part| matches!(part, Part::Master(..))),
+            Role::Master => self.master(member),
             Role::Worker => self.worker(name, member.plan.index as usize),
             Role::Fuse => {
                 let node = self.nodes.get(member.plan.index as usize)?;
@@ -36,6 +36,18 @@ impl Kubernetes {
             }
             Role::UnderStore | Role::ZooKeeper | Role::Node | Role::Control => None,
         }
+    }
+
+    /// After a deletion by force, the old pod's container may run on beside its successor's. The member follows the successor.
+    fn master(&self, member: &Member) -> Option<(&Node, Seen)> {
+        let name = &member.plan.name;
+        let all = self
+            .nodes
+            .iter()
+            .filter_map(|node| Some((node, node.running(|pod| pod == name, |part| matches!(part, Part::Master(..)))?)));
+        let (own, others): (Vec<_>, Vec<_>) = all.partition(|(_, seen)| member.pod.as_ref() == Some(&seen.uid));
+        let exists = |uid: &str| member.pod.is_none() || self.objects("pods").iter().any(|pod| pod.uid() == uid);
+        others.into_iter().find(|(_, seen)| exists(&seen.uid)).or(own.into_iter().next())
     }
 
     /// A worker by its pod's name, or, where workers are a DaemonSet, by its place among the nodes.

@@ -35,7 +35,7 @@ pub const JOURNAL_PORT: u16 = 26002;
 /// Clients connect to workers here.
 pub const WORKER_PORT: u16 = 26003;
 
-const JOURNAL_DIR: &str = "/journal";
+pub(crate) const JOURNAL_DIR: &str = "/journal";
 const MILLIONTHS_PER_PERMILLE: u32 = 1_000;
 
 /// Configurations of all programs.
@@ -93,6 +93,12 @@ impl Programs {
         hdfs.with_tree(|tree| {
             tree.files().map(|(path, _)| path).find(|path| path.starts_with(dir.path())).map(str::to_owned)
         })
+    }
+
+    /// The files of the journal that all masters share, if they do.
+    pub(crate) fn shared_journal_files(&self) -> Option<Vec<(String, bytes::Bytes)>> {
+        let (journal, _) = self.shared.as_ref()?;
+        Some(self.server(url_host(&journal.folder))?.hdfs_files(&journal.folder))
     }
 
     /// Directories of a worker's store, as mounted.

@@ -222,24 +222,8 @@ impl StoreServer {
 
     /// Bytes and number of the files below the directory at `url`, as they are now.
     pub fn bytes_below(&self, url: &str) -> (u64, u64) {
-        let sum = |lengths: Vec<u64>| (lengths.iter().sum(), lengths.len() as u64);
-        match self {
-            Self::Web(server) => {
-                let dir = url_path(url).trim_end_matches('/');
-                let below = |file: &str| file.strip_prefix(dir).is_some_and(|rest| rest.starts_with('/'));
-                sum(server
-                    .with_tree(|tree| tree.files().filter(|(file, _)| below(file)).map(|(_, f)| f.length).collect()))
-            }
-            Self::Objects(server, _) => {
-                let Ok(place) = url.parse::<BucketUrl>() else { return (0, 0) };
-                let dir = place.into_dir();
-                let below = |key: &str| key.starts_with(&dir.key) && !key.ends_with('/');
-                sum(server.with_bucket(&dir.bucket, |bucket| {
-                    bucket.iter().filter(|(key, _)| below(key)).map(|(_, object)| object.length).collect()
-                }))
-            }
-            Self::Hdfs(_) => sum(self.seeded_below(url).into_iter().map(|(_, length, _)| length).collect()),
-        }
+        let files = self.objects_below(url).into_iter().filter(|object| !object.path.ends_with('/'));
+        files.fold((0, 0), |(bytes, count), file| (bytes + file.length, count + 1))
     }
 
     /// The files below the directory at `url` as they were seeded: path from there, with a leading slash, and content.

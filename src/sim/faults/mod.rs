@@ -2,6 +2,7 @@
 //!
 //! They act on hosts, links, disks and clocks; never on the memory of the stack.
 
+mod blocking;
 mod doors;
 mod images;
 pub mod kinds;
@@ -24,6 +25,7 @@ use self::images::VolumeImages;
 use self::links::Layers;
 use self::part::{Active, EndedBy, Part};
 use crate::base::{HostId, SimTime, Stream, always};
+use crate::oracle::fault_ledger::FaultLedger;
 use crate::oracle::{Damage, FaultEffect};
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::scenario::Fault;
@@ -52,6 +54,9 @@ pub struct Faults {
     layers: Layers,
     doors: Doors,
     images: VolumeImages,
+    /// What the faults and the scenario's commands destroyed or blocked.
+    pub(crate) ledger: FaultLedger,
+    blocking: Vec<blocking::Blocking>,
     /// Copies of blocks that media destroyed so far.
     pub damage: Vec<Damage>,
     /// Files with blocks whose bits have rotted: nobody knows before they are read.
@@ -64,6 +69,7 @@ impl Faults {
         let Aim { leader, chance } = aim;
         let members = cluster.resolve(fault.target(), leader, &self.victim, chance);
         let number = self.all.len();
+        self.block(cluster, fault, &members, lab.now());
         let site = Site { lab, cluster, faults: self };
         let mut begun = fault.begin(&mut Strike { site, number, members: &members, leader, chance });
         if fault.is_remedy() {
@@ -96,6 +102,7 @@ impl Faults {
 
     /// Takes back what is due. Gives the texts of the faults and the members, for progress.
     pub fn expire(&mut self, lab: &Lab, cluster: &mut Cluster, now: SimTime) -> Vec<(String, Vec<String>)> {
+        self.unblock(cluster, now, false);
         self.take_back(lab, cluster, |part| part.until.is_some_and(|at| at <= now))
     }
 
@@ -112,6 +119,7 @@ impl Faults {
     /// Takes everything back, and starts whatever does not run.
     pub fn heal_all(&mut self, lab: &Lab, cluster: &mut Cluster) {
         self.take_back(lab, cluster, |_| true);
+        self.unblock(cluster, lab.now(), true);
         for index in 0..cluster.members.len() {
             if cluster.members[index].life == Life::Frozen {
                 cluster.thaw(lab, index);

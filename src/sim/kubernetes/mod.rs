@@ -384,6 +384,8 @@ impl Kubernetes {
             self.shown.iter().cloned().partition(|(host, _, handle)| attached(*host, handle));
         for (host, at, handle) in gone {
             let _ = lab.disks.detach(host, &at);
+            // The dead mount stays until the kubelet removes it, so that nothing is written to the directory below it.
+            let _ = lab.disks.mount(host, &at, lab.disks.add_disk(memory(Some(0))));
             let Some(node) = self.node_on(host) else { continue };
             let name = self.nodes[node].machine.id.node.clone();
             let forced = self.may_be_forced(&name);

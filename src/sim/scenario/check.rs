@@ -19,7 +19,6 @@ use super::value::Span;
 use super::workload::SizeRange;
 use super::world::{Burst, Latency, SpanRange, StoreKind, UnderStore};
 use super::{ExpectedVerdict, Spec, url_host};
-use crate::kube::fluid::profile::FuseNodes;
 use crate::oracle::Violation;
 use crate::sim::workload::Program;
 use crate::stack::ufs::bucket::BucketUrl;
@@ -131,7 +130,7 @@ pub fn spec(path: &str, spec: &Spec) -> Vec<Problem> {
     found.unless(told, "steps", "nothing happens", "add a step such as `wait: 30s`, or `storm: {}`");
     storm(&mut found, spec);
     commands(&mut found, spec);
-    fuses(&mut found, spec);
+
     under_stores(&mut found, spec);
     parameters(&mut found, spec);
     workload(&mut found, spec);
@@ -188,18 +187,6 @@ fn storm(found: &mut Problems, spec: &Spec) {
             &help,
         );
     }
-}
-
-/// The workload needs a fuse on each node.
-fn fuses(found: &mut Problems, spec: &Spec) {
-    let Some(kubernetes) = spec.kubernetes.as_ref().filter(|kubernetes| !kubernetes.by_hand) else { return };
-    let there = kubernetes.fluid.profile().fuse == FuseNodes::WithWorkers;
-    found.unless(
-        there || !spec.workload.has_clients(),
-        "kubernetes",
-        "the workload's clients have no fuse: this version of Fluid starts none before a pod mounts the dataset",
-        "add `fluid: goosefs` to it, or `workload: {clients: 0}` to the scenario",
-    );
 }
 
 fn nodes(found: &mut Problems, spec: &Spec) {

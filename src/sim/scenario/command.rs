@@ -16,7 +16,7 @@ use crate::stack::client::{CommandError, OperatorCommand};
 pub const START: &str = "tachyon-start.sh";
 
 /// The programs that can be typed. `echo` is the shell's own.
-const PROGRAMS: [&str; 7] = ["kubectl", "goosefs", "alluxio", "jindo", "tachyon", START, "echo"];
+const PROGRAMS: [&str; 8] = ["kubectl", "goosefs", "alluxio", "jindo", "tachyon", START, "echo", "true"];
 
 /// What kubectl can do here.
 const KUBECTL: &str =
@@ -75,7 +75,7 @@ impl FromStr for CommandLine {
 fn check(call: &Call) -> Result<(), String> {
     let program = call.program.as_str();
     match (program, &call.words) {
-        ("echo", _) | (_, None) if PROGRAMS.contains(&program) => Ok(()),
+        ("echo" | "true", _) | (_, None) if PROGRAMS.contains(&program) => Ok(()),
         ("kubectl", Some(words)) => kubectl::check(words).map_err(|error| {
             let text = error.to_string();
             let line = text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();

@@ -43,6 +43,7 @@ mod objects;
 pub mod schema;
 
 pub mod text;
+mod threshold;
 
 #[cfg(test)]
 mod tests;
@@ -60,9 +61,10 @@ pub use params::Parameters;
 pub use planted::Planted;
 pub use runtime::RuntimeManifest;
 pub use step::{Expect, LeaderExpect, Moment, Run, ServiceExpect, Step};
-pub use storm::Storm;
+pub use storm::{MinimumCoverage, Storm};
 pub use tachyon::TachyonSpec;
 pub use target::{Role, Target, Targets};
+pub use threshold::LowThreshold;
 pub use value::{Odds, Span};
 pub use workload::Workload;
 pub use world::{Burst, Credentials, KeyPair, Latency, Limits, Link, SecretPair, SpanRange, UnderStore};
@@ -148,11 +150,13 @@ pub enum ExpectedVerdict {
     Pass,
     /// The faults are more than a correct system must survive: it refuses service, loses nothing and comes back.
     Unavailable,
-    /// As the watched fault budget asks: within it a pass, beyond it refusal without loss. Faults that hit nothing are told
-    /// and do not count. For faults that were drawn.
+    /// As the watched fault budget asks: within it a pass, beyond it refusal, or data loss if the faults destroy every copy.
+    /// Faults that hit nothing are only counted. For faults that were drawn.
     ByBudget,
     /// One of these violations is found, by the name of the broken promise. For planted bugs.
     Violation(Vec<String>),
+    /// The faults destroy every copy of some acknowledged data, and no invariant is violated.
+    DataLoss,
 }
 
 /// A scenario that can be run.

@@ -29,6 +29,9 @@ pub struct Parameters {
     pub clock: ClockParameters,
     /// The order in which ready tasks run.
     pub schedule: Schedule,
+    /// Size thresholds of the stack that are lowered, so that a small workload crosses them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub low_thresholds: Vec<super::LowThreshold>,
 }
 
 /// The masters' Raft group.

@@ -20,6 +20,13 @@ pub enum RuntimeManifest {
 }
 
 impl RuntimeManifest {
+    /// Whether the master mounts a persistent volume claim.
+    pub(crate) fn has_claim(&self) -> bool {
+        let Self::Jindo(Manifest { spec, .. }) = self else { return false };
+        let mounted = |name: &String| spec.master.volume_mounts.iter().any(|mount| mount.name == *name);
+        spec.volumes.iter().any(|volume| volume.persistent_volume_claim.is_some() && mounted(&volume.name))
+    }
+
     /// The kinds, as manifests write them.
     pub const KINDS: [&'static str; 3] = ["AlluxioRuntime", "GooseFSRuntime", "JindoRuntime"];
 

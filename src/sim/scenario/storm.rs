@@ -23,10 +23,40 @@ pub struct Storm {
     /// What people type in an order that has a meaning, one list each: they make something, use it and take it away, and begin again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sessions: Vec<Vec<CommandLine>>,
+    /// What a hunt of 100 or more runs of this storm must check. Below that it is vacuous.
+    pub coverage: MinimumCoverage,
+}
+
+/// Minimum coverage, each in percent.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct MinimumCoverage {
+    /// Percent of the runs in which the durability of at least one file was checked.
+    #[serde(deserialize_with = "percent")]
+    pub runs: u8,
+    /// Percent of the acknowledged files that should still exist that were checked.
+    #[serde(deserialize_with = "percent")]
+    pub files: u8,
+    /// Percent of the acknowledged operations that were replayed against the model.
+    #[serde(deserialize_with = "percent")]
+    pub operations: u8,
+}
+
+fn percent<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
+    let number = u64::deserialize(deserializer)?;
+    let refused = || serde::de::Error::custom(format!("{number} is no percentage; write 0 to 100"));
+    u8::try_from(number).ok().filter(|percent| *percent <= 100).ok_or_else(refused)
 }
 
 impl Default for Storm {
     fn default() -> Self {
-        Self { lasting: Span::secs(120), faults: Vec::new(), commands: Vec::new(), sessions: Vec::new() }
+        Self {
+            lasting: Span::secs(120),
+            faults: Vec::new(),
+            commands: Vec::new(),
+            sessions: Vec::new(),
+            coverage: MinimumCoverage::default(),
+        }
     }
 }

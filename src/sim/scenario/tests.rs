@@ -224,11 +224,9 @@ fn what_a_step_may_create_is_looked_at_before_the_run() {
 }
 
 #[test]
-fn clients_without_a_fuse_are_refused_with_the_remedy() {
+fn clients_are_accepted_on_every_version_of_fluid() {
     let text = |kubernetes: &str| GOOD.replacen("steps:", &format!("kubernetes: {kubernetes}\nsteps:"), 1);
-    let error = try_load(text("{}").into(), RUNTIME).expect_err("no fuse").to_string();
-    assert!(error.contains("story.yaml:10:13") && error.contains("add `fluid: goosefs`"), "{error}");
-    for fine in ["{fluid: goosefs}", "{by_hand: true}", "{}\nworkload: {clients: 0}"] {
+    for fine in ["{}", "{fluid: goosefs}", "{by_hand: true}", "{}\nworkload: {clients: 0}"] {
         assert!(try_load(text(fine).into(), RUNTIME).is_ok(), "{fine}");
     }
 }

@@ -3,13 +3,14 @@
 //! What the file sets stays as it is. Each knob is turned in one of two storms, each by itself.
 
 use super::chance;
+use crate::base::thresholds::Threshold;
 use crate::base::{Seed, Stream};
 use crate::kube::quantity::Quantity;
 use crate::sim::scenario::params::{
     ClientParameters, MasterParameters, Parameters, RaftParameters, WorkerParameters, ZooKeeperParameters,
 };
 use crate::sim::scenario::workload::{Mix, SizeRange, Workload};
-use crate::sim::scenario::{Span, SpanRange, Spec};
+use crate::sim::scenario::{LowThreshold, Span, SpanRange, Spec};
 use crate::sim::workload::Program;
 
 /// One knob: its place, and what turns it if the file has not.
@@ -60,6 +61,12 @@ const KNOBS: &[Knob] = &[
         let range = |min, max| SpanRange { min: Span::millis(min), max: Span::millis(max) };
         turn(&mut spec.parameters.disk.sync, Parameters::default().disk.sync, dice, &[range(2, 30), range(10, 200)]);
     }),
+    ("thresholds", |spec, dice| {
+        let own = &mut spec.parameters.low_thresholds;
+        if own.is_empty() {
+            *own = Threshold::ALL.iter().filter(|_| dice.ratio(1, 2)).copied().map(LowThreshold).collect();
+        }
+    }),
     ("load.lasting", lasting),
     ("load.clients", |spec, dice| {
         let own = &mut spec.workload.clients;
@@ -99,6 +106,13 @@ pub fn draw(spec: &mut Spec, seed: Seed) {
         if dice.ratio(1, 2) {
             turn(spec, &mut dice);
         }
+    }
+    // A drawn mix may delete every file that it writes.
+    let must_keep_files = spec.storm.as_ref().is_some_and(|storm| storm.coverage.runs > 0)
+        && spec.workload.clients > 0
+        && spec.workload.mix.create > 0;
+    if must_keep_files && !spec.workload.programs.contains(&Program::Rewrites) {
+        spec.workload.programs.push(Program::Rewrites);
     }
     // Files of a hundred tiny blocks take half of a hunt's time, and find no more than files of a few.
     let most = spec.parameters.master.block_size.get() * BLOCKS;

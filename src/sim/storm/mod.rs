@@ -10,13 +10,15 @@ mod knobs;
 pub mod scene;
 
 mod sizes;
+mod tolerated;
+mod volumes;
 
 mod timing;
 
 pub use scene::Scene;
 
 use crate::base::{Seed, Stream};
-use crate::sim::scenario::{ExpectedVerdict, Fault, LoadError, Scenario, Span, Spec, load, text};
+use crate::sim::scenario::{ExpectedVerdict, Fault, Limits, LoadError, Scenario, Span, Spec, load, text};
 
 /// The faults that storms can bring, by their keys in scenario files.
 pub fn names() -> impl Iterator<Item = &'static str> {
@@ -53,6 +55,10 @@ pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadErr
     }
     if spec.verdict == ExpectedVerdict::Pass {
         spec.verdict = ExpectedVerdict::ByBudget;
+    }
+    if scenario.spec.limits.time == Limits::default().time && !long {
+        // The recovery may have to wait out a controller's back-off of 1,000 s.
+        spec.limits.time.0 *= 2;
     }
     sizes::draw(&mut spec, scenario, seed);
     knobs::draw(&mut spec, seed);

@@ -42,6 +42,24 @@ impl Scene {
         }
     }
 
+    /// A minority of the masters and of ZooKeeper's servers; none unless the cluster can spare a master.
+    pub(super) fn minority(&self, dice: &mut Stream) -> Option<(Targets, Targets)> {
+        let spare = if self.shares_journal() {
+            self.masters.len().checked_sub(1)?
+        } else {
+            self.masters.len().checked_sub(1)? / 2
+        };
+        let mut part = |of: &[Target], count| {
+            let mut all = of.to_vec();
+            dice.shuffle(&mut all);
+            all.truncate(count);
+            all.sort();
+            Targets(all)
+        };
+        (spare > 0)
+            .then(|| (part(&self.masters, spare), part(&self.zookeeper, self.zookeeper.len().saturating_sub(1) / 2)))
+    }
+
     /// Whether there are nodes.
     pub fn on_kubernetes(&self) -> bool {
         !self.nodes.is_empty()

@@ -19,6 +19,8 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
     let mut dice = chance(seed, "sizes", 0);
     // An even number is refused, and one master more than nodes has no place.
     let groups: Vec<u64> = [1, 3, 3, 3, 5].into_iter().filter(|masters| *masters <= nodes).collect();
+    let spare = u64::from(super::tolerated::drawn(spec, seed));
+    let groups: Vec<u64> = groups.into_iter().filter(|masters| *masters > spare).collect();
     let masters = dice.pick(&groups).copied().unwrap_or(1);
     // On Kubernetes a mount needs a worker on its node, and clients need mounts.
     let fewest = if spec.kubernetes.is_some() { nodes } else { nodes.div_ceil(2) };
@@ -27,7 +29,7 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
     let small = dice.ratio(1, 2).then(|| dice.pick(&SMALL).copied()).flatten();
     if let Some(tachyon) = &mut spec.tachyon {
         // Whoever stands by is enough: the journal counts no votes.
-        tachyon.masters = dice.range(1..=nodes.min(3)) as u32;
+        tachyon.masters = dice.range((1 + spare).min(nodes)..=nodes.min(3)) as u32;
         tachyon.workers = Some(workers as u32);
     }
     for source in &mut spec.manifests {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::scene::Scene;
-use super::{chance, fencing};
+use super::tolerated::Minority;
+use super::{chance, fencing, volumes};
 use crate::base::{Seed, Stream};
 use crate::sim::scenario::storm::Storm;
 use crate::sim::scenario::{Fault, Moment, Role, Run, Scenario, Span, Step, Targets};
@@ -69,27 +70,41 @@ const PROMPTED_AFTER: std::ops::RangeInclusive<u64> = 6..=13;
 pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed) -> Vec<Step> {
     let scene = Scene::of(scenario);
     let mut told: Vec<(Duration, Step)> = Vec::new();
+    let minority = Minority::draw(&scene, &scenario.spec, seed);
+    let confine = |fault: Fault| match &minority {
+        Some(minority) => minority.confine(fault, &scene),
+        None => Some(fault),
+    };
     let slower = chance(seed, "slower", 0).pick(&SLOWER).copied().unwrap_or(1) * if long { super::LONG.1 } else { 1 };
     for kind in super::names().filter(|kind| on(storm, kind, seed)) {
         for (number, at) in (1..).zip(times(&mut chance(seed, kind, 0), slower, storm.lasting.0)) {
             // Each fault has chance of its own: what one of them draws moves no other.
             let mut own = chance(seed, kind, number);
             let lasting = Span(lasts(&mut own, long));
-            let Some(fault) = Fault::draw(kind, &scene, &mut own, lasting) else { continue };
+            let Some(fault) = Fault::draw(kind, &scene, &mut own, lasting).and_then(confine) else { continue };
             told.push((at, aimed(fault, &scene, &mut chance(seed, &format!("moment {kind}"), number))));
             let again = soon_after(storm, &scene, &mut chance(seed, &format!("soon after {kind}"), number));
-            told.extend(again.map(|(wait, fault)| (at + wait, fault)).filter(|(at, _)| *at < storm.lasting.0));
+            told.extend(
+                again
+                    .and_then(|(wait, fault)| Some((at + wait, Step::Fault(confine(fault)?))))
+                    .filter(|(at, _)| *at < storm.lasting.0),
+            );
         }
     }
     if let Some((at, faults)) = fencing::draw(&scene, storm.lasting.0, &mut chance(seed, "fencing", 0)) {
-        let faults = faults.into_iter().filter(|fault| allowed(storm, fault.name()));
+        let faults = faults.into_iter().filter(|fault| allowed(storm, fault.name()) && minority.is_none());
         told.extend(faults.map(|fault| (at, Step::Fault(fault))));
     }
     let calms = calms(storm, seed);
     told.retain(|(at, _)| !calms.iter().any(|(from, until)| (*from..*until).contains(at)));
     let mut struck: Vec<Duration> = told.iter().map(|(at, _)| *at).collect();
     struck.sort_unstable();
-    told.extend(typed(storm, &struck, seed));
+    let masters = scenario.runtime.flavor().master(&scenario.runtime.metadata().name);
+    let spares_masters = |step: &Step| minority.is_none() || !step.to_string().contains(&masters);
+    told.extend(typed(storm, &struck, seed).into_iter().filter(|(_, step)| spares_masters(step)));
+    if storm.faults.is_empty() && minority.is_none() {
+        told.extend(volumes::draw(scenario, storm.lasting.0, &mut chance(seed, "volumes", 0)));
+    }
     told.sort_by_key(|(at, _)| *at);
     let is_early = |(at, step): &(Duration, Step)| *at < EARLY && matches!(step, Step::Moment(_));
     let (early, told): (Vec<_>, Vec<_>) = told.into_iter().partition(is_early);
@@ -160,13 +175,13 @@ fn moment(fault: &Fault, scene: &Scene, dice: &mut Stream) -> Option<(&'static s
 }
 
 /// Now and then the power fails right after: whoever begins anew has taken over what may not be durable, and has told others of it.
-fn soon_after(storm: &Storm, scene: &Scene, dice: &mut Stream) -> Option<(Duration, Step)> {
+fn soon_after(storm: &Storm, scene: &Scene, dice: &mut Stream) -> Option<(Duration, Fault)> {
     if !allowed(storm, POWER_LOSS) || !dice.ratio(1, SECOND) {
         return None;
     }
     let wait = Duration::from_millis(1 << dice.range(SECOND_AFTER));
     let dark = Span::millis(dice.range(50..=900));
-    Some((wait, Step::Fault(Fault::draw(POWER_LOSS, scene, dice, dark)?)))
+    Some((wait, Fault::draw(POWER_LOSS, scene, dice, dark)?))
 }
 
 fn allowed(storm: &Storm, name: &str) -> bool {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use super::shared::{self, Lack};
 use crate::base::{HostId, SimTime};
+use crate::oracle::fault_ledger::Effect;
 use crate::oracle::{Core, Outage};
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::faults::Faults;
@@ -84,6 +85,11 @@ impl CoreWatch {
         self.late
     }
 
+    /// When the last outage that is over ended.
+    pub fn last_end(&self) -> SimTime {
+        self.apart.all.iter().chain(&self.hampered.all).filter_map(|(_, until, _)| *until).max().unwrap_or_default()
+    }
+
     /// Whether a majority is missing now.
     pub fn is_out(&self) -> bool {
         [&self.apart, &self.hampered].iter().any(|spans| spans.all.last().is_some_and(|(_, until, _)| until.is_none()))
@@ -101,7 +107,25 @@ impl CoreWatch {
             return self.hold(apart, hampered, now);
         }
         let masters = cluster.of(Role::Master).count();
-        let waits = |i: &usize| cluster.members[*i].observer.look(|facts| facts.role != Raft::Down && !facts.may_vote);
+        // A master without a vote is excused only while the cluster forms, or after the ledger destroyed its journal.
+        let formed = self.formed;
+        let wiped = |i: usize| {
+            faults
+                .ledger
+                .find(&Effect::JournalDestroyed(cluster.members[i].plan.name.clone()), SimTime::ZERO, now)
+                .is_some()
+        };
+        let waits = |i: &usize| {
+            cluster.members[*i].observer.look(|facts| facts.role != Raft::Down && !facts.may_vote)
+                && (!formed || wiped(*i))
+        };
+        let refuses =
+            |i: usize| cluster.members[i].running() && cluster.members[i].observer.look(|facts| facts.outdated);
+        if cluster.of(Role::Master).any(refuses)
+            && let Some(entry) = faults.ledger.journal_damage(SimTime::ZERO, now)
+        {
+            return self.hold(None, Some(format!("the journal is outdated after `{}`", entry.cause.step)), now);
+        }
         let lost = self.lost(cluster, faults);
         let found = |i: &usize| !lost.contains(i);
         let running = || cluster.of(Role::Master).filter(|&i| cluster.members[i].is_free());
@@ -113,17 +137,20 @@ impl CoreWatch {
         let empty = !running().any(holds);
         let enough = |able: usize| if empty && able < masters { 0 } else { able };
         let up = || running().filter(|i| counts(waiting, empty && waiting == masters, || waits(i)));
+        // One that catches up has no vote yet, but its copy of an entry counts for the commit.
+        let replicating =
+            || running().filter(|i| counts(waiting, empty && waiting == masters, || waits(i) && !holds(*i)));
         let now = self.told(waiting, empty, now);
         if faults.none() {
             // After nearly every slice of time: nothing is allocated.
-            return self.note(masters, enough(up().count()), enough(up().filter(found).count()), now);
+            return self.note(masters, enough(replicating().count()), enough(up().filter(found).count()), now);
         }
-        let up: Vec<usize> = up().collect();
+        let replicating: Vec<usize> = replicating().collect();
         let takes = |i: &usize| cluster.members[*i].disk.is_none_or(|disk| !faults.disk_refuses(disk));
-        let sound: Vec<usize> = up.iter().copied().filter(takes).filter(found).collect();
+        let sound: Vec<usize> = up().filter(takes).filter(found).collect();
         let hosts = |members: &[usize]| members.iter().map(|&i| cluster.members[i].host).collect::<Vec<_>>();
         let talk = |a, b| faults.talk(a, b);
-        let (heard, together) = (most_heard(&hosts(&up), talk), largest_group(&hosts(&sound), talk));
+        let (heard, together) = (most_heard(&hosts(&replicating), talk), largest_group(&hosts(&sound), talk));
         self.note(masters, enough(heard), enough(together), now)
     }
 
@@ -139,8 +166,12 @@ impl CoreWatch {
                 other.life == Life::Up && other.host != member.host && !faults.talk(member.host, other.host)
             };
             if kubernetes.finds(&member.plan.name) {
-                self.found.insert(*i, Some(starts));
-            } else if let Some(known) = self.found.get_mut(i)
+                // A record that resolves helps later only if the masters have connected meanwhile.
+                let connected = cluster.leader().is_some() && !cluster.of(Role::Master).any(parted);
+                self.found.insert(*i, connected.then_some(starts));
+                return false;
+            }
+            if let Some(known) = self.found.get_mut(i)
                 && cluster.of(Role::Master).any(parted)
             {
                 *known = None;

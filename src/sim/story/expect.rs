@@ -74,7 +74,7 @@ impl Story<'_> {
     }
 
     /// How messages call the step that is done now.
-    fn step_name(&self, step: &str) -> String {
+    pub(super) fn step_name(&self, step: &str) -> String {
         self.at_step.map_or_else(|| format!("`{step}`"), |index| format!("step {}, `{step}`", index + 1))
     }
 
@@ -108,7 +108,7 @@ impl Story<'_> {
     }
 
     /// A master that is cut off or stands still may go on claiming to serve: nobody is led by it.
-    fn led(&self) -> bool {
+    pub(super) fn led(&self) -> bool {
         self.watch.leader().is_some_and(|leader| has_majority(&self.cluster, &self.faults, leader))
     }
 

@@ -9,7 +9,7 @@ use super::shell::{Files, UserShell};
 use super::{End, Story};
 use crate::kube::csi::disk::DISK_DRIVER;
 use crate::kube::fluid::install::{NAMESPACE, install};
-use crate::kube::fluid::profile::{FuseNodes, Profile};
+use crate::kube::fluid::profile::FuseNodes;
 use crate::kube::release::Release;
 use crate::kube::store::Object;
 use crate::sim::outcome::Screen;
@@ -124,9 +124,41 @@ impl Story<'_> {
 
     /// Whether the dataset or its runtime is being taken down, or gone: masters that go with it are no outage.
     pub(super) fn going_down(&self) -> bool {
-        if self.scenario.spec.kubernetes.as_ref().is_none_or(|spec| !spec.by_hand) {
-            return false;
+        self.scenario.spec.kubernetes.as_ref().is_some_and(|spec| spec.by_hand) && self.cache_goes()
+    }
+
+    /// Whether Fluid starts a FUSE pod only where a pod mounts the dataset.
+    pub(super) fn fuses_on_demand(&self) -> bool {
+        self.scenario
+            .spec
+            .kubernetes
+            .as_ref()
+            .is_some_and(|spec| matches!(spec.fluid.profile().fuse, FuseNodes::OnDemand))
+    }
+
+    /// Starts the clients that do not run. Without FUSE pods they follow the dataset: from when it is bound until it is deleted.
+    pub(super) fn keep_clients_up(&mut self) {
+        if self.workload.over() || !self.fuses_on_demand() {
+            return self.workload.keep_up(&self.lab, &mut self.cluster);
         }
+        if self.now().since(self.told) < Duration::from_secs(1) {
+            return;
+        }
+        if self.cache_goes() {
+            self.workload.withdraw(&self.lab);
+        } else if self.workload.deployed() || self.is_bound() {
+            self.workload.deploy(&self.lab, &mut self.cluster);
+        }
+    }
+
+    fn is_bound(&self) -> bool {
+        let meta = &self.scenario.dataset.metadata;
+        let dataset = self.object("datasets", &meta.namespace, &meta.name);
+        dataset.is_some_and(|dataset| dataset.at("status.phase").is_some_and(|phase| phase == "Bound"))
+    }
+
+    /// Whether the dataset or its runtime is being deleted, or absent.
+    pub(super) fn cache_goes(&self) -> bool {
         let meta = &self.scenario.dataset.metadata;
         let goes =
             |kind: &str| self.object(kind, &meta.namespace, &meta.name).is_none_or(|object| object.is_deleting());
@@ -172,9 +204,7 @@ impl Story<'_> {
     /// Whether the dataset is bound, and a leader serves with all workers, and there are mounts for the workload.
     /// What there is not yet of a cache that serves. Asked for after every slice of time.
     fn lacks(&self) -> Option<Lack> {
-        let meta = &self.scenario.dataset.metadata;
-        let dataset = self.object("datasets", &meta.namespace, &meta.name);
-        if !dataset.is_some_and(|dataset| dataset.at("status.phase").is_some_and(|phase| phase == "Bound")) {
+        if !self.is_bound() {
             return Some(Lack::Dataset);
         }
         let workers = self.cluster.of(Role::Worker).count();
@@ -183,7 +213,10 @@ impl Story<'_> {
             return Some(Lack::Workers(workers));
         }
         let missing = |fuse: &usize| !self.cluster.members[*fuse].running();
-        let mut needed = self.cluster.of(Role::Fuse).filter(|_| self.scenario.spec.workload.has_clients());
+        let mut needed = self
+            .cluster
+            .of(Role::Fuse)
+            .filter(|_| self.scenario.spec.workload.has_clients() && !self.fuses_on_demand());
         needed.find(missing).map(Lack::Fuse)
     }
 
@@ -193,18 +226,10 @@ impl Story<'_> {
             Lack::Workers(all) => format!("no master serves with all {all} workers"),
             Lack::Fuse(index) => {
                 let name = &self.cluster.members[*index].plan.name;
-                let fluid = self.scenario.spec.kubernetes.as_ref().map(|spec| spec.fluid.profile());
-                let (why, remedy) = match fluid {
-                    Some(Profile { fuse: FuseNodes::OnDemand, version, .. }) => (
-                        format!("Fluid {version} starts a fuse only where a pod mounts the dataset"),
-                        "`fluid: goosefs` under `kubernetes:`, or `workload: {clients: 0}` and pods of your own",
-                    ),
-                    _ => (
-                        "a fuse runs beside each worker".into(),
-                        "as many `replicas` in the runtime as there are nodes",
-                    ),
-                };
-                format!("{name} does not run, and the workload's clients need it: {why}. Write {remedy}")
+                format!(
+                    "{name} does not run, and the workload's clients need it: a fuse runs beside each worker. Write as many \
+                     `replicas` in the runtime as there are nodes"
+                )
             }
         }
     }

@@ -14,7 +14,7 @@ use crate::sim::cluster::{Cluster, Life};
 use crate::sim::scenario::Scenario;
 use crate::sim::scenario::target::Role;
 use crate::sim::workload::probe::probe;
-use crate::sim::workload::scan::scan;
+use crate::sim::workload::rereads::scan_cold_and_warm;
 use crate::sim::workload::{Load, LoadSpec, Program, Recorder, made_of, run};
 use crate::stack::client::FileSystemClient;
 use crate::stack::fuse::{DataTimes, Fuse, FuseOptions};
@@ -64,6 +64,8 @@ pub struct Workload {
     /// For each client the start of its mount in which it was started last: 0 if never.
     lives: Vec<u32>,
     begun: bool,
+    /// The process of each client, where clients do not depend on FUSE pods.
+    deployed: BTreeMap<usize, ProcessId>,
     /// The cluster's changes that are taken into account.
     kept_up: Option<u64>,
     mounts: Vec<Mount>,
@@ -82,6 +84,7 @@ impl Workload {
             lives: vec![0; spec.programs.len()],
             load: Load::new(spec, recorder),
             begun: false,
+            deployed: BTreeMap::new(),
             kept_up: None,
             mounts,
             block_size: parameters.master.block_size.get(),
@@ -128,10 +131,41 @@ impl Workload {
         })
     }
 
-    /// Starts the clients, spread over the fuse hosts in turn.
-    pub fn start(&mut self, lab: &Lab, cluster: &mut Cluster) {
+    /// Lets the clients start, spread over the fuse hosts in turn.
+    pub const fn start(&mut self) {
         self.begun = true;
-        self.keep_up(lab, cluster);
+    }
+
+    /// Starts each client that does not run on its node, with the client library in its own process.
+    pub fn deploy(&mut self, lab: &Lab, cluster: &mut Cluster) {
+        let hosts = (0..self.lives.len()).zip(Self::fuse_hosts(cluster).into_iter().cycle());
+        for (number, member) in hosts {
+            if self.begun
+                && !self.deployed.get(&number).is_some_and(|process| lab.world.running(*process))
+                && let Some(process) = self.start_client(lab, cluster, number, member)
+            {
+                self.deployed.insert(number, process);
+            }
+        }
+    }
+
+    /// Whether clients were deployed, and not withdrawn since.
+    pub fn deployed(&self) -> bool {
+        !self.deployed.is_empty()
+    }
+
+    /// Ends the deployed clients.
+    pub fn withdraw(&mut self, lab: &Lab) {
+        std::mem::take(&mut self.deployed).into_values().for_each(|process| lab.world.kill(process));
+    }
+
+    /// Whether there are clients and none of them ever got an answer.
+    pub fn idle(&self) -> bool {
+        let answered = |op: &Operation| (op.client as usize) < self.lives.len() && op.answer().is_some();
+        self.begun
+            && !self.lives.is_empty()
+            && self.load.spec().operations != Some(0)
+            && !self.recorder().look(|all| all.iter().any(answered))
     }
 
     /// Starts the clients again whose mount was started again.
@@ -148,13 +182,18 @@ impl Workload {
                 continue;
             }
             self.lives[number] = mount.incarnation;
-            let (client, fuse) = (cluster.programs().client_options(), self.options(cluster, member));
-            let (load, web) = (self.load.clone(), cluster.programs().web_options());
-            let program = async move { run(load, number as u32, client, fuse, Arc::new(Stores::new(web))).await };
-            // A host whose mount runs has power.
-            let started = lab.world.start(mount.host, "client", Box::pin(program));
-            cluster.members[member].guests.extend(started.ok());
+            self.start_client(lab, cluster, number, member);
         }
+    }
+
+    /// Starts a client beside a fuse member, whose faults it shares. None without power.
+    fn start_client(&self, lab: &Lab, cluster: &mut Cluster, number: usize, member: usize) -> Option<ProcessId> {
+        let (client, fuse) = (cluster.programs().client_options(), self.options(cluster, member));
+        let (load, web) = (self.load.clone(), cluster.programs().web_options());
+        let program = async move { run(load, number as u32, client, fuse, Arc::new(Stores::new(web))).await };
+        let process = lab.world.start(cluster.members[member].host, "client", Box::pin(program)).ok()?;
+        cluster.members[member].guests.push(process);
+        Some(process)
     }
 
     /// Starts a client on a host that asks whether a change goes through, until it is killed.
@@ -174,8 +213,8 @@ impl Workload {
         self.load.stop();
     }
 
-    /// Walks the whole tree and reads every file.
-    pub fn scan(&self, lab: &Lab, cluster: &Cluster) -> Answer<Result<FinalTree, String>> {
+    /// Walks the whole tree and reads every file; see [`scan_cold_and_warm`].
+    pub fn scan(&self, lab: &Lab, cluster: &Cluster, room: u64) -> Answer<Result<(FinalTree, Option<String>), String>> {
         let scanner = Self::fuse_hosts(cluster).first().copied().unwrap_or_default();
         let (options, fuse) = (cluster.programs().client_options(), self.options(cluster, scanner));
         let (recorder, web) = (self.recorder().clone(), cluster.programs().web_options());
@@ -185,7 +224,7 @@ impl Workload {
             let times = DataTimes { patience: Duration::ZERO, ..fuse.times };
             let quick = Fuse::new(client.clone(), store.clone(), FuseOptions { times, ..fuse.clone() });
             let patient = Fuse::new(client, store, fuse);
-            scan(&quick, &patient, &recorder, SCANNER).await.map_err(|error| error.to_string())
+            scan_cold_and_warm(&quick, &patient, &recorder, room).await.map_err(|error| error.to_string())
         })
     }
 

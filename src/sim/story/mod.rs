@@ -4,6 +4,7 @@
 
 #[cfg(test)]
 mod app_tests;
+mod audit;
 mod core;
 mod disks;
 mod expect;
@@ -38,6 +39,7 @@ use crate::trace::Kind;
 use crate::world::engine::Stop;
 use crate::world::lab::Lab;
 
+use self::audit::{Auditor, Logs};
 use self::core::CoreWatch;
 use self::disks::DiskWatch;
 use self::load::Workload;
@@ -74,6 +76,7 @@ pub struct Story<'a> {
     core: CoreWatch,
     disks: DiskWatch,
     witness: Witness,
+    auditor: Auditor,
     workload: Workload,
     progress: &'a mut dyn Progress,
     /// Asked for steps in place of the scenario's own.
@@ -112,7 +115,9 @@ impl<'a> Story<'a> {
     pub fn new(scenario: &'a Scenario, seed: Seed, lab: Lab, progress: &'a mut dyn Progress) -> Self {
         let cluster = build(&lab, scenario, seed);
         let workload = Workload::new(scenario, &cluster);
-        let witness = Witness::new(&lab, scenario);
+        let logs = Logs::default();
+        let witness = Witness::new(&lab, scenario, logs.clone());
+        let auditor = Auditor::new(&lab, &cluster, logs);
         if let Some(kubernetes) = &cluster.kubernetes {
             kubernetes.keep_history(workload.recorder());
         }
@@ -128,6 +133,7 @@ impl<'a> Story<'a> {
             watch: Watch::default(),
             core: CoreWatch::default(),
             disks: DiskWatch::default(),
+            auditor,
             witness,
             workload,
             progress,
@@ -275,7 +281,8 @@ impl<'a> Story<'a> {
                 self.cluster.start(&self.lab, index);
             }
         }
-        self.workload.keep_up(&self.lab, &mut self.cluster);
+        self.gather_evidence();
+        self.keep_clients_up();
         self.bear_witness();
         self.follow_blocks();
         if self.going_down() {
@@ -290,6 +297,7 @@ impl<'a> Story<'a> {
             self.lab.world.record(None, Kind::Harness { what: "failover", text });
             self.progress.on_failover(now, &failover);
         }
+        self.follow_tolerance();
         for failover in self.watch.note_service(self.workload.recorder().last_ack()) {
             self.progress.on_failover(now, &failover);
         }
@@ -318,9 +326,11 @@ impl<'a> Story<'a> {
             self.faults.skip(fault, self.now(), why);
             return;
         }
+        let before = self.before_fault(fault);
         let aim = Aim { leader: self.watch.last_leader(), chance: &mut self.chance };
         let leader = self.watch.last_leader();
         let members = self.faults.inject(&self.lab, &mut self.cluster, fault, aim);
+        self.after_fault(fault, &members, before);
         if matches!(fault, Fault::BitRot(_)) {
             self.look_at_disks();
         }

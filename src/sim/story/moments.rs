@@ -2,7 +2,7 @@
 
 use super::{End, Story};
 use crate::base::{SimTime, Stream};
-use crate::oracle::Goal;
+use crate::oracle::{Goal, Reason};
 use crate::sim::scenario::{ExpectedVerdict, Moment};
 use crate::trace::Awaited;
 
@@ -106,6 +106,7 @@ impl Story<'_> {
         for Sought { moment, .. } in late {
             if self.scenario.spec.verdict == ExpectedVerdict::ByBudget {
                 self.moments.missed += 1;
+                self.auditor.skip("M2", Reason::StepMissed);
             } else {
                 self.goals.push(Goal { name: format!("{moment} did not come"), reached: 0 });
             }

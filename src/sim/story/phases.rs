@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use super::{End, Story};
 use crate::base::{SimTime, sometimes};
-use crate::oracle::Due;
 use crate::oracle::cluster::{BACK_OFF_MAX, PODS_CONVERGE, PODS_GO};
+use crate::oracle::fault_ledger::Effect;
+use crate::oracle::{Call, Due, Operation, Reason};
 use crate::sim::outcome::Phase;
 use crate::sim::scenario::ExpectedVerdict;
 use crate::sim::scenario::target::Role;
+use crate::sim::workload::Program;
 use crate::stack::observe::Role as Raft;
 
 /// A cluster must form within this: the longest election of Alluxio's defaults twice, safe mode, and some more.
@@ -33,7 +35,8 @@ impl Story<'_> {
             });
         }
         self.enter(Phase::Safety);
-        self.workload.start(&self.lab, &mut self.cluster);
+        self.workload.start();
+        self.keep_clients_up();
         match self.prompt.take() {
             Some(prompt) => self.prompted(prompt)?,
             None => self.steps()?,
@@ -86,7 +89,13 @@ impl Story<'_> {
     /// After a story that has taken everything down: what it made goes.
     fn clean_up(&mut self) -> Result<(), End> {
         self.enter(Phase::Settle);
-        self.wait_for(CONVERGES_WITHIN, |story| {
+        if self.had_a_cache() {
+            let (wanted, now) = ("only a command deletes the dataset".into(), self.now());
+            let instead = self.teardown().is_none().then(|| "it is gone".into());
+            self.due.push(Due { step: None, wanted, instead, since: now, at: now, needs_core: false });
+        }
+        let backoff = self.faults.ledger.backoff_end().since(self.now());
+        self.wait_for(CONVERGES_WITHIN + backoff, |story| {
             story.cluster.kubernetes.as_ref().is_none_or(|kubernetes| story.witness.resources.back(kubernetes))
         })?;
         self.leave();
@@ -98,7 +107,21 @@ impl Story<'_> {
         let since = self.now();
         // What was deleted while nobody could hear of it goes now, and takes its time for it.
         let back_off = if self.cluster.kubernetes.is_some() { BACK_OFF_MAX } else { Duration::ZERO };
-        self.wait_for(CONVERGES_WITHIN + back_off, |story| story.together() && !story.pods_leave())?;
+        let settled = |story: &mut Self| story.together() && !story.pods_leave();
+        let within = CONVERGES_WITHIN + back_off;
+        // The bound counts again from the end of a controller's pending back-off, and of an outage.
+        if !self.wait_for(within, settled)?
+            && self.faults.ledger.backoff_end() > since
+            && self.wait_for((self.faults.ledger.backoff_end() + within).since(self.now()), settled)?
+        {
+            self.auditor.skip("L3", Reason::ControllerBackoff);
+        }
+        self.wait_for((self.core.last_end() + CONVERGES_WITHIN).since(self.now()), settled)?;
+        // Fluid binds and mounts the dataset before clients can use it.
+        if self.together() {
+            self.arrive()?;
+            self.wait_for(within, settled)?;
+        }
         let together = self.together();
         let instead = (!together).then(|| self.apart());
         self.recovered("the cluster is back together", since, instead);
@@ -106,7 +129,7 @@ impl Story<'_> {
     }
 
     /// Notes whether something came about that is due after the heal, or what there was instead.
-    fn recovered(&mut self, wanted: &str, since: SimTime, instead: Option<String>) {
+    pub(super) fn recovered(&mut self, wanted: &str, since: SimTime, instead: Option<String>) {
         let (wanted, at) = (wanted.to_owned(), self.now());
         self.due.push(Due { step: None, wanted, instead, since, at, needs_core: true });
     }
@@ -125,8 +148,15 @@ impl Story<'_> {
 
     /// Whether the leader counts the workers, and nobody else. On Kubernetes one whose pod went to another node is counted until the
     /// masters miss it.
-    const fn all_count(&self, live: usize, workers: usize) -> bool {
-        live == workers || live > workers && self.cluster.kubernetes.is_some()
+    fn all_count(&self, live: usize, workers: usize) -> bool {
+        let moved = || {
+            self.faults
+                .ledger
+                .entries
+                .iter()
+                .any(|entry| matches!(entry.effect, Effect::PodRemoved(_) | Effect::Reconfigured))
+        };
+        live == workers || live > workers && moved()
     }
 
     /// What keeps the cluster from being [`Self::together`], in words.
@@ -148,6 +178,10 @@ impl Story<'_> {
             if applied < committed {
                 let name = &self.cluster.members[master].plan.name;
                 lacks.push(format!("{name} has applied {applied} of {committed} changes"));
+            } else if self.cluster.facts(master).is_some_and(|facts| !facts.may_vote)
+                && self.cluster.programs().journal_host().is_none()
+            {
+                lacks.push(format!("{} does not vote", self.cluster.members[master].plan.name));
             }
         }
         lacks.join("; ")
@@ -167,6 +201,16 @@ impl Story<'_> {
         }
         let instead = (!served).then(|| self.who_leads());
         self.recovered("changes are acknowledged again", since, instead);
+        if served && self.scenario.spec.workload.programs.contains(&Program::Rewrites) {
+            // Leaves the audit a file even if faults kept the clients away until now.
+            let completes = |op: &Operation| op.acked_change() && matches!(op.call, Call::Complete { .. });
+            self.wait_for(SERVES_WITHIN, |story| {
+                story
+                    .workload
+                    .recorder()
+                    .look(|all| all.iter().rev().take_while(|op| op.invoked >= since).any(completes))
+            })?;
+        }
         Ok(())
     }
 
@@ -175,21 +219,16 @@ impl Story<'_> {
         self.workload.stop();
         let within = self.bounds().operation + SETTLES_AFTER;
         self.wait_for(within, |story| story.workload.open() == 0 && story.workload.running() == 0)?;
-        let (since, scan) = (self.now(), self.workload.scan(&self.lab, &self.cluster));
-        self.wait_for(within, |_| scan.is_done())?;
-        // Without it nobody knows whether anything was lost.
-        let instead = match scan.take() {
-            Some(Ok(tree)) => {
-                self.final_tree = Some(tree);
-                None
-            }
-            Some(Err(error)) => Some(error),
-            None => Some(format!("it did not end; {}", self.who_leads())),
-        };
-        self.recovered("the final scan sees the whole tree", since, instead);
-        self.wait_for(Duration::from_secs(30), |story| story.equal())?;
+        self.require_persisted()?;
+        self.require_readable(within)?;
+        let since = self.now();
+        let equal = self.wait_for(CONVERGES_WITHIN, |story| story.equal() || story.core.is_out())? && self.equal();
+        let instead = (!equal).then(|| self.apart());
+        self.recovered("all masters vote and have applied the same entries", since, instead);
         self.arrive()?;
         self.masters_return()?;
+        self.require_rest()?;
+        self.final_checks()?;
         self.leave();
         Ok(())
     }
@@ -200,7 +239,10 @@ impl Story<'_> {
         let Some(healed) = self.healed.filter(|_| self.cluster.kubernetes.is_some()) else { return Ok(()) };
         // A run that was about to end is not over budget for this.
         let left = self.scenario.spec.limits.time.0.saturating_sub(self.now().elapsed());
-        self.wait_for(left, |story| story.witness.arrived(healed, story.now()))?;
+        self.wait_for(left, |story| {
+            let since = healed.max(story.faults.ledger.backoff_end()).max(story.core.last_end());
+            story.witness.arrived(since, story.now())
+        })?;
         Ok(())
     }
 
@@ -208,10 +250,13 @@ impl Story<'_> {
     /// end again and again, is no such excuse.
     fn masters_return(&mut self) -> Result<(), End> {
         let by_budget = self.scenario.spec.verdict == ExpectedVerdict::ByBudget;
-        let owed = by_budget && self.cluster.kubernetes.is_some() && self.core.is_out() && !self.going_down();
+        // A written scenario may leave a master without a node on purpose.
+        let commanded = self.faults.ledger.find(&Effect::Reconfigured, SimTime::ZERO, self.now()).is_some();
+        let owed =
+            (by_budget || !commanded) && self.cluster.kubernetes.is_some() && self.core.is_out() && !self.going_down();
         let Some(since) = self.healed.filter(|_| owed) else { return Ok(()) };
         // One pod goes, and the next one comes.
-        let until = (since + PODS_GO + PODS_CONVERGE).max(self.now());
+        let until = (since.max(self.faults.ledger.backoff_end()) + PODS_GO + PODS_CONVERGE).max(self.now());
         self.wait_for(until.since(self.now()), |story| story.absent_master().is_none())?;
         let (wanted, instead) = ("every master runs under its name".to_owned(), self.absent_master());
         if instead.is_some() {
@@ -239,7 +284,11 @@ impl Story<'_> {
 
     /// Every master has applied the same.
     fn equal(&self) -> bool {
-        let mut applied = self.cluster.of(Role::Master).map(|i| self.cluster.facts(i).and_then(|facts| facts.applied));
+        let shared = self.cluster.programs().journal_host().is_some();
+        let mut applied = self
+            .cluster
+            .of(Role::Master)
+            .map(|i| self.cluster.facts(i).filter(|facts| shared || facts.may_vote).and_then(|facts| facts.applied));
         let first = applied.next().flatten();
         first.is_some() && applied.all(|other| other == first)
     }

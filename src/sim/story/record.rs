@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use super::{End, Story, missing};
 use crate::base::points;
+use crate::base::thresholds::Threshold;
 use crate::oracle::cluster::PODS_CONVERGE;
-use crate::oracle::{Bounds, FinalTree, Goal, RunRecord, judge};
+use crate::oracle::evidence::Run;
+use crate::oracle::judge::assess;
+use crate::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord};
 use crate::rt::interpose;
 use crate::sim::outcome::{Escapes, Outcome, Table};
 use crate::sim::scenario::ExpectedVerdict;
@@ -33,8 +36,17 @@ impl Story<'_> {
             Some(End::Deadlock(tasks)) => record.deadlock = Some(tasks),
             Some(End::Stuck(why)) => record.goals.push(Goal { name: why, reached: 0 }),
         }
-        let judgement = judge(&record);
+        if self.workload.idle() && self.healed.is_some() {
+            if record.by_budget && (record.core != Core::Kept || record.taken_down) {
+                self.auditor.skip("M2", Reason::StepMissed);
+            } else {
+                let name = "no client of the workload ever got an answer; create the dataset, or write `workload: {clients: 0}`";
+                record.goals.push(Goal { name: name.into(), reached: 0 });
+            }
+        }
+        let (judgement, coverage) = assess(Run::new(&record, &self.evidence()));
         let mut outcome = self.outcome_of(&record);
+        outcome.coverage = coverage;
         outcome.verdict = judgement.verdict;
         outcome.violations = judgement.violations;
         outcome.violation_counts = judgement.counts;
@@ -49,6 +61,10 @@ impl Story<'_> {
         let cluster = self.testimony();
         let (reached, broken) = points::passed();
         self.outcome.reached = reached;
+        let crossed = Threshold::ALL.iter().filter(|threshold| threshold.crossings() > 0);
+        self.outcome.reached.extend(
+            crossed.map(|threshold| (format!("threshold {} is crossed", threshold.name()), threshold.crossings())),
+        );
         let panics = panics.iter().map(|p| format!("{:.3} {} {}: {}", p.at, p.host, p.task, p.message));
         RunRecord {
             seed: self.seed.0,

@@ -32,7 +32,7 @@ pub(super) struct Files(pub Arc<BTreeMap<String, String>>);
 
 impl Files {
     /// By the path as listed, or by base name; `.` is all files.
-    fn text(&self, path: &str) -> Option<String> {
+    pub(super) fn text(&self, path: &str) -> Option<String> {
         let all = &self.0;
         if path == "." || path == "./" {
             return (!all.is_empty()).then(|| all.values().map(String::as_str).collect::<Vec<_>>().join("\n---\n"));
@@ -141,6 +141,9 @@ impl Runner for MemberShell {
 }
 
 fn other(words: &[String], output: Output<'_>) -> u8 {
+    if words[0] == "true" {
+        return 0;
+    }
     if words[0] == "echo" {
         output(Stream::Out, &format!("{}\n", words[1..].join(" ")));
         return 0;

@@ -6,10 +6,11 @@ use std::time::Duration;
 use super::shell::MemberShell;
 use super::{End, Story};
 use crate::base::{HostId, lock};
+use crate::oracle::{Goal, Reason};
 use crate::sim::outcome::Screen;
 use crate::sim::scenario::fault::Restart;
 use crate::sim::scenario::target::Role;
-use crate::sim::scenario::{Fault, Run, Step, Target, Targets};
+use crate::sim::scenario::{ExpectedVerdict, Fault, Run, Step, Target, Targets};
 use crate::sim::shell::{self, INTERRUPTED, Line, Runner, TIMED_OUT};
 use crate::sim::workload::Operator;
 use crate::stack::client::Printed;
@@ -27,9 +28,31 @@ impl Story<'_> {
             self.progress.on_step(self.now(), index, steps.len(), step);
             self.at_step = Some(index);
             self.step(step)?;
+            if matches!(step, Step::Run(_)) {
+                self.require_success(&steps[index + 1..]);
+            }
         }
         self.at_step = None;
         Ok(())
+    }
+
+    /// A command that failed makes the run vacuous, unless one of the `later` steps checks its output. In a storm's plan it is counted.
+    fn require_success(&mut self, later: &[Step]) {
+        let Some(screen) = self.outcome.screens.last().filter(|screen| screen.status != 0) else { return };
+        let mut own = later.iter().take_while(|step| !matches!(step, Step::Run(_)));
+        if own.any(|step| matches!(step, Step::Expect(expect) if expect.output.is_some())) {
+            return;
+        }
+        let spec = &self.scenario.spec;
+        if spec.verdict == ExpectedVerdict::ByBudget && spec.seed.is_some() {
+            return self.auditor.skip("M2", Reason::StepMissed);
+        }
+        let (step, said) = (self.step_name(&screen.command), screen.text.lines().last().unwrap_or_default());
+        let name = format!(
+            "{step} failed with status {} ({said}); if it may fail, append `|| true` or `expect` its output",
+            screen.status
+        );
+        self.goals.push(Goal { name, reached: 0 });
     }
 
     pub(super) fn step(&mut self, step: &Step) -> Result<(), End> {
@@ -62,8 +85,9 @@ impl Story<'_> {
         named.or_else(|| self.cluster.of(Role::Master).chain(self.cluster.of(Role::Fuse)).find(up))
     }
 
-    fn type_command(&mut self, run: &Run) -> Result<(), End> {
+    pub(super) fn type_command(&mut self, run: &Run) -> Result<(), End> {
         let (command, at) = (run.command.to_string(), self.now());
+        let entries = self.before_command(&run.command);
         let (host, out) = if run.command.uses_kubectl() {
             ("user".to_owned(), self.type_as_user(run.command.line(), self.files())?)
         } else {
@@ -78,6 +102,7 @@ impl Story<'_> {
                 move || MemberShell { operator: Operator::new(options, recorder), host: named, variables, starts };
             (self.lab.world.host_name(host), self.type_line(host, COMMAND_BOUND, run.command.line(), shell)?)
         };
+        entries.into_iter().for_each(|entry| self.faults.ledger.entries[entry].until = self.lab.now());
         let screen = Screen {
             name: run.name.clone().unwrap_or_else(|| command.clone()),
             command,

@@ -2,6 +2,7 @@
 
 use super::record::{Recorder, begins};
 use crate::base::{self, SimTime};
+use crate::oracle::bytes::UNKNOWN_CONTENT;
 use crate::oracle::history::{BytesSeen, Call, Content};
 use crate::stack::fuse::{Errno, Fuse, HandleId, Piece, Source};
 use crate::stack::wire::FileInfo;
@@ -62,7 +63,7 @@ impl<'a> CheckedFile<'a> {
             self.recorder.came(from, piece.data.len() as u64);
         }
         let seen = match &read {
-            Ok(pieces) => compare(&self.recorder.candidates(info.id, path), offset, length, pieces),
+            Ok(pieces) => compare(&self.recorder.candidates_of(info, path), offset, length, pieces),
             Err(errno) => BytesSeen::Failed(errno.to_string()),
         };
         if let BytesSeen::Mismatch { offset, worker, .. } = &seen {
@@ -90,7 +91,7 @@ fn compare(candidates: &[Content], offset: u64, length: u64, pieces: &[Piece]) -
         differs.or((came != length).then(|| offset + length.min(came)))
     };
     let Some(likeliest) = candidates.first() else {
-        return BytesSeen::Failed("nobody knows the content of this file".into());
+        return BytesSeen::Failed(UNKNOWN_CONTENT.into());
     };
     if let Some(content) = candidates.iter().find(|content| bad(content).is_none()) {
         return BytesSeen::Matches(content.clone());

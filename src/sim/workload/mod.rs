@@ -22,6 +22,7 @@ pub mod plan;
 pub mod probe;
 pub mod programs;
 pub mod record;
+pub(crate) mod rereads;
 pub mod scan;
 mod user;
 

@@ -4,6 +4,8 @@
 //! the moment it begins; when its client dies, its outcome is unknown for ever. `Blocks`, which opens a file, counts as a
 //! `Stat`: it promises as much about the path. Requests that promise nothing about the namespace are left out.
 
+mod objects;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
@@ -42,6 +44,8 @@ struct State {
     contents: BTreeMap<InodeId, Content>,
     /// Files that somebody else wrote: nobody knows their bytes.
     unknown: BTreeSet<InodeId>,
+    /// What the bucket objects that the cache wrote hold, by ETag.
+    objects: BTreeMap<String, Content>,
     versions: u64,
     operators: u32,
     under_store: Vec<UfsVersion>,

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use super::data::{CHUNK, DataPath, Pause};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
+use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, timeout_at};
 use crate::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockId, BlockInfo, FileInfo, FsError, FsResult, UfsRef, WorkerAddress};
@@ -116,7 +117,7 @@ impl Reader {
         let mut start = 0;
         for (index, block) in blocks.iter().enumerate() {
             if at < start + block.length {
-                let length = (start + block.length).min(end).min(at + CHUNK) - at;
+                let length = Threshold::ClientChunk.piece(CHUNK, (start + block.length).min(end) - at);
                 let offset = at - start;
                 return Some(Part { index, block: block.id, start, block_length: block.length, offset, length });
             }

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::data::{CHUNK, DataPath, Pause};
 use super::errno::Errno;
 use crate::base::planted::{Bug, planted};
+use crate::base::thresholds::Threshold;
 use crate::rt::chan;
 use crate::rt::time::Instant;
 use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
@@ -185,7 +186,7 @@ async fn put_to(
         call(WorkerRequest::Discard { block }, data.times.worker).await?;
     }
     let mut offset = 0u64;
-    for chunk in bytes.chunks(CHUNK as usize) {
+    for chunk in bytes.chunks(Threshold::ClientChunk.limit(CHUNK as usize, bytes.len())) {
         match call(WorkerRequest::Write { block, offset, data: chunk.to_vec() }, data.times.worker).await {
             // A commit whose answer was lost: it has the block whole.
             Err(FsError::AlreadyExists(_)) => break,

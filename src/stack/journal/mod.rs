@@ -21,6 +21,7 @@
 mod frames;
 mod layout;
 mod log;
+pub(crate) mod offline;
 mod record;
 mod recover;
 mod scan;

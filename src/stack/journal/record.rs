@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::JournalError;
+use crate::base::thresholds::Threshold;
 
 pub(super) const MAGIC: [u8; 4] = *b"SGJ1";
 /// Bytes of a frame's header.
@@ -84,7 +85,7 @@ impl Batch {
 
     /// Takes everything out. The memory stays for the next changes, unless it is much.
     pub fn clear(&mut self) {
-        if self.body.capacity() > KEPT_BYTES {
+        if Threshold::KeptBuffer.exceeded(KEPT_BYTES, self.body.capacity()) {
             *self = Self::new();
         }
         self.body.clear();

@@ -44,7 +44,7 @@ fn seal(image: &[u8]) -> Vec<u8> {
 }
 
 /// The state that a file holds, if it is whole.
-fn open(file: &[u8]) -> Option<State> {
+pub fn open(file: &[u8]) -> Option<State> {
     let (crc, image) = file.strip_prefix(&MAGIC)?.split_first_chunk()?;
     (crc32c::crc32c(image) == u32::from_le_bytes(*crc)).then(|| State::decode(image).ok())?
 }

@@ -14,6 +14,7 @@ use super::service::Service;
 use super::term::Term;
 use crate::base::planted::{Bug, planted};
 use crate::base::reachable;
+use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, sleep, timeout};
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
 use crate::stack::wire::worker::WorkerRequest;
@@ -41,7 +42,7 @@ pub(super) async fn run(service: &Service, term: &Term) {
         }
         let mut files = lost(service, term);
         files.retain(|(file, _)| !planted(Bug::JobForgotten) || begun.insert(*file));
-        for some in files.chunks(JOBS) {
+        for some in files.chunks(Threshold::RecomputeBatch.limit(JOBS, files.len())) {
             let made = join_all(some.iter().map(|(file, inputs)| make(service, term, *file, inputs))).await;
             for ((file, _), made) in some.iter().zip(made) {
                 match made {
@@ -104,7 +105,7 @@ async fn content(
         let found = service.replica.read(|state, _| state.file(*input));
         let (info, blocks) = found.ok_or_else(|| FsError::NotFound(format!("file {}", input.0)))?;
         while offset < info.length && (all.len() as u64) < length {
-            let want = CHUNK.min(length - all.len() as u64).min(info.length - offset);
+            let want = Threshold::CopyChunk.piece(CHUNK, length - all.len() as u64).min(info.length - offset);
             let part = if let Some(ufs) = &info.ufs {
                 let part = timeout(STEP_TIMEOUT, service.ufs.read(&ufs.url, &ufs.fingerprint, offset, want)).await;
                 part.map_err(|_| FsError::Unavailable(format!("{} does not answer", ufs.url)))??
@@ -138,7 +139,7 @@ async fn put(channels: &mut Channels, worker: &WorkerAddress, block: BlockId, by
     // What an earlier try left there.
     call(WorkerRequest::Discard { block }).await?;
     let mut offset = 0;
-    for chunk in bytes.chunks(CHUNK as usize) {
+    for chunk in bytes.chunks(Threshold::CopyChunk.limit(CHUNK as usize, bytes.len())) {
         call(WorkerRequest::Write { block, offset, data: chunk.to_vec() }).await?;
         offset += chunk.len() as u64;
     }

@@ -8,17 +8,45 @@ use super::state::{Command, PERSISTENCE_DIR, UfsEntry, UfsListing, Unloaded};
 use super::term::Term;
 use crate::base::planted::{Bug, planted};
 use crate::base::sometimes;
-use crate::rt::time::timeout;
+use crate::rt::time::{Duration, timeout};
 use crate::stack::ufs;
 use crate::stack::wire::rpc::FRAME_MAX;
-use crate::stack::wire::{FsError, FsResult, UfsRef};
+use crate::stack::wire::{FileInfo, FsError, FsResult, UfsRef};
 
 /// Directories on one path that are loaded for one request, at most.
 const DEPTH_MAX: usize = 256;
 /// A listing longer than this in the journal, in bytes, is refused: a journal entry must fit a frame.
 const LISTING_MAX: usize = FRAME_MAX / 2;
 
+/// How long an open waits to learn whether an object was replaced.
+const REVALIDATE_WITHIN: Duration = Duration::from_secs(1);
+
 impl Service {
+    /// Gives `file` a new inode if its object was replaced from outside: uncached blocks of the old version can never be read
+    /// again. An under-store that does not answer changes nothing.
+    pub(super) async fn revalidate(&self, term: &Term, path: &str, file: &FileInfo) -> FsResult<()> {
+        let (Some(known), Some((dir, _))) = (&file.ufs, path.rsplit_once('/')) else { return Ok(()) };
+        let replacement = || async {
+            let found = timeout(REVALIDATE_WITHIN, self.ufs.stat(&known.url)).await.ok()?.ok()?;
+            (found.fingerprint != known.fingerprint).then_some(found)
+        };
+        if replacement().await.is_none() {
+            return Ok(());
+        }
+        // A rename of our own replaces the object before it is journaled: wait for it, and ask again.
+        let _turn = term.through.lock().await;
+        let Some(found) = replacement().await else { return Ok(()) };
+        let dir = if dir.is_empty() { "/" } else { dir };
+        let (now, parent) = self.replica.read(|state, _| (state.stat(path), state.stat(dir)));
+        let Some(parent) = parent.ok().and_then(|parent| parent.ufs).filter(|_| now.as_ref() == Ok(file)) else {
+            return Ok(());
+        };
+        tracing::info!(path, "replaced in the under-store");
+        let found = ufs::UfsEntry { name: file.name.clone(), ..found };
+        let listing = self.listing(Unloaded { dir: dir.into(), url: parent.url }, vec![found])?;
+        self.journal(term, Command::LoadUfs(listing)).await.map(drop)
+    }
+
     /// Loads what has to be known before `path` (or, if `listing`, its entries) can be judged. After it a read of the
     /// state may be answered; it will find again what is wrong with the path, and tell it with the index.
     pub(super) async fn loaded(&self, term: &Term, path: &str, listing: bool) -> FsResult<()> {

@@ -25,6 +25,7 @@ mod group;
 mod lineage;
 mod loading;
 mod members;
+pub mod offline;
 mod persist;
 pub mod raft;
 mod reads;

@@ -15,6 +15,7 @@ use futures_util::future::join_all;
 use super::service::Service;
 use super::state::{Command, Effect, Wanted};
 use super::term::Term;
+use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, timeout};
 use crate::stack::ufs::{UfsError, UfsResult};
 use crate::stack::wire::master::Change;
@@ -46,11 +47,12 @@ pub(super) async fn run(service: &Service, term: &Term) {
     let mut later: BTreeMap<InodeId, Later> = BTreeMap::new();
     loop {
         let now = Instant::now();
-        let due: Vec<InodeId> = service.replica.read(|state, _| {
+        let mut due: Vec<InodeId> = service.replica.read(|state, _| {
             later.retain(|file, _| state.wanted().any(|wanted| wanted == *file));
             let ready = |file: &InodeId| later.get(file).is_none_or(|later| later.at <= now);
-            state.wanted().filter(ready).take(FILES_MAX).collect()
+            state.wanted().filter(ready).take(FILES_MAX + 1).collect()
         });
+        due.truncate(Threshold::PersistBatch.limit(FILES_MAX, due.len()));
         let done = join_all(due.iter().map(|file| service.persist(term, *file))).await;
         for (file, done) in due.into_iter().zip(done) {
             match done {
@@ -149,7 +151,7 @@ impl Service {
         for ((block, length), places) in wanted.blocks.iter().zip(places) {
             let mut at = 0;
             while at < *length {
-                let part = (*block, at, CHUNK.min(length - at));
+                let part = (*block, at, Threshold::CopyChunk.piece(CHUNK, length - at));
                 let bytes = read(&mut channels, &places, part).await?;
                 at += bytes.len() as u64;
                 step(writer.write(bytes)).await?;

@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex};
 
 use super::state::{Command, Reply, State};
 use crate::base::{always, lock};
-use crate::stack::observe::{Applied, CarriedOut, EntryId, Observer};
+use crate::stack::observe::{Applied, CarriedOut, EntryId, NamespaceChange, NamespaceEvent, Observer};
+use crate::stack::wire::master::Change;
 use crate::stack::wire::{BlockId, FsError};
 
 /// A handle; all clones see the same state.
@@ -72,8 +73,12 @@ impl Replica {
         let mut carried_out = None;
         let reply = match entry {
             Entry::Command(command) => {
+                let changes = namespace_changes(&inner.state, command);
                 let reply = inner.state.apply(id.index, command);
                 let took_effect = reply.result.is_ok();
+                for change in changes.into_iter().filter(|_| took_effect && reply.index == id.index) {
+                    self.shared.observer.event(NamespaceEvent { cluster: inner.state.cluster(), entry: id, change });
+                }
                 let anew = command.op().filter(|_| reply.index == id.index);
                 carried_out = anew.map(|op| CarriedOut { op, took_effect });
                 reply
@@ -122,4 +127,17 @@ impl Replica {
 /// The reply to an entry that is no command; nobody waits for it.
 fn nothing(index: u64) -> Reply {
     Reply { index, result: Err(FsError::Invalid("not a command".into())), freed: Vec::new() }
+}
+
+/// What the observer is told if `command` takes effect on `state`.
+fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
+    match command {
+        Command::Restore { .. } => vec![NamespaceChange::Bootstrapped],
+        Command::Change { change: Change::Mount { path, url, read_only, .. }, .. } => {
+            vec![NamespaceChange::Mounted { path: path.clone(), url: url.clone(), read_only: *read_only }]
+        }
+        Command::Change { change: Change::Unmount { path }, .. } => vec![NamespaceChange::Unmounted(path.clone())],
+        Command::LoadUfs(listing) => state.replaced_by(listing).map(NamespaceChange::Revalidated).collect(),
+        _ => Vec::new(),
+    }
 }

@@ -211,6 +211,11 @@ impl Service {
         }
         let below = self.replica.read(|state, _| paths(&change).any(|path| state.goes_through(path)));
         if !below {
+            for path in paths(&change) {
+                if self.replica.read(|state, _| matches!(state.unloaded(path, true), Ok(Some(_)))) {
+                    self.loaded(term, path, true).await?;
+                }
+            }
             let (closes, derives) =
                 (matches!(change, Change::Complete { .. }), matches!(change, Change::Derive { .. }));
             let done = answered(self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await?);
@@ -246,6 +251,11 @@ impl Service {
     async fn blocks(&self, term: &Term, path: &str) -> Result<(u64, MasterAnswer), Refusal> {
         term.past_safe_mode()?;
         self.loaded(term, path, false).await?;
+        if let Ok((info, blocks)) = self.replica.read(|state, _| state.blocks(path))
+            && term.workers.locations(blocks.iter().map(|(id, _)| *id)).iter().any(Vec::is_empty)
+        {
+            self.revalidate(term, path, &info).await?;
+        }
         let (index, found) = self.replica.read(|state, index| (index, state.blocks(path)));
         let (info, blocks) = found.map_err(|error| Refusal { index, error })?;
         let places = term.workers.locations(blocks.iter().map(|(id, _)| *id));

@@ -22,6 +22,7 @@ use super::retry::Retry;
 use super::web::{Tasks, WebOptions, failed};
 use super::{UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
 use crate::base::lock;
+use crate::base::thresholds::Threshold;
 use crate::stack::wire::MountInfo;
 
 /// Longest part of an upload, in bytes; a file that is longer goes up in several.
@@ -254,9 +255,12 @@ impl Bucket {
     }
 
     async fn list(&self, dir: &BucketUrl, recursive: bool) -> UfsResult<Vec<UfsEntry>> {
-        let options = ListOptions { recursive, ..ListOptions::default() };
+        let options = ListOptions { recursive, limit: page_limit(), ..ListOptions::default() };
         let listed = self.operator(None).list_options(&sealed(&dir.key), options).await;
         let listed = listed.map_err(|error| self.failed(&dir.to_string(), error))?;
+        if listed.len() > page_limit().unwrap_or(PAGE_KEYS) {
+            Threshold::ListingPage.crossed();
+        }
         let entries = listed.into_iter().filter_map(|entry| {
             let (rest, metadata) = (entry.path().strip_prefix(&dir.key)?, entry.metadata());
             let name = rest.strip_suffix('/').unwrap_or(rest);
@@ -269,7 +273,7 @@ impl Bucket {
     }
 
     async fn keys(&self, dir: &BucketUrl) -> UfsResult<Vec<String>> {
-        let options = ListOptions { recursive: true, ..ListOptions::default() };
+        let options = ListOptions { recursive: true, limit: page_limit(), ..ListOptions::default() };
         let listed = self.operator(None).list_options(&sealed(&dir.key), options).await;
         let listed = listed.map_err(|error| self.failed(&dir.to_string(), error))?;
         Ok(listed.into_iter().map(|entry| entry.path().to_owned()).filter(|key| key != "/").collect())
@@ -329,4 +333,11 @@ impl UfsWriter for ObjectWriter {
             self.bucket.stat(&self.place).await
         })
     }
+}
+
+/// Keys of one page of a listing, unless the client asks for fewer: S3's default.
+const PAGE_KEYS: usize = 1000;
+
+fn page_limit() -> Option<usize> {
+    Some(Threshold::ListingPage.value(PAGE_KEYS)).filter(|keys| *keys < PAGE_KEYS)
 }

@@ -15,6 +15,7 @@ use super::session::Session;
 use super::store::Store;
 use super::store::format::Origin;
 use crate::base::lock;
+use crate::base::thresholds::Threshold;
 use crate::rt::chan::watch;
 use crate::rt::task::Scope;
 use crate::stack::ufs::{UfsError, UnderStore};
@@ -98,7 +99,7 @@ impl Fetcher {
         let mut fetches = lock(&self.fetches);
         let fetch = match fetches.get(&block) {
             Some(fetch) => fetch.clone(),
-            None if fetches.len() >= self.tuning.fetches_max => return None,
+            None if Threshold::Fetches.exceeded(self.tuning.fetches_max, fetches.len() + 1) => return None,
             None => {
                 let progress = watch::channel(Progress::default()).0;
                 let fetch = Arc::new(Fetch { source: from.clone(), pieces: Mutex::default(), progress });
@@ -113,7 +114,8 @@ impl Fetcher {
             }
         };
         drop(fetches);
-        let near = end <= fetch.progress.borrow().bytes.saturating_add(self.tuning.ahead_bytes);
+        let ahead = end.saturating_sub(fetch.progress.borrow().bytes);
+        let near = !Threshold::FetchAhead.exceeded(self.tuning.ahead_bytes as usize, ahead as usize);
         (near && fetch.source == *from).then_some(fetch)
     }
 
@@ -141,7 +143,7 @@ impl Fetcher {
         };
         let mut at = 0;
         while at < *length {
-            let piece = self.tuning.piece_bytes.clamp(1, length - at);
+            let piece = Threshold::FetchPiece.piece(self.tuning.piece_bytes.max(1), length - at);
             let bytes = match self.ufs.read(&source.url, &source.fingerprint, start + at, piece).await {
                 Ok(bytes) => bytes,
                 Err(error) => return (End::Failed(error), false),

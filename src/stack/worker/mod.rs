@@ -122,6 +122,7 @@ impl Worker {
         match (found, ufs) {
             (Found::Bytes(data), _) => Ok(WorkerAnswer::Data { data, cached: true }),
             (_, Some(ufs)) => {
+                self.writes.abandon(block);
                 let data = self.fetcher.read(block, offset, length.into(), ufs).await?;
                 Ok(WorkerAnswer::Data { data, cached: false })
             }

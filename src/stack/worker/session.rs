@@ -10,6 +10,7 @@ use super::WorkerError;
 use super::config::WorkerConfig;
 use super::store::Store;
 use crate::base::planted::{Bug, planted};
+use crate::base::thresholds::Threshold;
 use crate::rt::chan::{Notify, watch};
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::client::{Leader, LeaderFinder};
@@ -170,8 +171,8 @@ impl Session {
     /// Asks about some of the pinned blocks, those after `asked`, and lets go of those that an under-store has by now. Gives
     /// the last one asked about, if there are more.
     async fn release(&self, standing: &Standing, asked: Option<BlockId>) -> Option<BlockId> {
-        let blocks = self.store.pinned(asked, PINS_MAX);
-        let last = blocks.last().copied().filter(|_| blocks.len() == PINS_MAX);
+        let blocks = self.store.pinned(asked, Threshold::PinBatch.value(PINS_MAX));
+        let last = blocks.last().copied().filter(|_| Threshold::PinBatch.exceeded(PINS_MAX, blocks.len() + 1));
         if blocks.is_empty() {
             return None;
         }

@@ -134,6 +134,11 @@ impl Writes {
         }
     }
 
+    /// Gives up an unfinished write of a block whose file is complete: it was abandoned, and keeps the block from being cached.
+    pub fn abandon(&self, block: BlockId) {
+        lock(&self.open).remove(&block);
+    }
+
     fn forget(&self, block: BlockId, open: &Arc<Open>) {
         let mut all = lock(&self.open);
         if all.get(&block).is_some_and(|current| Arc::ptr_eq(current, open)) {

@@ -113,6 +113,11 @@ impl Lived {
 }
 
 impl Container {
+    /// Where a path in one of its volumes is on the node.
+    pub(crate) fn mounted_at(&self, path: &str) -> String {
+        on_node(&self.spec.mounts, "", path).0
+    }
+
     /// Whether it has not ended.
     pub fn runs(&self) -> bool {
         self.record.exit.is_none()

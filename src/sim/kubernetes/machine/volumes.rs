@@ -23,7 +23,7 @@ fn refused(path: &str, error: &io::Error) -> MountError {
 
 impl Machine {
     /// The path on the node's disks; behind a fuse there is none.
-    fn on_disk(&self, path: &str) -> Result<String, MountError> {
+    pub(crate) fn on_disk(&self, path: &str) -> Result<String, MountError> {
         match self.find(path) {
             Ok(Spot::Disk(path)) => Ok(path),
             Ok(Spot::Fuse(..)) => Err(MountError::Io(path.into())),

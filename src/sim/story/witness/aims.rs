@@ -12,11 +12,12 @@ use serde_json::Value;
 use super::chain::failed_plane;
 use crate::base::SimTime;
 use crate::kube::apiserver::ApiFailure;
-use crate::kube::controllers::meta::controlled_by;
 use crate::kube::fluid::api::Mount;
 use crate::kube::fluid::probe::PodRef;
 use crate::kube::store::Object;
+use crate::oracle::Reason;
 use crate::oracle::cluster::{Aim, BACK_OFF_MAX, DATASET_CONVERGES, MOUNTS_CONVERGE, PODS_CONVERGE, PODS_GO};
+use crate::oracle::fault_ledger::{Effect, FaultLedger, Layer};
 use crate::sim::cluster::Cluster;
 use crate::sim::kubernetes::Kubernetes;
 use crate::sim::scenario::{ExpectedVerdict, Scenario};
@@ -29,6 +30,8 @@ const SLACK: Duration = Duration::from_secs(30);
 pub(super) struct Aims {
     aims: BTreeMap<String, Aim>,
     looked: bool,
+    /// Why aims were left out at the last look.
+    pub excused: Vec<Reason>,
     /// A container that crashed again and again had to wait until it might start, and the dataset with it. A controller waits as
     /// long for the event of a pod that came and went while its watch was expired.
     backed_off: bool,
@@ -36,21 +39,41 @@ pub(super) struct Aims {
 
 impl Aims {
     /// Looks at everything that should come to something. What is gone is no aim any more.
-    pub fn look(&mut self, cluster: &Cluster, kubernetes: &Kubernetes, scenario: &Scenario, now: SimTime) {
+    pub fn look(
+        &mut self,
+        cluster: &Cluster,
+        kubernetes: &Kubernetes,
+        scenario: &Scenario,
+        ledger: &FaultLedger,
+        now: SimTime,
+    ) {
         self.looked = true;
+        self.excused.clear();
         let meta = &scenario.dataset.metadata;
         let all = kubernetes.objects("pods");
         self.backed_off |= all.iter().any(backs_off) || failed_plane(kubernetes, &[ApiFailure::Expired]) > 0;
-        let mut seen = pods(kubernetes, scenario, &all);
+        let mut seen = pods(kubernetes, scenario, &all, ledger, &mut self.excused);
         if let Some(dataset) = kubernetes.object("datasets", &meta.namespace, &meta.name) {
             let within = DATASET_CONVERGES + if self.backed_off { BACK_OFF_MAX } else { Duration::ZERO };
             seen.push(bound(&dataset, scenario, within));
-            let whole = |seen: &Seen| seen.1 == seen.2;
-            let due = |seen: &Seen| whole(seen) || !taken_for_the_one_before(kubernetes, scenario);
-            seen.extend(mounted(&dataset, cluster, scenario, within).filter(due));
+            let missed = || {
+                ledger.journal_damage(SimTime::ZERO, now).is_some()
+                    && restart_hidden_by_timestamps(kubernetes, scenario)
+            };
+            match mounted(&dataset, cluster, scenario, within) {
+                Some((_, _, is, _)) if is.starts_with("without ") && missed() => {
+                    self.excused.push(Reason::RemountMissed)
+                }
+                aim => seen.extend(aim),
+            }
         }
-        seen.extend(unmade(kubernetes, scenario, &all));
-        seen.extend(mounts(kubernetes, scenario));
+        if scenario.spec.verdict == ExpectedVerdict::ByBudget {
+            let aim = |(what, wrong): (String, Option<String>)| {
+                (what, "settled".into(), wrong.unwrap_or_else(|| "settled".into()), PODS_CONVERGE)
+            };
+            seen.extend(super::objects::look(kubernetes).into_iter().map(aim));
+        }
+        seen.extend(mounts(kubernetes, scenario, ledger, &mut self.excused));
         let mut next = BTreeMap::new();
         for (what, wanted, is, within) in seen {
             let before = self.aims.get(&what).filter(|aim| aim.seen == aim.wanted).and_then(|aim| aim.since);
@@ -63,6 +86,11 @@ impl Aims {
     /// Whether waiting shows nothing more: each is reached, or was due.
     pub fn decided(&self, healed: SimTime, now: SimTime) -> bool {
         self.looked && self.aims.values().all(|aim| aim.since.is_some() || now.since(healed) > aim.within + SLACK)
+    }
+
+    /// Whether the masters lack a mount of the dataset.
+    pub fn unmounted(&self) -> bool {
+        self.excused.contains(&Reason::RemountMissed) || self.aims.values().any(|aim| aim.seen.starts_with("without "))
     }
 
     /// All of them.
@@ -79,35 +107,27 @@ fn backs_off(pod: &Arc<Object>) -> bool {
 /// What, as it should be, as it is, within how long.
 type Seen = (String, String, String, Duration);
 
-fn pods(kubernetes: &Kubernetes, scenario: &Scenario, pods: &[Arc<Object>]) -> Vec<Seen> {
+fn pods(
+    kubernetes: &Kubernetes,
+    scenario: &Scenario,
+    pods: &[Arc<Object>],
+    ledger: &FaultLedger,
+    excused: &mut Vec<Reason>,
+) -> Vec<Seen> {
     let aim = |pod: &Arc<Object>| {
         let aim = pod_aim(&pod.meta, pod.body.get("status").unwrap_or(&Value::Null))?;
         let late = aim.1 == "Ready" && aim.2 != "Ready";
         // A pod of its own that is not restarted and lost its node is over, and nobody makes another.
-        let over = scenario.spec.verdict == ExpectedVerdict::ByBudget && aim.2 == "Failed";
-        (!late || !over && !waits(kubernetes, pod, pods, &scenario.dataset.metadata.name)).then_some(aim)
+        let over = scenario.spec.verdict == ExpectedVerdict::ByBudget
+            && aim.2 == "Failed"
+            && ledger.blocked(SimTime::ZERO, SimTime::NEVER).is_some();
+        if late && (over || waits(kubernetes, pod, pods, &scenario.dataset.metadata.name)) {
+            excused.push(Reason::Blocked);
+            return None;
+        }
+        Some(aim)
     };
     pods.iter().filter_map(aim).collect()
-}
-
-/// StatefulSets that lack pods: one that nobody makes again would else be missed by nobody. A written scenario may want that.
-fn unmade(kubernetes: &Kubernetes, scenario: &Scenario, pods: &[Arc<Object>]) -> Vec<Seen> {
-    if scenario.spec.verdict != ExpectedVerdict::ByBudget {
-        return Vec::new();
-    }
-    let aim = |set: &Arc<Object>| {
-        let owns = |pod: &&Arc<Object>| controlled_by(&pod.meta, &set.meta);
-        let ready: Vec<bool> = pods.iter().filter(owns).map(|pod| pod.is_true("Ready")).collect();
-        set_aim(&set.meta, set.at("spec.replicas")?.as_u64()?, &ready)
-    };
-    kubernetes.objects("statefulsets").iter().filter_map(aim).collect()
-}
-
-/// While one of its pods is not `ready` a set may wait for that one, which is an aim itself.
-fn set_aim(meta: &ObjectMeta, replicas: u64, ready: &[bool]) -> Option<Seen> {
-    let lacks = (ready.len() as u64) < replicas && !ready.contains(&false) && meta.deletion_timestamp.is_none();
-    let what = format!("statefulset {}/{}", meta.namespace.as_ref()?, meta.name.as_ref()?);
-    lacks.then(|| (what, format!("{replicas}/{replicas}"), format!("{}/{replicas}", ready.len()), PODS_CONVERGE))
 }
 
 /// Whether a pod wants a disk that one node at a time may have, and another has it: it waits for as long as that one's pod stays. Or one
@@ -127,7 +147,7 @@ fn waits(kubernetes: &Kubernetes, pod: &Object, pods: &[Arc<Object>], dataset: &
 }
 
 /// The claims of a pod's volumes.
-fn claims(pod: &Object) -> impl Iterator<Item = &str> {
+pub(super) fn claims(pod: &Object) -> impl Iterator<Item = &str> {
     let volumes = pod.at("spec.volumes").and_then(Value::as_array).into_iter().flatten();
     volumes.filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str())
 }
@@ -175,8 +195,8 @@ fn mounted(dataset: &Object, cluster: &Cluster, scenario: &Scenario, within: Dur
 }
 
 /// Whether a master began anew so soon after the mounting that Fluid, upstream as here, cannot know: it compares whole seconds of two
-/// machines' clocks. In a storm that happens, and nobody looks.
-fn taken_for_the_one_before(kubernetes: &Kubernetes, scenario: &Scenario) -> bool {
+/// machines' clocks.
+fn restart_hidden_by_timestamps(kubernetes: &Kubernetes, scenario: &Scenario) -> bool {
     if scenario.spec.verdict != ExpectedVerdict::ByBudget {
         return false;
     }
@@ -199,16 +219,26 @@ fn same_second(mounted: Option<&Value>, started: Option<&Value>) -> bool {
 
 /// The topmost mount at each place answers. Where Fluid recovers none, pods keep those of a dead fuse until somebody makes them anew: in
 /// a storm nobody does.
-fn mounts(kubernetes: &Kubernetes, scenario: &Scenario) -> Vec<Seen> {
+fn mounts(kubernetes: &Kubernetes, scenario: &Scenario, ledger: &FaultLedger, excused: &mut Vec<Reason>) -> Vec<Seen> {
     let recovers = scenario.spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.fuse_recovery);
     let all_due = recovers || scenario.spec.verdict != ExpectedVerdict::ByBudget;
     let mut all = Vec::new();
     for node in &kubernetes.nodes {
         let table = node.machine.table();
         let mut places: BTreeMap<&str, bool> = BTreeMap::new();
-        for mount in table.mounts().iter().filter(|mount| all_due || !mount.target.contains("/pods/")) {
+        for mount in table.mounts().iter() {
             places.insert(&mount.target, table.answers(&mount.place.fs));
         }
+        let fuses = scenario.runtime.flavor().fuse(&scenario.runtime.metadata().name);
+        let ended = ledger.entries.iter().any(|entry| match &entry.effect {
+            Effect::Blocked { layer: Layer::Process, member, host } => {
+                member.starts_with(&fuses) && *host == node.machine.id.host
+            }
+            Effect::PodRemoved(pod) => pod.starts_with(&fuses),
+            _ => false,
+        });
+        let dead = places.extract_if(.., |target, answers| !all_due && ended && !*answers && target.contains("/pods/"));
+        excused.extend(dead.map(|_| Reason::DeadFuseMount));
         let name = &node.machine.id.node;
         all.extend(places.into_iter().map(|(target, answers)| {
             let is = if answers { "answers" } else { "is not connected" };
@@ -245,16 +275,6 @@ mod tests {
         ] {
             let want = want.map(|(wanted, is)| (wanted.to_owned(), is.to_owned()));
             assert_eq!(aim_of(status.clone(), meta), want, "{status}");
-        }
-    }
-
-    #[test]
-    fn a_set_owes_the_pods_that_it_has_not_made() {
-        let meta = serde_json::from_value(json!({ "namespace": "default", "name": "masters" })).unwrap();
-        let rows: [(&[bool], _); 4] =
-            [(&[], Some("0/2")), (&[true], Some("1/2")), (&[false], None), (&[true, true], None)];
-        for (ready, want) in rows {
-            assert_eq!(set_aim(&meta, 2, ready).map(|(_, _, is, _)| is).as_deref(), want, "{ready:?}");
         }
     }
 

@@ -1,16 +1,14 @@
-//! Which clusters the masters formed one after the other, and what was mounted in them: what a history can be held against.
+//! Which clusters the masters formed one after the other.
 //!
 //! A cluster has a name in its journal. Another name, once nobody has the first any more, is another cluster: its journals
 //! began with nothing, or with a backup. Whether its user wanted that is seen at the runtime and at the masters' set.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::base::SimTime;
-use crate::oracle::Setup;
 use crate::sim::cluster::Cluster;
 use crate::sim::kubernetes::Kubernetes;
 use crate::sim::scenario::Scenario;
@@ -59,12 +57,11 @@ pub(super) struct Clusters {
     ends: Ends,
     runtime: Option<String>,
     masters_wanted: Option<bool>,
-    mounts: Mounts,
 }
 
 impl Clusters {
-    /// Looks at what the masters tell. `asked` is whether any client has asked for anything yet.
-    pub fn look(&mut self, cluster: &Cluster, asked: bool, now: SimTime) {
+    /// Looks at what the masters tell.
+    pub fn look(&mut self, cluster: &Cluster, now: SimTime) {
         let (mut known, mut begun) = (false, false);
         for index in cluster.of(Role::Master) {
             let member = &cluster.members[index];
@@ -76,9 +73,6 @@ impl Clusters {
                 if let Some(name) = facts.cluster.filter(|_| facts.role != Raft::Down) {
                     known = true;
                     self.saw(name, now);
-                }
-                if facts.serving.is_some() {
-                    self.mounts.look((index, member.incarnation), &facts.mounts, asked);
                 }
             });
         }
@@ -100,7 +94,8 @@ impl Clusters {
         self.looked = now;
     }
 
-    fn saw(&mut self, name: u64, now: SimTime) {
+    /// Notes that a master knows the cluster `name`.
+    pub fn saw(&mut self, name: u64, now: SimTime) {
         if let Some(known) = self.formed.get_mut(&name) {
             known.last = now;
             return;
@@ -171,50 +166,6 @@ impl Clusters {
         }
         lives
     }
-
-    /// The namespace before the history, where `mounted` are the scenario's mounts.
-    pub fn setup(&self, mounted: Vec<String>) -> Setup {
-        let changed = &self.mounts.changed;
-        let external: BTreeSet<&String> = mounted.iter().chain(changed).collect();
-        Setup {
-            external: external.into_iter().cloned().collect(),
-            directories: mounted.iter().filter(|path| !changed.contains(*path)).cloned().collect(),
-        }
-    }
-}
-
-/// A start of a master, and the table that it had.
-type Table = ((usize, u32), Arc<[String]>);
-
-/// What is mounted where, past the clients whose history is judged: by Fluid, or by an operator.
-#[derive(Default)]
-struct Mounts {
-    /// Whose table was seen last, and which.
-    seen: Option<Table>,
-    /// Where something was mounted or unmounted after the first client had asked for something.
-    changed: BTreeSet<String>,
-}
-
-impl Mounts {
-    fn look(&mut self, master: (usize, u32), table: &Arc<[String]>, asked: bool) {
-        let Some((whose, before)) = &self.seen else {
-            self.seen = Some((master, table.clone()));
-            return;
-        };
-        // A master makes a new table for every change, and none otherwise.
-        if Arc::ptr_eq(before, table) {
-            return;
-        }
-        let differs = |path: &&String| before.contains(path) != table.contains(path);
-        let changed: Vec<String> = if before == table && *whose == master {
-            // Something went and came back between two looks.
-            table.to_vec()
-        } else {
-            before.iter().chain(table.iter()).filter(differs).cloned().collect()
-        };
-        self.changed.extend(changed.into_iter().filter(|_| asked));
-        self.seen = Some((master, table.clone()));
-    }
 }
 
 #[cfg(test)]
@@ -260,23 +211,6 @@ mod tests {
             if wanted {
                 clusters.saw(7, at(1));
             }
-        }
-    }
-
-    #[test]
-    fn mounts_that_come_and_go_are_known() {
-        let table = |paths: &[&str]| -> Arc<[String]> { paths.iter().map(|path| (*path).to_owned()).collect() };
-        let (one, two) = (table(&["/data"]), table(&["/data", "/two"]));
-        for (why, looks, want) in [
-            ("made before anybody asks", &[(0, &table(&[]), false), (0, &one, false), (0, &one, true)][..], &[][..]),
-            ("one more", &[(0, &one, true), (0, &two, true)], &["/two"]),
-            ("one less", &[(0, &two, true), (0, &one, true)], &["/two"]),
-            ("away and back, unseen", &[(0, &one, true), (0, &table(&["/data"]), true)], &["/data"]),
-            ("another master's table", &[(0, &one, true), (1, &table(&["/data"]), true)], &[]),
-        ] {
-            let mut mounts = Mounts::default();
-            looks.iter().for_each(|(master, table, asked)| mounts.look((*master, 1), table, *asked));
-            assert_eq!(mounts.changed.into_iter().collect::<Vec<_>>(), want, "{why}");
         }
     }
 }

@@ -9,8 +9,8 @@
 //! | rows beside the truth | S12 | `rows`, `sets`, `chain` |
 //! | secrets in places that should not hold them | S13 | `secrets` |
 //! | homes of metadata | S6 | `journals` |
-//! | clusters of masters, and mounts | S1 to S7 | `clusters` |
-//! | what all comes to after the heal | L3 | `aims` |
+//! | clusters of masters | S1 to S7 | `clusters` |
+//! | what all comes to after the heal | L3 | `aims`, `objects` |
 //! | what was given back | L6 | `resources` |
 //!
 //! Looking changes nothing.
@@ -21,6 +21,7 @@ mod chain;
 mod clusters;
 mod disks;
 mod journals;
+mod objects;
 mod processes;
 mod resources;
 mod rows;
@@ -34,10 +35,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Story;
+use super::audit::Logs;
 use crate::base::SimTime;
 use crate::kube::store::Store;
+use crate::oracle::cluster::PODS_CONVERGE;
 use crate::oracle::cluster::SecretSearch;
-use crate::oracle::{ClusterRecord, Setup};
+use crate::oracle::fault_ledger::before;
+use crate::oracle::{ClusterRecord, Reason, Setup};
 use crate::sim::scenario::Scenario;
 use crate::world::lab::Lab;
 
@@ -62,6 +66,8 @@ pub(super) struct Witness {
     rows: Rows,
     journals: Journals,
     aims: Aims,
+    /// The final checks have begun: what they start is not part of the recovery.
+    pub aims_closed: bool,
     pub resources: Resources,
     /// What was found in the trace so far, if there is anything to look for.
     trace: Option<Rc<RefCell<SecretSearch>>>,
@@ -73,8 +79,21 @@ pub(super) struct Witness {
 
 impl Witness {
     /// Has seen nothing yet, and listens to the trace.
-    pub fn new(lab: &Lab, scenario: &Scenario) -> Self {
-        Self { trace: secrets::search_trace(lab, scenario), ..Self::default() }
+    pub fn new(lab: &Lab, scenario: &Scenario, logs: Logs) -> Self {
+        let search = secrets::trace_search(scenario);
+        let trace = search.as_ref().map(|(_, found)| found.clone());
+        lab.world.listen(Box::new(move |event| {
+            logs.hear(event);
+            if let Some((needles, found)) = &search {
+                needles.search_more(&mut found.borrow_mut(), &event.to_string());
+            }
+        }));
+        Self { trace, ..Self::default() }
+    }
+
+    /// Why the dataset's mounts are missing, if they are. L3 reports it unless an upstream hazard explains it.
+    pub fn unmounted(&self) -> Option<Reason> {
+        self.aims.unmounted().then_some(Reason::Blocked)
     }
 
     /// Whether all that a healthy cluster comes to is there, or late.
@@ -88,7 +107,9 @@ impl Story<'_> {
     pub(super) fn bear_witness(&mut self) {
         let now = self.lab.now();
         let witness = &mut self.witness;
-        witness.clusters.look(&self.cluster, !self.workload.recorder().is_empty(), now);
+        // A master can be killed after it has bootstrapped and before it reports the cluster's ID.
+        self.auditor.cluster_committing_at(now).into_iter().for_each(|name| witness.clusters.saw(name, now));
+        witness.clusters.look(&self.cluster, now);
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
         witness.disks.look(&self.lab, kubernetes, now);
         let seen = (kubernetes.server.look(Store::decisive_revision), self.cluster.changes());
@@ -100,7 +121,10 @@ impl Story<'_> {
             witness.clusters.look_at_wishes(kubernetes, self.scenario);
         }
         if changed || due {
-            witness.rows.look(&self.lab, &self.cluster, self.scenario, now);
+            // A symptom on the way to a status field counts only while a fault's effects may last.
+            let disturbed =
+                self.core.is_out() || self.faults.ledger.during(before(now, PODS_CONVERGE), now).next().is_some();
+            witness.rows.look(&self.lab, &self.cluster, self.scenario, disturbed, now);
         }
         if !due {
             return;
@@ -108,14 +132,17 @@ impl Story<'_> {
         witness.looked = Some(now);
         witness.resources.look(kubernetes);
         witness.journals.look(&self.cluster, self.scenario, &witness.clusters, now);
-        if self.healed.is_some() {
-            witness.aims.look(&self.cluster, kubernetes, self.scenario, now);
+        if self.healed.is_some() && !witness.aims_closed {
+            witness.aims.look(&self.cluster, kubernetes, self.scenario, &self.faults.ledger, now);
         }
     }
 
     /// When the masters began anew.
     pub(super) fn lives(&self) -> Vec<SimTime> {
-        self.witness.clusters.lives()
+        let mut lives = self.witness.clusters.lives();
+        lives.extend(self.rollbacks());
+        lives.sort_unstable();
+        lives
     }
 
     /// Whether there was a cache, and the story has taken it down.
@@ -125,7 +152,7 @@ impl Story<'_> {
 
     /// The namespace before the history begins.
     pub(super) fn setup(&self) -> Setup {
-        self.witness.clusters.setup(self.workload.directories())
+        Setup { directories: self.workload.directories(), external: self.workload.directories() }
     }
 
     /// The record of the run; none without Kubernetes.
@@ -135,6 +162,7 @@ impl Story<'_> {
         let kubernetes = self.cluster.kubernetes.as_ref()?;
         let resources = self.witness.resources.told(kubernetes, self.torn_down());
         let witness = std::mem::take(&mut self.witness);
+        witness.aims.excused.iter().for_each(|reason| self.auditor.skip("L3", *reason));
         Some(ClusterRecord {
             processes: witness.gone.processes(kubernetes),
             disks: witness.disks.told(),

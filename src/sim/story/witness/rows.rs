@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use super::chain::Chain;
 use super::sets::{Sets, Stored};
+use crate::base::ByteSize;
 use crate::base::SimTime;
 use crate::kube::client::decoded;
 use crate::kube::fluid::api::{AlluxioRuntime, Dataset, GooseFsRuntime, JindoRuntime, RuntimeStatus};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::store::{Object, Store};
-use crate::oracle::cluster::{CacheTruth, LostWorkers, RowSeen};
+use crate::oracle::cluster::{CacheTruth, Cell, LostWorkers, RowSeen};
 use crate::sim::cluster::{Cluster, cached_bytes};
 use crate::sim::kubernetes::{Kubernetes, Node, Part};
 use crate::sim::scenario::target::Role;
@@ -83,12 +84,14 @@ struct Scene<'a> {
     kubernetes: &'a Kubernetes,
     scenario: &'a Scenario,
     sets: Sets,
+    /// Whether the ledger can explain a blocked controller.
+    disturbed: bool,
     now: SimTime,
 }
 
 impl Rows {
     /// Reads the rows and reckons the truth.
-    pub fn look(&mut self, lab: &Lab, cluster: &Cluster, scenario: &Scenario, now: SimTime) {
+    pub fn look(&mut self, lab: &Lab, cluster: &Cluster, scenario: &Scenario, disturbed: bool, now: SimTime) {
         let Some(kubernetes) = &cluster.kubernetes else { return };
         for master in cluster.of(Role::Master).map(|i| &cluster.members[i]).filter(|member| member.running()) {
             let facts = master.observer.look(|facts| facts.serving.map(|_| (facts.live_workers, facts.cached)));
@@ -100,7 +103,7 @@ impl Rows {
         if !self.is_due(sets, now) {
             return;
         }
-        let scene = Scene { lab, cluster, kubernetes, scenario, sets, now };
+        let scene = Scene { lab, cluster, kubernetes, scenario, sets, disturbed, now };
         if !self.bound {
             // Masters count a worker that goes now for as long as any other.
             self.workers.note(running(scene), now, patience(scenario));
@@ -144,8 +147,12 @@ impl Rows {
             // It changes with every write: the row may show what was true between two looks. What clients write into a bucket is
             // counted as it was at some time.
             let written = scenario.spec.under_stores.iter().any(UnderStore::is_bucket);
-            let moves = |name: &str| name == "cached" || written && matches!(name, "ufsTotal" | "fileNum");
-            row.cells.iter_mut().filter(|cell| moves(&cell.name)).for_each(|cell| cell.truth.clear());
+            // Fluid counts the whole namespace, so files outside the mounts can only add to it.
+            let size = |text: Option<&String>| text.and_then(|text| text.parse::<ByteSize>().ok()).map(|size| size.0);
+            let moves = |cell: &Cell| {
+                cell.name == "cached" || cell.once && (written || size(Some(&cell.shown)) > size(cell.truth.first()))
+            };
+            row.cells.iter_mut().filter(|cell| moves(cell)).for_each(|cell| cell.truth.clear());
         }
         let runtime = runtime.and_then(|runtime| runtime_status(&runtime, flavor));
         let runtime = runtime.map(|runtime| signs.truth.runtime(now, &name, &runtime, &profile));
@@ -158,7 +165,10 @@ impl Rows {
     fn signs(&mut self, scene: Scene<'_>) -> Signs {
         let Scene { kubernetes, scenario, now, .. } = scene;
         let truth = self.truth(scene);
-        let blind = self.chain.broken(scene.lab, scene.cluster, kubernetes, scenario.runtime.flavor(), now);
+        let blind = self
+            .chain
+            .broken(scene.lab, scene.cluster, kubernetes, scenario.runtime.flavor(), now)
+            .filter(|_| scene.disturbed);
         Signs { revision: kubernetes.server.look(Store::decisive_revision), truth, blind }
     }
 

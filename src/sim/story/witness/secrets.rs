@@ -8,7 +8,6 @@ use crate::oracle::cluster::SecretSearch;
 use crate::oracle::secrets::Needles;
 use crate::sim::scenario::Scenario;
 use crate::sim::story::Story;
-use crate::world::lab::Lab;
 
 impl Story<'_> {
     /// Searches logs, screens and every API object that is no Secret.
@@ -44,15 +43,13 @@ impl Story<'_> {
 }
 
 /// Searches the texts of the trace as they come: what is kept of it for reports is its end. Nothing without secrets.
-pub(super) fn search_trace(lab: &Lab, scenario: &Scenario) -> Option<Rc<RefCell<SecretSearch>>> {
+pub(super) fn trace_search(scenario: &Scenario) -> Option<(Needles, Rc<RefCell<SecretSearch>>)> {
     if scenario.spec.kubernetes.is_none() || scenario.secrets().is_empty() {
         return None;
     }
     let needles = needles(scenario);
     let search = Rc::new(RefCell::new(needles.search("the trace", "")));
-    let found = search.clone();
-    lab.world.listen(Box::new(move |event| needles.search_more(&mut found.borrow_mut(), &event.to_string())));
-    Some(search)
+    Some((needles, search))
 }
 
 /// The values, from the manifests: an object may be gone by now.

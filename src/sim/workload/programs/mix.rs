@@ -31,7 +31,14 @@ impl Work for Program {
             Step::Mkdir(path) => user.mkdir(&path).await,
             Step::Write { path, size } => {
                 let anew = dice.ratio(1, 2);
-                user.write(&path, size, anew, dice).await
+                let written = user.write(&path, size, anew, dice).await;
+                // No client removes the root of the work: the masters have started over without it.
+                if written == Err(Errno::ENOENT)
+                    && path.rsplit_once('/').is_some_and(|(dir, _)| dir == user.spec().root())
+                {
+                    Self::set_up(user).await?;
+                }
+                written
             }
             Step::Rename { from, to } => user.rename(&from, &to).await,
             Step::Delete { path, tree: true } => user.remove_all(path).await,

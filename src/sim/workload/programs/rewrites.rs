@@ -19,7 +19,11 @@ impl Work for Program {
         let path = user.at(&format!("{DIR}/{}", dice.below(FILES)));
         let sizes = user.spec().file_size;
         match dice.below(3) {
-            0 => user.write(&path, dice.range(sizes.0..=sizes.1), true, dice).await,
+            0 => match user.write(&path, dice.range(sizes.0..=sizes.1), true, dice).await {
+                // The masters have started over without the directory.
+                Err(Errno::ENOENT) => Self::set_up(user).await,
+                written => written,
+            },
             1 => user.stat(&path).await,
             _ => user.read_all(&path).await,
         }

@@ -17,7 +17,7 @@ use crate::base::planted::{Bug, planted};
 use crate::rt::chan::{oneshot, watch};
 use crate::rt::net::TcpListener;
 use crate::rt::task::{JoinHandle, Scope};
-use crate::rt::time::{Duration, sleep, timeout};
+use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::rt::{Either, select2};
 use crate::stack::journal::{Recovered, SnapshotStore};
 use crate::stack::master::MasterError;
@@ -51,6 +51,26 @@ struct RaftGroup {
     port: Mutex<Option<TcpListener>>,
     /// The term of the last vote in the journal.
     voted: u64,
+    /// When a master without peers last saw its journal on the disk.
+    journal_seen: Mutex<Instant>,
+}
+
+/// How long a master without peers answers reads without looking at its disk. Moving a volume to another node takes longer.
+const JOURNAL_LEASE: Duration = Duration::from_secs(1);
+
+impl RaftGroup {
+    /// No quorum fences a single master. If its volume was detached by force, a successor may be serving from it already.
+    async fn confirm_journal(&self) -> FsResult<()> {
+        let now = Instant::now();
+        if self.config.members.len() > 1 || now < *lock(&self.journal_seen) + JOURNAL_LEASE {
+            return Ok(());
+        }
+        if !matches!(super::joining::is_joined(&self.config.journal_dir).await, Ok(true)) {
+            return Err(FsError::Unavailable(format!("the journal in {} is gone", self.config.journal_dir)));
+        }
+        *lock(&self.journal_seen) = now;
+        Ok(())
+    }
 }
 
 /// Recovers the journal and starts Raft. `port` is where the others connect.
@@ -84,6 +104,7 @@ pub async fn open(
         peers: Mutex::new(Some(Peers::new(config, raft.clone(), observer.clone(), joined))),
         port: Mutex::new(Some(port)),
         voted,
+        journal_seen: Mutex::new(Instant::now()),
         raft,
     };
     Ok((Arc::new(group), replica))
@@ -145,6 +166,7 @@ impl Group for RaftGroup {
     /// applied that index.
     fn confirm(&self) -> BoxFuture<'_, FsResult<()>> {
         Box::pin(async move {
+            self.confirm_journal().await?;
             let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(ROUND_TIMEOUT);
             let linearizer = self.raft.get_read_linearizer(option).await.map_err(unconfirmed)?;
             match linearizer.try_await_ready(&self.raft, Some(ROUND_TIMEOUT)).await {

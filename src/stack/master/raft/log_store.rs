@@ -21,6 +21,7 @@ use super::NodeId;
 use super::types::{LogId, TypeConfig, Vote};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
+use crate::base::thresholds::Threshold;
 use crate::rt::chan::{Notify, oneshot};
 use crate::rt::task::{Scope, yield_now};
 use crate::stack::journal::{Batch, Journal, JournalConfig, JournalError, JournalReader, Recovered, Slot};
@@ -341,7 +342,9 @@ impl Cache {
 
     /// Forgets the oldest durable entries beyond the limit.
     fn trim(&mut self, durable: u64) {
-        while self.bytes > CACHE_BYTES && self.entries.front().is_some_and(|cached| cached.batch <= durable) {
+        while Threshold::LogCache.exceeded(CACHE_BYTES, self.bytes)
+            && self.entries.front().is_some_and(|cached| cached.batch <= durable)
+        {
             self.drop_first();
         }
     }
@@ -407,7 +410,11 @@ impl RaftLogReader<TypeConfig> for LogReader {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.shared.read(start..end, READ_BYTES).await
+        let entries = self.shared.read(start..end, Threshold::LogRead.value(READ_BYTES)).await?;
+        if (entries.len() as u64) < end.saturating_sub(start) {
+            Threshold::LogRead.crossed();
+        }
+        Ok(entries)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

@@ -24,6 +24,7 @@ use super::types::{LogId, Snapshot, TypeConfig, Vote};
 use super::wire::{RaftProtocol, RaftReply, RaftRequest};
 use super::{NodeId, Peer};
 use crate::base::lock;
+use crate::base::thresholds::Threshold;
 use crate::rt::time::Duration;
 use crate::rt::{Either, select2};
 use crate::stack::wire::rpc::{Channel, FRAME_MAX, RpcError};
@@ -146,6 +147,7 @@ type Appended = Result<StreamAppendResult<TypeConfig>, Failure>;
 
 fn chunk<'a>(data: &'a Bytes, at: u64, option: &RPCOption) -> &'a [u8] {
     let size = option.snapshot_chunk_size().unwrap_or(CHUNK_MAX).clamp(1, CHUNK_MAX);
+    let size = Threshold::SnapshotChunk.limit(size, data.len());
     let rest = &data[at as usize..];
     &rest[..rest.len().min(size)]
 }

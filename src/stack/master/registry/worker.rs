@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::FREE_MAX;
+use crate::base::thresholds::Threshold;
 use crate::stack::wire::master::{WorkerCommand, WorkerSummary};
 use crate::stack::wire::{BlockId, TierUsage, WorkerAddress, WorkerId};
 
@@ -109,7 +110,9 @@ impl Worker {
     pub fn command(&self) -> WorkerCommand {
         match self.doomed.is_empty() {
             true => WorkerCommand::Nothing,
-            false => WorkerCommand::Free(self.doomed.iter().copied().take(FREE_MAX).collect()),
+            false => WorkerCommand::Free(
+                self.doomed.iter().copied().take(Threshold::FreeBatch.limit(FREE_MAX, self.doomed.len())).collect(),
+            ),
         }
     }
 

@@ -20,6 +20,7 @@ use bytes::Bytes;
 use super::SharedJournal;
 use crate::base::planted::{Bug, planted};
 use crate::base::reachable;
+use crate::base::thresholds::Threshold;
 use crate::rt::chance;
 use crate::rt::time::{Duration, sleep};
 use crate::stack::ufs::hdfs::{Hdfs, HdfsError, HdfsUrl};
@@ -243,7 +244,10 @@ impl Folder {
         let length = self.hdfs.status(&place).await?.length;
         let mut all = Vec::new();
         while (all.len() as u64) < length {
-            let part = self.hdfs.read(&place, all.len() as u64, READ_BYTES.min(length - all.len() as u64)).await?;
+            let part = self
+                .hdfs
+                .read(&place, all.len() as u64, Threshold::SharedRead.piece(READ_BYTES, length - all.len() as u64))
+                .await?;
             if part.is_empty() {
                 return Err(HdfsError::Silent(format!("{place} ends early")));
             }

@@ -10,6 +10,7 @@ use super::election::{Ballot, Candidate};
 use super::folder::{Folder, Log, Mark};
 use super::reader::{Reader, Trouble, checkpoint};
 use crate::base::planted::{Bug, planted};
+use crate::base::thresholds::Threshold;
 use crate::base::{lock, reachable, sometimes};
 use crate::rt::chan::{Notify, mpsc, oneshot, watch};
 use crate::rt::task::Scope;
@@ -199,7 +200,11 @@ impl SharedGroup {
                     Work::Write(command) => commands.push(command),
                     Work::Confirm(question) => questions.push(question),
                 }
-                next = if commands.len() < GROUP_MAX { work.try_recv().ok() } else { None };
+                next = if Threshold::SharedBatch.exceeded(GROUP_MAX, commands.len() + 1) {
+                    None
+                } else {
+                    work.try_recv().ok()
+                };
             }
             // A log that takes a write is this master's still, and so is one that has its name.
             if commands.is_empty() {

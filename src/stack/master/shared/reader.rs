@@ -2,6 +2,7 @@
 
 use super::folder::{Contents, Folder, Mark};
 use crate::base::reachable;
+use crate::base::thresholds::Threshold;
 use crate::stack::journal::{self, JournalError, decode_frames, decode_snapshot, encode_snapshot};
 use crate::stack::master::replica::{Entry, Replica};
 use crate::stack::master::state::{Command, State};
@@ -80,7 +81,7 @@ impl Reader {
         }
         // A log is read after the next one was seen: then it is read to its end.
         while let Some(log) = contents.logs.get(&self.log) {
-            let mut part = PART_BYTES;
+            let mut part = Threshold::SharedRead.piece(PART_BYTES, log.length.saturating_sub(self.offset));
             while self.offset < log.length {
                 let left = log.length - self.offset;
                 let bytes = folder.read(log, (self.offset, part.min(left))).await?;

@@ -51,6 +51,15 @@ impl State {
         Ok(Outcome::Done)
     }
 
+    /// The paths whose inodes a listing would replace.
+    pub(crate) fn replaced_by(&self, listing: &UfsListing) -> impl Iterator<Item = String> {
+        listing.entries.iter().filter_map(|entry| {
+            let path = format!("{}/{}", listing.dir.trim_end_matches('/'), entry.name);
+            let there = self.tree.walk(FsPath::parse(&path).ok()?).ok();
+            matches!(judge(there, entry), Verdict::Make(Some(_))).then_some(path)
+        })
+    }
+
     /// Whether anything changed.
     fn load_entry(
         &mut self,

@@ -169,6 +169,13 @@ impl State {
     /// `path`, or, if `listing`, about its entries. Ask again after each [`Command::LoadUfs`], until there is none.
     pub fn unloaded(&self, path: &str, listing: bool) -> FsResult<Option<Unloaded>> {
         let path = FsPath::parse(path)?;
+        // A root mount can cover existing directories. What they hold is known only after those above them are listed.
+        if let Some((parent, _)) =
+            path.split().filter(|_| self.mounts.resolve(path).is_some_and(|(point, _)| point == "/"))
+            && let Some(above) = self.unloaded(parent.as_str(), true)?
+        {
+            return Ok(Some(above));
+        }
         let (inode, rest) = self.tree.descend(path)?;
         let (Kind::Dir { loaded: false, .. }, Some(ufs)) = (&inode.kind, &inode.ufs) else {
             return Ok(None);

@@ -8,6 +8,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::hash::SetHash;
+use crate::base::thresholds::Threshold;
 use crate::stack::wire::Mark;
 
 /// Names that are kept.
@@ -63,7 +64,7 @@ impl Offices {
         let office = Office { first, last: None, name };
         self.hash.add(&office);
         self.list.push(office);
-        if self.list.len() > OFFICES_MAX {
+        if Threshold::TermHistory.exceeded(OFFICES_MAX, self.list.len()) {
             let oldest = self.list.remove(0);
             self.hash.remove(&oldest);
             self.forgot = true;

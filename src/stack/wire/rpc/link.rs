@@ -13,6 +13,7 @@ use tokio::io::AsyncWrite;
 
 use super::RpcError;
 use crate::base::lock;
+use crate::base::thresholds::Threshold;
 use crate::rt::net::OwnedWriteHalf;
 
 /// Buffers that grew beyond this are given back once they are empty.
@@ -147,7 +148,7 @@ impl State {
                 Poll::Pending => return Ok(()),
             }
         }
-        if self.out.capacity() > KEEP_BYTES {
+        if Threshold::KeptBuffer.exceeded(KEEP_BYTES, self.out.capacity()) {
             self.out = BytesMut::new();
         }
         Ok(())

@@ -30,6 +30,17 @@ struct Claim {
     sealed: bool,
 }
 
+impl Claim {
+    /// Quotas count only the blocks' own bytes, so the disk can be full below the quota. Eviction lets the next write succeed.
+    fn failed(&self, error: std::io::Error, bytes: u64) -> StoreError {
+        if error.kind() == std::io::ErrorKind::StorageFull {
+            lock(&self.store.inner).plan.evict(self.dir, bytes + HEADER_BYTES as u64);
+            self.store.sweep.notify_one();
+        }
+        error.into()
+    }
+}
+
 impl Drop for Claim {
     fn drop(&mut self) {
         if !self.sealed {
@@ -61,7 +72,10 @@ impl NewBlock {
             self.claim.store.grow(self.claim.block, length - self.room).await?;
             self.room = length;
         }
-        self.file.write_all_at(HEADER_BYTES as u64 + self.length(), data).await?;
+        self.file
+            .write_all_at(HEADER_BYTES as u64 + self.length(), data)
+            .await
+            .map_err(|error| self.claim.failed(error, self.room))?;
         self.summer.append(data);
         Ok(())
     }
@@ -91,7 +105,10 @@ impl NewBlock {
         let sums = encode_table(&table);
         let header = Header { block, length, origin, table_crc: crc32c::crc32c(&sums) };
         let head = header.encode().ok_or(StoreError::Fingerprint)?;
-        self.file.write_all_at(HEADER_BYTES as u64 + length, &sums).await?;
+        self.file
+            .write_all_at(HEADER_BYTES as u64 + length, &sums)
+            .await
+            .map_err(|error| self.claim.failed(error, length))?;
         self.file.write_all_at(0, &head).await?;
         let durable = !planted(Bug::UnsyncedBlock);
         if durable {

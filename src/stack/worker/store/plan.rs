@@ -136,6 +136,16 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Evicts the least recently used blocks of `dir` that may go, `bytes` or more if there are that many.
+    pub(super) fn evict(&mut self, dir: Dir, mut bytes: u64) {
+        while bytes > 0
+            && let Some(block) = self.dirs[dir].idle.values().next().copied()
+        {
+            bytes = bytes.saturating_sub(self.slots[&block].bytes);
+            self.go(block);
+        }
+    }
+
     /// Empty. `levels` fastest first.
     pub fn new(levels: Vec<Level>) -> Self {
         let dirs = levels

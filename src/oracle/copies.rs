@@ -1,0 +1,232 @@
+//! S2, the contents: every complete file has an intact copy at each audit, and can be read at the end.
+//!
+//! A missing block is excused only if the ledger destroyed that block after the file was last seen intact.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::coverage::{LossKind, Reason};
+use super::evidence::{Audit, Copies, ImportKind, Run};
+use super::fault_ledger::{Effect, Entry};
+use super::history::{Call, Operation};
+use super::model::within;
+use super::observation::FinalTree;
+use super::tally::Tally;
+use super::violation::Violation;
+use crate::base::SimTime;
+use crate::stack::wire::{BlockId, InodeId};
+
+/// What became of a file, as far as it was seen.
+#[derive(Clone, Copy)]
+enum Fate<'a> {
+    /// Intact at this time.
+    Intact(SimTime),
+    Destroyed(&'a Entry),
+    Excused(Reason),
+    Violated,
+}
+
+struct Files<'a> {
+    run: Run<'a>,
+    /// The completions of each inode. A rollback can reuse an inode number.
+    writes: BTreeMap<InodeId, Vec<&'a Operation>>,
+    fates: BTreeMap<InodeId, (&'a str, Fate<'a>)>,
+    tally: Tally,
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let mut files = Files { run, writes: BTreeMap::new(), fates: BTreeMap::new(), tally: Tally::default() };
+    for op in &run.record.history {
+        if let Call::Complete { file, .. } = op.call {
+            files.writes.entry(file).or_default().push(op);
+        }
+    }
+    for audits in run.evidence.audits.chunk_by(|a, b| a.incarnation == b.incarnation) {
+        audits.iter().for_each(|audit| files.audit(audit));
+        files.count(audits);
+    }
+    if let Some(tree) = &run.record.final_tree {
+        files.scan(tree);
+    }
+    for (file, (path, fate)) in std::mem::take(&mut files.fates) {
+        match fate {
+            Fate::Destroyed(by) if files.acked(file, SimTime::NEVER) => {
+                files.tally.destroyed(LossKind::File, path.into(), by)
+            }
+            Fate::Destroyed(_) => files.tally.skip(Reason::CopiesDestroyed),
+            Fate::Excused(reason) => files.tally.skip(reason),
+            Fate::Intact(_) | Fate::Violated => {}
+        }
+    }
+    files.tally
+}
+
+impl<'a> Files<'a> {
+    fn write(&self, file: InodeId, by: SimTime) -> Option<&'a Operation> {
+        let writes = self.writes.get(&file)?.iter().copied().filter(|op| op.invoked <= by);
+        writes.max_by_key(|op| (op.acked_change(), op.invoked))
+    }
+
+    fn acked(&self, file: InodeId, by: SimTime) -> bool {
+        self.write(file, by).is_some_and(Operation::acked_change)
+    }
+
+    fn audit(&mut self, audit: &'a Audit) {
+        for (file, copies) in &audit.files {
+            let Some(write) = self.write(*file, audit.at) else { continue };
+            let since = match self.fates.get(file) {
+                _ if copies.intact() => {
+                    self.tally.check(None);
+                    self.fates.insert(*file, (&copies.path, Fate::Intact(audit.at)));
+                    continue;
+                }
+                Some((_, Fate::Intact(at))) => *at,
+                Some(_) => continue,
+                None => SimTime::ZERO,
+            };
+            let persisted = copies.object.is_some();
+            let running = |op: &Operation| op.invoked <= audit.at && op.returned().is_none_or(|at| at >= audit.at);
+            let fate = if self.changed_before_restore(*file, copies, audit) {
+                Fate::Excused(Reason::OlderState)
+            } else if persisted && removals(self.run, &copies.path).any(running) {
+                self.tally.skip(Reason::NotDue);
+                continue;
+            } else if persisted && interrupted(self.run, &copies.path, since.max(write.invoked), audit.at) {
+                Fate::Excused(Reason::StoreChangedFirst)
+            } else if let Some(by) = self.destroyer(&copies.missing, since, audit.at).filter(|_| !persisted) {
+                Fate::Destroyed(by)
+            } else {
+                let error = match copies.missing.first().filter(|_| !persisted) {
+                    Some(block) => format!("no disk has an intact copy of block {}", block.sequence()),
+                    None => "it counts as persisted, and its object is missing or differs".into(),
+                };
+                self.tally.check(Some(lost(write, &copies.path, format!("at {:.3} s {error}", audit.at))));
+                Fate::Violated
+            };
+            self.fates.insert(*file, (&copies.path, fate));
+        }
+    }
+
+    /// The entry that made the file incomplete, if each of `blocks` was destroyed in this time.
+    fn destroyer(&self, blocks: &[BlockId], from: SimTime, until: SimTime) -> Option<&'a Entry> {
+        let of = |block: &BlockId| {
+            let destroys =
+                |entry: &&Entry| matches!(&entry.effect, Effect::BlocksDestroyed(all) if all.contains(block));
+            self.run.ledger().during(from, until).find(destroys)
+        };
+        blocks.iter().map(of).collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|entry| entry.from)
+    }
+
+    /// Whether the file comes from a backup or snapshot, and an earlier incarnation went on to delete, move or persist it.
+    fn changed_before_restore(&self, file: InodeId, copies: &Copies, now: &Audit) -> bool {
+        let restored = self.run.imports().any(|import| {
+            matches!(&import.kind, ImportKind::Restore { entries, .. } if entries.iter().any(|entry| entry.id == Some(file)))
+        });
+        let written = self.write(file, now.at).map_or(SimTime::ZERO, |write| write.invoked);
+        let earlier =
+            |audit: &&Audit| audit.incarnation < now.incarnation && audit.at > written && !audit.holders.is_empty();
+        let same = |then: &Copies| then.path == copies.path && then.object == copies.object.map(|_| true);
+        restored
+            && self.run.evidence.audits.iter().filter(earlier).any(|audit| !audit.files.get(&file).is_some_and(same))
+    }
+
+    /// Counts the acknowledged files of one incarnation at its last audit. Those acknowledged later went unchecked.
+    fn count(&mut self, audits: &[Audit]) {
+        let (Some(last), Some(end)) = (audits.iter().rfind(|audit| !audit.holders.is_empty()), audits.last()) else {
+            return;
+        };
+        for (file, writes) in &self.writes {
+            let later = |op: &&Operation| op.acked_change() && last.at < op.invoked && op.invoked < end.at;
+            match self.fates.get(file).map(|(_, fate)| fate) {
+                _ if writes.iter().any(later) => self.tally.files.count(false),
+                _ if !last.files.contains_key(file) || !self.acked(*file, last.at) => {}
+                Some(Fate::Destroyed(_) | Fate::Excused(Reason::OlderState)) => {}
+                Some(Fate::Intact(at)) => self.tally.files.count(*at == last.at),
+                Some(Fate::Violated) => self.tally.files.count(true),
+                Some(Fate::Excused(_)) | None => self.tally.files.count(false),
+            }
+        }
+    }
+
+    /// Every complete file of the final scan was readable, those of the under-stores too.
+    fn scan(&mut self, tree: &'a FinalTree) {
+        let unreadable: BTreeSet<InodeId> = tree.unreadable.iter().map(|file| file.file).collect();
+        let read = |id: &InodeId| self.writes.contains_key(id) && !unreadable.contains(id);
+        self.tally.checks += tree.entries.iter().map(|(_, seen)| seen.id).filter(read).count() as u64;
+        for file in &tree.unreadable {
+            if !matches!(self.fates.get(&file.file), None | Some((_, Fate::Intact(_)))) {
+                continue;
+            }
+            let (path, error) = (&file.path, file.error.clone());
+            let write = self
+                .write(file.file, SimTime::NEVER)
+                .filter(|_| self.fates.contains_key(&file.file) || self.run.evidence.audits.is_empty());
+            if let Some(by) = self.out_of_reach(file.file) {
+                self.fates.insert(file.file, (path, Fate::Destroyed(by)));
+            } else if let Some(write) = write {
+                self.tally.check(Some(lost(write, path, error)));
+            } else if let Some(reason) = store_differs(self.run, path, self.run.ended) {
+                self.tally.skip(reason);
+            } else {
+                let (since, at) = (self.run.healed.unwrap_or_default(), self.run.ended);
+                self.tally.check(Some(Violation::NotRecovered {
+                    wanted: format!("{path} can be read"),
+                    seen: error,
+                    since,
+                    at,
+                }));
+            }
+        }
+    }
+
+    /// The entry that left a block of the file where no worker runs. Without audits, one that destroyed a block of it.
+    fn out_of_reach(&self, file: InodeId) -> Option<&'a Entry> {
+        let last = self.run.evidence.audits.last();
+        let copies = last.and_then(|audit| audit.files.get(&file)).filter(|copies| copies.object.is_none());
+        self.run.ledger().entries.iter().rfind(|entry| match (&entry.effect, copies) {
+            (Effect::BlocksStranded(all) | Effect::BlocksDestroyed(all), Some(copies)) => {
+                copies.unattended.iter().any(|block| all.contains(block))
+            }
+            (Effect::BlocksDestroyed(all), None) => last.is_none() && all.iter().any(|block| block.file() == file),
+            _ => false,
+        })
+    }
+}
+
+fn lost(write: &Operation, path: &str, error: String) -> Violation {
+    let (write, path) = (Box::new(write.clone()), path.to_owned());
+    if write.acked_change() {
+        Violation::LostAckedBytes { write, path, error }
+    } else {
+        Violation::CompleteWithoutBytes { write, path, error }
+    }
+}
+
+/// The operations that can remove or replace the object of `path`.
+fn removals<'a>(run: Run<'a>, path: &str) -> impl Iterator<Item = &'a Operation> {
+    run.record.history.iter().filter(move |op| match &op.call {
+        Call::Delete { path: removed, .. } => within(path, removed),
+        Call::Rename { from, to } => within(path, from) || within(path, to),
+        _ => false,
+    })
+}
+
+/// Whether a fault interrupted a delete or rename of `path` in this time.
+fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool {
+    removals(run, path).any(|op| {
+        let ended = op.returned().unwrap_or(SimTime::NEVER);
+        (op.answer().is_none() || op.attempts > 1)
+            && op.invoked <= until
+            && from <= ended
+            && run.ledger().blocked(op.invoked, ended).is_some()
+    })
+}
+
+/// Why the object of `path` may differ from what the metadata says by this time, although nobody replaced it from outside.
+pub(super) fn store_differs(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
+    let undone = run.ledger().during(SimTime::ZERO, at).any(|entry| {
+        let Effect::RolledBack(to) = entry.effect else { return false };
+        removals(run, path).any(|op| op.invoked <= entry.from && op.returned().is_none_or(|ended| ended >= to))
+    });
+    let hazard = || interrupted(run, path, SimTime::ZERO, at).then_some(Reason::StoreChangedFirst);
+    undone.then_some(Reason::OlderState).or_else(hazard)
+}

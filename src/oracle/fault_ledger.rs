@@ -1,0 +1,143 @@
+//! What the faults and the scenario's commands destroyed or blocked.
+//!
+//! Only the injector writes it. Only an entry here excuses a loss or a delay, and only for its data and its time.
+
+use std::collections::BTreeSet;
+
+use crate::base::{HostId, SimTime};
+use crate::stack::wire::BlockId;
+
+/// All entries of a run, in the order in which they were made.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct FaultLedger {
+    pub entries: Vec<Entry>,
+}
+
+/// The step that an entry traces to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Cause {
+    /// The fault or the command, as the scenario has it.
+    pub step: String,
+    /// Whether the step asks to discard the cache's data. Discarded data is not lost data.
+    pub discards: bool,
+}
+
+impl Cause {
+    pub fn fault(step: impl ToString) -> Self {
+        Self { step: step.to_string(), discards: false }
+    }
+}
+
+/// One effect of one step.
+#[derive(Debug, Clone)]
+pub(crate) struct Entry {
+    pub cause: Cause,
+    pub effect: Effect,
+    pub from: SimTime,
+    /// [`SimTime::NEVER`] while it lasts.
+    pub until: SimTime,
+}
+
+/// What a fault blocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layer {
+    /// The process is ended.
+    Process,
+    /// The process is paused.
+    Scheduling,
+    Power,
+    /// The host's links or its resolver.
+    Network,
+    Disk,
+    /// An under-store, the API server or the cloud answers badly.
+    Service,
+    /// The node repels pods.
+    Placement,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// A member is blocked.
+    Blocked {
+        layer: Layer,
+        member: String,
+        host: HostId,
+    },
+    /// The pod of this name is deleted.
+    PodRemoved(String),
+    /// A command changed what Kubernetes is asked to run.
+    Reconfigured,
+    /// A controller failed under a fault, and waits before it tries again.
+    Backoff,
+    /// The journal of this master is destroyed, or left on a node that the master has left.
+    JournalDestroyed(String),
+    /// The journals of all masters are put back to a snapshot of this time.
+    RolledBack(SimTime),
+    BlocksDestroyed(BTreeSet<BlockId>),
+    /// These blocks stay on a node whose worker was removed.
+    BlocksStranded(BTreeSet<BlockId>),
+    /// The object at this URL is replaced.
+    ObjectReplaced(String),
+}
+
+impl Entry {
+    /// The layer that it blocks, if any.
+    pub const fn layer(&self) -> Option<Layer> {
+        if let Effect::Blocked { layer, .. } = self.effect { Some(layer) } else { None }
+    }
+
+    /// Whether it is aimed at this member, or at something of its host that the member needs.
+    pub fn hits(&self, name: &str, on: HostId) -> bool {
+        match &self.effect {
+            Effect::Blocked { layer: Layer::Power | Layer::Network | Layer::Disk, host, .. } => *host == on,
+            Effect::Blocked { member, .. } | Effect::PodRemoved(member) => member == name,
+            _ => false,
+        }
+    }
+}
+
+impl FaultLedger {
+    /// Adds an effect without duration.
+    pub fn add(&mut self, cause: &Cause, effect: Effect, at: SimTime) {
+        self.entries.push(Entry { cause: cause.clone(), effect, from: at, until: at });
+    }
+
+    /// Adds an effect that lasts until its `until` is set. Returns its position.
+    pub fn open(&mut self, cause: &Cause, effect: Effect, from: SimTime) -> usize {
+        self.entries.push(Entry { cause: cause.clone(), effect, from, until: SimTime::NEVER });
+        self.entries.len() - 1
+    }
+
+    /// The entries that overlap this time, the latest first.
+    pub fn during(&self, from: SimTime, until: SimTime) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().rev().filter(move |entry| entry.from <= until && from <= entry.until)
+    }
+
+    /// The latest entry with this effect in this time.
+    pub fn find(&self, effect: &Effect, from: SimTime, until: SimTime) -> Option<&Entry> {
+        self.during(from, until).find(|entry| entry.effect == *effect)
+    }
+
+    /// The latest entry that blocked or removed a component in this time.
+    pub fn blocked(&self, from: SimTime, until: SimTime) -> Option<&Entry> {
+        self.during(from, until)
+            .find(|entry| matches!(entry.effect, Effect::Blocked { .. } | Effect::PodRemoved(_) | Effect::Reconfigured))
+    }
+
+    /// The latest entry that destroyed or rolled back a journal in this time.
+    pub fn journal_damage(&self, from: SimTime, until: SimTime) -> Option<&Entry> {
+        self.during(from, until)
+            .find(|entry| matches!(entry.effect, Effect::JournalDestroyed(_) | Effect::RolledBack(_)))
+    }
+
+    /// When the last controller back-off ends.
+    pub fn backoff_end(&self) -> SimTime {
+        let timers = self.entries.iter().filter(|entry| entry.effect == Effect::Backoff);
+        timers.map(|entry| entry.until).max().unwrap_or_default()
+    }
+}
+
+/// The time `span` before `at`, or the start of the run.
+pub(crate) fn before(at: SimTime, span: std::time::Duration) -> SimTime {
+    SimTime::ZERO + at.elapsed().saturating_sub(span)
+}

@@ -1,0 +1,68 @@
+//! Splits a run at each bootstrap and rollback: journal indexes and terms compare only within one cluster incarnation.
+
+use super::evidence::{ImportKind, Run, Window};
+use super::history::{Call, Operation, Outcome};
+use super::model::within;
+use super::record::RunRecord;
+use crate::base::SimTime;
+
+/// The record of each incarnation. An answer belongs to the one in which it came; an operation without an answer may have taken
+/// effect in any that it overlaps.
+pub(super) fn split(run: Run<'_>) -> Vec<(Window, RunRecord)> {
+    let begins = [SimTime::ZERO].into_iter().chain(run.lives.iter().copied());
+    let ends = run.lives.iter().copied().chain([SimTime::NEVER]);
+    let spans = begins.zip(ends).map(|(from, until)| Window { from, until });
+    spans.map(|span| (span, record(Run { span, ..run }))).collect()
+}
+
+/// Whether the answer may be of either of two incarnations.
+pub(super) fn straddles(op: &Operation, begins: &[SimTime]) -> bool {
+    matches!(op.outcome, Outcome::Acked { returned, .. } if begins.iter().any(|begin| op.invoked < *begin && *begin <= returned))
+}
+
+fn record(run: Run<'_>) -> RunRecord {
+    let span = run.span;
+    let overlaps = |op: &&Operation| op.invoked < span.until && op.returned().is_none_or(|at| at >= span.from);
+    let own = |op: &Operation| match op.returned().filter(|_| straddles(op, &run.lives)) {
+        Some(returned) => {
+            let error = "the cluster was replaced meanwhile".into();
+            Operation { outcome: Outcome::Unknown { returned, error, documented: true }, ..op.clone() }
+        }
+        None => op.clone(),
+    };
+    let history: Vec<Operation> = run.history.iter().filter(overlaps).map(own).collect();
+    let mut setup = run.setup.clone();
+    if run.evidence.imports.is_some() {
+        // The shortcuts of S2 and S3 know no imports. They leave to S1 the paths that one changed after a client did.
+        let used = |path: &str, at| {
+            history.iter().any(|op| op.call.changes() && op.invoked <= at && within(op.call.path(), path))
+        };
+        let changed = run
+            .imports()
+            .filter(|import| !matches!(import.kind, ImportKind::Restore { .. }) && used(&import.path, import.at));
+        setup.external = changed.map(|import| import.path.clone()).collect();
+        // Likewise what the final checks changed after the scan.
+        for op in history
+            .iter()
+            .filter(|op| op.call.changes() && run.evidence.scanned.is_some_and(|(_, at)| op.invoked >= at))
+        {
+            setup.external.push(op.call.path().into());
+            if let Call::Rename { to, .. } = &op.call {
+                setup.external.push(to.clone());
+            }
+        }
+    } else if span.from > SimTime::ZERO {
+        setup.external = vec!["/".into()];
+    }
+    RunRecord {
+        history,
+        setup,
+        final_tree: run.final_tree.as_ref().filter(|_| span.until == SimTime::NEVER).cloned(),
+        masters: run.masters.iter().filter(|seen| span.contains(seen.at)).cloned().collect(),
+        under_store: run.under_store.clone(),
+        by_budget: run.by_budget,
+        core: run.core.clone(),
+        bounds: run.bounds.clone(),
+        ..RunRecord::default()
+    }
+}

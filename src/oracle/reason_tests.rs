@@ -1,0 +1,284 @@
+//! For each reason to skip: a run that it excuses, and a bug right beside it that is still caught.
+//!
+//! The reasons that observers decide are tested on whole runs, in `tests/it/reasons.rs`.
+
+use std::time::Duration;
+
+use super::cluster::{Aim, ClusterRecord};
+use super::evidence::{Audit, Copies, Evidence, Exit, Import, ImportKind, Imported, Run, Window};
+use super::fault_ledger::{Cause, Effect, Layer};
+use super::judge::assess;
+use super::testing::{History, at, file, master, outage, seen};
+use super::*;
+use crate::base::HostId;
+use crate::stack::wire::{BlockId, InodeId};
+
+const FILE: InodeId = InodeId(7);
+
+#[derive(Clone)]
+struct Case {
+    record: RunRecord,
+    evidence: Evidence,
+}
+
+/// One master, and a file `/f` that is intact at audits after 1 s and 9 s.
+fn healthy() -> Case {
+    let mut history = History::default();
+    history.create("/f").span(0, 10).acked_with(1, Answer::Info(seen("/f", FILE.0, false)));
+    history.complete("/f", FILE.0, 5).span(20, 30).acked(2);
+    let audit = |ms| Audit {
+        at: at(ms),
+        incarnation: 0,
+        committed: LogId { term: 1, index: 2 },
+        holders: vec!["m".into()],
+        inconsistent: None,
+        superseded: false,
+        files: [(FILE, Copies { path: "/f".into(), ..Copies::default() })].into(),
+    };
+    let leader = MasterObservation { role: Role::Leader, acks_writes: true, ..master(10_000, 0, 1) };
+    Case {
+        record: RunRecord {
+            history: history.ops,
+            masters: vec![leader],
+            healed: Some(at(10_000)),
+            ended: at(2_000_000),
+            by_budget: true,
+            ..RunRecord::default()
+        },
+        evidence: Evidence {
+            audits: vec![audit(1_000), audit(9_000)],
+            masters: vec!["m".into()],
+            imports: Some(Vec::new()),
+            ..Evidence::default()
+        },
+    }
+}
+
+impl Case {
+    fn with(mut self, change: impl FnOnce(&mut Self)) -> Self {
+        change(&mut self);
+        self
+    }
+
+    fn fault(self, ms: u64, effect: Effect) -> Self {
+        self.with(|case| case.evidence.ledger.add(&Cause::fault("a fault"), effect, at(ms)))
+    }
+
+    /// Changes the file's copies at the last audit.
+    fn copies(self, change: impl FnOnce(&mut Copies)) -> Self {
+        self.with(|case| change(case.evidence.audits.last_mut().unwrap().files.get_mut(&FILE).unwrap()))
+    }
+
+    fn block_missing(self) -> Self {
+        self.copies(|copies| copies.missing = vec![BlockId::new(FILE, 0)])
+    }
+
+    fn asked(self, ask: impl FnOnce(&mut History)) -> Self {
+        self.with(|case| {
+            let mut history = History { ops: std::mem::take(&mut case.record.history) };
+            ask(&mut history);
+            case.record.history = history.ops;
+        })
+    }
+
+    /// An aim with a bound of a minute, reached at that time or never.
+    fn aim(self, seen: &str, reached: Option<u64>) -> Self {
+        let aim = Aim {
+            what: "it".into(),
+            wanted: "well".into(),
+            seen: seen.into(),
+            since: reached.map(at),
+            within: Duration::from_secs(60),
+        };
+        self.with(|case| case.record.cluster = Some(ClusterRecord { aims: vec![aim], ..ClusterRecord::default() }))
+    }
+
+    #[track_caller]
+    fn excused(self, oracle: &str, reason: Reason, verdict: Verdict) {
+        let (judgement, coverage) = assess(Run::new(&self.record, &self.evidence));
+        assert_eq!((judgement.verdict, judgement.violations), (verdict, vec![]));
+        assert!(coverage.skipped.get(oracle).is_some_and(|skipped| skipped.contains_key(&reason)), "{coverage:?}");
+    }
+
+    #[track_caller]
+    fn caught(self, name: &str) {
+        let (judgement, _) = assess(Run::new(&self.record, &self.evidence));
+        let first = judgement.violations.first().map(|found| (found.name(), found.verdict()));
+        assert_eq!(first, Some((name, judgement.verdict)), "{:?}", judgement.violations);
+    }
+}
+
+fn destroys(block: u64) -> Effect {
+    Effect::BlocksDestroyed([BlockId::new(FILE, block)].into())
+}
+
+fn cut() -> Effect {
+    Effect::Blocked { layer: Layer::Network, member: "m".into(), host: HostId(0) }
+}
+
+fn journal_gone() -> Case {
+    healthy().with(|case| {
+        let last = &mut case.evidence.audits[1];
+        (last.holders, last.files, last.superseded) = (Vec::new(), [].into(), true);
+    })
+}
+
+#[test]
+fn copies_destroyed_covers_that_block_at_that_time() {
+    let lost = || healthy().block_missing();
+    lost().fault(5_000, destroys(0)).excused("S2", Reason::CopiesDestroyed, Verdict::DataLoss);
+    lost().fault(5_000, destroys(1)).caught("LostAckedBytes");
+    lost().fault(500, destroys(0)).caught("LostAckedBytes");
+    lost().fault(9_500, destroys(0)).caught("LostAckedBytes");
+    lost().copies(|copies| copies.object = Some(false)).fault(5_000, destroys(0)).caught("LostAckedBytes");
+}
+
+#[test]
+fn copies_destroyed_needs_every_journal() {
+    let destroyed = |ms| journal_gone().fault(ms, Effect::JournalDestroyed("m".into()));
+    destroyed(5_000).excused("S6", Reason::CopiesDestroyed, Verdict::DataLoss);
+    destroyed(500).caught("CommittedLost");
+    destroyed(5_000).with(|case| case.evidence.masters.push("other".into())).caught("CommittedLost");
+}
+
+#[test]
+fn deleted_by_user_hides_no_earlier_loss() {
+    let cause = Cause { step: "kubectl delete".into(), discards: true };
+    let deleted =
+        journal_gone().with(|case| case.evidence.ledger.add(&cause, Effect::JournalDestroyed("m".into()), at(5_000)));
+    deleted.clone().excused("S6", Reason::DeletedByUser, Verdict::Pass);
+    deleted
+        .with(|case| case.evidence.audits[0].files.get_mut(&FILE).unwrap().object = Some(false))
+        .caught("LostAckedBytes");
+}
+
+#[test]
+fn older_state_covers_only_files_that_changed_after_the_backup() {
+    let entries = vec![Imported { path: "/f".into(), dir: false, length: 5, completed: true, id: Some(FILE) }];
+    let import =
+        Import { at: at(6_000), index: 1, path: "/".into(), kind: ImportKind::Restore { mounts: Vec::new(), entries } };
+    let restored = healthy().with(|case| {
+        (case.record.lives, case.evidence.imports) = (vec![at(5_000)], Some(vec![import]));
+        case.evidence.audits[1].incarnation = 1;
+    });
+    restored.clone().block_missing().with(|case| case.evidence.audits[0].files.clear()).excused(
+        "S2",
+        Reason::OlderState,
+        Verdict::Pass,
+    );
+    restored.clone().block_missing().caught("LostAckedBytes");
+    restored
+        .asked(|history| _ = history.stat("/f").span(7_000, 7_010).acked_with(2, Answer::Refused(Refusal::NotFound)))
+        .caught("NotLinearizable");
+}
+
+#[test]
+fn no_quorum_excuses_neither_lost_bytes_nor_a_later_failure() {
+    let out = |until| {
+        healthy().with(|case| {
+            case.record.core = Core::Beyond(vec![outage(5_000, until)]);
+            case.record.due.push(Due {
+                step: None,
+                wanted: "a scan".into(),
+                instead: Some("an error".into()),
+                since: at(11_000),
+                at: at(11_020),
+                needs_core: true,
+            });
+        })
+    };
+    out(None).excused("L3", Reason::NoQuorum, Verdict::ExpectedUnavailability);
+    out(None).block_missing().caught("LostAckedBytes");
+    out(Some(8_000)).caught("NotRecovered");
+}
+
+#[test]
+fn blocked_does_not_cover_a_time_within_tolerance() {
+    let slow = healthy().asked(|history| _ = history.stat("/f").span(1_000, 9_000));
+    slow.clone().excused("L2", Reason::Blocked, Verdict::Pass);
+    let calm = Window { from: at(2_000), until: at(8_000) };
+    slow.with(|case| case.evidence.calm = (vec![calm], Duration::from_secs(5))).caught("OperationStuck");
+}
+
+#[test]
+fn not_due_ends_at_the_bound() {
+    let leaderless = |ms| {
+        let window = Window { from: at(0), until: at(ms) };
+        healthy().with(|case| case.evidence.tolerated.push((window, window)))
+    };
+    leaderless(45_000).excused("L1", Reason::NotDue, Verdict::Pass);
+    leaderless(45_001).caught("NoLeader");
+}
+
+#[test]
+fn no_reference_covers_only_the_answer_that_spans_a_bootstrap() {
+    let found = |from| {
+        let case = healthy().with(|case| case.record.lives = vec![at(5_000)]);
+        case.asked(|history| {
+            _ = history.stat("/f").span(from, 6_000).acked_with(2, Answer::Info(file("/f", FILE.0, 5)))
+        })
+    };
+    found(4_999).excused("S1", Reason::NoReference, Verdict::Pass);
+    found(5_000).caught("NotLinearizable");
+}
+
+#[test]
+fn too_large_is_no_check_and_leaves_the_other_checks_on() {
+    let exhausted = healthy().with(|case| case.record.bounds.search_steps = 0);
+    let (judgement, coverage) = assess(Run::new(&exhausted.record, &exhausted.evidence));
+    assert_eq!((judgement.oracles[0].checks, coverage.operations.part, coverage.operations.of), (0, 0, 2));
+    exhausted.clone().excused("S1", Reason::TooLarge, Verdict::Pass);
+    exhausted.with(|case| case.record.final_tree = Some(FinalTree::default())).caught("LostAckedWrite");
+}
+
+#[test]
+fn step_missed_explains_no_exit() {
+    let inert =
+        FaultEffect { fault: "kill m".into(), at: at(5_000), counted: "kills".into(), effects: 0, skipped: None };
+    let missed = healthy().with(|case| case.record.faults.push(inert));
+    missed.clone().excused("M2", Reason::StepMissed, Verdict::Pass);
+    missed.clone().with(|case| case.record.by_budget = false).caught("FaultWithoutEffect");
+    missed
+        .with(|case| case.evidence.exits.push(Exit { what: "m exited".into(), at: at(5_000), explained: false }))
+        .caught("Crashed");
+}
+
+#[test]
+fn controller_backoff_moves_the_bound_and_does_not_lift_it() {
+    let reached = |ms| healthy().fault(1_000_000, Effect::Backoff).aim("well", ms);
+    reached(Some(1_060_000)).excused("L3", Reason::ControllerBackoff, Verdict::Pass);
+    reached(Some(1_060_001)).caught("NotConverged");
+    reached(None).caught("NotConverged");
+}
+
+#[test]
+fn mount_point_occupied_needs_an_entry_below_it_and_a_destroyed_journal() {
+    let entries = vec![
+        ("/d".into(), seen("/d", 8, true)),
+        ("/d/e".into(), seen("/d/e", 9, true)),
+        ("/f".into(), file("/f", FILE.0, 5)),
+    ];
+    let occupied = healthy()
+        .with(|case| case.record.final_tree = Some(FinalTree { at: at(20_000), entries, unreadable: Vec::new() }))
+        .asked(|history| {
+            history.mkdir("/d").span(40, 50).acked(3);
+            history.mkdir("/d/e").span(60, 70).acked(4);
+        });
+    let destroyed = occupied.clone().fault(0, Effect::JournalDestroyed("m".into()));
+    destroyed.clone().aim("without /d", None).excused("L3", Reason::MountPointOccupied, Verdict::Pass);
+    destroyed.aim("without /other", None).caught("NotConverged");
+    occupied.aim("without /d", None).caught("NotConverged");
+}
+
+#[test]
+fn store_changed_first_needs_an_interrupted_removal_of_that_file() {
+    let removal = |path, ms| {
+        healthy()
+            .copies(|copies| copies.object = Some(false))
+            .asked(|history| _ = history.delete(path).span(ms, ms + 100))
+    };
+    removal("/f", 5_000).fault(5_050, cut()).excused("S2", Reason::StoreChangedFirst, Verdict::Pass);
+    removal("/f", 5_000).fault(6_000, cut()).caught("LostAckedBytes");
+    removal("/g", 5_000).fault(5_050, cut()).caught("LostAckedBytes");
+    removal("/f", 500).fault(550, cut()).caught("LostAckedBytes");
+}

@@ -1,0 +1,86 @@
+//! Enters in the ledger which member each fault blocks, from its injection to its end.
+
+use super::Faults;
+use crate::base::SimTime;
+use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer};
+use crate::sim::cluster::{Cluster, Life};
+use crate::sim::scenario::Fault;
+
+/// A ledger entry that has not ended.
+pub(super) struct Blocking {
+    entry: usize,
+    /// The fault's number.
+    fault: usize,
+    member: usize,
+    /// Which start of the member it hit.
+    incarnation: u32,
+}
+
+const fn layer(fault: &Fault) -> Option<Layer> {
+    Some(match fault {
+        Fault::Kill(_) | Fault::Terminate(_) | Fault::OutOfMemory(_) => Layer::Process,
+        Fault::Freeze(_) => Layer::Scheduling,
+        Fault::PowerLoss(_) => Layer::Power,
+        Fault::Partition(_)
+        | Fault::Hold(_)
+        | Fault::Degrade(_)
+        | Fault::ResetConnections(_)
+        | Fault::ConnectFails(_)
+        | Fault::Dns(_) => Layer::Network,
+        Fault::DiskFull(_) | Fault::DiskError(_) | Fault::DiskStall(_) => Layer::Disk,
+        Fault::StoreFails(_) | Fault::ApiFails(_) | Fault::AttachFails(_) => Layer::Service,
+        Fault::Drain(_) | Fault::Taint(_) => Layer::Placement,
+        // What these destroy is entered where the disks and the pods are watched.
+        Fault::BitRot(_) | Fault::DeletePod(_) | Fault::RestoreVolumes(_) | Fault::Overwrite(_) => return None,
+        Fault::ClockJump(_) | Fault::SnapshotVolumes(_) | Fault::Thaw(_) | Fault::Restart(_) | Fault::Heal(_) => {
+            return None;
+        }
+    })
+}
+
+impl Faults {
+    /// Call before the fault begins.
+    pub(super) fn block(&mut self, cluster: &Cluster, fault: &Fault, members: &[usize], now: SimTime) {
+        let Some(layer) = layer(fault) else { return };
+        for &index in members {
+            let member = &cluster.members[index];
+            if matches!(layer, Layer::Process | Layer::Scheduling) && !member.running() {
+                continue;
+            }
+            let effect = Effect::Blocked { layer, member: member.plan.name.clone(), host: member.host };
+            let entry = self.ledger.open(&Cause::fault(fault), effect, now);
+            self.blocking.push(Blocking {
+                entry,
+                fault: self.all.len(),
+                member: index,
+                incarnation: member.incarnation,
+            });
+        }
+    }
+
+    /// Ends the entries whose faults are over; all of them if everything is `healed`.
+    pub(super) fn unblock(&mut self, cluster: &Cluster, now: SimTime, healed: bool) {
+        self.blocking.retain(|open| {
+            let entry = &mut self.ledger.entries[open.entry];
+            let lasts = match entry.effect {
+                _ if healed => false,
+                Effect::Blocked { layer: Layer::Process, .. } => {
+                    cluster.members[open.member].incarnation == open.incarnation
+                }
+                Effect::Blocked { layer: Layer::Power, host, .. } => {
+                    cluster.members.iter().any(|member| member.host == host && member.life == Life::Dark)
+                }
+                _ => self.all[open.fault].begun.parts.iter().any(|part| part.member == open.member),
+            };
+            if !lasts {
+                entry.until = now;
+            }
+            lasts
+        });
+    }
+
+    /// The entries that block a member now.
+    pub(crate) fn active(&self) -> impl Iterator<Item = &Entry> {
+        self.blocking.iter().map(|open| &self.ledger.entries[open.entry])
+    }
+}

@@ -1,0 +1,303 @@
+//! Traces each removed pod, each process exit and each long controller back-off to a fault, a command or a rule of upstream.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::base::{HostId, SimTime};
+use crate::kube::store::{Change, Object};
+use crate::oracle::cluster::PODS_CONVERGE;
+use crate::oracle::evidence::Exit;
+use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer, before};
+use crate::sim::scenario::CommandLine;
+use crate::sim::scenario::target::Role;
+use crate::sim::story::Story;
+
+/// The kubectl verbs that can make a pod go.
+const REMOVING: [&str; 7] = ["delete", "scale", "restart", "drain", "taint", "label", "apply"];
+/// How long after a fault a controller may act on what it saw: an informer lists again within a minute, and a request times out.
+const REACTS_WITHIN: Duration = Duration::from_secs(120);
+/// Pods tolerate an unreachable node for so long (`DefaultTolerationSeconds`).
+const TOLERATION: Duration = Duration::from_secs(300);
+/// How long after its cause a process may exit.
+const EXITS_WITHIN: Duration = Duration::from_secs(30);
+
+/// A kubectl call that can make pods go.
+struct Command {
+    /// Its position in the ledger.
+    entry: usize,
+    /// Its words and the objects of its files; none if variables or a selector hide what it means.
+    names: Option<Vec<String>>,
+}
+
+impl Command {
+    fn names(&self, mut matches: impl FnMut(&str) -> bool) -> bool {
+        self.names.as_ref().is_none_or(|names| names.iter().any(|name| matches(name)))
+    }
+}
+
+/// A member's process.
+#[derive(PartialEq, Eq)]
+struct Process {
+    incarnation: u32,
+    host: HostId,
+    pod: Option<String>,
+}
+
+#[derive(Default)]
+pub(super) struct Causes {
+    commands: Vec<Command>,
+    /// When each pod was created, by UID.
+    created: BTreeMap<String, SimTime>,
+    /// Why each pod was removed, by UID.
+    removed: BTreeMap<String, Option<Cause>>,
+    revision: u64,
+    processes: BTreeMap<usize, Process>,
+    changes: u64,
+}
+
+impl Causes {
+    pub fn removal_of(&self, pod: &str) -> Option<&Cause> {
+        self.removed.get(pod)?.as_ref()
+    }
+
+    pub fn removals(&self) -> usize {
+        self.removed.len()
+    }
+}
+
+impl Story<'_> {
+    /// Enters a command in the ledger before it runs. Returns the entries to end when it has.
+    pub(in crate::sim::story) fn before_command(&mut self, command: &CommandLine) -> Vec<usize> {
+        let (step, now) = (command.to_string(), self.now());
+        let mut entries = Vec::new();
+        for call in command.line().calls() {
+            let has = |verb: &str| {
+                call.words.as_ref().map_or_else(|| step.contains(verb), |words| words.iter().any(|word| word == verb))
+            };
+            if call.program == "tachyon" && has("format") {
+                self.audit();
+                let cause = Cause { step: step.clone(), discards: true };
+                let masters = self.auditor.evidence.masters.iter().cloned();
+                entries.extend(
+                    masters.map(|master| self.faults.ledger.open(&cause, Effect::JournalDestroyed(master), now)),
+                );
+            } else if call.program == "kubectl" && !has("exec") && REMOVING.into_iter().any(has) {
+                let entry = self.faults.ledger.open(&Cause::fault(&step), Effect::Reconfigured, now);
+                let names = call.words.as_deref().and_then(|words| self.names_in(words));
+                self.auditor.causes.commands.push(Command { entry, names });
+                entries.push(entry);
+            }
+        }
+        entries
+    }
+
+    fn names_in(&self, words: &[String]) -> Option<Vec<String>> {
+        if words.iter().any(|word| word == "--all" || word.starts_with("-l") || word.starts_with("--selector")) {
+            return None;
+        }
+        let (files, meta) = (self.files(), self.scenario.runtime.metadata());
+        let mut names: Vec<String> = words.iter().flat_map(|word| word.split(['/', '='])).map(str::to_owned).collect();
+        for text in words.iter().filter_map(|word| files.text(word.rsplit('=').next()?)) {
+            let documents: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap_or_default();
+            names.extend(
+                documents.iter().filter_map(|document| document["metadata"]["name"].as_str()).map(str::to_owned),
+            );
+        }
+        if words.iter().any(|word| word == "scale") {
+            // Scaling a runtime scales only its workers.
+            names
+                .iter_mut()
+                .filter(|name| **name == meta.name)
+                .for_each(|name| *name = self.scenario.runtime.flavor().worker(name));
+        }
+        Some(names)
+    }
+
+    /// Notes the pods that were removed since the last look: by `fault`, if one has just struck.
+    pub(super) fn follow_pods(&mut self, fault: Option<&Cause>) {
+        let (now, causes) = (self.lab.now(), &mut self.auditor.causes);
+        let Some(kubernetes) = &self.cluster.kubernetes else { return };
+        let mut removed = Vec::new();
+        kubernetes.server.look(|store| {
+            let since = std::mem::replace(&mut causes.revision, store.revision());
+            let pods = (since != store.revision()).then(|| store.kinds().by_word("pods")).flatten();
+            for event in pods.and_then(|pods| store.events_after(pods, since).ok()).into_iter().flatten() {
+                let uid = event.object.uid();
+                causes.created.entry(uid.to_owned()).or_insert(now);
+                if (event.change == Change::Deleted || event.object.is_deleting()) && !causes.removed.contains_key(uid)
+                {
+                    causes.removed.insert(uid.to_owned(), None);
+                    removed.push(event.object.clone());
+                }
+            }
+        });
+        for pod in removed {
+            let cause = fault.cloned().or_else(|| self.why_removed(&pod));
+            if let Some(cause) = &cause {
+                self.faults.ledger.add(cause, Effect::PodRemoved(pod.key.name.clone()), now);
+            }
+            let explained = cause.is_some() || self.removed_by_rule(&pod);
+            self.auditor.evidence.exits.push(Exit {
+                what: format!("pod {} was removed", pod.key.name),
+                at: now,
+                explained,
+            });
+            self.auditor.causes.removed.insert(pod.uid().to_owned(), cause);
+        }
+    }
+
+    /// The command that deleted the dataset or its runtime, if either is going or gone.
+    pub(in crate::sim::story) fn teardown(&self) -> Option<Cause> {
+        let meta = &self.scenario.dataset.metadata;
+        let deletes = |command: &&Command| {
+            command.names(|name| name == "delete") && command.names(|name| name == meta.name || name == meta.namespace)
+        };
+        let command = self.auditor.causes.commands.iter().rfind(deletes).filter(|_| self.cache_goes())?;
+        Some(Cause { discards: true, ..self.faults.ledger.entries[command.entry].cause.clone() })
+    }
+
+    fn why_removed(&self, pod: &Object) -> Option<Cause> {
+        let (now, ledger, kubernetes) = (self.now(), &self.faults.ledger, self.cluster.kubernetes.as_ref()?);
+        let name = pod.key.name.as_str();
+        let owned_by = |owner: &str| name.strip_prefix(owner).is_some_and(|rest| rest.starts_with('-'));
+        if let Some(cause) = self.teardown().filter(|_| owned_by(&self.scenario.dataset.metadata.name)) {
+            return Some(cause);
+        }
+        let node = pod.at("spec.nodeName").and_then(Value::as_str);
+        let host =
+            kubernetes.nodes.iter().map(|node| &node.machine.id).find(|id| Some(&*id.node) == node).map(|id| id.host);
+        let created = self.auditor.causes.created.get(pod.uid()).copied().unwrap_or_default();
+        let on = |entry: &Entry, hosts: &[Option<HostId>]| matches!(entry.effect, Effect::Blocked { host, .. } if hosts.contains(&Some(host)));
+        let tainted = |within| {
+            ledger
+                .during(before(now, within), now)
+                .find(|entry| entry.layer() == Some(Layer::Placement) && on(entry, &[host]))
+        };
+        let commanded = || {
+            self.auditor.causes.commands.iter().rev().find_map(|command| {
+                let entry = &ledger.entries[command.entry];
+                // A controller with a stale cache may create one more pod. A node keeps its taint.
+                let means = |named: &str| {
+                    named == name && created <= entry.until
+                        || (owned_by(named) || named == pod.key.namespace)
+                            && created.since(entry.until) <= REACTS_WITHIN
+                        || Some(named) == node
+                };
+                command.names(means).then_some(entry)
+            })
+        };
+        let unreachable = || {
+            let tolerations = pod.at("spec.tolerations").and_then(Value::as_array).into_iter().flatten();
+            let seconds = tolerations.filter_map(|toleration| toleration["tolerationSeconds"].as_u64()).min();
+            let silent = before(now, seconds.map_or(TOLERATION, Duration::from_secs));
+            ledger
+                .during(before(silent, REACTS_WITHIN), silent)
+                .filter(|entry| on(entry, &[host, Some(kubernetes.plane_host.0)]))
+                .max_by_key(|entry| entry.until)
+        };
+        let failed = || {
+            let failed = pod.at("status.phase").is_some_and(|phase| phase == "Failed");
+            ledger.during(created, now).find(|entry| failed && on(entry, &[host]))
+        };
+        let entry = tainted(Duration::ZERO)
+            .or_else(commanded)
+            .or_else(|| tainted(REACTS_WITHIN))
+            .or_else(unreachable)
+            .or_else(failed)?;
+        Some(entry.cause.clone())
+    }
+
+    /// Upstream removes pods that have finished or were preempted, and after a fault surplus or unscheduled ones. A FUSE pod goes with the pods
+    /// that needed it.
+    fn removed_by_rule(&self, pod: &Object) -> bool {
+        let fuses = self.scenario.runtime.flavor().fuse(&self.scenario.runtime.metadata().name);
+        let recent = self.faults.ledger.blocked(before(self.now(), REACTS_WITHIN), self.now()).is_some();
+        let finished = pod.at("status.phase").is_some_and(|phase| phase == "Succeeded" || phase == "Failed");
+        let conditions = pod.at("status.conditions").and_then(Value::as_array);
+        let preempted =
+            conditions.into_iter().flatten().any(|condition| condition["reason"] == "PreemptionByScheduler");
+        let on_demand = pod.key.name.starts_with(&fuses) && self.fuses_on_demand();
+        let surplus = pod.meta.owner_references.iter().flatten().any(|owner| owner.kind == "ReplicaSet");
+        finished
+            || preempted
+            || on_demand
+            || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
+    }
+
+    pub(super) fn follow_exits(&mut self) {
+        if std::mem::replace(&mut self.auditor.causes.changes, self.cluster.changes()) == self.cluster.changes() {
+            return;
+        }
+        let running = self.cluster.members.iter().enumerate().filter(|(_, member)| member.running());
+        let running = running.map(|(index, member)| {
+            (index, Process { incarnation: member.incarnation, host: member.host, pod: member.pod.clone() })
+        });
+        for (index, process) in std::mem::replace(&mut self.auditor.causes.processes, running.collect()) {
+            if self.auditor.causes.processes.get(&index) != Some(&process) {
+                let what = format!("{} exited", self.cluster.members[index].plan.name);
+                let exit = Exit { what, at: self.now(), explained: self.exit_has_cause(index, &process) };
+                self.auditor.evidence.exits.push(exit);
+            }
+        }
+    }
+
+    fn exit_has_cause(&self, member: usize, process: &Process) -> bool {
+        let (now, ledger, plan) = (self.now(), &self.faults.ledger, &self.cluster.members[member].plan);
+        let struck = |layers: &[Layer], within| {
+            ledger.during(before(now, within), now).any(|entry| {
+                entry.hits(&plan.name, process.host) && entry.layer().is_some_and(|layer| layers.contains(&layer))
+            })
+        };
+        let no_masters = |within| {
+            self.core.is_out() || self.teardown().is_some() || ledger.blocked(before(now, within), now).is_some()
+        };
+        let parameters = &self.scenario.spec.parameters;
+        let by_rule = match plan.role {
+            // It loses its volume, or must forget a cluster that is gone.
+            Role::Master => {
+                let detached = self
+                    .cluster
+                    .kubernetes
+                    .iter()
+                    .flat_map(|kubernetes| kubernetes.taken())
+                    .any(|(.., at, forced)| *forced && now.since(*at) <= PODS_CONVERGE);
+                detached || ledger.journal_damage(before(now, PODS_CONVERGE), now).is_some()
+            }
+            // These give up on masters that do not answer.
+            Role::Worker => {
+                now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
+            }
+            Role::Fuse => process.pod.is_some() && no_masters(parameters.client.retry_budget.0 + REACTS_WITHIN),
+            // It loses its leader lease.
+            Role::Control => ledger
+                .during(before(now, EXITS_WITHIN), now)
+                .any(|entry| matches!(entry.effect, Effect::Blocked { host, .. } if host == process.host)),
+            Role::UnderStore | Role::ZooKeeper | Role::Node => false,
+        };
+        by_rule
+            || struck(&[Layer::Process, Layer::Power], crate::sim::story::SLICE)
+            || struck(&[Layer::Disk], EXITS_WITHIN)
+            || process.pod.as_ref().is_some_and(|pod| self.auditor.causes.removed.contains_key(pod))
+    }
+
+    /// A back-off counts only if a fault was active when the controller failed.
+    pub(super) fn follow_backoffs(&mut self) {
+        let now = self.now();
+        for wait in self.auditor.logs.backoffs.take() {
+            let plane = self.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.plane_host.0);
+            let on_plane = |entry: &&Entry| matches!(entry.effect, Effect::Blocked { host, .. } if Some(host) == plane);
+            let Some(cause) = self
+                .faults
+                .ledger
+                .during(before(now, EXITS_WITHIN), now)
+                .find(on_plane)
+                .map(|entry| entry.cause.clone())
+            else {
+                continue;
+            };
+            self.faults.ledger.entries.push(Entry { cause, effect: Effect::Backoff, from: now, until: now + wait });
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! Gathers the oracles' evidence without asking the system: it reads journals, worker disks and under-stores directly.
+//!
+//! | module | job |
+//! |---|---|
+//! | `storage` | where journals and blocks lie |
+//! | `damage` | what a fault or a removed pod destroys |
+//! | `causes` | why a pod was removed or a process exited |
+//! | `imports` | what mounts, backups and snapshots bring into the namespace |
+//! | `tolerance` | when the faults were within tolerance |
+//! | `end_state` | what must hold once the load has ended |
+
+mod causes;
+mod damage;
+mod end_state;
+mod imports;
+mod logs;
+mod storage;
+mod tolerance;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::Story;
+use crate::base::SimTime;
+use crate::oracle::evidence::{Audit, Checkpoint, Copies, Evidence};
+use crate::oracle::{LogId, Reason};
+use crate::sim::cluster::Cluster;
+use crate::sim::scenario::target::Role;
+use crate::stack::master::offline::StoredJournal;
+use crate::stack::master::state::State;
+use crate::stack::observe::{EntryId, NamespaceEvent, Observer};
+use crate::stack::wire::{BlockId, InodeId};
+use crate::stack::worker::store::format::inspect;
+use crate::world::lab::Lab;
+
+pub(super) use self::logs::Logs;
+
+/// The last entry that any master of a cluster applied, and when that was seen.
+#[derive(Debug, Clone, Copy)]
+struct Committed {
+    cluster: u64,
+    entry: EntryId,
+    at: SimTime,
+}
+
+#[derive(Default)]
+pub(super) struct Auditor {
+    evidence: Evidence,
+    storage: storage::Storage,
+    causes: causes::Causes,
+    damage: damage::Damage,
+    logs: Logs,
+    tolerance: tolerance::Tolerance,
+    incarnation: u32,
+    committed: Option<Committed>,
+    /// Clusters that another has replaced.
+    former: Vec<Committed>,
+    /// The namespace at the last audit of this incarnation.
+    checkpoint: Option<Checkpoint>,
+    /// Files that waited to be persisted at the last audit, and whose blocks were all within reach.
+    unpersisted: Vec<String>,
+    /// Observers of processes from before a rollback.
+    outdated: Vec<Arc<Observer>>,
+    /// Every master reports each event, and again when it replays its journal.
+    events: BTreeSet<NamespaceEvent>,
+    /// The index up to which a restored snapshot already has the events.
+    restored: u64,
+    /// URLs by mount point.
+    mounts: BTreeMap<String, String>,
+}
+
+impl Auditor {
+    pub fn new(lab: &Lab, cluster: &Cluster, logs: Logs) -> Self {
+        let masters = cluster.names(&cluster.of(Role::Master).collect::<Vec<_>>());
+        Self {
+            evidence: Evidence { masters, imports: Some(Vec::new()), ..Evidence::default() },
+            storage: storage::Storage::new(lab, cluster),
+            logs,
+            ..Self::default()
+        }
+    }
+
+    /// The cluster that was seen to commit an entry at this time.
+    pub fn cluster_committing_at(&self, at: SimTime) -> Option<u64> {
+        self.committed.filter(|committed| committed.at == at).map(|committed| committed.cluster)
+    }
+
+    /// Counts a fact of `oracle` as skipped.
+    pub fn skip(&mut self, oracle: &'static str, reason: Reason) {
+        self.evidence.skipped.push((oracle, reason));
+    }
+
+    /// Keeps the namespace of the last audit, for the model to check.
+    fn keep_checkpoint(&mut self) {
+        self.evidence.checkpoints.extend(self.checkpoint.take());
+    }
+
+    fn next_incarnation(&mut self) {
+        self.keep_checkpoint();
+        self.incarnation += 1;
+        self.restored = 0;
+        self.mounts.clear();
+    }
+}
+
+impl Story<'_> {
+    /// Call after every slice of time.
+    pub(super) fn gather_evidence(&mut self) {
+        self.follow_masters();
+        self.follow_pods(None);
+        self.follow_removed_pods();
+        self.follow_exits();
+        self.follow_backoffs();
+    }
+
+    /// Audits once more and returns all evidence.
+    pub(super) fn evidence(&mut self) -> Evidence {
+        self.follow_masters();
+        self.audit();
+        self.auditor.keep_checkpoint();
+        Evidence { ledger: self.faults.ledger.clone(), ..std::mem::take(&mut self.auditor.evidence) }
+    }
+
+    fn follow_masters(&mut self) {
+        let at = self.now();
+        let mut events = Vec::new();
+        for index in self.cluster.of(Role::Master) {
+            let observer = &self.cluster.members[index].observer;
+            if self.auditor.outdated.iter().any(|old| Arc::ptr_eq(old, observer)) {
+                continue;
+            }
+            let own = observer.take_events();
+            let (cluster, applied, serves) =
+                observer.look(|facts| (facts.cluster, facts.applied, facts.serving.is_some()));
+            let cluster = own.back().map_or(cluster, |event| event.cluster);
+            let Some(seen) = cluster.zip(applied).map(|(cluster, entry)| Committed { cluster, entry, at }) else {
+                continue;
+            };
+            match self.auditor.committed {
+                Some(known) if known.cluster == seen.cluster && known.entry >= seen.entry => {}
+                Some(known) if known.cluster == seen.cluster => self.auditor.committed = Some(seen),
+                // A cluster counts from its first state on.
+                _ if !serves && own.is_empty() || self.auditor.former.iter().any(|old| old.cluster == seen.cluster) => {
+                    continue;
+                }
+                _ => self.new_cluster(seen),
+            }
+            events.extend(own);
+        }
+        events.into_iter().for_each(|event| self.import(event));
+    }
+
+    fn new_cluster(&mut self, new: Committed) {
+        self.follow_storage();
+        if let Some(old) = self.auditor.committed.replace(new) {
+            let audit = Audit { superseded: true, ..self.empty_audit(old) };
+            self.auditor.evidence.audits.push(audit);
+            self.auditor.former.push(old);
+            self.auditor.next_incarnation();
+        }
+    }
+
+    fn empty_audit(&self, Committed { entry: EntryId { term, index }, .. }: Committed) -> Audit {
+        let (at, incarnation, committed) = (self.now(), self.auditor.incarnation, LogId { term, index });
+        Audit {
+            at,
+            incarnation,
+            committed,
+            holders: Vec::new(),
+            inconsistent: None,
+            superseded: false,
+            files: BTreeMap::new(),
+        }
+    }
+
+    /// Reads the journals at the last committed entry, and looks for the bytes of every file that clients wrote.
+    pub(super) fn audit(&mut self) {
+        self.follow_storage();
+        let Some(committed) = self.auditor.committed else { return };
+        let (mut audit, mut found) = (self.empty_audit(committed), None);
+        for (masters, journal) in self.journals().into_iter().filter(|(_, journal)| journal.holds(committed.entry)) {
+            let state =
+                self.replay(&journal, committed.entry.index).filter(|state| state.cluster() == Some(committed.cluster));
+            if state.is_some() {
+                audit.holders.extend(masters);
+                found = state;
+            }
+        }
+        if let Some(state) = found {
+            let checkpoint = imports::checkpoint(&state, committed.entry.index, committed.at);
+            audit.inconsistent = state.check().err().map(|broken| broken.to_string());
+            audit.files = self.copies(&state, &checkpoint);
+            let wanted = state.wanted().filter_map(|file| audit.files.get(&file));
+            let within_reach = wanted.filter(|copies| copies.missing.is_empty() && copies.unattended.is_empty());
+            self.auditor.unpersisted = within_reach.map(|copies| copies.path.clone()).collect();
+            self.auditor.checkpoint = Some(checkpoint);
+        }
+        self.auditor.evidence.audits.push(audit);
+    }
+
+    /// Each journal, with the masters that use it.
+    fn journals(&self) -> Vec<(Vec<String>, StoredJournal)> {
+        if let Some(files) = self.cluster.programs().shared_journal_files() {
+            let files = files.iter().map(|(name, bytes)| (name.as_str(), &bytes[..])).collect();
+            return vec![(self.auditor.evidence.masters.clone(), StoredJournal::read(&files))];
+        }
+        let own = self.auditor.storage.journals.values();
+        own.filter_map(|place| Some((vec![place.owner.clone()], place.journal(&self.lab)?))).collect()
+    }
+
+    fn replay(&self, journal: &StoredJournal, index: u64) -> Option<State> {
+        journal.replay(index, usize::try_from(self.scenario.spec.parameters.master.retry_cache).unwrap_or(usize::MAX))
+    }
+
+    fn copies(&self, state: &State, tree: &Checkpoint) -> BTreeMap<InodeId, Copies> {
+        let recorder = self.workload.recorder();
+        let complete =
+            tree.entries.iter().filter(|(_, seen)| !seen.dir && seen.completed && recorder.is_written(seen.id));
+        let files: BTreeMap<InodeId, _> =
+            complete.filter_map(|(path, seen)| Some((seen.id, (path, state.blocks(path).ok()?)))).collect();
+        // Whether a running worker has the block, for those with an intact copy.
+        let mut intact: BTreeMap<BlockId, bool> = BTreeMap::new();
+        for place in &self.auditor.storage.stores {
+            let attended = place.attended(&self.lab);
+            place.each_block(&self.lab, |block, bytes| {
+                let needed = files.get(&block.file()).is_some_and(|(_, (info, _))| info.ufs.is_none());
+                if needed && matches!(inspect(block, bytes), Ok((_, Ok(())))) {
+                    *intact.entry(block).or_default() |= attended;
+                }
+            });
+        }
+        let stored = state.mounts().flat_map(|(path, mount)| self.objects_at(path, &mount.url));
+        let stored: BTreeMap<String, _> = stored.filter_map(|object| Some((object.path, object.written?))).collect();
+        let mut all = BTreeMap::new();
+        for (file, (path, (info, blocks))) in files {
+            let those = |state| {
+                blocks.iter().map(|(block, _)| *block).filter(|block| intact.get(block).copied() == state).collect()
+            };
+            let object = info.ufs.as_ref().map(|ufs| {
+                stored.get(path).is_some_and(|(etag, bytes)| {
+                    *etag == ufs.fingerprint
+                        && bytes.len() as u64 == info.length
+                        && recorder.object_holds(etag, bytes, file)
+                })
+            });
+            all.insert(
+                file,
+                Copies { path: path.clone(), missing: those(None), unattended: those(Some(false)), object },
+            );
+        }
+        all
+    }
+}

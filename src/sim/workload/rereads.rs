@@ -1,0 +1,91 @@
+//! Reads the files of the under-stores around the final scan, so that each is read cold as well as warm.
+
+use std::time::Duration;
+
+use super::record::Recorder;
+use super::scan::{ScanError, WHOLE_MAX, read_all, scan, settled_walk};
+use crate::oracle::FinalTree;
+use crate::oracle::history::SCANNER;
+use crate::rt::time::sleep;
+use crate::stack::fuse::Fuse;
+use crate::stack::wire::FileInfo;
+use crate::stack::worker::store::format::HEADER_BYTES;
+
+/// Between two attempts: a worker stores and frees blocks in the background.
+const PAUSE: Duration = Duration::from_secs(1);
+/// Attempts without progress before the cache counts as ineffective.
+const ATTEMPTS: u32 = 30;
+
+/// The final tree, and the first file that the cache did not free or did not keep. `room` is the smallest quota, in bytes.
+pub(crate) async fn scan_cold_and_warm(
+    fuse: &Fuse,
+    patient: &Fuse,
+    recorder: &Recorder,
+    room: u64,
+) -> Result<(FinalTree, Option<String>), ScanError> {
+    let mut files = settled_walk(fuse).await?;
+    // Blocks without another copy cannot be evicted, and an unfinished file may hold any number.
+    let pinned = |info: &FileInfo| if info.completed { on_disk(info) } else { info.block_size.saturating_mul(8) };
+    let pinned: u64 =
+        files.iter().filter(|(_, info)| !info.dir && info.ufs.is_none()).map(|(_, info)| pinned(info)).sum();
+    files.retain(|(_, info)| !info.dir && info.ufs.is_some() && (1..=WHOLE_MAX).contains(&info.length));
+    for (path, _) in &files {
+        if cached(fuse, path).await > 0 {
+            // The bytes are checked in the history. The scan decides whether the file is readable.
+            let _ = read_all(fuse, recorder, SCANNER, path).await;
+            free(fuse, path).await;
+        }
+    }
+    let mut wrong = None;
+    for (path, _) in &files {
+        let left = until_zero(|| async {
+            let left = cached(fuse, path).await;
+            if left > 0 {
+                free(fuse, path).await;
+            }
+            left
+        });
+        let left = left.await;
+        wrong = wrong.or((left > 0).then(|| format!("{left} bytes of {path} stay cached after it was freed")));
+    }
+    let tree = scan(fuse, patient, recorder, SCANNER).await?;
+    for (path, info) in &files {
+        let readable =
+            tree.entries.iter().any(|(at, _)| at == path) && tree.unreadable.iter().all(|file| file.path != *path);
+        if readable && wrong.is_none() && (pinned + on_disk(info)) * 2 < room {
+            let missed =
+                until_zero(|| async { read_all(fuse, recorder, SCANNER, path).await.unwrap_or(info.length) }).await;
+            wrong = (missed > 0)
+                .then(|| format!("{missed} bytes of {path} miss the cache on every read, although there is room"));
+        }
+    }
+    Ok((tree, wrong))
+}
+
+/// Repeats `attempt` until it returns 0 or stops improving. Returns its best result.
+async fn until_zero<F: Future<Output = u64>>(attempt: impl Fn() -> F) -> u64 {
+    let (mut best, mut stalled) = (attempt().await, 0);
+    while best > 0 && stalled < ATTEMPTS {
+        sleep(PAUSE).await;
+        let now = attempt().await;
+        (best, stalled) = if now < best { (now, 0) } else { (best, stalled + 1) };
+    }
+    best
+}
+
+/// Bytes of the file that the masters know on a worker.
+async fn cached(fuse: &Fuse, path: &str) -> u64 {
+    let client = fuse.client();
+    let blocks = client.blocks(path, client.deadline()).await.map(|(_, blocks)| blocks).unwrap_or_default();
+    blocks.iter().filter(|block| !block.locations.is_empty()).map(|block| block.length).sum()
+}
+
+/// A failure shows as bytes that stay cached.
+async fn free(fuse: &Fuse, path: &str) {
+    let _ = fuse.client().free(path, fuse.client().deadline()).await;
+}
+
+/// The file's bytes with the headers of its blocks.
+fn on_disk(info: &FileInfo) -> u64 {
+    info.length + info.length.div_ceil(info.block_size.max(1)) * HEADER_BYTES as u64
+}

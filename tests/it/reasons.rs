@@ -1,0 +1,147 @@
+//! Whole runs: what excuses a skipped fact and what does not, data loss as a verdict, and runs that would pass empty.
+#![expect(clippy::disallowed_methods, reason = "these tests write scenarios and read the manual")]
+
+use std::fs;
+
+use stormglass::oracle::{Reason, Verdict};
+use stormglass::sim::outcome::Outcome;
+
+use crate::cli::{stormglass, text};
+
+/// A copy of a scenario under `name`, with some texts replaced.
+fn edited(source: &str, name: &str, edits: &[(&str, &str)]) -> String {
+    let folder = format!("{}/reasons", env!("CARGO_TARGET_TMPDIR"));
+    let mut yaml =
+        fs::read_to_string(format!("scenarios/{source}.yaml")).unwrap().replace("../manifests/", "manifests/");
+    yaml = yaml.replace(source.rsplit('/').next().unwrap(), name);
+    for (old, new) in edits {
+        assert!(yaml.contains(old), "{old}");
+        yaml = yaml.replace(old, new);
+    }
+    fs::create_dir_all(&folder).unwrap();
+    let _exists =
+        std::os::unix::fs::symlink(fs::canonicalize("scenarios/manifests").unwrap(), format!("{folder}/manifests"));
+    let path = format!("{folder}/{name}.yaml");
+    fs::write(&path, yaml).unwrap();
+    path
+}
+
+fn run(scenario: &str, more: &[&str]) -> Outcome {
+    let output = stormglass(&[&["run", scenario, "--format", "json", "--quiet"], more].concat());
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
+}
+
+#[track_caller]
+fn assert_finds(outcome: &Outcome, said: &str) {
+    assert!(outcome.violations.iter().any(|found| found.to_string().contains(said)), "{:?}", outcome.violations);
+}
+
+#[test]
+fn the_manual_lists_every_reason() {
+    let manual = fs::read_to_string("docs/promises.md").unwrap();
+    for reason in Reason::ALL {
+        assert!(manual.contains(&format!("| `{reason}` | {}", reason.meaning())), "{reason}");
+    }
+}
+
+#[test]
+fn a_missed_remount_is_a_violation_if_the_timestamps_show_the_restart() {
+    let later =
+        edited("hazards/hazard-remount-missed", "remount", &[("  - delete_pod", "  - wait: 2s\n  - delete_pod")]);
+    assert_finds(&run(&later, &["--plant", "mounts-only-in-setup"]), "mount table of dataset");
+}
+
+#[test]
+fn a_dead_mount_does_not_excuse_a_pod_that_never_goes() {
+    let delete = "  - run: kubectl delete -f nginx.yaml --wait=false";
+    let deleted = edited("hazards/hazard-dead-fuse-mount", "dead-mount", &[("  - wait: 20s", delete)]);
+    assert!(run(&deleted, &[]).as_declared());
+    assert_finds(&run(&deleted, &["--plant", "unpublish-needs-fuse"]), "Terminating");
+}
+
+#[test]
+fn data_loss_fails_unless_declared_or_by_budget() {
+    let declaring =
+        |name, verdict| edited("jindo-writes-and-a-volume-restore", name, &[("verdict: data_loss", verdict)]);
+    let (undeclared, by_budget) = (declaring("undeclared", ""), declaring("by-budget", "verdict: by_budget"));
+    let as_violation = declaring("as-violation", "verdict: {violation: [CommittedLost]}");
+    let cases: [(&[&str], i32); 5] = [
+        (&[&undeclared, "--seeds", "0..1"], 20),
+        (&[&as_violation, "--seeds", "0..1"], 0),
+        (&[&by_budget], 20),
+        (&[&by_budget, "--seeds", "0..1"], 0),
+        (&[&by_budget, "--seeds", "0..1", "--fail-on", "data-loss"], 20),
+    ];
+    for (args, code) in cases {
+        let output = stormglass(&[&["run", "--quiet"], args].concat());
+        assert_eq!(output.status.code(), Some(code), "{args:?}");
+        assert!(text(&output.stdout).contains("restore_volumes"), "it names the fault: {args:?}");
+    }
+}
+
+const SMALL: &str = "regress/goosefs-object-replaced-before-its-first-read";
+
+#[test]
+fn a_failed_command_is_vacuous_unless_marked_or_checked() {
+    let cases = [
+        ("", Verdict::Vacuous),
+        (" || true", Verdict::Pass),
+        ("\n  - expect: {output: {contains: [does not exist]}}", Verdict::Pass),
+        ("\n  - expect: {leader: present}", Verdict::Vacuous),
+    ];
+    for (rest, verdict) in cases {
+        let scenario = edited(SMALL, "failed-command", &[("load /hbase/CHANGES.md", &format!("load /nothing{rest}"))]);
+        assert_eq!(run(&scenario, &[]).verdict, verdict, "{rest}");
+    }
+}
+
+#[test]
+fn clients_that_never_worked_are_vacuous() {
+    let idle = "{clients: 0, programs: [copies], think_time: {min: 20m, max: 20m}}";
+    assert_finds(&run(&edited(SMALL, "idle", &[("{clients: 0}", idle)]), &[]), "no client of the workload");
+}
+
+#[test]
+fn a_final_check_that_fails_is_a_violation() {
+    let checks = "{clients: 0, final_checks: [{run: goosefs fs ls /hbase, contains: [README]}]}";
+    assert_finds(&run(&edited(SMALL, "final-check", &[("{clients: 0}", checks)]), &[]), "`README` is missing");
+}
+
+#[test]
+fn check_uses_the_scenarios_seed() {
+    let seeded = edited(SMALL, "seeded", &[("steps:", "seed: 5\nsteps:")]);
+    let hash = run(&seeded, &[]).trace_hash.to_string();
+    assert!(text(&stormglass(&["check", &seeded]).stdout).contains(&hash));
+}
+
+#[test]
+fn merge_names_a_missing_shard() {
+    let (dir, scenario) = (tempfile::tempdir().unwrap(), format!("scenarios/{SMALL}.yaml"));
+    let folder = dir.path().to_str().unwrap();
+    for (shard, code) in [("1/2", 13), ("2/2", 0)] {
+        // A plant that cannot act here saves the canary runs.
+        stormglass(&[
+            "hunt",
+            &scenario,
+            "--seeds",
+            "0..2",
+            "--shard",
+            shard,
+            "--plant",
+            "keys-in-log",
+            "--failures",
+            folder,
+        ]);
+        let merged = stormglass(&["merge", folder]);
+        assert_eq!(merged.status.code(), Some(code));
+        assert_eq!(text(&merged.stdout).contains("shard-2-of-2 is missing"), code == 13);
+    }
+}
+
+#[test]
+fn a_set_that_lacks_a_pod_has_not_converged() {
+    // A pod that is labelled out of its set keeps the name that the set needs.
+    let label = "  - run: kubectl label pod hbase-worker-1 role=other --overwrite";
+    let scenario = edited("hazards/hazard-dead-fuse-mount", "lacking", &[("  - kill: fuses", label)]);
+    assert_finds(&run(&scenario, &[]), "1 of 2 pods");
+}
