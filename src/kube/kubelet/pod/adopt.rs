@@ -6,7 +6,7 @@
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, PodStatus};
 
-use super::container::{ContainerMachine, State, terminated};
+use super::container::{ContainerMachine, RestartPolicy, State, terminated};
 use super::status::wall;
 use super::{Life, Moment, Net, PodMachine, Volumes};
 use crate::base::planted::{Bug, planted};
@@ -38,6 +38,7 @@ impl PodMachine {
                 plan.push(super::Action::Watch(slot, id.clone()));
             }
         }
+        self.initialize_again(found);
         let final_phase = before.phase.as_deref().and_then(|p| ["Succeeded", "Failed"].into_iter().find(|f| *f == p));
         if let Some(phase) = final_phase {
             self.fixed = Some((phase, before.reason.clone(), before.message.clone()));
@@ -50,6 +51,28 @@ impl PodMachine {
             self.volumes = Volumes::Mounted;
         }
         (self, plan)
+    }
+
+    /// Init containers run once for each sandbox, so again after a reboot (upstream's `computePodActions`). A pod that will not be
+    /// restarted gets no new sandbox upstream.
+    fn initialize_again(&mut self, found: &[SandboxStatus]) {
+        let policy = self.policy();
+        let live = found.iter().rfind(|s| s.ready).map_or(&[][..], |s| &s.containers);
+        let is_live = |c: &ContainerMachine| live.iter().any(|record| record.name == c.spec.name);
+        let (init, main) = self.containers.split_at_mut(self.inits);
+        let starts = |c: &ContainerMachine| c.end().is_none_or(|end| policy.restarts(false, end.exit_code));
+        if self.life != Life::Active
+            || policy == RestartPolicy::Never
+            || main.iter().any(is_live)
+            || !main.iter().any(starts)
+        {
+            return;
+        }
+        self.new_sandbox = true;
+        for container in init.iter_mut().filter(|c| !is_live(c) && c.end().is_some()) {
+            container.last = container.end().cloned();
+            container.state = State::Waiting { reason: None, message: None, retry: None };
+        }
     }
 }
 

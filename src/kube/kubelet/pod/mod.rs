@@ -90,6 +90,8 @@ pub struct PodMachine {
     volumes: Volumes,
     containers: Vec<ContainerMachine>,
     inits: usize,
+    /// The containers that ran did so in an earlier sandbox: they wait for the init containers again.
+    new_sandbox: bool,
     fixed: Option<(&'static str, Option<String>, Option<String>)>,
     start: Moment,
     removed: bool,
@@ -139,6 +141,7 @@ impl PodMachine {
             volumes: Volumes::Unmounted,
             containers: all,
             inits,
+            new_sandbox: false,
             fixed: None,
             start: Moment { mono: now.mono.saturating_sub(now.wall.saturating_sub(start)), wall: start },
             removed: false,
@@ -374,7 +377,7 @@ impl PodMachine {
     fn sync_containers(&mut self, now: Moment, plan: &mut Plan) {
         let policy = self.policy();
         let (init, main) = self.containers.split_at_mut(self.inits);
-        let begun = main.iter().any(|c| c.attempt.is_some());
+        let begun = !self.new_sandbox && main.iter().any(|c| c.attempt.is_some());
         let good = |c: &ContainerMachine| c.end().is_some_and(|end| end.exit_code == 0);
         if let Some((slot, container)) = init.iter_mut().enumerate().find(|(_, c)| !begun && !good(c)) {
             container.drive(slot, now, policy, plan);

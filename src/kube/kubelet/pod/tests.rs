@@ -286,6 +286,20 @@ fn init_containers_run_one_after_the_other() {
 }
 
 #[test]
+fn init_containers_run_again_after_a_reboot() {
+    let plays = [("i", Play { ends: Some((SECOND * 2, 0)), ..Play::default() })];
+    for (policy, init, main) in [("Always", vec![0], vec![2]), ("Never", vec![], vec![])] {
+        let mut before = Stage::new(pod(&["i"], &["a"], policy), &plays);
+        before.run_until(10);
+        let seen = Pod { status: Some(before.machine.status().clone()), ..(**before.machine.pod()).clone() };
+        let mut after = Stage::new(seen, &plays);
+        after.machine = after.machine.adopt(&[], after.now).0;
+        after.run_until(10);
+        assert_eq!((after.starts("i"), after.starts("a")), (init, main), "{policy}");
+    }
+}
+
+#[test]
 fn a_failing_liveness_probe_restarts_with_back_off() {
     let mut sick = pod(&[], &["a"], "Always");
     sick.spec.as_mut().unwrap().containers[0].liveness_probe = Some(probe(10));
