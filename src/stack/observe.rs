@@ -9,6 +9,9 @@ use std::sync::{Arc, Mutex};
 use crate::base::lock;
 use crate::stack::wire::OpId;
 
+/// What a master logs when it applies a mount or its first state.
+pub const MOUNTS_CHANGED: &str = "mount table changed";
+
 /// How many of the latest applied entries are kept.
 pub const APPLIED_TAIL: usize = 64;
 

@@ -148,11 +148,12 @@ impl LeaderFinder {
         }
     }
 
-    /// As [`Self::believe`], for the answer to who leads. Another cluster is believed at once: its terms are its own.
+    /// As [`Self::believe`], for the answer to who leads. Another cluster is believed at once: its terms are its own. So is
+    /// the first that gives a mark: a term that came without one may have been of any cluster.
     fn believe_leader(&self, term: u64, mark: Option<Mark>) -> bool {
         {
             let mut state = lock(&self.state);
-            let other = |mark: Mark| state.seen.is_some_and(|seen| seen.cluster != mark.cluster);
+            let other = |mark: Mark| state.seen.is_none_or(|seen| seen.cluster != mark.cluster);
             if mark.is_some_and(other) {
                 (state.term, state.seen) = (0, None);
             }

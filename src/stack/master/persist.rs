@@ -127,6 +127,11 @@ impl Service {
     async fn persist(&self, term: &Term, file: InodeId) -> FsResult<()> {
         let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Ok(()) };
         self.upload(term, &wanted).await?;
+        // A later listing would put a directory of the same name in the place of a persisted file.
+        let path = self.replica.read(|state, _| state.path_of(file));
+        if self.replica.read(|state, _| matches!(state.unloaded(&path, false), Ok(Some(_)))) {
+            self.loaded(term, &path, false).await?;
+        }
         let _turn = term.through.lock().await;
         self.confirm(term).await?;
         let Some(now) = self.replica.read(|state, _| state.wanted_file(file)) else {

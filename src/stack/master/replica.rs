@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use super::state::{Command, Reply, State};
 use crate::base::{always, lock};
-use crate::stack::observe::{Applied, CarriedOut, EntryId, NamespaceChange, NamespaceEvent, Observer};
+use crate::stack::observe::{Applied, CarriedOut, EntryId, MOUNTS_CHANGED, NamespaceChange, NamespaceEvent, Observer};
 use crate::stack::wire::master::Change;
 use crate::stack::wire::{BlockId, FsError};
 
@@ -77,6 +77,9 @@ impl Replica {
                 let reply = inner.state.apply(id.index, command);
                 let took_effect = reply.result.is_ok();
                 for change in changes.into_iter().filter(|_| took_effect && reply.index == id.index) {
+                    if matches!(change, NamespaceChange::Mounted { .. } | NamespaceChange::Bootstrapped) {
+                        tracing::info!("{MOUNTS_CHANGED}");
+                    }
                     self.shared.observer.event(NamespaceEvent { cluster: inner.state.cluster(), entry: id, change });
                 }
                 let anew = command.op().filter(|_| reply.index == id.index);

@@ -147,9 +147,10 @@ impl Service {
         MasterAnswer::Leader { address: self.rpc_address(), masters: self.rpc_addresses(), mark: self.mark() }
     }
 
-    /// How far the journal is, for others to remember.
+    /// How far the journal is, for others to remember. The mark of an old journal would later make the latest one look old.
     fn mark(&self) -> Option<Mark> {
-        self.replica.read(State::mark)
+        let in_doubt = lock(&self.office).as_ref().is_some_and(|term| term.in_doubt());
+        self.replica.read(State::mark).filter(|_| !in_doubt)
     }
 
     /// Somebody was told `seen` once. If that is of this cluster and not in this journal, the journal is an old one: from
@@ -209,6 +210,8 @@ impl Service {
         if let Some(reply) = self.recall(op) {
             return answered(reply);
         }
+        // A change that is journaled after a mount must see it, or it would bypass the under-store.
+        let _mounting = Some(term.mounting.lock().await).filter(|_| matches!(change, Change::Mount { .. }));
         let below = self.replica.read(|state, _| paths(&change).any(|path| state.goes_through(path)));
         if !below {
             for path in paths(&change) {

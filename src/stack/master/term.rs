@@ -34,6 +34,8 @@ pub(super) struct Term {
     loads: Mutex<BTreeMap<String, Arc<chan::Mutex<()>>>>,
     /// Changes that go through to an under-store, and files that come into place there, take turns.
     pub(super) through: chan::Mutex<()>,
+    /// Held while a mount is being journaled.
+    pub(super) mounting: chan::Mutex<()>,
     /// Another file may be wanted in an under-store.
     pub(super) wanted: Notify,
     /// Another file can be made again.
@@ -97,6 +99,7 @@ impl Term {
             workers,
             loads: Mutex::default(),
             through: chan::Mutex::new(()),
+            mounting: chan::Mutex::new(()),
             wanted: Notify::new(),
             derived: Notify::new(),
             safe_until,
@@ -130,10 +133,15 @@ impl Term {
             request,
             MasterRequest::WhoLeads { .. } | MasterRequest::WorkerId { .. } | MasterRequest::Register { .. }
         );
-        if !of_workers && lock(&self.alone_until).is_some_and(|until| Instant::now() < until) {
+        if !of_workers && self.in_doubt() {
             return Err(FsError::Unavailable("the master waits for a worker to tell what it has seen".into()));
         }
         Ok(())
+    }
+
+    /// Whether the journal may yet turn out to be an old one.
+    pub(super) fn in_doubt(&self) -> bool {
+        lock(&self.alone_until).is_some_and(|until| Instant::now() < until)
     }
 
     /// Whether what depends on workers is refused still.

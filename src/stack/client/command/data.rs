@@ -60,8 +60,16 @@ pub(super) async fn load(at: &mut Session) -> FsResult<()> {
             at.line(&format!("{file} already in {} fully", at.flavour.name()));
             continue;
         }
-        read(at, &file, false).await?;
-        match told(at, &file).await? {
+        // A busy worker serves a block without keeping it, so the file is read again while that adds something.
+        let mut kept = 0;
+        while kept < 100 {
+            read(at, &file, false).await?;
+            let before = std::mem::replace(&mut kept, told(at, &file).await?);
+            if kept <= before {
+                break;
+            }
+        }
+        match kept {
             100 => at.line(&format!("{file} loaded")),
             part => return Err(FsError::NoSpace(format!("the workers keep {part}% of {file}"))),
         }

@@ -109,6 +109,11 @@ impl State {
         Some(Wanted { temporary, target: self.target(file)?, blocks, length, write })
     }
 
+    /// The path of a wanted file; the root's if it is wanted no more.
+    pub(crate) fn path_of(&self, file: InodeId) -> String {
+        if self.wanted.contains(file) { self.tree.path_of(file) } else { "/".into() }
+    }
+
     /// Whether the block's file has a copy in its under-store.
     pub fn persisted(&self, block: BlockId) -> bool {
         self.tree.get(block.file()).is_some_and(|inode| inode.ufs.is_some())

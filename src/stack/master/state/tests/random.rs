@@ -107,7 +107,14 @@ fn agree(state: &State, model: &Model) -> Result<(), TestCaseError> {
     prop_assert_eq!(state.inode_count(), model.nodes.len());
     for (path, node) in &model.nodes {
         prop_assert_eq!(&state.stat(path), &Ok(node.info.clone()), "{}", path);
-        let waits = node.info.dir && !node.loaded && node.info.ufs.is_some();
+        // Below a root mount, a path also waits for the directories above it.
+        let below = |dir: &str| dir == "/" || path == dir || path.starts_with(&format!("{dir}/"));
+        let on_root = model.mounts.keys().filter(|point| below(point)).eq(["/"]);
+        let counts = |dir: &str| dir == path || on_root && below(dir);
+        let waits = model
+            .nodes
+            .iter()
+            .any(|(dir, node)| counts(dir) && node.info.dir && !node.loaded && node.info.ufs.is_some());
         prop_assert_eq!(state.unloaded(path, true).unwrap().is_some(), waits, "{}", path);
         let parent = if path == "/" { "" } else { path };
         let children = model.nodes.iter().filter(|(other, _)| {
