@@ -14,7 +14,7 @@ under_stores:
       - {path: CHANGES.md, size: 1138950}
       - {path: RELEASENOTES.md, size: 667430}
 # Small files: what is not persisted cannot be evicted.
-workload: {clients: 2, programs: [copies], file_size: {min: 0, max: 8Ki}}
+workload: {clients: 2, file_size: {min: 0, max: 8Ki}}
 steps:
   # A backup at local:// lies on the node of the master.
   - run: kubectl cordon 10.0.1.10 && kubectl cordon 10.0.1.15
@@ -36,7 +36,7 @@ steps:
   - run: kubectl get dataset hbase || kubectl get alluxioruntime hbase || kubectl create -f $dataset -f runtime-with-one-master.yaml
   - run: kubectl create -f nginx.yaml
 storm:
-  coverage: {runs: 95, files: 95, operations: 95}
+  coverage: {runs: 95, files: 95, operations: 95, restores: 80}
   for: 120s
   sessions:
     - [kubectl delete -f nginx.yaml --wait=false, kubectl create -f nginx.yaml, kubectl exec nginx -- ls /data]

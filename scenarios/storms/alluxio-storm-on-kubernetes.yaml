@@ -23,7 +23,7 @@ under_stores:
       - {path: old/2.4.13/CHANGES.md, size: 8000}
 
 # Small files: what is not persisted cannot be evicted.
-workload: {clients: 2, programs: [copies], file_size: {min: 0, max: 8Ki}}
+workload: {clients: 2, file_size: {min: 0, max: 8Ki}}
 
 steps:
   - run: kubectl create -f runtime-with-a-small-cache.yaml

@@ -32,7 +32,7 @@ workload:
     - {run: kubectl get pod -l app=web-store --show-labels, contains: [web-store-0 1/1 Running, pod-name=web-store-0], lacks: [web-front]}
     - {run: "kubectl get pod web-store-0 -o 'jsonpath={.spec.containers[*].image}'", contains: ["nginx:1.22"]}
     - {run: kubectl describe pod web-store-0, contains: ["Status: Running", StatefulSet/web-store]}
-    - {run: kubectl exec web-store-0 -- cat /settings/greeting, contains: [hello-2]}
+    - {run: kubectl exec web-store-0 -- cat /settings/greeting /scratch/state, contains: [hello-, prepared]}
     - {run: kubectl label node node-a rack=one && kubectl get node -l rack=one, contains: [node-a Ready], lacks: [node-b]}
     - {run: kubectl cordon node-a && kubectl get node node-a && kubectl uncordon node-a, contains: [SchedulingDisabled]}
     - run: kubectl delete -f web-2.yaml --cascade=foreground

@@ -25,13 +25,13 @@ under_stores:
       - {path: docs/book/intro.html, size: 90000}
 
 # Small files: what is not persisted cannot be evicted.
-workload: {clients: 2, programs: [copies], file_size: {min: 0, max: 8Ki}}
+workload: {clients: 2, file_size: {min: 0, max: 8Ki}}
 
 steps:
   - run: kubectl create -f secret.yaml -f pvc.yaml -f dataset-with-a-small-cache.yaml -f pod.yaml
   - wait: 40s
 storm:
-  coverage: {runs: 95, files: 95, operations: 95}
+  coverage: {runs: 95, files: 95, operations: 95, restores: 15}
   for: 120s
   sessions:
     - [kubectl delete -f pod.yaml --wait=false, kubectl create -f pod.yaml, kubectl exec nginx -- ls /data]

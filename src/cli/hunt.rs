@@ -323,11 +323,14 @@ fn begin(args: &Args, scenarios: &[Scenario], folder: &Path) -> Result<Begun, St
 
 /// The runs of the last hunt of a log, with their numbers, and how long they took.
 pub fn logged(log: &Path) -> Option<Part> {
-    let ((plan, runs, spent), ended) = last(log)?;
+    let ((plan, runs, spent), _) = last(log)?;
     // Logs of older releases do not name their shard.
     let shard = plan.shard.or_else(|| Shard::of_folder(log.parent()?.file_name()?.to_str()?));
-    let runs = runs.into_iter().map(|(_, run)| run).collect();
-    Some(Part { runs, spent, shard, seeds: plan.seeds.map(|count| (plan.base, count)), ended })
+    let runs: Vec<Logged> = runs.into_iter().map(|(_, run)| run).collect();
+    let all = plan.seeds.unwrap_or(0) * plan.scenarios.len() as u64;
+    let done = runs.iter().filter(|run| !run.record.canary).count() as u64;
+    let missing = shard.map_or(all, |shard| shard.count(all)).saturating_sub(done);
+    Some(Part { runs, spent, shard, seeds: plan.seeds.map(|count| (plan.base, count)), missing })
 }
 
 /// A hunt or one of its shards, as its log has it.
@@ -337,7 +340,8 @@ pub struct Part {
     pub shard: Option<Shard>,
     /// The first seed and how many, if it was given a range.
     pub seeds: Option<(Seed, u64)>,
-    pub ended: bool,
+    /// How many runs of that range it did not do.
+    pub missing: u64,
 }
 
 /// The last hunt of a log, if it did not end.

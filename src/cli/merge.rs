@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::hunt::{LOG, logged};
 use super::results::{FailOn, Logged, Results};
 use super::run::Format;
+use super::shard::Shard;
 use super::{BAD_INPUT, failures, os, store};
 use crate::oracle::Verdict;
 
@@ -54,11 +55,12 @@ pub fn run(args: &Args) -> u8 {
         let Some(part) = logged(&hunt.join(LOG)) else {
             return refuse(format!("{}: there is no hunt in it", hunt.join(LOG).display()));
         };
-        if part.seeds.is_some() && !part.ended {
+        if part.missing > 0 {
+            let (hunt, missing) = (hunt.display(), part.missing);
             results
                 .totals
                 .gaps
-                .insert(format!("{} did not finish its seeds; run its hunt again to resume it", hunt.display()));
+                .insert(format!("{hunt} did not do {missing} of its runs; run its hunt again, to the end"));
         }
         shards.extend(part.shard.map(|shard| (part.seeds, shard)));
         records.extend(part.runs);
@@ -67,15 +69,20 @@ pub fn run(args: &Args) -> u8 {
     let firsts: BTreeSet<_> = shards.iter().filter_map(|(seeds, shard)| Some((*seeds, shard.all().next()?))).collect();
     for (seeds, first) in firsts {
         let missing = first.all().filter(|shard| !shards.contains(&(seeds, *shard)));
-        results
-            .totals
-            .gaps
-            .extend(missing.map(|shard| format!("{} is missing; run it, or name its folder too", shard.folder())));
+        let range =
+            seeds.map(|(first, count)| format!(" from the hunt of seeds {first}..{}", first.0.wrapping_add(count)));
+        let range = range.unwrap_or_default();
+        let gap = |shard: Shard| format!("{} is missing{range}; run it, or name its folder too", shard.folder());
+        results.totals.gaps.extend(missing.map(gap));
     }
     let key = |run: &Logged| (run.record.scenario.clone(), run.record.seed, run.record.canary);
     records.sort_by_cached_key(key);
     records.dedup_by_key(|run| key(run));
     records.iter().for_each(|run| results.add(run));
+    if args.fail_on == Some(FailOn::DataLoss) {
+        let lost = |run: &&Logged| run.record.verdict == Verdict::DataLoss && run.record.failure.is_none();
+        results.totals.refused_losses = records.iter().filter(lost).filter(|run| !run.record.canary).count();
+    }
     if let Some(into) = &args.into {
         for hunt in hunts.iter().filter(|hunt| *hunt != into) {
             if let Err(error) = failures::join(hunt, into) {
@@ -88,11 +95,7 @@ pub fn run(args: &Args) -> u8 {
     if args.format == Format::Json {
         records.iter().for_each(os::json);
     }
-    let lost = args.fail_on == Some(FailOn::DataLoss) && results.campaign.verdicts.contains_key(&Verdict::DataLoss);
-    match results.conclude(args.format, took, &folder) {
-        0 if lost => Verdict::DataLoss.exit_code(),
-        code => code,
-    }
+    results.conclude(args.format, took, &folder)
 }
 
 /// The hunts in a folder: its own, or those of its parts.

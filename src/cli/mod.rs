@@ -70,9 +70,9 @@ Exit codes:
   10  safety violation
   11  liveness violation: something did not come in time, such as what a step expects
   12  expected unavailability: beyond the fault budget, and nothing lost
-  13  vacuous: a fault without effect, a story that could not go on, or nothing to judge
+  13  vacuous: a fault without effect, a failed command, idle clients, too little coverage, a missing shard
   14  nondeterministic: two runs of one seed differ
-  15  crash: a process or the harness panicked
+  15  crash: a process or the harness panicked, or something exited without a cause
   16  over budget: the run was cut short
   17  skipped: the engine cannot do a fault of the scenario, and nothing else went wrong
   18  disagreement: engines do not agree on a scenario

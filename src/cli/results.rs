@@ -63,11 +63,12 @@ impl Results {
         match format {
             Format::Text => os::painted(&campaign::summary_with(campaign, totals, took, folder, os::out_paint())),
             Format::Json => shortfalls.iter().for_each(|why| os::err(&format!("vacuous: {why}\n"))),
-            Format::Junit => os::out(&ci::junit(&ci::cases_with(campaign, totals, folder, &program))),
+            Format::Junit => os::out(&ci::junit_with(&ci::cases_with(campaign, totals, folder, &program), totals)),
             Format::Markdown => os::out(&ci::markdown_with(campaign, totals, folder, &program)),
         }
         match campaign.exit_code() {
             0 if !shortfalls.is_empty() => Verdict::Vacuous.exit_code(),
+            0 if totals.refused_losses > 0 => Verdict::DataLoss.exit_code(),
             code => code,
         }
     }

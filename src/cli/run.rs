@@ -19,6 +19,7 @@ use super::shell::moved;
 use super::{BAD_INPUT, children, scenario, store, sweep};
 use crate::base::Seed;
 use crate::base::planted::Bug;
+use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
 use crate::report::page::{self, Film};
 use crate::report::{ci, run as report};
@@ -192,14 +193,15 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         let mut failures = Failures::new(folder, Duration::from_secs(args.patience));
         sweep::keep(&mut failures, scenario, &outcome, args);
     }
+    let (cases, totals) = ([ci::Case::of(&outcome, &os::program())], Totals::of(std::slice::from_ref(&outcome)));
     match args.format {
         Format::Json => os::json(&sweep::Told::new(&outcome)),
         Format::Text if args.quiet => {
             os::painted(report::ending(&outcome, &os::program(), os::out_paint()).trim_start())
         }
         Format::Text => os::painted(&report::report(&outcome, &os::program(), os::out_paint())),
-        Format::Junit => os::out(&ci::junit(&[ci::Case::of(&outcome, &os::program())])),
-        Format::Markdown => os::out(&ci::markdown(&[ci::Case::of(&outcome, &os::program())])),
+        Format::Junit => os::out(&ci::junit_with(&cases, &totals)),
+        Format::Markdown => os::out(&(ci::markdown(&cases) + &ci::coverage(&totals))),
     }
     outcome.verdict.exit_code()
 }

@@ -10,7 +10,7 @@ pub const MAX_READ: u64 = yaml::MAX_BYTES as u64 + 1;
 pub const FOLDER: &str = "scenarios";
 
 /// Folders in it that are looked through too.
-const FOLDERS: [&str; 3] = ["storms", "regress", "planted"];
+const FOLDERS: [&str; 4] = ["storms", "regress", "hazards", "planted"];
 
 /// Loads a scenario by path, or by name from the folder of scenarios or from those that come with the program. Prints every mistake.
 pub fn open(named: &str) -> Option<Scenario> {

@@ -12,6 +12,7 @@ use super::results::FailOn;
 use super::run::{Args, Format, bar};
 use crate::base::Seed;
 use crate::hunt::signature::signature;
+use crate::hunt::totals::Totals;
 use crate::report::{ci, run as report, sweep};
 use crate::sim::outcome::Outcome;
 use crate::sim::scenario::Scenario;
@@ -83,8 +84,8 @@ pub fn run(scenarios: &[Scenario], args: &Args) -> u8 {
     match args.format {
         Format::Text => os::painted(&sweep::summary(&outcomes, &os::program(), os::out_paint())),
         Format::Json => {}
-        Format::Junit => os::out(&ci::junit(&cases())),
-        Format::Markdown => os::out(&ci::markdown(&cases())),
+        Format::Junit => os::out(&ci::junit_with(&cases(), &Totals::of(&outcomes))),
+        Format::Markdown => os::out(&(ci::markdown(&cases()) + &ci::coverage(&Totals::of(&outcomes)))),
     }
     sweep::exit_code(&outcomes)
 }

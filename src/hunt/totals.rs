@@ -31,7 +31,7 @@ pub(crate) struct Sum {
     pub runs: Fraction,
     pub files: Fraction,
     pub operations: Fraction,
-
+    pub restores: Fraction,
     pub within_tolerance: Fraction,
     pub oracles: BTreeMap<String, Facts>,
     /// Runs in which a fact was skipped, by reason.
@@ -47,9 +47,10 @@ fn add_counts<K: Ord + Copy>(to: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>)
 
 impl Sum {
     pub fn of(outcome: &Outcome, minimum: MinimumCoverage) -> Self {
-        let Coverage { skipped, files, operations, within_tolerance, losses } = &outcome.coverage;
+        let Coverage { skipped, files, operations, within_tolerance, restored, losses } = &outcome.coverage;
         let mut sum = Self { files: *files, operations: *operations, minimum, ..Self::default() };
         sum.runs.count(files.part > 0);
+        sum.restores.count(*restored);
         sum.within_tolerance.count(*within_tolerance);
         for oracle in &outcome.oracles {
             let skipped = skipped.get(&oracle.id).cloned().unwrap_or_default();
@@ -70,6 +71,7 @@ impl Sum {
         self.files += other.files;
         self.operations += other.operations;
         self.within_tolerance += other.within_tolerance;
+        self.restores += other.restores;
         self.minimum = other.minimum;
         add_counts(&mut self.runs_skipping, &other.runs_skipping);
         for (id, facts) in &other.oracles {
@@ -93,9 +95,18 @@ pub(crate) struct Totals {
     pub scenarios: BTreeMap<String, Sum>,
     /// Shards that are missing or unfinished, each as a sentence.
     pub gaps: BTreeSet<String>,
+    /// Runs whose data loss their hunt accepted, and `merge --fail-on data-loss` does not.
+    pub refused_losses: usize,
 }
 
 impl Totals {
+    /// Of single runs, which have no minimum to reach.
+    pub fn of(outcomes: &[Outcome]) -> Self {
+        let mut totals = Self::default();
+        outcomes.iter().for_each(|outcome| totals.add(&outcome.path, &Sum::of(outcome, MinimumCoverage::default())));
+        totals
+    }
+
     pub fn add(&mut self, scenario: &str, run: &Sum) {
         self.scenarios.entry(scenario.to_owned()).or_default().add(run);
     }
@@ -114,6 +125,7 @@ impl Totals {
                 (sum.runs, sum.minimum.runs, "runs checked durability"),
                 (sum.files, sum.minimum.files, "files were checked"),
                 (sum.operations, sum.minimum.operations, "operations were replayed"),
+                (sum.restores, sum.minimum.restores, "runs restored metadata"),
             ];
             for (Fraction { part, of }, minimum, what) in
                 figures.into_iter().filter(|(got, minimum, _)| !got.reaches(*minimum))

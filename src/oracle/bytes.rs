@@ -79,7 +79,11 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                     legal,
                 });
                 finding.check(wrong);
-                finding.check(stale(record, op, births.get(file).copied(), *opened));
+                match births.get(file).copied() {
+                    Some(birth) if may_have_moved(record, birth) => finding.skip(Reason::NoReference),
+                    Some(birth) => finding.check(stale(record, op, birth, *opened)),
+                    None => {}
+                }
             }
         }
     }
@@ -105,17 +109,16 @@ fn births(history: &[Operation]) -> BTreeMap<InodeId, (&str, u64)> {
         .collect()
 }
 
-/// A file whose removal was acknowledged longer ago than the bound when it was opened.
-fn stale(record: &RunRecord, read: &Operation, birth: Option<(&str, u64)>, opened: SimTime) -> Option<Violation> {
-    let (path, made) = birth?;
-    // A renamed file may live on elsewhere.
-    let renamed = |op: &Operation| {
+/// Whether the file may have been renamed: a delete of its first path then says nothing about it.
+fn may_have_moved(record: &RunRecord, (path, made): (&str, u64)) -> bool {
+    record.history.iter().any(|op| {
         let later = !matches!(op.outcome, Outcome::Acked { index, .. } if index < made || !op.acked_change());
         later && matches!(&op.call, Call::Rename { from, .. } if within(path, from))
-    };
-    if record.history.iter().any(renamed) {
-        return None;
-    }
+    })
+}
+
+/// A file whose removal was acknowledged longer ago than the bound when it was opened.
+fn stale(record: &RunRecord, read: &Operation, (path, made): (&str, u64), opened: SimTime) -> Option<Violation> {
     record.history.iter().find_map(|op| match (&op.call, &op.outcome) {
         (Call::Delete { path: removed, .. }, Outcome::Acked { returned, index, .. })
             if op.acked_change()

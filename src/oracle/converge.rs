@@ -8,6 +8,7 @@ use super::coverage::Reason;
 use super::evidence::Run;
 use super::judge::Finding;
 use super::liveness::recovery_start;
+use super::model::within;
 use super::record::RunRecord;
 use super::tally::{Tally, alone};
 use super::violation::Violation;
@@ -18,15 +19,18 @@ pub fn check(record: &RunRecord) -> Finding {
     alone(record, tally)
 }
 
-/// Whether the aim is missed because clients wrote below a mount point after a fault destroyed the mount table.
+/// Whether the aim is missed because clients wrote below a mount point after a fault destroyed the mount table, and Fluid's
+/// mount was refused for that.
 fn mount_point_occupied(run: Run<'_>, aims: &[Aim], aim: &Aim) -> bool {
     let Some(tree) = &run.final_tree else { return false };
     let Some(lacking) = aims.iter().find_map(|aim| aim.seen.strip_prefix("without ")) else { return false };
     // Fluid stops at the first mount that fails.
-    let first = format!("{}/", lacking.split(", ").next().unwrap_or_default());
+    let first = lacking.split(", ").next().unwrap_or_default();
+    let Some(begun) = run.lives.last() else { return false };
     (aim.seen.starts_with("without ") || aim.seen == "Updating")
-        && tree.entries.iter().any(|(path, _)| path.starts_with(&first))
-        && run.ledger().journal_damage(SimTime::ZERO, tree.at).is_some()
+        && tree.entries.iter().any(|(path, _)| path != first && within(path, first))
+        && run.evidence.occupied.iter().any(|(path, at)| path == first && at >= begun)
+        && run.ledger().journal_damage(SimTime::ZERO, *begun).is_some()
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {

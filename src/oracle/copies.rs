@@ -3,10 +3,11 @@
 //! A missing block is excused only if the ledger destroyed that block after the file was last seen intact.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::coverage::{LossKind, Reason};
 use super::evidence::{Audit, Copies, ImportKind, Run};
-use super::fault_ledger::{Effect, Entry};
+use super::fault_ledger::{Effect, Entry, Layer};
 use super::history::{Call, Operation};
 use super::model::within;
 use super::observation::FinalTree;
@@ -15,11 +16,14 @@ use super::violation::Violation;
 use crate::base::SimTime;
 use crate::stack::wire::{BlockId, InodeId};
 
+/// The longest that `store_fails` delays a request.
+const SLOW_STORE: Duration = Duration::from_secs(5);
+
 /// What became of a file, as far as it was seen.
 #[derive(Clone, Copy)]
 enum Fate<'a> {
-    /// Intact at this time.
-    Intact(SimTime),
+    /// Intact at this audit.
+    Intact(&'a Audit),
     Destroyed(&'a Entry),
     Excused(Reason),
     Violated,
@@ -73,16 +77,17 @@ impl<'a> Files<'a> {
     fn audit(&mut self, audit: &'a Audit) {
         for (file, copies) in &audit.files {
             let Some(write) = self.write(*file, audit.at) else { continue };
-            let since = match self.fates.get(file) {
+            let intact = match self.fates.get(file) {
                 _ if copies.intact() => {
                     self.tally.check(None);
-                    self.fates.insert(*file, (&copies.path, Fate::Intact(audit.at)));
+                    self.fates.insert(*file, (&copies.path, Fate::Intact(audit)));
                     continue;
                 }
-                Some((_, Fate::Intact(at))) => *at,
+                Some((_, Fate::Intact(then))) => Some(*then),
                 Some(_) => continue,
-                None => SimTime::ZERO,
+                None => None,
             };
+            let since = intact.map_or(SimTime::ZERO, |then| then.at);
             let persisted = copies.object.is_some();
             let running = |op: &Operation| op.invoked <= audit.at && op.returned().is_none_or(|at| at >= audit.at);
             let fate = if self.changed_before_restore(*file, copies, audit) {
@@ -92,7 +97,7 @@ impl<'a> Files<'a> {
                 continue;
             } else if persisted && interrupted(self.run, &copies.path, since.max(write.invoked), audit.at) {
                 Fate::Excused(Reason::StoreChangedFirst)
-            } else if let Some(by) = self.destroyer(&copies.missing, since, audit.at).filter(|_| !persisted) {
+            } else if let Some(by) = self.destroyer(&copies.missing, intact, audit).filter(|_| !persisted) {
                 Fate::Destroyed(by)
             } else {
                 let error = match copies.missing.first().filter(|_| !persisted) {
@@ -106,12 +111,18 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// The entry that made the file incomplete, if each of `blocks` was destroyed in this time.
-    fn destroyer(&self, blocks: &[BlockId], from: SimTime, until: SimTime) -> Option<&'a Entry> {
+    /// The entry that made the file incomplete, if each of `blocks` was destroyed between the two audits.
+    fn destroyer(&self, blocks: &[BlockId], intact: Option<&Audit>, now: &Audit) -> Option<&'a Entry> {
+        let entries = &self.run.ledger().entries[..now.entries];
+        let (earlier, between) = entries.split_at(intact.map_or(0, |then| then.entries));
         let of = |block: &BlockId| {
             let destroys =
                 |entry: &&Entry| matches!(&entry.effect, Effect::BlocksDestroyed(all) if all.contains(block));
-            self.run.ledger().during(from, until).find(destroys)
+            // A removed pod's directory stays until its kubelet cleans up, and may hold the only copy until then.
+            let copies = intact.and_then(|then| then.files.get(&block.file()));
+            let left = copies.is_some_and(|copies| copies.unattended.contains(block));
+            let doomed = earlier.iter().filter(|entry| left && entry.until == SimTime::NEVER);
+            doomed.chain(between).rfind(destroys)
         };
         blocks.iter().map(of).collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|entry| entry.from)
     }
@@ -121,7 +132,8 @@ impl<'a> Files<'a> {
         let restored = self.run.imports().any(|import| {
             matches!(&import.kind, ImportKind::Restore { entries, .. } if entries.iter().any(|entry| entry.id == Some(file)))
         });
-        let written = self.write(file, now.at).map_or(SimTime::ZERO, |write| write.invoked);
+        let written =
+            self.writes.get(&file).and_then(|writes| writes.first()).map_or(SimTime::ZERO, |write| write.invoked);
         let earlier =
             |audit: &&Audit| audit.incarnation < now.incarnation && audit.at > written && !audit.holders.is_empty();
         let same = |then: &Copies| then.path == copies.path && then.object == copies.object.map(|_| true);
@@ -140,7 +152,7 @@ impl<'a> Files<'a> {
                 _ if writes.iter().any(later) => self.tally.files.count(false),
                 _ if !last.files.contains_key(file) || !self.acked(*file, last.at) => {}
                 Some(Fate::Destroyed(_) | Fate::Excused(Reason::OlderState)) => {}
-                Some(Fate::Intact(at)) => self.tally.files.count(*at == last.at),
+                Some(Fate::Intact(then)) => self.tally.files.count(then.at == last.at),
                 Some(Fate::Violated) => self.tally.files.count(true),
                 Some(Fate::Excused(_)) | None => self.tally.files.count(false),
             }
@@ -214,9 +226,15 @@ fn removals<'a>(run: Run<'a>, path: &str) -> impl Iterator<Item = &'a Operation>
 fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool {
     removals(run, path).any(|op| {
         let ended = op.returned().unwrap_or(SimTime::NEVER);
+        // The master's request to the under-store outlives the operation on a held link, or in a store that is slow.
+        let lands = run.ledger().during(op.invoked, ended).filter_map(|entry| match entry.layer()? {
+            Layer::Network => Some(entry.until),
+            Layer::Service => Some(entry.until.min(run.ended) + SLOW_STORE),
+            _ => None,
+        });
         (op.answer().is_none() || op.attempts > 1)
             && op.invoked <= until
-            && from <= ended
+            && from <= lands.fold(ended, SimTime::max)
             && run.ledger().blocked(op.invoked, ended).is_some()
     })
 }

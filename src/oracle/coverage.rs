@@ -44,7 +44,7 @@ reasons! {
     Blocked = "blocked", "a fault or a command blocked a component that the fact depends on";
     NotDue = "not-due", "the documented delay had not passed";
     NoReference = "no-reference", "the harness has no expected value to compare with";
-    TooLarge = "too-large", "the linearizability search reached its step limit, or a file is over 8 MiB";
+    TooLarge = "too-large", "a search or a file exceeds the limit of its check";
     StepMissed = "step-missed", "a drawn fault hit nothing, or a drawn command failed";
     ControllerBackoff = "controller-backoff", "a controller waits up to 1,000 s after repeated failures";
     RemountMissed = "remount-missed", "Fluid misses a master restart within a second of mounting";
@@ -161,6 +161,8 @@ pub struct Coverage {
     pub operations: Fraction,
     /// Whether the faults left a quorum of masters at all times.
     pub within_tolerance: bool,
+    /// Whether the masters started from a backup or a volume snapshot.
+    pub restored: bool,
     /// What was lost by design.
     pub losses: Vec<Loss>,
 }

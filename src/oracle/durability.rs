@@ -45,9 +45,8 @@ fn lost(write: &Operation, path: &str, evidence: String) -> Violation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::oracle::record::{Core, Setup};
+    use crate::oracle::record::Core;
     use crate::oracle::testing::{History, at, file, outage, seen};
-    use crate::oracle::{Answer, Refusal};
     use crate::oracle::{Damage, FinalTree, Unreadable};
     use crate::stack::wire::BlockId;
     use crate::stack::wire::InodeId;

@@ -23,6 +23,11 @@ pub(crate) struct Evidence {
     pub checkpoints: Vec<Checkpoint>,
     /// The masters' names.
     pub masters: Vec<String>,
+    pub workers: Vec<String>,
+    /// The members that no master or worker needs to reach another: FUSE processes and under-stores.
+    pub bystanders: Vec<String>,
+    /// The mount points that the masters refused to Fluid as not empty, and when.
+    pub occupied: Vec<(String, SimTime)>,
     /// Times before the heal in which a quorum was untouched, each with its longest wait for a leader.
     pub tolerated: Vec<(Window, Window)>,
     /// Times in which, besides, no link, disk or service was faulty, and how long an operation may take in them.
@@ -146,13 +151,15 @@ pub(crate) struct Checkpoint {
 #[derive(Debug, Clone)]
 pub(crate) struct Audit {
     pub at: SimTime,
+    /// How many entries the ledger had. A fault and the audits around it share one instant.
+    pub entries: usize,
     /// Counts bootstraps and rollbacks.
     pub incarnation: u32,
     /// The last entry that any master applied.
     pub committed: LogId,
     /// The masters whose journal holds it.
     pub holders: Vec<String>,
-    /// Which of its own invariants the replayed state breaks, if any.
+    /// Which of its own invariants the replayed state breaks, or how the holders' states differ.
     pub inconsistent: Option<String>,
     /// Whether another cluster has taken the place of this one.
     pub superseded: bool,

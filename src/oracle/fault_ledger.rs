@@ -1,6 +1,6 @@
 //! What the faults and the scenario's commands destroyed or blocked.
 //!
-//! Only the injector writes it. Only an entry here excuses a loss or a delay, and only for its data and its time.
+//! Only the harness writes it. Only an entry here excuses a loss or a delay, and only for its data and its time.
 
 use std::collections::BTreeSet;
 
@@ -128,6 +128,18 @@ impl FaultLedger {
     pub fn journal_damage(&self, from: SimTime, until: SimTime) -> Option<&Entry> {
         self.during(from, until)
             .find(|entry| matches!(entry.effect, Effect::JournalDestroyed(_) | Effect::RolledBack(_)))
+    }
+
+    /// The rollbacks that no later restore of a newer snapshot undid, the latest first: position, entry, and the snapshot's time.
+    pub fn rollbacks_in_force(&self) -> impl Iterator<Item = (usize, &Entry, SimTime)> {
+        let mut state_of = SimTime::NEVER;
+        self.entries.iter().enumerate().rev().filter_map(move |(position, entry)| match entry.effect {
+            Effect::RolledBack(to) if entry.from < state_of => {
+                state_of = to;
+                Some((position, entry, to))
+            }
+            _ => None,
+        })
     }
 
     /// When the last controller back-off ends.

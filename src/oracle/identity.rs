@@ -11,28 +11,42 @@ use std::collections::BTreeMap;
 use super::cluster::{DiskUse, PodProcess};
 use super::coverage::Reason;
 use super::evidence::Run;
+use super::fault_ledger::{Effect, FaultLedger};
 use super::judge::Finding;
 use super::placed;
 use super::record::RunRecord;
-use super::tally::Tally;
+use super::tally::{Tally, alone};
 use super::violation::Violation;
 use crate::base::SimTime;
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
-    let mut finding = Finding::default();
-    let Some(cluster) = &record.cluster else { return finding };
-    processes(&cluster.processes, &mut finding);
-    disks(&cluster.disks, &mut finding);
-    placed::check(&cluster.placements, &mut finding);
-    finding
+    alone(record, tally)
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
-    let mut tally = Tally::from(check(run.record));
-    let placements = run.cluster.iter().flat_map(|cluster| &cluster.placements);
-    tally.skip_many(Reason::NotDue, placements.filter(|placement| placed::cache_may_explain(placement)).count());
+    let mut tally = Tally::default();
+    let Some(cluster) = &run.cluster else { return tally };
+    processes(&cluster.processes, run.ledger(), &mut tally);
+    disks(&cluster.disks, &mut tally);
+    placed::check(&cluster.placements, &mut tally);
+    tally.skip_many(
+        Reason::NotDue,
+        cluster.placements.iter().filter(|placement| placed::cache_may_explain(placement)).count(),
+    );
     tally
+}
+
+/// Whether a command deleted the process's pod by force before it started. A kubelet that has not heard so restarts containers.
+fn restarted_unaware(process: &PodProcess, ledger: &FaultLedger) -> bool {
+    let name = process.pod.rsplit('/').next().unwrap_or_default();
+    let gone = process.abandoned.filter(|at| *at <= process.from);
+    gone.is_some_and(|at| {
+        ledger.during(at, at).any(|entry| {
+            entry.cause.step.contains("--force")
+                && (entry.effect == Effect::PodRemoved(name.into()) || entry.cause.step.contains(name))
+        })
+    })
 }
 
 /// Whether both spans share more than a moment.
@@ -41,7 +55,7 @@ fn overlap(first: (SimTime, Option<SimTime>), second: (SimTime, Option<SimTime>)
     first.0 < end(second) && second.0 < end(first)
 }
 
-fn processes(all: &[PodProcess], finding: &mut Finding) {
+fn processes(all: &[PodProcess], ledger: &FaultLedger, finding: &mut Tally) {
     let mut same: BTreeMap<(&str, &str), Vec<&PodProcess>> = BTreeMap::new();
     for process in all {
         same.entry((&process.pod, &process.container)).or_default().push(process);
@@ -54,6 +68,10 @@ fn processes(all: &[PodProcess], finding: &mut Finding) {
                 overlap((earlier.from, earlier.until), (later.from, later.until)) && !allowed
             };
             let found = group[..i].iter().find(twin);
+            if found.is_some_and(|earlier| earlier.uid != later.uid) && restarted_unaware(later, ledger) {
+                finding.skip(Reason::Blocked);
+                continue;
+            }
             finding.check(found.map(|earlier| Violation::TwoProcessesOnePod {
                 pod: later.pod.clone(),
                 container: later.container.clone(),

@@ -72,15 +72,9 @@ fn describe(audits: &[Audit]) -> String {
     format!("the journal up to entry {index}, with {unpersisted} files that no under-store has")
 }
 
-/// Follows the rollbacks back from the end. A later restore of a newer snapshot undoes an earlier rollback.
+/// What was acknowledged after a restored snapshot is lost.
 fn rollbacks(run: Run<'_>, tally: &mut Tally) {
-    let mut state_of = SimTime::NEVER;
-    for entry in run.ledger().entries.iter().rev() {
-        let Effect::RolledBack(to) = entry.effect else { continue };
-        if entry.from >= state_of {
-            continue;
-        }
-        state_of = to;
+    for (_, entry, to) in run.ledger().rollbacks_in_force() {
         let undone = |op: &&Operation| op.acked_change() && op.returned().is_some_and(|at| to < at && at <= entry.from);
         let changes = run.history.iter().filter(undone).count();
         if changes > 0 {

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::coverage::{Coverage, LossKind, Reason};
-use super::evidence::{Evidence, Run, Window};
+use super::evidence::{Evidence, ImportKind, Run, Window};
 use super::history::Call;
 use super::record::{Core, RunRecord};
 use super::tally::{Tally, alone};
@@ -184,7 +184,7 @@ pub(crate) fn assess(run: Run<'_>) -> (Judgement, Coverage) {
     for oracle in ORACLES {
         let mut tally = oracle.tally(run, &incarnations, &judgement.violations);
         run.evidence.skipped.iter().filter(|(id, _)| *id == oracle.id).for_each(|(_, reason)| tally.skip(*reason));
-        if let (None, "S9" | "S14" | "S15", Err(reason)) =
+        if let (None, "S2" | "S3" | "S9" | "S14" | "S15", Err(reason)) =
             (&record.final_tree, oracle.id, liveness::recovery_start(record))
         {
             // These need the final scan.
@@ -220,6 +220,7 @@ pub(crate) fn assess(run: Run<'_>) -> (Judgement, Coverage) {
     }
     coverage.within_tolerance =
         record.core == Core::Kept && coverage.losses.iter().all(|loss| loss.kind != LossKind::Metadata);
+    coverage.restored = run.imports().any(|import| matches!(import.kind, ImportKind::Restore { .. }));
     coverage.losses.sort_by_key(|loss| (loss.kind, loss.at));
     judgement.verdict = verdict(record, &judgement.violations, !coverage.losses.is_empty());
     judgement.violations.sort_by_key(|found| verdict_of(record, found).gravity());
@@ -285,8 +286,8 @@ mod tests {
         assert_eq!(
             idle,
             [
-                "S2", "S5", "S6", "S7", "S9", "S10", "S11", "S12", "S13", "S14", "S15", "L1", "L2", "L3", "L6", "M1",
-                "M2", "M3"
+                "S2", "S5", "S6", "S7", "S9", "S10", "S11", "S12", "S13", "S14", "S15", "L1", "L2", "L3", "L4", "L6",
+                "M1", "M2", "M3"
             ]
         );
     }

@@ -144,7 +144,8 @@ mod tests {
         for (due, core, checks, violations, notes) in [
             (due(None, true), Core::Kept, 1, 0, 0),
             (due(Some("nobody leads"), true), Core::Kept, 1, 1, 0),
-            (due(Some("nobody leads"), true), beyond(5_000, Some(20_000)), 0, 0, 1),
+            (due(Some("nobody leads"), true), beyond(5_000, Some(30_000)), 0, 0, 1),
+            (due(Some("nobody leads"), true), beyond(5_000, Some(20_000)), 1, 1, 0),
             (due(Some("nobody leads"), true), beyond(5_000, None), 0, 0, 1),
             (due(Some("nobody leads"), true), beyond(5_000, Some(9_000)), 1, 1, 0),
             (due(Some("`ls` printed nothing"), false), beyond(5_000, None), 1, 1, 0),

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::cluster::{Aim, ClusterRecord};
+use super::cluster::{Aim, ClusterRecord, JournalSeen, PodProcess};
 use super::evidence::{Audit, Copies, Evidence, Exit, Import, ImportKind, Imported, Run, Window};
 use super::fault_ledger::{Cause, Effect, Layer};
 use super::judge::assess;
@@ -28,6 +28,7 @@ fn healthy() -> Case {
     history.complete("/f", FILE.0, 5).span(20, 30).acked(2);
     let audit = |ms| Audit {
         at: at(ms),
+        entries: 0,
         incarnation: 0,
         committed: LogId { term: 1, index: 2 },
         holders: vec!["m".into()],
@@ -61,7 +62,10 @@ impl Case {
     }
 
     fn fault(self, ms: u64, effect: Effect) -> Self {
-        self.with(|case| case.evidence.ledger.add(&Cause::fault("a fault"), effect, at(ms)))
+        self.with(|case| {
+            case.evidence.ledger.add(&Cause::fault("a fault"), effect, at(ms));
+            case.evidence.audits.iter_mut().filter(|audit| audit.at >= at(ms)).for_each(|audit| audit.entries += 1);
+        })
     }
 
     /// Changes the file's copies at the last audit.
@@ -129,8 +133,20 @@ fn copies_destroyed_covers_that_block_at_that_time() {
     lost().fault(5_000, destroys(0)).excused("S2", Reason::CopiesDestroyed, Verdict::DataLoss);
     lost().fault(5_000, destroys(1)).caught("LostAckedBytes");
     lost().fault(500, destroys(0)).caught("LostAckedBytes");
+    // The audit right after the fault found another copy.
+    lost().fault(1_000, destroys(0)).caught("LostAckedBytes");
     lost().fault(9_500, destroys(0)).caught("LostAckedBytes");
     lost().copies(|copies| copies.object = Some(false)).fault(5_000, destroys(0)).caught("LostAckedBytes");
+}
+
+#[test]
+fn a_removed_pod_excuses_only_blocks_that_no_running_worker_had() {
+    let removed = healthy().block_missing().fault(500, destroys(0));
+    let removed = removed.with(|case| case.evidence.ledger.entries[0].until = crate::base::SimTime::NEVER);
+    removed.clone().caught("LostAckedBytes");
+    removed
+        .with(|case| case.evidence.audits[0].files.get_mut(&FILE).unwrap().unattended = vec![BlockId::new(FILE, 0)])
+        .excused("S2", Reason::CopiesDestroyed, Verdict::DataLoss);
 }
 
 #[test]
@@ -170,6 +186,59 @@ fn older_state_covers_only_files_that_changed_after_the_backup() {
     restored
         .asked(|history| _ = history.stat("/f").span(7_000, 7_010).acked_with(2, Answer::Refused(Refusal::NotFound)))
         .caught("NotLinearizable");
+}
+
+#[test]
+fn older_state_covers_a_served_rollback_only_if_no_worker_could_report_it() {
+    let journal = |ms, last| JournalSeen {
+        at: at(ms),
+        home: "volume".into(),
+        member: "m".into(),
+        group: "demo".into(),
+        cluster: "c1".into(),
+        term: 1,
+        last,
+        kept: last,
+        serving: true,
+        noticed: None,
+        volatile: false,
+        state: None,
+        log: Vec::new(),
+    };
+    let killed = |members: &[&str]| {
+        let served = healthy().fault(5_000, Effect::RolledBack(at(4_000))).with(|case| {
+            let journals = vec![journal(4_500, 9), journal(6_000, 2)];
+            case.record.cluster = Some(ClusterRecord { journals, ..ClusterRecord::default() });
+            (case.evidence.workers, case.evidence.bystanders) = (vec!["w0".into(), "w1".into()], vec!["fuse".into()]);
+        });
+        let kill = |member: &&str| Effect::Blocked { layer: Layer::Process, member: (*member).into(), host: HostId(1) };
+        members.iter().map(kill).fold(served, |case, kill| case.fault(5_000, kill))
+    };
+    killed(&["w0", "w1"]).excused("S6", Reason::OlderState, Verdict::Pass);
+    killed(&["w0", "m", "fuse"]).caught("EpochWentBack");
+}
+
+#[test]
+fn blocked_covers_a_twin_only_after_a_deletion_by_force() {
+    let process = |uid: &str, from, abandoned: Option<u64>| PodProcess {
+        pod: "default/writer".into(),
+        uid: uid.into(),
+        container: "main".into(),
+        node: uid.into(),
+        from: at(from),
+        until: None,
+        abandoned: abandoned.map(at),
+    };
+    // The old pod's kubelet restarts its container while the new pod runs.
+    let twins = |step: &str| {
+        healthy().with(|case| {
+            let processes = vec![process("new", 6_000, None), process("old", 7_000, Some(5_000))];
+            case.record.cluster = Some(ClusterRecord { processes, ..ClusterRecord::default() });
+            case.evidence.ledger.add(&Cause::fault(step), Effect::PodRemoved("writer".into()), at(5_000));
+        })
+    };
+    twins("kubectl delete pod writer --force").excused("S11", Reason::Blocked, Verdict::Pass);
+    twins("kubectl delete pod writer").caught("TwoProcessesOnePod");
 }
 
 #[test]
@@ -252,7 +321,7 @@ fn controller_backoff_moves_the_bound_and_does_not_lift_it() {
 }
 
 #[test]
-fn mount_point_occupied_needs_an_entry_below_it_and_a_destroyed_journal() {
+fn mount_point_occupied_needs_a_destroyed_journal_and_a_refused_mount() {
     let entries = vec![
         ("/d".into(), seen("/d", 8, true)),
         ("/d/e".into(), seen("/d/e", 9, true)),
@@ -264,8 +333,11 @@ fn mount_point_occupied_needs_an_entry_below_it_and_a_destroyed_journal() {
             history.mkdir("/d").span(40, 50).acked(3);
             history.mkdir("/d/e").span(60, 70).acked(4);
         });
+    let occupied =
+        occupied.with(|case| (case.record.lives, case.evidence.occupied) = (vec![at(0)], vec![("/d".into(), at(80))]));
     let destroyed = occupied.clone().fault(0, Effect::JournalDestroyed("m".into()));
     destroyed.clone().aim("without /d", None).excused("L3", Reason::MountPointOccupied, Verdict::Pass);
+    destroyed.clone().with(|case| case.evidence.occupied.clear()).aim("without /d", None).caught("NotConverged");
     destroyed.aim("without /other", None).caught("NotConverged");
     occupied.aim("without /d", None).caught("NotConverged");
 }
@@ -281,4 +353,8 @@ fn store_changed_first_needs_an_interrupted_removal_of_that_file() {
     removal("/f", 5_000).fault(6_000, cut()).caught("LostAckedBytes");
     removal("/g", 5_000).fault(5_050, cut()).caught("LostAckedBytes");
     removal("/f", 500).fault(550, cut()).caught("LostAckedBytes");
+    let slow = || Effect::Blocked { layer: Layer::Service, member: "bucket".into(), host: HostId(1) };
+    removal("/f", 500).fault(550, slow()).excused("S2", Reason::StoreChangedFirst, Verdict::Pass);
+    let intact_later = |case: &mut Case| case.evidence.audits[0].at = at(6_000);
+    removal("/f", 500).with(intact_later).fault(550, slow()).caught("LostAckedBytes");
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::cluster::JournalSeen;
 use super::coverage::Reason;
-use super::evidence::Run;
+use super::evidence::{Evidence, Run};
 use super::fault_ledger::{Effect, FaultLedger, Layer, before};
 use super::judge::Finding;
 use super::observation::{LogDigest, LogId, MasterObservation, Role};
@@ -55,14 +55,27 @@ const WITNESSED_WITHIN: Duration = Duration::from_secs(20);
 /// Whether the journal was rolled back and no worker could tell the master so: workers remember the newer state only in memory,
 /// and need the network to report it.
 fn rollback_unwitnessed(run: Run<'_>, now: SimTime) -> bool {
-    run.ledger().during(SimTime::ZERO, now).any(|entry| {
-        matches!(entry.effect, Effect::RolledBack(_))
-            && run.ledger().during(before(entry.from, WITNESSED_WITHIN), now).any(|other| match &other.effect {
-                Effect::Blocked { layer: Layer::Process, member, .. } | Effect::PodRemoved(member) => {
-                    other.from < entry.from || !run.evidence.masters.contains(member)
+    let Evidence { masters, workers, bystanders, .. } = run.evidence;
+    let mut rollbacks =
+        run.ledger().during(SimTime::ZERO, now).filter(|entry| matches!(entry.effect, Effect::RolledBack(_)));
+    rollbacks.any(|rollback| {
+        let mut silent = BTreeSet::new();
+        let mut faults = run.ledger().during(before(rollback.from, WITNESSED_WITHIN), now);
+        faults.any(|fault| match &fault.effect {
+            Effect::Blocked { layer: Layer::Process | Layer::Scheduling | Layer::Service, member, .. }
+            | Effect::PodRemoved(member) => {
+                if workers.contains(member) {
+                    silent.insert(member);
+                    silent.len() == workers.len()
+                } else if masters.contains(member) {
+                    // The restore itself needs the master to end.
+                    fault.from < rollback.from || fault.layer() == Some(Layer::Scheduling)
+                } else {
+                    !bystanders.contains(member)
                 }
-                effect => matches!(effect, Effect::Blocked { .. }),
-            })
+            }
+            effect => matches!(effect, Effect::Blocked { .. }),
+        })
     })
 }
 

@@ -1,4 +1,4 @@
-//! S12: the rows of datasets, runtimes, volumes and claims tell the truth within the reconcile interval; no number is
+//! S12: the status of datasets and runtimes is correct within the reconcile interval; no number is
 //! negative; the share of what is cached follows from the numbers beside it.
 //!
 //! A cell may show what was true at any moment of the interval before it was read, and at its beginning. What is taken once

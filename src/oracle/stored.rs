@@ -3,6 +3,7 @@
 //! A cache lists a directory once and remembers it: a listing that failed, or came half, must not count as one.
 
 use super::copies::store_differs;
+use super::coverage::Reason;
 use super::evidence::{ImportKind, Run};
 use super::fault_ledger::Effect;
 use super::history::Call;
@@ -15,7 +16,7 @@ use crate::base::SimTime;
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
-    seen(record, &record.setup.external)
+    seen(record, &record.setup.external).finding
 }
 
 /// Also checks that a file gets a new inode only after its object was replaced.
@@ -46,29 +47,36 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
             ImportKind::Unmount => mounts.retain(|mount| *mount != import.path),
         }
     }
-    tally.and(seen(run.record, &mounts).into())
+    tally.and(seen(run.record, &mounts))
 }
 
-fn seen(record: &RunRecord, mounts: &[String]) -> Finding {
-    let mut finding = Finding::default();
+fn seen(record: &RunRecord, mounts: &[String]) -> Tally {
+    let mut finding = Tally::default();
     let Some(tree) = &record.final_tree else { return finding };
     let stands = |path: &str| tree.entries.iter().any(|(at, _)| at == path);
     // Nothing is promised of what is not mounted.
     let mounted: Vec<&String> = mounts.iter().filter(|mount| *mount == "/" || stands(mount)).collect();
-    let taken: Vec<&str> = record
+    let taken: Vec<(&str, bool)> = record
         .history
         .iter()
         .filter(|op| op.acked_change() || op.answer().is_none())
         .filter_map(|op| match &op.call {
-            Call::Delete { path: gone, .. } | Call::Rename { from: gone, .. } => Some(gone.as_str()),
+            Call::Delete { path: gone, .. } | Call::Rename { from: gone, .. } => {
+                Some((gone.as_str(), op.acked_change()))
+            }
             _ => None,
         })
         .collect();
     for stored in &record.under_store {
         let path = stored.path.as_str();
-        if mounted.iter().any(|mount| within(path, mount)) && !taken.iter().any(|gone| within(path, gone)) {
-            let unseen = Violation::StoredFileUnseen { path: path.to_owned() };
-            finding.check((!stands(path)).then_some(unseen));
+        if !mounted.iter().any(|mount| within(path, mount)) {
+            continue;
+        }
+        match taken.iter().filter(|(gone, _)| within(path, gone)).map(|(_, acked)| *acked).max() {
+            Some(true) => {}
+            // S1 decides whether a removal without an answer took effect.
+            Some(false) => finding.skip(Reason::NoReference),
+            None => finding.check((!stands(path)).then(|| Violation::StoredFileUnseen { path: path.to_owned() })),
         }
     }
     finding

@@ -142,6 +142,6 @@ mod tests {
         let mut codes: Vec<u8> = Verdict::BY_SEVERITY.iter().map(|v| v.exit_code()).collect();
         codes.sort_unstable();
         codes.dedup();
-        assert_eq!(codes, [0, 10, 11, 12, 13, 14, 15, 16, 17]);
+        assert_eq!(codes, [0, 10, 11, 12, 13, 14, 15, 16, 17, 20]);
     }
 }

@@ -5,15 +5,21 @@ use std::time::Duration;
 
 use super::Paint;
 use super::table::{render, table};
+use crate::base::thresholds::Threshold;
 use crate::hunt::campaign::Campaign;
 use crate::hunt::totals::Totals;
+use crate::sim::outcome::crossing;
 
 /// From so many storms on it is worth a word what none of them reached.
 const MANY: u64 = 100;
 
 /// Points of the code that storms should have led it to, and none did.
-pub(super) fn never_reached(campaign: &Campaign) -> Vec<&'static str> {
-    if campaign.runs >= MANY { campaign.missed() } else { Vec::new() }
+pub(super) fn never_reached(campaign: &Campaign) -> Vec<String> {
+    if campaign.runs < MANY {
+        return Vec::new();
+    }
+    let thresholds = Threshold::ALL.iter().copied().map(crossing).filter(|name| !campaign.reached.contains_key(name));
+    campaign.missed().into_iter().map(str::to_owned).chain(thresholds).collect()
 }
 
 /// The summary. `folder` is where the failures lie.
@@ -61,6 +67,7 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
     let (runs, failed, kinds) = (campaign.runs, campaign.failed(), campaign.failures.len());
     let word = match failed {
         0 if !shortfalls.is_empty() => paint.bad("vacuous"),
+        0 if totals.refused_losses > 0 => paint.bad("failed on data loss"),
         0 => paint.good("no failure"),
         _ => paint.bad(&format!("{failed} failed, in {kinds} way{}", if kinds == 1 { "" } else { "s" })),
     };

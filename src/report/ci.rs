@@ -109,6 +109,24 @@ pub fn junit(cases: &[Case]) -> String {
     out + "</testsuites>\n"
 }
 
+/// [`junit`], with what was checked, skipped and lost as the output of a suite without tests.
+pub(crate) fn junit_with(cases: &[Case], totals: &Totals) -> String {
+    let suite = format!(
+        "  <testsuite name=\"coverage\" tests=\"0\" failures=\"0\" errors=\"0\" skipped=\"0\">\n    \
+         <system-out>{}</system-out>\n  </testsuite>\n</testsuites>",
+        markup(&super::coverage::tables(totals))
+    );
+    junit(cases).replace("</testsuites>", &suite)
+}
+
+/// What was checked, skipped and lost, as Markdown.
+pub(crate) fn coverage(totals: &Totals) -> String {
+    if totals.scenarios.is_empty() {
+        return String::new();
+    }
+    format!("\n<pre>{}</pre>\n", markup(&super::coverage::tables(totals)))
+}
+
 /// As Markdown, failures first.
 pub fn markdown(cases: &[Case]) -> String {
     let rows: Vec<_> = groups(cases)
@@ -126,13 +144,19 @@ pub fn markdown_of(campaign: &Campaign, folder: &str, program: &str) -> String {
     markdown_with(campaign, &Totals::default(), folder, program)
 }
 
-/// [`Case::all_of`], and a failed case if the coverage falls short.
+/// [`Case::all_of`], and a failed case for coverage that falls short, and for data loss that is refused.
 pub(crate) fn cases_with(campaign: &Campaign, totals: &Totals, folder: &str, program: &str) -> Vec<Case> {
     let mut cases = Case::all_of(campaign, folder, program);
     let text = totals.shortfalls().join("\n");
     if !text.is_empty() {
         let failure = Some(Failure { kind: "vacuous".into(), text, again: format!("{program} merge {folder}") });
         cases.push(Case { group: "hunt".into(), name: "coverage".into(), failure });
+    }
+    if totals.refused_losses > 0 {
+        let text = format!("{} runs lost data", totals.refused_losses);
+        let again = format!("{program} merge {folder} --fail-on data-loss");
+        let failure = Some(Failure { kind: "data loss".into(), text, again });
+        cases.push(Case { group: "hunt".into(), name: "data loss".into(), failure });
     }
     cases
 }
@@ -141,11 +165,9 @@ pub(crate) fn cases_with(campaign: &Campaign, totals: &Totals, folder: &str, pro
 pub(crate) fn markdown_with(campaign: &Campaign, totals: &Totals, folder: &str, program: &str) -> String {
     let cases = cases_with(campaign, totals, folder, program);
     let mut out = told(&cases, &[("hunt", campaign.runs, campaign.failed())]);
-    if !totals.scenarios.is_empty() {
-        let _ = writeln!(out, "\n<pre>{}</pre>", markup(&super::coverage::tables(totals)));
-    }
+    out += &coverage(totals);
     for point in never_reached(campaign) {
-        let _ = writeln!(out, "\nnever reached: {}", markup(point));
+        let _ = writeln!(out, "\nnever reached: {}", markup(&point));
     }
     out
 }

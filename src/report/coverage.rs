@@ -34,8 +34,18 @@ pub(crate) fn tables(totals: &Totals) -> String {
         let count = |kind| lost.get(&kind).copied().unwrap_or(0).to_string();
         vec![fault.clone(), count(LossKind::Metadata), count(LossKind::File)]
     });
-    let columns =
-        ["SCENARIO", "RUNS", "DURABILITY", "FILES", "REPLAYED", "TOLERATED", "CHECKED", "VIOLATED", "SKIPPED"];
+    let columns = [
+        "SCENARIO",
+        "RUNS",
+        "DURABILITY",
+        "FILES",
+        "REPLAYED",
+        "TOLERATED",
+        "RESTORED",
+        "CHECKED",
+        "VIOLATED",
+        "SKIPPED",
+    ];
     let tables = [
         table("oracles", &["ORACLE", "CHECKED", "VIOLATED", "SKIPPED"], oracles.collect()),
         table("skipped", &["SKIPPED AS", "RUNS", "FACTS", "MEANING"], skips(false)),
@@ -49,7 +59,8 @@ pub(crate) fn tables(totals: &Totals) -> String {
 fn scenario_row((path, sum): (&String, &Sum)) -> Vec<String> {
     let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let total = |count: fn(&Facts) -> u64| sum.oracles.values().map(count).sum::<u64>().to_string();
-    let shares = [sum.runs, sum.files, sum.operations, sum.within_tolerance].map(|share| share.to_string());
+    let shares =
+        [sum.runs, sum.files, sum.operations, sum.within_tolerance, sum.restores].map(|share| share.to_string());
     let facts =
         [total(|facts| facts.checked), total(|facts| facts.violated), total(|facts| facts.skipped.values().sum())];
     [name, sum.runs.of.to_string()].into_iter().chain(shares).chain(facts).collect()

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::Paint;
 use super::table::{render, table};
-use crate::hunt::totals::{Sum, Totals};
+use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
 use crate::sim::outcome::Outcome;
 
@@ -23,9 +23,7 @@ pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
     }
     let rows = counts.iter().map(|(verdict, n)| vec![verdict.to_string(), n.to_string()]).collect();
     let mut out = render(&table("verdicts", &["VERDICT", "SEEDS"], rows), 0);
-    let mut totals = Totals::default();
-    outcomes.iter().for_each(|outcome| totals.add(&outcome.path, &Sum::of(outcome, Default::default())));
-    out += &super::coverage::tables(&totals);
+    out += &super::coverage::tables(&Totals::of(outcomes));
     failover_times(&mut out, outcomes);
     let bad: Vec<&Outcome> = outcomes.iter().filter(|o| !o.as_declared()).collect();
     if !bad.is_empty() {

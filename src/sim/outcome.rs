@@ -9,6 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::scenario::{ExpectedVerdict, Scenario};
+use crate::base::thresholds::Threshold;
 use crate::base::{Seed, SimTime, visible_line};
 use crate::oracle::{Coverage, FaultEffect, OracleReport, Verdict, Violation};
 use crate::trace::Digest;
@@ -246,6 +247,11 @@ fn shell_word(word: &str) -> String {
     }
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '-' | '_' | ':' | '+' | '@' | '%' | ',');
     if !word.is_empty() && word.chars().all(plain) { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
+
+/// The coverage marker in [`Outcome::reached`] that counts the crossings of a size threshold.
+pub(crate) fn crossing(threshold: Threshold) -> String {
+    format!("threshold {} is crossed", threshold.name())
 }
 
 #[cfg(test)]

@@ -97,7 +97,7 @@ verdict: by_budget
 steps: [{run: kubectl label pod hbase-master-1 role=other --overwrite}]
 ";
     let run = stormglass(&["run", &variant("disowned", &[(story, own)]), "--seed", "0", "--quiet"]);
-    let told = "NotConverged: statefulset default/hbase-master is `2/3` and should be `3/3`";
+    let told = "NotConverged: status of statefulset default/hbase-master is `2 of 3 pods`";
     assert!(!run.status.success() && text(&run.stdout).contains(told), "{run:?}");
 }
 

@@ -45,6 +45,22 @@ fn the_manual_lists_every_reason() {
 }
 
 #[test]
+fn each_hazard_has_a_scenario_that_meets_it() {
+    for hazard in Reason::ALL.iter().filter(|reason| reason.is_upstream_hazard()) {
+        let scenario = match hazard {
+            Reason::ControllerBackoff => "goosefs-controller-that-failed-many-times".into(),
+            _ => format!("hazard-{hazard}"),
+        };
+        assert_eq!(run(&scenario, &[]).coverage.hazards(), [*hazard].into(), "{scenario}");
+    }
+}
+
+#[test]
+fn an_occupied_mount_point_does_not_excuse_a_fluid_that_never_mounts() {
+    assert_finds(&run("hazard-mount-point-occupied", &["--plant", "mounts-only-in-setup"]), "mount table of dataset");
+}
+
+#[test]
 fn a_missed_remount_is_a_violation_if_the_timestamps_show_the_restart() {
     let later =
         edited("hazards/hazard-remount-missed", "remount", &[("  - delete_pod", "  - wait: 2s\n  - delete_pod")]);
@@ -87,6 +103,7 @@ fn a_failed_command_is_vacuous_unless_marked_or_checked() {
         ("", Verdict::Vacuous),
         (" || true", Verdict::Pass),
         ("\n  - expect: {output: {contains: [does not exist]}}", Verdict::Pass),
+        ("\n  - expect: {output: {}}", Verdict::Vacuous),
         ("\n  - expect: {leader: present}", Verdict::Vacuous),
     ];
     for (rest, verdict) in cases {
@@ -139,9 +156,36 @@ fn merge_names_a_missing_shard() {
 }
 
 #[test]
-fn a_set_that_lacks_a_pod_has_not_converged() {
-    // A pod that is labelled out of its set keeps the name that the set needs.
-    let label = "  - run: kubectl label pod hbase-worker-1 role=other --overwrite";
-    let scenario = edited("hazards/hazard-dead-fuse-mount", "lacking", &[("  - kill: fuses", label)]);
-    assert_finds(&run(&scenario, &[]), "1 of 2 pods");
+fn merge_fails_on_data_loss_only_if_asked() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().to_str().unwrap();
+    stormglass(&["hunt", "hazard-remount-missed", "--seeds", "0..1", "--plant", "late-pin", "--failures", folder]);
+    for (flags, code) in [(&[][..], 0), (&["--fail-on", "data-loss"], 20)] {
+        let merged = stormglass(&[&["merge", folder, "--format", "junit"], flags].concat());
+        let xml = text(&merged.stdout);
+        assert_eq!((merged.status.code(), xml.contains("<failure")), (Some(code), code == 20), "{xml}");
+        assert!(xml.contains("LOST BY DESIGN"), "{xml}");
+    }
+}
+
+#[test]
+fn merge_names_a_hunt_that_stopped_before_its_last_seed() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().to_str().unwrap();
+    let scenario = format!("scenarios/{SMALL}.yaml");
+    stormglass(&[
+        "hunt",
+        &scenario,
+        "--seeds",
+        "0..5000",
+        "--for",
+        "1s",
+        "--plant",
+        "keys-in-log",
+        "--failures",
+        folder,
+    ]);
+    let merged = stormglass(&["merge", folder]);
+    assert_eq!(merged.status.code(), Some(13));
+    assert!(text(&merged.stdout).contains("of its runs"));
 }

@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use stormglass::oracle::Verdict;
+use stormglass::oracle::coverage::{Loss, LossKind};
 use stormglass::sim::outcome::Outcome;
 use stormglass::sim::scenario::Fault;
 
@@ -176,6 +177,11 @@ fn judged(case: &Case, folder: &Path) -> Option<String> {
     let output = program().args(["run", path, "--seed", "1", "--format", "json", "--quiet"]).output().unwrap();
     let why = match serde_json::from_slice::<Outcome>(&output.stdout) {
         Err(_) => String::from_utf8_lossy(&output.stderr).into_owned(),
+        // A block that a client wrote has one copy.
+        Ok(outcome) if case.kind == "bit_rot" && outcome.verdict == Verdict::DataLoss => {
+            let own = |loss: &Loss| loss.kind == LossKind::File && loss.fault.starts_with("bit_rot");
+            format!("it lost {}", outcome.coverage.losses.iter().find(|loss| !own(loss))?)
+        }
         Ok(outcome) if outcome.verdict != Verdict::Pass => {
             let found: Vec<String> = outcome.violations.iter().map(ToString::to_string).collect();
             format!("{}: {}", outcome.verdict, found.join("\n  "))

@@ -1,11 +1,12 @@
 //! What was typed, and the scenario that does the same.
 //!
 //! Rule: a saved scenario tells the same story. Steps are kept as they were asked for; what was counted in events, or ended
-//! with Ctrl-C, becomes the time that it took, in whole milliseconds, rounded up.
+//! with Ctrl-C, becomes the time that it took, in whole milliseconds, rounded up. A command that failed is marked as one that may.
 
 use std::time::Duration;
 
 use crate::sim::prompt::{Answer, Ask};
+use crate::sim::scenario::command::MAY_FAIL;
 use crate::sim::scenario::yaml::Document;
 use crate::sim::scenario::{Span, Spec, Step};
 use crate::sim::shell::INTERRUPTED;
@@ -41,10 +42,11 @@ impl History {
     pub fn done(&mut self, ask: &Ask, answer: &Answer) {
         match (ask, answer) {
             (Ask::Trace(_), _) | (_, Answer::Refused(_)) => {}
-            (Ask::Step(Step::Run(run)), Answer::Screen(screen)) if screen.status == INTERRUPTED => {
+            (Ask::Step(Step::Run(run)), Answer::Screen(screen)) if screen.status != 0 => {
                 let mut run = run.clone();
-                let bounded = format!("timeout {} {}", whole(screen.took), run.command).parse();
-                run.command = bounded.unwrap_or(run.command);
+                let bound = (screen.status == INTERRUPTED).then(|| format!("timeout {} ", whole(screen.took)));
+                let marked = format!("{}{}{MAY_FAIL}", bound.unwrap_or_default(), run.command).parse();
+                run.command = marked.unwrap_or(run.command);
                 self.steps.push(Step::Run(run));
             }
             (_, Answer::Passed { took, .. }) => self.wait(whole(*took)),
@@ -155,7 +157,7 @@ mod tests {
         let steps = [
             "wait 20s2ms",
             "run goosefs fs masterInfo",
-            "run timeout 4s1ms kubectl wait pod/a --for=delete | head",
+            "run timeout 4s1ms kubectl wait pod/a --for=delete | head || true",
             "kill leader",
             "expect another leader within 1m",
             "wait 15s20ms",

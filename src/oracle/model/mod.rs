@@ -320,7 +320,7 @@ pub(super) fn parts(path: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Parent and last part; the root's parent is the root, and its last part is empty.
-pub(super) fn split(path: &str) -> (&str, &str) {
+pub(crate) fn split(path: &str) -> (&str, &str) {
     match path.rsplit_once('/') {
         Some(("", name)) => ("/", name),
         Some((parent, name)) => (parent, name),

@@ -27,8 +27,13 @@ impl VolumeImages {
     pub fn restore(&self, lab: &Lab, cluster: &mut Cluster, members: &[usize], name: &str) -> u64 {
         let put_back = |disk: &DiskId| {
             let Some(image) = self.0.get(&(*disk, name.to_string())) else { return false };
-            let differs = lab.disks.look(*disk, |now| now.changes() != image.changes()).unwrap_or(false);
-            lab.disks.restore(*disk, image).is_ok() && differs
+            // After an earlier restore, two different states can have seen the same number of changes.
+            let state = || {
+                let owned = |(path, bytes): (String, Option<&[u8]>)| (path, bytes.map(<[u8]>::to_vec));
+                lab.disks.look(*disk, |now| (now.changes(), now.walk().into_iter().map(owned).collect::<Vec<_>>())).ok()
+            };
+            let before = state();
+            lab.disks.restore(*disk, image).is_ok() && before != state()
         };
         let restored: Vec<DiskId> = volumes(cluster, members).into_iter().filter(put_back).collect();
         for &member in members {

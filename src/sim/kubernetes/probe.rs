@@ -195,8 +195,14 @@ impl CacheProbe for ExecProbe {
         let options = MountOptions { options, secrets };
         // A web under-store cannot be written, whatever the dataset says.
         let read_only = read_only || Scheme::of(&location).is_none();
+        let recorder = self.images.recorder();
         self.asked(self.run(master, "mount", COMMAND_MAX, move |client| async move {
-            change(&client, Change::Mount { path, url: location, read_only, options }).await
+            let mounted =
+                change(&client, Change::Mount { path: path.clone(), url: location, read_only, options }).await;
+            if let (Err(FsError::NotEmpty(_)), Some(recorder)) = (&mounted, recorder) {
+                recorder.mount_refused(path);
+            }
+            mounted
         }))
     }
 

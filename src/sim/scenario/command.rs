@@ -15,6 +15,9 @@ use crate::stack::client::{CommandError, OperatorCommand};
 /// Starts a program of Tachyon on the host where it is typed.
 pub const START: &str = "tachyon-start.sh";
 
+/// Ends a command that may fail.
+pub(crate) const MAY_FAIL: &str = " || true";
+
 /// The programs that can be typed. `echo` is the shell's own.
 const PROGRAMS: [&str; 8] = ["kubectl", "goosefs", "alluxio", "jindo", "tachyon", START, "echo", "true"];
 

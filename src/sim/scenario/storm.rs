@@ -34,13 +34,20 @@ pub struct Storm {
 pub struct MinimumCoverage {
     /// Percent of the runs in which the durability of at least one file was checked.
     #[serde(deserialize_with = "percent")]
+    #[schemars(range(max = 100))]
     pub runs: u8,
     /// Percent of the acknowledged files that should still exist that were checked.
     #[serde(deserialize_with = "percent")]
+    #[schemars(range(max = 100))]
     pub files: u8,
     /// Percent of the acknowledged operations that were replayed against the model.
     #[serde(deserialize_with = "percent")]
+    #[schemars(range(max = 100))]
     pub operations: u8,
+    /// Percent of the runs in which the masters started from a backup or a volume snapshot.
+    #[serde(deserialize_with = "percent")]
+    #[schemars(range(max = 100))]
+    pub restores: u8,
 }
 
 fn percent<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {

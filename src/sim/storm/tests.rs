@@ -11,11 +11,15 @@ const KUBERNETES: &str = include_str!("../../../scenarios/storms/goosefs-storm-o
 
 fn storm(name: &str, text: &str) -> Scenario {
     let read = |path: &str| match path.rsplit('/').next() {
-        Some("dataset.yaml") => Ok(include_bytes!("../../../scenarios/manifests/goosefs/dataset.yaml").to_vec()),
+        Some("dataset-with-two-mounts.yaml") => {
+            Ok(include_bytes!("../../../scenarios/manifests/goosefs/dataset-with-two-mounts.yaml").to_vec())
+        }
+        Some("web-1.yaml") => Ok(include_bytes!("../../../scenarios/manifests/web/web-1.yaml").to_vec()),
+        Some("web-2.yaml") => Ok(include_bytes!("../../../scenarios/manifests/web/web-2.yaml").to_vec()),
         Some("tachyon-env-three-zookeepers.sh") => {
             Ok(include_bytes!("../../../scenarios/manifests/tachyon/tachyon-env-three-zookeepers.sh").to_vec())
         }
-        _ => Ok(include_bytes!("../../../scenarios/manifests/goosefs/runtime.yaml").to_vec()),
+        _ => Ok(include_bytes!("../../../scenarios/manifests/goosefs/runtime-with-two-tiers.yaml").to_vec()),
     };
     load::parse(&format!("scenarios/storms/{name}.yaml"), text.into(), &read).unwrap_or_else(|error| panic!("{error}"))
 }
@@ -136,7 +140,7 @@ fn a_fault_that_is_named_and_has_nothing_to_hit_is_refused() {
 
 #[test]
 fn what_the_file_sets_is_not_drawn() {
-    let text = format!("{PLAIN}\nparameters: {{raft: {{snapshot_every: 777}}}}\nworkload: {{clients: 4}}\n");
+    let text = PLAIN.replace("workload:\n", "parameters: {raft: {snapshot_every: 777}}\nworkload:\n  clients: 4\n");
     let scenario = storm("goosefs-storm", &text);
     for seed in 0..50 {
         let spec = planned(&scenario, seed).spec;

@@ -10,7 +10,11 @@ use crate::sim::scenario::{Fault, Role, Spec, Targets};
 
 /// Whether the seed's storm is such a one. Masters on hosts of their own keep their quorum more often anyway.
 pub(super) fn drawn(spec: &Spec, seed: Seed) -> bool {
-    let percent = if spec.kubernetes.is_some() || spec.tachyon.is_some() { 55 } else { 40 };
+    let percent = match (&spec.kubernetes, &spec.tachyon) {
+        (Some(_), _) => 50,
+        (None, Some(_)) => 40,
+        (None, None) => 25,
+    };
     chance(seed, "tolerated", 0).ratio(percent, 100)
 }
 

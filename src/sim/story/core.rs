@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::shared::{self, Lack};
 use crate::base::{HostId, SimTime};
-use crate::oracle::fault_ledger::Effect;
+use crate::oracle::fault_ledger::{Effect, Entry, FaultLedger};
 use crate::oracle::{Core, Outage};
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::faults::Faults;
@@ -35,6 +35,10 @@ pub struct CoreWatch {
     late: bool,
     /// How many waited for what their journals should hold, whether nobody had any entry, and when that look was.
     waited: (usize, bool, SimTime),
+    /// When each master was last seen with a vote.
+    voted: BTreeMap<usize, SimTime>,
+    /// When a leader last served, and so told others how far its journal was; by the ledger's length then.
+    served: BTreeMap<usize, SimTime>,
 }
 
 /// Times that lasted.
@@ -107,29 +111,26 @@ impl CoreWatch {
             return self.hold(apart, hampered, now);
         }
         let masters = cluster.of(Role::Master).count();
-        // A master without a vote is excused only while the cluster forms, or after the ledger destroyed its journal.
-        let formed = self.formed;
-        let wiped = |i: usize| {
-            faults
-                .ledger
-                .find(&Effect::JournalDestroyed(cluster.members[i].plan.name.clone()), SimTime::ZERO, now)
-                .is_some()
-        };
-        let waits = |i: &usize| {
-            cluster.members[*i].observer.look(|facts| facts.role != Raft::Down && !facts.may_vote)
-                && (!formed || wiped(*i))
-        };
-        let refuses =
-            |i: usize| cluster.members[i].running() && cluster.members[i].observer.look(|facts| facts.outdated);
-        if cluster.of(Role::Master).any(refuses)
-            && let Some(entry) = faults.ledger.journal_damage(SimTime::ZERO, now)
-        {
-            return self.hold(None, Some(format!("the journal is outdated after `{}`", entry.cause.step)), now);
+        let mut waiting = Vec::new();
+        for i in cluster.of(Role::Master).filter(|&i| cluster.members[i].running()) {
+            let (votes, outdated, serves) =
+                cluster.members[i].observer.look(|facts| (facts.may_vote, facts.outdated, facts.serving.is_some()));
+            if votes {
+                self.voted.insert(i, now);
+            }
+            if serves {
+                self.served.insert(faults.ledger.entries.len(), now);
+            }
+            if outdated && let Some(entry) = self.outdated_by(&faults.ledger) {
+                return self.hold(None, Some(format!("the journal is outdated after `{}`", entry.cause.step)), now);
+            }
+            waiting.extend(self.waits_for_journal(cluster, faults, i).then_some(i));
         }
+        let waits = move |i: &usize| waiting.contains(i);
         let lost = self.lost(cluster, faults);
         let found = |i: &usize| !lost.contains(i);
         let running = || cluster.of(Role::Master).filter(|&i| cluster.members[i].is_free());
-        let waiting = running().filter(waits).count();
+        let waiting = running().filter(&waits).count();
         // One that still reads its journal may have entries.
         let holds =
             |i: usize| cluster.members[i].observer.look(|facts| facts.role == Raft::Down || facts.last_log.is_some());
@@ -152,6 +153,22 @@ impl CoreWatch {
         let talk = |a, b| faults.talk(a, b);
         let (heard, together) = (most_heard(&hosts(&replicating), talk), largest_group(&hosts(&sound), talk));
         self.note(masters, enough(heard), enough(together), now)
+    }
+
+    /// Whether a master has no vote, and may have none: the cluster still forms, or the ledger destroyed its journal after its last vote.
+    pub fn waits_for_journal(&self, cluster: &Cluster, faults: &Faults, master: usize) -> bool {
+        let member = &cluster.members[master];
+        let wiped = || {
+            let voted = self.voted.get(&master).copied().unwrap_or_default();
+            faults.ledger.find(&Effect::JournalDestroyed(member.plan.name.clone()), voted, SimTime::NEVER).is_some()
+        };
+        member.observer.look(|facts| facts.role != Raft::Down && !facts.may_vote) && (!self.formed || wiped())
+    }
+
+    /// The rollback in force that undid a time in which a leader served.
+    fn outdated_by<'l>(&self, ledger: &'l FaultLedger) -> Option<&'l Entry> {
+        let undid = |position: usize, to| self.served.range(..=position).next_back().is_some_and(|(_, at)| *at > to);
+        ledger.rollbacks_in_force().find(|(position, _, to)| undid(*position, *to)).map(|(_, entry, _)| entry)
     }
 
     /// Masters that others may not find: some have started since their names were known, or something parted them. Those who know each

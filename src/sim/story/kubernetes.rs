@@ -177,7 +177,7 @@ impl Story<'_> {
     }
 
     /// All objects of a kind.
-    fn objects(&self, kind: &str) -> Vec<Arc<Object>> {
+    pub(super) fn objects(&self, kind: &str) -> Vec<Arc<Object>> {
         self.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.objects(kind)).unwrap_or_default()
     }
 

@@ -8,13 +8,14 @@ use std::time::Duration;
 use crate::base::{HostId, ProcessId, SimTime, lock};
 use crate::kube::fluid::api::Mount;
 use crate::oracle::history::SCANNER;
+use crate::oracle::model::split;
 use crate::oracle::{FinalTree, Operation, UfsVersion};
 use crate::rt::backend::world_now;
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::scenario::Scenario;
 use crate::sim::scenario::target::Role;
 use crate::sim::workload::probe::probe;
-use crate::sim::workload::rereads::scan_cold_and_warm;
+use crate::sim::workload::rereads::{Rereads, scan_cold_and_warm};
 use crate::sim::workload::{Load, LoadSpec, Program, Recorder, made_of, run};
 use crate::stack::client::FileSystemClient;
 use crate::stack::fuse::{DataTimes, Fuse, FuseOptions};
@@ -214,7 +215,7 @@ impl Workload {
     }
 
     /// Walks the whole tree and reads every file; see [`scan_cold_and_warm`].
-    pub fn scan(&self, lab: &Lab, cluster: &Cluster, room: u64) -> Answer<Result<(FinalTree, Option<String>), String>> {
+    pub fn scan(&self, lab: &Lab, cluster: &Cluster, room: u64) -> Answer<Result<(FinalTree, Rereads), String>> {
         let scanner = Self::fuse_hosts(cluster).first().copied().unwrap_or_default();
         let (options, fuse) = (cluster.programs().client_options(), self.options(cluster, scanner));
         let (recorder, web) = (self.recorder().clone(), cluster.programs().web_options());
@@ -229,21 +230,23 @@ impl Workload {
     }
 
     /// What programs say of the tree that everybody left: whose, and what is wrong, if anything is. A file whose blocks are `rotten` is made
-    /// again one by one, as reads find them, and one whose source somebody has replaced is not: neither is held against anybody.
-    pub fn left(&self, tree: &FinalTree, rotten: &BTreeSet<InodeId>) -> Vec<(String, Option<String>)> {
+    /// again one by one, as reads find them, and one whose source somebody has replaced is not: both are skipped, and counted.
+    pub fn left(&self, tree: &FinalTree, rotten: &BTreeSet<InodeId>) -> (Vec<(String, Option<String>)>, usize) {
         let spec = self.load.spec();
-        let mut tree = tree.clone();
-        if !tree.unreadable.is_empty() {
+        let (unreadable, mut tree) = (tree.unreadable.len(), tree.clone());
+        if unreadable > 0 && spec.programs.contains(&Program::Jobs) {
             let stored = self.recorder().under_store();
             let replaced = |(at, file): (usize, &UfsVersion)| {
                 stored[..at].iter().any(|f| f.path == file.path).then(|| made_of(&file.path))
             };
             let lost: Vec<String> = stored.iter().enumerate().filter_map(replaced).collect();
-            tree.unreadable
-                .retain(|file| !rotten.contains(&file.file) && !lost.iter().any(|lost| file.path.contains(lost)));
+            let of_replaced = |path: &str| lost.iter().any(|lost| split(path).1.starts_with(lost));
+            tree.unreadable.retain(|file| !rotten.contains(&file.file) && !of_replaced(&file.path));
         }
         let all = Program::ALL.iter().filter(|program| spec.programs.contains(program));
-        all.filter_map(|program| Some((program.name().to_owned(), program.check(spec.root(), &tree)?.err()))).collect()
+        let left =
+            all.filter_map(|program| Some((program.name().to_owned(), program.check(spec.root(), &tree)?.err())));
+        (left.collect(), unreadable - tree.unreadable.len())
     }
 
     /// Operations that began and have not ended.

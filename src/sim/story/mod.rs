@@ -115,7 +115,7 @@ impl<'a> Story<'a> {
     pub fn new(scenario: &'a Scenario, seed: Seed, lab: Lab, progress: &'a mut dyn Progress) -> Self {
         let cluster = build(&lab, scenario, seed);
         let workload = Workload::new(scenario, &cluster);
-        let logs = Logs::default();
+        let logs = Logs::new(scenario, &cluster);
         let witness = Witness::new(&lab, scenario, logs.clone());
         let auditor = Auditor::new(&lab, &cluster, logs);
         if let Some(kubernetes) = &cluster.kubernetes {

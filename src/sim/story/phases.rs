@@ -123,6 +123,11 @@ impl Story<'_> {
             self.wait_for(within, settled)?;
         }
         let together = self.together();
+        let counted =
+            self.watch.leader().and_then(|leader| self.cluster.facts(leader)).map_or(0, |facts| facts.live_workers);
+        if together && counted > self.cluster.of(Role::Worker).count() {
+            self.auditor.skip("L3", Reason::NotDue);
+        }
         let instead = (!together).then(|| self.apart());
         self.recovered("the cluster is back together", since, instead);
         Ok(())

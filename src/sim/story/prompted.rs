@@ -67,7 +67,7 @@ impl Story<'_> {
 
     fn asked_step(&mut self, step: &Step) -> Result<Answer, End> {
         let begun = (self.now(), self.lab.world.events());
-        self.lab.world.record(None, Kind::Harness { what: "step", text: step.to_string() });
+        self.trace_step(step);
         match self.step(step) {
             // A scenario cannot go on without its step; whoever sits at a prompt can.
             Err(End::Stuck(why)) => return Ok(Answer::Refused(why)),

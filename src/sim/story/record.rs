@@ -10,7 +10,7 @@ use crate::oracle::evidence::Run;
 use crate::oracle::judge::assess;
 use crate::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord};
 use crate::rt::interpose;
-use crate::sim::outcome::{Escapes, Outcome, Table};
+use crate::sim::outcome::{Escapes, Outcome, Table, crossing};
 use crate::sim::scenario::ExpectedVerdict;
 use crate::sim::scenario::target::Role;
 use crate::stack::observe::Role as Raft;
@@ -62,10 +62,11 @@ impl Story<'_> {
         let (reached, broken) = points::passed();
         self.outcome.reached = reached;
         let crossed = Threshold::ALL.iter().filter(|threshold| threshold.crossings() > 0);
-        self.outcome.reached.extend(
-            crossed.map(|threshold| (format!("threshold {} is crossed", threshold.name()), threshold.crossings())),
-        );
+        self.outcome.reached.extend(crossed.map(|threshold| (crossing(*threshold), threshold.crossings())));
         let panics = panics.iter().map(|p| format!("{:.3} {} {}: {}", p.at, p.host, p.task, p.message));
+        let (left, destroyed) =
+            self.final_tree.as_ref().map(|tree| self.workload.left(tree, &self.faults.rotten)).unwrap_or_default();
+        (0..destroyed).for_each(|_| self.auditor.skip("S14", Reason::CopiesDestroyed));
         RunRecord {
             seed: self.seed.0,
             history: self.workload.history(),
@@ -74,7 +75,7 @@ impl Story<'_> {
             workers: self.disks.judged(&self.wrong_reads()),
             gone: self.disks.gone(),
             final_tree: self.final_tree.clone(),
-            left: self.final_tree.iter().flat_map(|tree| self.workload.left(tree, &self.faults.rotten)).collect(),
+            left,
             under_store: self.workload.recorder().under_store(),
             damage: self.faults.damage.clone(),
             faults: self.faults.effects(&self.lab),

@@ -8,7 +8,9 @@ use super::{End, Story};
 use crate::base::{HostId, lock};
 use crate::oracle::{Goal, Reason};
 use crate::sim::outcome::Screen;
+use crate::sim::scenario::command::MAY_FAIL;
 use crate::sim::scenario::fault::Restart;
+use crate::sim::scenario::step::OutputExpect;
 use crate::sim::scenario::target::Role;
 use crate::sim::scenario::{ExpectedVerdict, Fault, Run, Step, Target, Targets};
 use crate::sim::shell::{self, INTERRUPTED, Line, Runner, TIMED_OUT};
@@ -23,8 +25,7 @@ impl Story<'_> {
     pub(super) fn steps(&mut self) -> Result<(), End> {
         let steps = &self.scenario.spec.steps;
         for (index, step) in steps.iter().enumerate() {
-            let text = step.to_string();
-            self.lab.world.record(None, Kind::Harness { what: "step", text });
+            self.trace_step(step);
             self.progress.on_step(self.now(), index, steps.len(), step);
             self.at_step = Some(index);
             self.step(step)?;
@@ -36,11 +37,18 @@ impl Story<'_> {
         Ok(())
     }
 
+    /// Without the mark that it may fail, which a saved session adds: it must replay with the same trace hash.
+    pub(super) fn trace_step(&self, step: &Step) {
+        let text = step.to_string().trim_end_matches(MAY_FAIL).to_owned();
+        self.lab.world.record(None, Kind::Harness { what: "step", text });
+    }
+
     /// A command that failed makes the run vacuous, unless one of the `later` steps checks its output. In a storm's plan it is counted.
     fn require_success(&mut self, later: &[Step]) {
         let Some(screen) = self.outcome.screens.last().filter(|screen| screen.status != 0) else { return };
         let mut own = later.iter().take_while(|step| !matches!(step, Step::Run(_)));
-        if own.any(|step| matches!(step, Step::Expect(expect) if expect.output.is_some())) {
+        let checks = |output: &OutputExpect| output.contains.iter().chain(&output.lacks).any(|text| !text.is_empty());
+        if own.any(|step| matches!(step, Step::Expect(expect) if expect.output.as_ref().is_some_and(checks))) {
             return;
         }
         let spec = &self.scenario.spec;

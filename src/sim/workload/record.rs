@@ -49,6 +49,8 @@ struct State {
     versions: u64,
     operators: u32,
     under_store: Vec<UfsVersion>,
+    /// Mount points that Fluid found not empty, each with the last time.
+    occupied: BTreeMap<String, SimTime>,
     recent: VecDeque<String>,
     acked: u64,
     last_ack: Option<SimTime>,
@@ -129,6 +131,17 @@ impl Recorder {
                 state.under_store.push(version);
             }
         }
+    }
+
+    /// The masters have refused a mount at `path` because it is not empty.
+    pub(crate) fn mount_refused(&self, path: String) {
+        let now = self.now();
+        lock(&self.state).occupied.insert(path, now);
+    }
+
+    /// The mount points that were refused, each with the last time.
+    pub(crate) fn occupied(&self) -> Vec<(String, SimTime)> {
+        lock(&self.state).occupied.clone().into_iter().collect()
     }
 
     /// All versions of under-store files.

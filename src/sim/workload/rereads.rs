@@ -16,13 +16,22 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Attempts without progress before the cache counts as ineffective.
 const ATTEMPTS: u32 = 30;
 
-/// The final tree, and the first file that the cache did not free or did not keep. `room` is the smallest quota, in bytes.
+/// What the cold and warm reads showed.
+#[derive(Default)]
+pub(crate) struct Rereads {
+    /// The first file that the cache did not free or did not keep.
+    pub wrong: Option<String>,
+    /// Files that need not hit the cache, because it has too little room.
+    pub too_large: usize,
+}
+
+/// The final tree, and what the reads around it showed. `room` is the smallest quota, in bytes.
 pub(crate) async fn scan_cold_and_warm(
     fuse: &Fuse,
     patient: &Fuse,
     recorder: &Recorder,
     room: u64,
-) -> Result<(FinalTree, Option<String>), ScanError> {
+) -> Result<(FinalTree, Rereads), ScanError> {
     let mut files = settled_walk(fuse).await?;
     // Blocks without another copy cannot be evicted, and an unfinished file may hold any number.
     let pinned = |info: &FileInfo| if info.completed { on_disk(info) } else { info.block_size.saturating_mul(8) };
@@ -36,7 +45,7 @@ pub(crate) async fn scan_cold_and_warm(
             free(fuse, path).await;
         }
     }
-    let mut wrong = None;
+    let (mut wrong, mut too_large) = (None, 0);
     for (path, _) in &files {
         let left = until_zero(|| async {
             let left = cached(fuse, path).await;
@@ -52,14 +61,16 @@ pub(crate) async fn scan_cold_and_warm(
     for (path, info) in &files {
         let readable =
             tree.entries.iter().any(|(at, _)| at == path) && tree.unreadable.iter().all(|file| file.path != *path);
-        if readable && wrong.is_none() && (pinned + on_disk(info)) * 2 < room {
+        if (pinned + on_disk(info)) * 2 >= room {
+            too_large += 1;
+        } else if readable && wrong.is_none() {
             let missed =
                 until_zero(|| async { read_all(fuse, recorder, SCANNER, path).await.unwrap_or(info.length) }).await;
             wrong = (missed > 0)
                 .then(|| format!("{missed} bytes of {path} miss the cache on every read, although there is room"));
         }
     }
-    Ok((tree, wrong))
+    Ok((tree, Rereads { wrong, too_large }))
 }
 
 /// Repeats `attempt` until it returns 0 or stops improving. Returns its best result.

@@ -1,6 +1,7 @@
 //! Traces each removed pod, each process exit and each long controller back-off to a fault, a command or a rule of upstream.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -23,10 +24,14 @@ const TOLERATION: Duration = Duration::from_secs(300);
 /// How long after its cause a process may exit.
 const EXITS_WITHIN: Duration = Duration::from_secs(30);
 
+/// Upstream's longest controller back-off, as it is logged: rounded up.
+const BACKOFF_MAX: Duration = Duration::from_secs(1001);
+
 /// A kubectl call that can make pods go.
 struct Command {
     /// Its position in the ledger.
     entry: usize,
+    deletes: bool,
     /// Its words and the objects of its files; none if variables or a selector hide what it means.
     names: Option<Vec<String>>,
 }
@@ -52,6 +57,8 @@ pub(super) struct Causes {
     created: BTreeMap<String, SimTime>,
     /// Why each pod was removed, by UID.
     removed: BTreeMap<String, Option<Cause>>,
+    /// When the dataset and its runtime were last seen to stand.
+    cache_stood: SimTime,
     revision: u64,
     processes: BTreeMap<usize, Process>,
     changes: u64,
@@ -86,7 +93,7 @@ impl Story<'_> {
             } else if call.program == "kubectl" && !has("exec") && REMOVING.into_iter().any(has) {
                 let entry = self.faults.ledger.open(&Cause::fault(&step), Effect::Reconfigured, now);
                 let names = call.words.as_deref().and_then(|words| self.names_in(words));
-                self.auditor.causes.commands.push(Command { entry, names });
+                self.auditor.causes.commands.push(Command { entry, deletes: has("delete"), names });
                 entries.push(entry);
             }
         }
@@ -99,6 +106,10 @@ impl Story<'_> {
         }
         let (files, meta) = (self.files(), self.scenario.runtime.metadata());
         let mut names: Vec<String> = words.iter().flat_map(|word| word.split(['/', '='])).map(str::to_owned).collect();
+        // This namespace says where the objects are, and is not one of them.
+        if let Some(flag) = names.iter().position(|name| name == "-n" || name == "--namespace") {
+            names.drain(flag..names.len().min(flag + 2));
+        }
         for text in words.iter().filter_map(|word| files.text(word.rsplit('=').next()?)) {
             let documents: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap_or_default();
             names.extend(
@@ -117,8 +128,11 @@ impl Story<'_> {
 
     /// Notes the pods that were removed since the last look: by `fault`, if one has just struck.
     pub(super) fn follow_pods(&mut self, fault: Option<&Cause>) {
-        let (now, causes) = (self.lab.now(), &mut self.auditor.causes);
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
+        if !self.auditor.causes.commands.is_empty() && !self.cache_goes() {
+            self.auditor.causes.cache_stood = self.now();
+        }
+        let (now, causes) = (self.lab.now(), &mut self.auditor.causes);
         let mut removed = Vec::new();
         kubernetes.server.look(|store| {
             let since = std::mem::replace(&mut causes.revision, store.revision());
@@ -152,7 +166,11 @@ impl Story<'_> {
     pub(in crate::sim::story) fn teardown(&self) -> Option<Cause> {
         let meta = &self.scenario.dataset.metadata;
         let deletes = |command: &&Command| {
-            command.names(|name| name == "delete") && command.names(|name| name == meta.name || name == meta.namespace)
+            // A command that the cache has outlived did not delete it.
+            let ended = self.faults.ledger.entries[command.entry].until;
+            command.deletes
+                && self.auditor.causes.cache_stood.since(ended) <= EXITS_WITHIN
+                && command.names(|name| name == meta.name || name == meta.namespace)
         };
         let command = self.auditor.causes.commands.iter().rfind(deletes).filter(|_| self.cache_goes())?;
         Some(Cause { discards: true, ..self.faults.ledger.entries[command.entry].cause.clone() })
@@ -219,7 +237,11 @@ impl Story<'_> {
         let preempted =
             conditions.into_iter().flatten().any(|condition| condition["reason"] == "PreemptionByScheduler");
         let on_demand = pod.key.name.starts_with(&fuses) && self.fuses_on_demand();
-        let surplus = pod.meta.owner_references.iter().flatten().any(|owner| owner.kind == "ReplicaSet");
+        let sibling =
+            |other: &Arc<Object>| !other.is_deleting() && other.meta.owner_references == pod.meta.owner_references;
+        let surplus =
+            pod.meta.owner_references.iter().flatten().any(|owner| matches!(&*owner.kind, "ReplicaSet" | "Job"))
+                && self.objects("pods").iter().any(sibling);
         finished
             || preempted
             || on_demand
@@ -282,7 +304,7 @@ impl Story<'_> {
             || process.pod.as_ref().is_some_and(|pod| self.auditor.causes.removed.contains_key(pod))
     }
 
-    /// A back-off counts only if a fault was active when the controller failed.
+    /// A back-off counts only if a fault was active when the controller failed, and only up to upstream's limit.
     pub(super) fn follow_backoffs(&mut self) {
         let now = self.now();
         for wait in self.auditor.logs.backoffs.take() {
@@ -297,7 +319,12 @@ impl Story<'_> {
             else {
                 continue;
             };
-            self.faults.ledger.entries.push(Entry { cause, effect: Effect::Backoff, from: now, until: now + wait });
+            self.faults.ledger.entries.push(Entry {
+                cause,
+                effect: Effect::Backoff,
+                from: now,
+                until: now + wait.min(BACKOFF_MAX),
+            });
         }
     }
 }

@@ -13,6 +13,7 @@ use crate::sim::scenario::Fault;
 use crate::sim::scenario::target::Role;
 use crate::sim::story::Story;
 use crate::stack::wire::{BlockId, InodeId};
+use crate::world::disk::DiskId;
 
 #[derive(Default)]
 pub(super) struct Damage {
@@ -20,6 +21,8 @@ pub(super) struct Damage {
     snapshots: BTreeMap<String, Snapshot>,
     /// Ledger entries of journals that go with their pods, by master. Each ends when the master starts on another journal.
     doomed: BTreeMap<String, usize>,
+    /// What the directories of ended containers held, before a kubelet could clean up.
+    left: BTreeMap<(ProcessId, DiskId, Option<String>), BTreeSet<BlockId>>,
     /// Containers of removed pods whose directories are in the ledger.
     entered: BTreeSet<ProcessId>,
     /// The container starts and ends, and the removed pods, that are taken into account.
@@ -185,8 +188,13 @@ impl Story<'_> {
         let (now, auditor, ledger) = (self.lab.now(), &mut self.auditor, &mut self.faults.ledger);
         let journals = auditor.storage.journals.values().map(|place| (place, true));
         let mut ended = Vec::new();
+        let mut at_risk = false;
         for (place, journal) in journals.chain(auditor.storage.stores.iter().map(|place| (place, false))) {
             let Some((pod, process)) = place.pod.as_ref().filter(|_| !place.attended(&self.lab)) else { continue };
+            let blocks = auditor.damage.left.entry((*process, place.disk, place.dir.clone())).or_insert_with(|| {
+                at_risk |= place.ephemeral;
+                place.blocks(&self.lab)
+            });
             let Some(cause) = auditor.causes.removal_of(pod).filter(|_| !auditor.damage.entered.contains(process))
             else {
                 continue;
@@ -194,13 +202,13 @@ impl Story<'_> {
             ended.push(*process);
             if !journal {
                 let effect = if place.ephemeral { Effect::BlocksDestroyed } else { Effect::BlocksStranded };
-                ledger.open(cause, effect(place.blocks(&self.lab)), now);
+                ledger.open(cause, effect(std::mem::take(blocks)), now);
             } else if place.ephemeral {
                 let open = || ledger.open(cause, Effect::JournalDestroyed(place.owner.clone()), now);
                 auditor.damage.doomed.entry(place.owner.clone()).or_insert_with(open);
             }
         }
-        if !ended.is_empty() {
+        if at_risk || !ended.is_empty() {
             auditor.damage.entered.extend(ended);
             self.audit();
         }

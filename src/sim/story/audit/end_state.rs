@@ -69,8 +69,9 @@ impl Story<'_> {
         }
         let scanned = scan.take().unwrap_or_else(|| Err(format!("it did not end; {}", self.who_leads())));
         self.recovered("the final scan sees the whole tree", since, scanned.as_ref().err().cloned());
-        let Ok((tree, ineffective)) = scanned else { return Ok(()) };
-        self.recovered("the cache keeps and frees files", since, ineffective);
+        let Ok((tree, rereads)) = scanned else { return Ok(()) };
+        self.recovered("the cache keeps and frees files", since, rereads.wrong);
+        (0..rereads.too_large).for_each(|_| self.auditor.skip("L3", Reason::TooLarge));
         let partly_read = tree.entries.iter().filter(|(_, seen)| seen.length > WHOLE_MAX);
         partly_read.for_each(|_| self.auditor.skip("S7", Reason::TooLarge));
         self.final_tree = Some(tree);
@@ -126,6 +127,8 @@ impl Story<'_> {
         let checks = &self.scenario.spec.workload.final_checks;
         if let Some(reason) = self.unrecovered() {
             checks.iter().for_each(|_| self.auditor.skip("L3", reason));
+            let note = format!("{} final checks were not run: {}", checks.len(), reason.meaning());
+            self.outcome.notes.extend((!checks.is_empty()).then_some(note));
             return Ok(());
         }
         if checks.is_empty() {
@@ -152,6 +155,8 @@ impl Story<'_> {
         let levels = &self.scenario.runtime.tieredstore().levels;
         let quota: u64 = levels.iter().flat_map(|level| level.dirs()).map(|(_, quota)| quota).sum();
         let (mut used, mut orphan) = (BTreeMap::<&str, u64>::new(), Vec::new());
+        // Blocks are freed in batches, so these may wait behind others: each one that goes is progress.
+        let mut all = 0;
         let workers = self.scenario.runtime.flavor().worker(&self.scenario.runtime.metadata().name);
         for place in self
             .auditor
@@ -163,6 +168,7 @@ impl Story<'_> {
             place.each_block(&self.lab, |block, bytes| {
                 *used.entry(&place.owner).or_default() +=
                     Header::decode(block, bytes).map_or(0, |header| header.length);
+                all += 1;
                 if !files.contains(&block.file()) {
                     orphan.push((&place.owner, block));
                 }
@@ -170,7 +176,11 @@ impl Story<'_> {
         }
         let over = used.into_iter().find(|(_, bytes)| *bytes > quota);
         let kept = |(worker, block): &(_, BlockId)| {
-            format!("{} blocks of no file remain, such as one of inode {} on {worker}", orphan.len(), block.file().0)
+            format!(
+                "{} of {all} blocks belong to no file, such as one of inode {} on {worker}",
+                orphan.len(),
+                block.file().0
+            )
         };
         orphan
             .first()

@@ -1,10 +1,15 @@
 //! What the audit needs of the processes' logs.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use crate::kube::client::BACKS_OFF;
+use crate::oracle::model::within;
+use crate::sim::cluster::{Cluster, StoreServer, StoredObject};
+use crate::sim::scenario::Scenario;
+use crate::stack::observe::MOUNTS_CHANGED;
 use crate::trace::{Event, Kind};
 
 /// A handle; all clones hear the same.
@@ -14,13 +19,40 @@ pub(in crate::sim::story) struct Logs {
     pub(super) backoffs: Rc<RefCell<Vec<Duration>>>,
     /// The first line since it was taken last.
     pub(super) line: Rc<RefCell<Option<String>>>,
+    /// The buckets, by URL without the last slash.
+    buckets: Rc<[(String, StoreServer)]>,
+    /// What each held when a master applied a mount. By the end of that slice of time, clients may have changed it.
+    pub(super) at_mount: Rc<RefCell<BTreeMap<String, Vec<StoredObject>>>>,
 }
 
 impl Logs {
+    pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
+        let buckets = scenario.spec.under_stores.iter().filter(|store| store.is_bucket()).filter_map(|store| {
+            Some((store.url.trim_end_matches('/').to_owned(), cluster.programs().server_of(&store.url)?.clone()))
+        });
+        Self { buckets: buckets.collect(), ..Self::default() }
+    }
+
+    /// The objects below `url` when a mount was applied in this slice of time, if one was and it is in a bucket.
+    pub(super) fn mounted_objects(&self, url: &str) -> Option<Vec<StoredObject>> {
+        let (all, url) = (self.at_mount.borrow(), url.trim_end_matches('/'));
+        let (store, objects) = all.iter().rfind(|(store, _)| within(url, store))?;
+        let below = objects.iter().filter_map(|object| {
+            let path = object.path.strip_prefix(&url[store.len()..]).filter(|rest| rest.starts_with('/'))?;
+            Some(StoredObject { path: path.into(), length: object.length, written: object.written.clone() })
+        });
+        Some(below.collect())
+    }
+
     pub fn hear(&self, event: &Event) {
         let Kind::Log { target, message, .. } = &event.kind else { return };
         if let Some(Ok(seconds)) = message.strip_prefix(BACKS_OFF).map(str::parse) {
             self.backoffs.borrow_mut().push(Duration::from_secs(seconds));
+        }
+        if message == MOUNTS_CHANGED {
+            for (url, server) in self.buckets.iter() {
+                self.at_mount.borrow_mut().entry(url.clone()).or_insert_with(|| server.objects_below(url));
+            }
         }
         self.line.borrow_mut().get_or_insert_with(|| format!("{target} logs `{message}`"));
     }

@@ -71,9 +71,15 @@ pub(super) struct Auditor {
 
 impl Auditor {
     pub fn new(lab: &Lab, cluster: &Cluster, logs: Logs) -> Self {
-        let masters = cluster.names(&cluster.of(Role::Master).collect::<Vec<_>>());
+        let names = |role| cluster.names(&cluster.of(role).collect::<Vec<_>>());
         Self {
-            evidence: Evidence { masters, imports: Some(Vec::new()), ..Evidence::default() },
+            evidence: Evidence {
+                masters: names(Role::Master),
+                workers: names(Role::Worker),
+                bystanders: [names(Role::Fuse), names(Role::UnderStore)].concat(),
+                imports: Some(Vec::new()),
+                ..Evidence::default()
+            },
             storage: storage::Storage::new(lab, cluster),
             logs,
             ..Self::default()
@@ -118,7 +124,11 @@ impl Story<'_> {
         self.follow_masters();
         self.audit();
         self.auditor.keep_checkpoint();
-        Evidence { ledger: self.faults.ledger.clone(), ..std::mem::take(&mut self.auditor.evidence) }
+        Evidence {
+            ledger: self.faults.ledger.clone(),
+            occupied: self.workload.recorder().occupied(),
+            ..std::mem::take(&mut self.auditor.evidence)
+        }
     }
 
     fn follow_masters(&mut self) {
@@ -148,6 +158,7 @@ impl Story<'_> {
             events.extend(own);
         }
         events.into_iter().for_each(|event| self.import(event));
+        self.auditor.logs.at_mount.take();
     }
 
     fn new_cluster(&mut self, new: Committed) {
@@ -164,6 +175,7 @@ impl Story<'_> {
         let (at, incarnation, committed) = (self.now(), self.auditor.incarnation, LogId { term, index });
         Audit {
             at,
+            entries: self.faults.ledger.entries.len(),
             incarnation,
             committed,
             holders: Vec::new(),
@@ -177,18 +189,21 @@ impl Story<'_> {
     pub(super) fn audit(&mut self) {
         self.follow_storage();
         let Some(committed) = self.auditor.committed else { return };
-        let (mut audit, mut found) = (self.empty_audit(committed), None);
+        let (mut audit, mut found) = (self.empty_audit(committed), None::<State>);
         for (masters, journal) in self.journals().into_iter().filter(|(_, journal)| journal.holds(committed.entry)) {
             let state =
                 self.replay(&journal, committed.entry.index).filter(|state| state.cluster() == Some(committed.cluster));
-            if state.is_some() {
-                audit.holders.extend(masters);
-                found = state;
+            let Some(state) = state else { continue };
+            if found.as_ref().is_some_and(|other| other.state_hash() != state.state_hash()) {
+                let (one, others) = (masters.join(", "), audit.holders.join(", "));
+                audit.inconsistent = Some(format!("the journals of {one} and of {others} replay to different states"));
             }
+            audit.holders.extend(masters);
+            found = Some(state);
         }
         if let Some(state) = found {
             let checkpoint = imports::checkpoint(&state, committed.entry.index, committed.at);
-            audit.inconsistent = state.check().err().map(|broken| broken.to_string());
+            audit.inconsistent = state.check().err().map(|broken| broken.to_string()).or(audit.inconsistent);
             audit.files = self.copies(&state, &checkpoint);
             let wanted = state.wanted().filter_map(|file| audit.files.get(&file));
             let within_reach = wanted.filter(|copies| copies.missing.is_empty() && copies.unattended.is_empty());

@@ -7,7 +7,6 @@ use crate::sim::cluster::Life;
 use crate::sim::outcome::Phase;
 use crate::sim::scenario::target::Role;
 use crate::sim::story::Story;
-use crate::stack::observe::Role as Raft;
 
 /// What a window stands on. A change starts the next one, since it may cost another election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,12 +79,13 @@ impl Story<'_> {
         let mut conditions = Conditions { untouched: 0, starts: 0, faults: (0, SimTime::ZERO) };
         for role in if shared { &[Role::Master, Role::ZooKeeper, Role::UnderStore][..] } else { &[Role::Master] } {
             let mut untouched = 0;
-            for member in &self.cluster.members[self.cluster.of(*role)] {
+            for index in self.cluster.of(*role) {
+                let member = &self.cluster.members[index];
                 let before = conditions.faults.0;
                 for entry in self.faults.active().filter(|entry| entry.hits(&member.plan.name, member.host)) {
                     conditions.faults = (conditions.faults.0 + 1, conditions.faults.1.max(entry.from));
                 }
-                let votes = shared || member.observer.look(|facts| facts.may_vote || facts.role == Raft::Down);
+                let votes = shared || !self.core.waits_for_journal(&self.cluster, &self.faults, index);
                 let named =
                     self.cluster.kubernetes.as_ref().is_none_or(|kubernetes| kubernetes.finds(&member.plan.name));
                 untouched += usize::from(conditions.faults.0 == before && member.life == Life::Up && votes && named);

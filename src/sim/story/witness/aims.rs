@@ -51,7 +51,8 @@ impl Aims {
         self.excused.clear();
         let meta = &scenario.dataset.metadata;
         let all = kubernetes.objects("pods");
-        self.backed_off |= all.iter().any(backs_off) || failed_plane(kubernetes, &[ApiFailure::Expired]) > 0;
+        self.backed_off |= all.iter().any(backs_off) && ledger.blocked(SimTime::ZERO, now).is_some()
+            || failed_plane(kubernetes, &[ApiFailure::Expired]) > 0;
         let mut seen = pods(kubernetes, scenario, &all, ledger, &mut self.excused);
         if let Some(dataset) = kubernetes.object("datasets", &meta.namespace, &meta.name) {
             let within = DATASET_CONVERGES + if self.backed_off { BACK_OFF_MAX } else { Duration::ZERO };

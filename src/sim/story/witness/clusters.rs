@@ -61,8 +61,10 @@ pub(super) struct Clusters {
 
 impl Clusters {
     /// Looks at what the masters tell.
-    pub fn look(&mut self, cluster: &Cluster, now: SimTime) {
-        let (mut known, mut begun) = (false, false);
+    /// `committing` is a cluster that has just committed an entry: its master may be killed before it reports the ID.
+    pub fn look(&mut self, cluster: &Cluster, committing: Option<u64>, now: SimTime) {
+        let (mut known, mut begun) = (committing.is_some(), false);
+        committing.into_iter().for_each(|name| self.saw(name, now));
         for index in cluster.of(Role::Master) {
             let member = &cluster.members[index];
             if !member.running() {
@@ -95,7 +97,7 @@ impl Clusters {
     }
 
     /// Notes that a master knows the cluster `name`.
-    pub fn saw(&mut self, name: u64, now: SimTime) {
+    fn saw(&mut self, name: u64, now: SimTime) {
         if let Some(known) = self.formed.get_mut(&name) {
             known.last = now;
             return;

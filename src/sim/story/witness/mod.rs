@@ -107,9 +107,7 @@ impl Story<'_> {
     pub(super) fn bear_witness(&mut self) {
         let now = self.lab.now();
         let witness = &mut self.witness;
-        // A master can be killed after it has bootstrapped and before it reports the cluster's ID.
-        self.auditor.cluster_committing_at(now).into_iter().for_each(|name| witness.clusters.saw(name, now));
-        witness.clusters.look(&self.cluster, now);
+        witness.clusters.look(&self.cluster, self.auditor.cluster_committing_at(now), now);
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
         witness.disks.look(&self.lab, kubernetes, now);
         let seen = (kubernetes.server.look(Store::decisive_revision), self.cluster.changes());
@@ -122,8 +120,9 @@ impl Story<'_> {
         }
         if changed || due {
             // A symptom on the way to a status field counts only while a fault's effects may last.
+            let (ledger, from) = (&self.faults.ledger, before(now, PODS_CONVERGE));
             let disturbed =
-                self.core.is_out() || self.faults.ledger.during(before(now, PODS_CONVERGE), now).next().is_some();
+                self.core.is_out() || ledger.blocked(from, now).or(ledger.journal_damage(from, now)).is_some();
             witness.rows.look(&self.lab, &self.cluster, self.scenario, disturbed, now);
         }
         if !due {

@@ -172,7 +172,7 @@ fn loaded(steps: &[&str]) -> Outcome {
 }
 
 #[test]
-fn masters_that_were_scaled_to_none_owe_nothing_and_those_that_lost_all_journals_owe_all() {
+fn journals_that_go_with_their_pods_are_lost_to_the_step_that_removed_them() {
     let scaled = loaded(&[
         "wait: 20s",
         "run: kubectl scale statefulset demo-master --replicas=0",
@@ -180,12 +180,11 @@ fn masters_that_were_scaled_to_none_owe_nothing_and_those_that_lost_all_journals
         "run: kubectl scale statefulset demo-master --replicas=3",
         "wait: 150s",
     ]);
-    assert_eq!(scaled.violations, [], "their user wanted that");
-    assert_eq!(scaled.verdict, Verdict::ExpectedUnavailability);
-    assert!(scaled.notes.iter().any(|note| note.contains("new cluster")), "{:?}", scaled.notes);
-
-    let lost = loaded(&["wait: 20s", "delete_pod: masters", "wait: 150s"]);
-    assert_eq!(names(&lost), ["CommittedLost"], "{:?}", lost.violations);
+    let deleted = loaded(&["wait: 20s", "delete_pod: masters", "wait: 150s"]);
+    for (outcome, step) in [(scaled, "kubectl scale"), (deleted, "delete_pod")] {
+        assert_eq!((outcome.verdict, names(&outcome)), (Verdict::DataLoss, vec![]), "{:?}", outcome.violations);
+        assert!(outcome.coverage.losses[0].fault.starts_with(step), "{:?}", outcome.coverage.losses);
+    }
 }
 
 #[test]
