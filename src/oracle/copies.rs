@@ -246,5 +246,6 @@ pub(super) fn store_differs(run: Run<'_>, path: &str, at: SimTime) -> Option<Rea
         removals(run, path).any(|op| op.invoked <= entry.from && op.returned().is_none_or(|ended| ended >= to))
     });
     let hazard = || interrupted(run, path, SimTime::ZERO, at).then_some(Reason::StoreChangedFirst);
-    undone.then_some(Reason::OlderState).or_else(hazard)
+    let stale = || run.stale_directories().any(|dir| within(path, &dir)).then_some(Reason::NoReference);
+    undone.then_some(Reason::OlderState).or_else(hazard).or_else(stale)
 }

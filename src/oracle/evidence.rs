@@ -26,6 +26,8 @@ pub(crate) struct Evidence {
     pub workers: Vec<String>,
     /// The members that no master or worker needs to reach another: FUSE processes and under-stores.
     pub bystanders: Vec<String>,
+    /// The entries right below a mount point whose listings a fault had made stale when it was mounted, and when that was.
+    pub stale: Vec<(String, SimTime)>,
     /// The mount points that the masters refused to Fluid as not empty, and when.
     pub occupied: Vec<(String, SimTime)>,
     /// Times before the heal in which a quorum was untouched, each with its longest wait for a leader.
@@ -65,6 +67,11 @@ impl<'a> Run<'a> {
 
     pub const fn ledger(&self) -> &'a FaultLedger {
         &self.evidence.ledger
+    }
+
+    /// The paths of which nobody knows what the masters were shown.
+    pub fn stale_directories(self) -> impl Iterator<Item = String> {
+        self.evidence.stale.iter().filter(move |(_, at)| self.span.contains(*at)).map(|(path, _)| path.clone())
     }
 
     pub fn imports(self) -> impl DoubleEndedIterator<Item = &'a Import> {

@@ -1,10 +1,11 @@
 //! Splits a run at each bootstrap and rollback: journal indexes and terms compare only within one cluster incarnation.
 
-use super::evidence::{ImportKind, Run, Window};
-use super::history::{Call, Operation, Outcome};
+use super::evidence::{Import, ImportKind, Run, Window};
+use super::history::{Answer, Call, Operation, Outcome};
 use super::model::within;
 use super::record::RunRecord;
 use crate::base::SimTime;
+use crate::stack::wire::InodeId;
 
 /// The record of each incarnation. An answer belongs to the one in which it came; an operation without an answer may have taken
 /// effect in any that it overlaps.
@@ -15,7 +16,20 @@ pub(super) fn split(run: Run<'_>) -> Vec<(Window, RunRecord)> {
     spans.map(|span| (span, record(Run { span, ..run }))).collect()
 }
 
-/// Whether the answer may be of either of two incarnations.
+/// Whether the answer may be of either of two incarnations. A file that was completed after it tells that it is of the later one.
+pub(super) fn is_ambiguous(op: &Operation, run: Run<'_>) -> bool {
+    let completed = |created: InodeId| {
+        let restored = |import: &Import| matches!(&import.kind, ImportKind::Restore { entries, .. } if entries.iter().any(|entry| entry.id == Some(created)));
+        let completes = |later: &Operation| {
+            later.acked_change() && matches!(later.call, Call::Complete { file, .. } if file == created)
+        };
+        run.history.iter().any(completes) && !run.evidence.imports.iter().flatten().any(restored)
+    };
+    straddles(op, &run.lives)
+        && !matches!((&op.call, op.answer()), (Call::Create { .. }, Some(Answer::Info(seen))) if completed(seen.id))
+}
+
+/// Whether an incarnation began while the operation waited for its answer.
 pub(super) fn straddles(op: &Operation, begins: &[SimTime]) -> bool {
     matches!(op.outcome, Outcome::Acked { returned, .. } if begins.iter().any(|begin| op.invoked < *begin && *begin <= returned))
 }
@@ -23,7 +37,9 @@ pub(super) fn straddles(op: &Operation, begins: &[SimTime]) -> bool {
 fn record(run: Run<'_>) -> RunRecord {
     let span = run.span;
     let overlaps = |op: &&Operation| op.invoked < span.until && op.returned().is_none_or(|at| at >= span.from);
-    let own = |op: &Operation| match op.returned().filter(|_| straddles(op, &run.lives)) {
+    let unsure =
+        |op: &Operation, returned| straddles(op, &run.lives) && (!span.contains(returned) || is_ambiguous(op, run));
+    let own = |op: &Operation| match op.returned().filter(|returned| unsure(op, *returned)) {
         Some(returned) => {
             let error = "the cluster was replaced meanwhile".into();
             Operation { outcome: Outcome::Unknown { returned, error, documented: true }, ..op.clone() }
@@ -41,6 +57,7 @@ fn record(run: Run<'_>) -> RunRecord {
             .imports()
             .filter(|import| !matches!(import.kind, ImportKind::Restore { .. }) && used(&import.path, import.at));
         setup.external = changed.map(|import| import.path.clone()).collect();
+        setup.external.extend(run.stale_directories());
         // Likewise what the final checks changed after the scan.
         for op in history
             .iter()

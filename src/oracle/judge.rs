@@ -100,7 +100,7 @@ impl Oracle {
             "S1" => {
                 let mut tally = each(&linearizable::tally);
                 let of_metadata = run.history.iter().filter(|op| !matches!(op.call, Call::Read { .. }));
-                let straddling = of_metadata.filter(|op| incarnations::straddles(op, &run.lives)).count();
+                let straddling = of_metadata.filter(|op| incarnations::is_ambiguous(op, run)).count();
                 tally.skip_many(Reason::NoReference, straddling);
                 tally.operations.of += straddling as u64;
                 tally

@@ -292,6 +292,27 @@ fn no_reference_covers_only_the_answer_that_spans_a_bootstrap() {
 }
 
 #[test]
+fn no_reference_covers_only_the_directory_whose_listing_was_stale() {
+    let found = |path| {
+        let case = healthy().with(|case| case.evidence.stale = vec![("/d".into(), at(50))]);
+        case.asked(|history| _ = history.stat(path).span(100, 110).acked_with(2, Answer::Info(file(path, 9, 5))))
+    };
+    found("/d/old").excused("S1", Reason::NoReference, Verdict::Pass);
+    found("/old").caught("NotLinearizable");
+}
+
+#[test]
+fn a_file_that_is_created_across_a_bootstrap_and_then_completed_is_of_the_new_cluster() {
+    let case = healthy().with(|case| case.record.lives = vec![at(5_000)]).asked(|history| {
+        history.create("/g").span(4_000, 6_000).acked_with(1, Answer::Info(seen("/g", 9, false)));
+        history.rename("/g", "/h").span(6_100, 6_200).acked(2);
+        history.complete("/g", 9, 5).span(6_300, 6_400).acked(3);
+    });
+    let (judgement, coverage) = assess(Run::new(&case.record, &case.evidence));
+    assert_eq!((judgement.violations, coverage.operations.part), (vec![], coverage.operations.of));
+}
+
+#[test]
 fn too_large_is_no_check_and_leaves_the_other_checks_on() {
     let exhausted = healthy().with(|case| case.record.bounds.search_steps = 0);
     let (judgement, coverage) = assess(Run::new(&exhausted.record, &exhausted.evidence));

@@ -42,7 +42,8 @@ pub fn check(record: &RunRecord) -> Finding {
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
     // With imports the model starts empty and knows everything that comes in.
-    let setup = if run.evidence.imports.is_some() { &Setup::default() } else { &run.setup };
+    let known = Setup { external: run.stale_directories().collect(), ..Setup::default() };
+    let setup = if run.evidence.imports.is_some() { &known } else { &run.setup };
     let imports: Vec<&Import> = run.imports().collect();
     let mut extra: Vec<Operation> = imports.iter().zip(0..).map(|(import, seq)| place_of(import, seq)).collect();
     for checkpoint in run.evidence.checkpoints.iter().filter(|checkpoint| run.span.contains(checkpoint.at)) {

@@ -46,7 +46,8 @@ impl Model {
     fn add(&mut self, entry: &Imported, index: u64) {
         let (parent, name) = split(&entry.path);
         let Ok(parent) = self.walk(parent) else { return };
-        if !self.attr(parent).dir || self.walk(&entry.path).is_ok() {
+        let unmodelled = self.passing.iter().any(|dir| within(&entry.path, dir));
+        if unmodelled || !self.attr(parent).dir || self.walk(&entry.path).is_ok() {
             return;
         }
         let node = self.make(entry.dir, NOBODY, name_key(&entry.path) ^ index);

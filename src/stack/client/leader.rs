@@ -62,6 +62,8 @@ struct State {
     term: u64,
     /// The latest that a leader told of the journal.
     seen: Option<Mark>,
+    /// The last leader gave no mark, so its term may be of a journal that is replaced later.
+    in_doubt: bool,
     /// Why the master that was asked last does not serve.
     why: Option<String>,
     /// The address to ask last.
@@ -75,6 +77,7 @@ impl LeaderFinder {
     /// `masters`: rpc addresses, in the order in which they are asked.
     pub fn new(masters: impl IntoIterator<Item = String>, times: LeaderTimes) -> Self {
         let state = State {
+            in_doubt: false,
             leader: None,
             term: 0,
             seen: None,
@@ -148,14 +151,16 @@ impl LeaderFinder {
         }
     }
 
-    /// As [`Self::believe`], for the answer to who leads. Another cluster is believed at once: its terms are its own. So is
-    /// the first that gives a mark: a term that came without one may have been of any cluster.
+    /// As [`Self::believe`], for the answer to who leads. Another cluster is believed at once: its terms are its own.
     fn believe_leader(&self, term: u64, mark: Option<Mark>) -> bool {
         {
             let mut state = lock(&self.state);
-            let other = |mark: Mark| state.seen.is_none_or(|seen| seen.cluster != mark.cluster);
+            let other = |mark: Mark| state.seen.is_some_and(|seen| seen.cluster != mark.cluster);
             if mark.is_some_and(other) {
                 (state.term, state.seen) = (0, None);
+            }
+            if std::mem::replace(&mut state.in_doubt, mark.is_none()) {
+                state.term = 0;
             }
         }
         let believed = self.believe(term);

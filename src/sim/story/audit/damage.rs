@@ -8,8 +8,9 @@ use super::Committed;
 use super::storage::Place;
 use crate::base::{ProcessId, SimTime};
 use crate::oracle::Content;
-use crate::oracle::fault_ledger::{Cause, Effect};
+use crate::oracle::fault_ledger::{Cause, Effect, Layer};
 use crate::sim::scenario::Fault;
+use crate::sim::scenario::fault::StoreFailure;
 use crate::sim::scenario::target::Role;
 use crate::sim::story::Story;
 use crate::stack::wire::{BlockId, InodeId};
@@ -23,6 +24,8 @@ pub(super) struct Damage {
     doomed: BTreeMap<String, usize>,
     /// What the directories of ended containers held, before a kubelet could clean up.
     left: BTreeMap<(ProcessId, DiskId, Option<String>), BTreeSet<BlockId>>,
+    /// For each fault that makes listings stale: its ledger entry, and the buckets' objects when it began.
+    stale: Vec<(usize, BTreeSet<(String, u64)>)>,
     /// Containers of removed pods whose directories are in the ledger.
     entered: BTreeSet<ProcessId>,
     /// The container starts and ends, and the removed pods, that are taken into account.
@@ -52,6 +55,11 @@ impl Story<'_> {
     pub(in crate::sim::story) fn before_fault(&mut self, fault: &Fault) -> Before {
         match fault {
             Fault::Overwrite(_) => Before { objects: self.seeded_objects(), ..Before::default() },
+            Fault::StoreFails(fails) if fails.answers == StoreFailure::Stale => {
+                let shown = (self.faults.ledger.entries.len(), self.bucket_objects());
+                self.auditor.damage.stale.push(shown);
+                Before::default()
+            }
             Fault::PowerLoss(_) | Fault::BitRot(_) | Fault::RestoreVolumes(_) | Fault::SnapshotVolumes(_) => {
                 self.audit();
                 Before {
@@ -110,6 +118,32 @@ impl Story<'_> {
         };
         effects.into_iter().for_each(|effect| self.faults.ledger.add(&cause, effect, now));
         self.audit();
+    }
+
+    /// The URL and the length of every object in a bucket.
+    fn bucket_objects(&self) -> BTreeSet<(String, u64)> {
+        let buckets = self.scenario.spec.under_stores.iter().filter(|store| store.is_bucket());
+        let objects = buckets.flat_map(|store| self.objects_at(&store.url, &store.url));
+        objects.map(|object| (object.path, object.length)).collect()
+    }
+
+    /// The entries of the mount point below which a stale listing of `url` differs from the truth.
+    pub(super) fn stale_below(&self, point: &str, url: &str) -> BTreeSet<String> {
+        let (stale, ledger) = (&self.auditor.damage.stale, &self.faults.ledger);
+        let lasts = |position: usize| {
+            ledger
+                .entries
+                .get(position)
+                .is_some_and(|entry| entry.layer() == Some(Layer::Service) && entry.until == SimTime::NEVER)
+        };
+        if !stale.iter().any(|(position, _)| lasts(*position)) {
+            return BTreeSet::new();
+        }
+        // Faults that overlap all show what the first one saw.
+        let (now, dir) = (self.bucket_objects(), format!("{}/", url.trim_end_matches('/')));
+        let changed = stale.iter().flat_map(|(_, shown)| shown.symmetric_difference(&now));
+        let names = changed.filter_map(|(object, _)| object.strip_prefix(&dir)?.split('/').next());
+        names.map(|name| format!("{}/{name}", point.trim_end_matches('/'))).collect()
     }
 
     /// The objects that the scenario put into its under-stores, by URL.

@@ -39,6 +39,8 @@ impl Story<'_> {
             NamespaceChange::Bootstrapped => return self.import_backup(index),
             NamespaceChange::Mounted { path, url, read_only } => {
                 let entries = self.store_tree(&path, &url);
+                let (stale, now) = (self.stale_below(&path, &url), self.now());
+                self.auditor.evidence.stale.extend(stale.into_iter().map(|entry| (entry, now)));
                 self.auditor.mounts.insert(path.clone(), url);
                 (path, ImportKind::Mount { read_only, entries })
             }

@@ -38,6 +38,8 @@ pub(super) struct Candidate {
     pub(super) resign: Arc<Notify>,
     /// Told when it has to know at once whether it still leads.
     pub(super) doubt: Arc<Notify>,
+    /// Told when it cannot write the journal: it goes to the end of the queue, so that another master tries.
+    pub(super) step_back: Arc<Notify>,
 }
 
 impl Candidate {
@@ -116,9 +118,19 @@ impl Candidate {
             if !zookeeper.exists(&watched, true).await? {
                 continue;
             }
-            while let Either::Left(heard) = select2(zookeeper.wait(), self.doubt.notified()).await {
-                if heard? == Heard::Changed {
-                    break;
+            loop {
+                match select2(zookeeper.wait(), select2(self.step_back.notified(), self.doubt.notified())).await {
+                    Either::Left(heard) => {
+                        if heard? == Heard::Changed {
+                            break;
+                        }
+                    }
+                    Either::Right(Either::Left(())) if place == 0 => {
+                        // Its node goes with the session, at the latest when that expires.
+                        let _unanswered = zookeeper.close().await;
+                        return Err(ZkError::Expired);
+                    }
+                    Either::Right(_) => break,
                 }
             }
         }

@@ -45,6 +45,7 @@ struct SharedGroup {
     ballot: watch::Receiver<Ballot>,
     resign: Arc<Notify>,
     doubt: Arc<Notify>,
+    step_back: Arc<Notify>,
     /// Stands for election; ends with this.
     _election: Scope,
 }
@@ -90,10 +91,16 @@ pub fn open(
         return Err(MasterError::Config(format!("{path:?} is no path in ZooKeeper: write one such as /election")));
     }
     let (tell, ballot) = watch::channel(Ballot::default());
-    let (resign, doubt) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+    let [resign, doubt, step_back] = [(); 3].map(|()| Arc::new(Notify::new()));
     let address = config.members.get(&config.id).map(|peer| peer.rpc.to_string()).unwrap_or_default();
-    let candidate =
-        Candidate { config: shared.clone(), address, ballot: tell, resign: resign.clone(), doubt: doubt.clone() };
+    let candidate = Candidate {
+        config: shared.clone(),
+        address,
+        ballot: tell,
+        resign: resign.clone(),
+        doubt: doubt.clone(),
+        step_back: step_back.clone(),
+    };
     let election = Scope::new();
     election.spawn("election", candidate.stand());
     let replica = Replica::new(observer.clone(), config.retry_cache);
@@ -106,6 +113,7 @@ pub fn open(
         ballot,
         resign,
         doubt,
+        step_back,
         _election: election,
     };
     Ok((Arc::new(group), replica))
@@ -353,6 +361,9 @@ impl Group for SharedGroup {
                     Err(Trouble::Hdfs(error)) => {
                         sometimes!(error.is_missing(), LeaderFenced);
                         tracing::warn!(%error, "the journal takes nothing more from this master");
+                        if !error.is_missing() {
+                            self.step_back.notify_one();
+                        }
                     }
                     // It stands by next, and ends there.
                     Ok(()) | Err(Trouble::Formatted) => {}
