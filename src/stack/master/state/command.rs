@@ -59,6 +59,12 @@ pub enum Command {
         /// An image of the state: [`State::encode`](super::State::encode).
         image: HiddenBytes,
     },
+    /// As [`Self::Office`], for a lone master that has restarted: the numbers of new files skip ahead. Its journal may be an older copy,
+    /// and workers may hold blocks under the numbers that came next in another copy.
+    Renumber {
+        /// The office's name.
+        name: u64,
+    },
 }
 
 impl Command {
@@ -71,6 +77,7 @@ impl Command {
             | Self::LoadUfs(_)
             | Self::Office { .. }
             | Self::Persisted { .. }
+            | Self::Renumber { .. }
             | Self::Restore { .. } => None,
         }
     }
@@ -151,6 +158,7 @@ impl fmt::Display for Command {
             Self::Persisted { file, url, .. } => write!(f, "Persisted {} at {url}", file.0),
             Self::CommitBlock { block, length } => write!(f, "CommitBlock {} of {length} bytes", block.0),
             Self::Office { name } => write!(f, "Office {name:x}"),
+            Self::Renumber { name } => write!(f, "Renumber {name:x}"),
             Self::Restore { image } => write!(f, "Restore {image:?}"),
             Self::LoadUfs(listing) => write!(f, "LoadUfs {} with {} entries", listing.dir, listing.entries.len()),
         }

@@ -116,6 +116,10 @@ impl State {
                 self.offices.take(index, *name);
                 Ok(Outcome::Done)
             }
+            Command::Renumber { name } => {
+                self.renumber(index, *name);
+                Ok(Outcome::Done)
+            }
             Command::Restore { image } => self.restore(index, &image.0),
         };
         Reply { index, result, freed }

@@ -30,6 +30,16 @@ impl State {
         self.tree.skip_to(next.next_multiple_of(FIRST).min(BlockId::FILE_MAX));
     }
 
+    /// Begins an office whose files have other numbers than those of any other office that begins here. Repeating it is harmless.
+    pub(super) fn renumber(&mut self, index: u64, name: u64) {
+        if !self.is_fresh() && self.offices.list().last().is_none_or(|last| last.name != name) {
+            // A share of what is left, so that a crash loop cannot use the numbers up.
+            let room = BlockId::FILE_MAX - self.tree.next();
+            self.tree.skip_to(self.tree.next() + name % (room >> 16).max(1));
+        }
+        self.offices.take(index, name);
+    }
+
     /// Takes over what an image of another state holds. Offices and retries stay: they are this group's own. Every inode
     /// counts as changed now, since the index of its last change means nothing here.
     ///
@@ -72,6 +82,20 @@ mod tests {
             assert!(state.apply(index, &command(index, change)).result.is_ok());
         }
         state
+    }
+
+    #[test]
+    fn two_copies_of_a_journal_number_their_files_apart() {
+        let stored: Command = postcard::from_bytes(include_bytes!("tests/renumber.entry")).unwrap();
+        assert_eq!(stored, Command::Renumber { name: 1_000_000 });
+        let before = lived().tree.next();
+        for (command, skipped) in [(stored, 1_000_000), (Command::Renumber { name: 5_000 }, 5_000)] {
+            let mut state = lived();
+            for _ in 0..2 {
+                state.apply(state.applied() + 1, &command);
+            }
+            assert_eq!((state.tree.next() - before, state.check()), (skipped, Ok(())));
+        }
     }
 
     #[test]
