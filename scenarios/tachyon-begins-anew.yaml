@@ -25,6 +25,6 @@ steps:
   - run: tachyon tfs lsr /
   - run: tachyon loadufs /underfs hdfs://cluster04:9000/data/
   - run: tachyon tfs lsr /
-  # Where the clients work.
-  - run: tachyon tfs mkdir /work
+  # Where the clients work. One of them may have made it already.
+  - run: tachyon tfs mkdir /work || true
   - wait: 30s
