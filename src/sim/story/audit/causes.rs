@@ -238,10 +238,12 @@ impl Story<'_> {
             conditions.into_iter().flatten().any(|condition| condition["reason"] == "PreemptionByScheduler");
         let on_demand = pod.key.name.starts_with(&fuses) && self.fuses_on_demand();
         let sibling =
-            |other: &Arc<Object>| !other.is_deleting() && other.meta.owner_references == pod.meta.owner_references;
-        let surplus =
-            pod.meta.owner_references.iter().flatten().any(|owner| matches!(&*owner.kind, "ReplicaSet" | "Job"))
-                && self.objects("pods").iter().any(sibling);
+            |other: &&Arc<Object>| !other.is_deleting() && other.meta.owner_references == pod.meta.owner_references;
+        let surplus = pod.meta.owner_references.iter().flatten().any(|owner| {
+            let owner_object = self.object(&owner.kind.to_lowercase(), &pod.key.namespace, &owner.name);
+            let spec = owner_object.as_ref().and_then(|object| object.at("spec"));
+            is_surplus(&owner.kind, spec.unwrap_or(&Value::Null), self.objects("pods").iter().filter(sibling).count())
+        });
         finished
             || preempted
             || on_demand
@@ -325,6 +327,37 @@ impl Story<'_> {
                 from: now,
                 until: now + wait.min(BACKOFF_MAX),
             });
+        }
+    }
+}
+
+/// Whether an owner with this spec has all the pods that it wants in the `left` that remain.
+fn is_surplus(kind: &str, spec: &Value, left: usize) -> bool {
+    let wanted = match kind {
+        "ReplicaSet" => &spec["replicas"],
+        "Job" => &spec["parallelism"],
+        _ => return false,
+    };
+    left as u64 >= wanted.as_u64().unwrap_or(1).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_pod_that_its_owner_needs_is_not_surplus() {
+        for (kind, spec, left, surplus) in [
+            ("ReplicaSet", json!({"replicas": 3}), 3, true),
+            ("ReplicaSet", json!({"replicas": 3}), 2, false),
+            ("Job", json!({"parallelism": 2}), 2, true),
+            ("Job", json!({"parallelism": 2}), 1, false),
+            ("Job", Value::Null, 0, false),
+            ("StatefulSet", json!({"replicas": 1}), 1, false),
+        ] {
+            assert_eq!(is_surplus(kind, &spec, left), surplus, "{kind} {spec} {left}");
         }
     }
 }
