@@ -60,6 +60,10 @@ impl Scene {
             .then(|| (part(&self.masters, spare), part(&self.zookeeper, self.zookeeper.len().saturating_sub(1) / 2)))
     }
 
+    pub(super) fn has_standbys(&self) -> bool {
+        self.masters.len() > 1
+    }
+
     /// Whether there are nodes.
     pub fn on_kubernetes(&self) -> bool {
         !self.nodes.is_empty()
