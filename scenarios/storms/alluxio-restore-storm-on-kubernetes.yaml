@@ -13,8 +13,17 @@ under_stores:
     files:
       - {path: CHANGES.md, size: 1138950}
       - {path: RELEASENOTES.md, size: 667430}
+      - {path: docs/index.html, size: 12000}
+      - {path: docs/book/intro.html, size: 90000}
+      - {path: old/2.4.12/CHANGES.md, size: 7000}
+      - {path: old/2.4.13/CHANGES.md, size: 8000}
 # Small files: what is not persisted cannot be evicted.
-workload: {clients: 2, file_size: {min: 0, max: 8Ki}}
+workload:
+  clients: 2
+  file_size: {min: 0, max: 8Ki}
+  final_checks:
+    - files: [../transcripts/take-down.txt]
+    - {files: [../transcripts/fluid-alluxio.txt], draw: 1}
 steps:
   # A backup at local:// lies on the node of the master.
   - run: kubectl cordon 10.0.1.10 && kubectl cordon 10.0.1.15

@@ -23,7 +23,12 @@ under_stores:
       - {path: old/2.4.13/CHANGES.md, size: 8000}
 
 # Small files: what is not persisted cannot be evicted.
-workload: {clients: 2, file_size: {min: 0, max: 8Ki}}
+workload:
+  clients: 2
+  file_size: {min: 0, max: 8Ki}
+  final_checks:
+    - files: [../transcripts/take-down.txt]
+    - {files: [../transcripts/fluid-alluxio.txt], draw: 1}
 
 steps:
   - run: kubectl create -f runtime-with-a-small-cache.yaml

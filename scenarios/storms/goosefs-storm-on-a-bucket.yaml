@@ -5,7 +5,9 @@ about: >-
   in the workers alone, and stays there.
 
 nodes: [node-a, node-b, node-c]
-kubernetes: {fluid: goosefs}
+kubernetes:
+  fluid: goosefs
+  nodes: {node-a: {zone: z1}, node-b: {zone: z1}, node-c: {zone: z2}}
 manifests:
   - ../manifests/jindo/secret.yaml
   - inline: |
@@ -72,6 +74,18 @@ under_stores:
       - {path: CHANGES.md, size: 21000}
       - {path: notes/april.txt, size: 3000}
 
-workload: {root: /data/work}
+workload:
+  root: /data/work
+  final_checks:
+    - files: [../transcripts/take-down.txt]
+    - files:
+        - ../transcripts/kubernetes/api.txt
+        - ../transcripts/kubernetes/deployments.txt
+        - ../transcripts/kubernetes/scheduling.txt
+        - ../transcripts/kubernetes/sets.txt
+        - ../transcripts/kubernetes/volumes.txt
+        - ../transcripts/kubelet.txt
+      draw: 6
+
 storm:
   coverage: {runs: 95, files: 95, operations: 95}

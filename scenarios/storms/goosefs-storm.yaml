@@ -22,25 +22,7 @@ under_stores:
       - {path: notes/april.txt, size: 3000}
 
 workload:
-  final_checks:
-    - run: goosefs fs mkdir /final/a && goosefs fs touch /final/a/empty && goosefs fs mv /final/a /final/b
-    - {run: goosefs fs ls -R /final, contains: [DIR /final/b, 100% /final/b/empty], lacks: [/final/a]}
-    - {run: goosefs fs rm /final || echo refused, contains: [refused]}
-    - run: goosefs fs mount /final/docs https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/docs/
-    - {run: goosefs fs ls /final/docs, contains: [12000 PERSISTED, 0% /final/docs/index.html]}
-    - {run: goosefs fs ls -h /final/docs, contains: [11.72KB]}
-    - {run: goosefs fs count /final/docs, contains: [2 1 102000]}
-    - {run: goosefs fs du -s /final/docs, contains: [102000 0 (0%)]}
-    - {run: goosefs fs stat /final/docs/index.html, contains: [is a file path, length=12000]}
-    - {run: goosefs fs cat /final/docs/index.html, contains: [a]}
-    - {run: goosefs fs touch /final/docs/new || true, contains: [read-only]}
-    - run: goosefs fs unmount /final/docs
-    - {run: goosefs fs unmount /final/docs || echo refused, contains: [refused]}
-    - {run: goosefs fs mount, contains: [/spark], lacks: [/final]}
-    - {run: goosefs fs rm -R /final, contains: [has been removed]}
-    - {run: goosefs fs masterInfo, contains: [leader master, hbase-master-0]}
-    - {run: goosefs fsadmin report, contains: ["Lost Workers: 0", "Safe Mode: false"]}
-    - {run: goosefs fsadmin report capacity, contains: [hbase-worker-0, SSD, HDD]}
+  final_checks: [{files: [../transcripts/goosefs.txt]}]
 
 storm:
   coverage: {runs: 95, files: 95, operations: 95}

@@ -25,7 +25,12 @@ under_stores:
       - {path: docs/book/intro.html, size: 90000}
 
 # Small files: what is not persisted cannot be evicted.
-workload: {clients: 2, file_size: {min: 0, max: 8Ki}}
+workload:
+  clients: 2
+  file_size: {min: 0, max: 8Ki}
+  final_checks:
+    - files: [../transcripts/take-down.txt]
+    - {files: [../transcripts/fluid-jindo.txt], draw: 1}
 
 steps:
   - run: kubectl create -f secret.yaml -f pvc.yaml -f dataset-with-a-small-cache.yaml -f pod.yaml

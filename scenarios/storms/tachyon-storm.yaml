@@ -15,16 +15,7 @@ under_stores:
       - {path: words.txt, size: 120000}
 
 workload:
-  final_checks:
-    - run: tachyon tfs mkdir /final/a && tachyon tfs touch /final/a/empty && tachyon tfs mv /final/a /final/b
-    - {run: tachyon tfs lsr /final, contains: [/final/b/empty], lacks: [/final/a]}
-    - run: tachyon tfs rm /final/b/empty && tachyon tfs rmr /final
-    - {run: tachyon tfs ls /, lacks: [/final]}
-    - run: tachyon loadufs /final hdfs://cluster04:9000/data/logs/old/ && tachyon tfs load /final/2013.txt
-    - {run: tachyon tfs du /final, contains: ["9000"]}
-    - {run: tachyon tfs location /final/2013.txt, contains: [tachyon-worker-]}
-    - {run: tachyon tfs leader, contains: [tachyon-master-]}
-    - {run: tachyon format || echo refused, contains: [refused]}
+  final_checks: [{files: [../transcripts/tachyon.txt]}]
 
 storm:
   coverage: {runs: 95, files: 95, operations: 95}

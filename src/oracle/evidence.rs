@@ -18,8 +18,6 @@ pub(crate) struct Evidence {
     /// In order of time. None if nobody watched the mounts: then the model cannot know what is below them.
     pub imports: Option<Vec<Import>>,
     pub audits: Vec<Audit>,
-    /// The journal index of the final scan and a time after it, if final checks went on to change the namespace.
-    pub scanned: Option<(u64, SimTime)>,
     pub checkpoints: Vec<Checkpoint>,
     /// The masters' names.
     pub masters: Vec<String>,

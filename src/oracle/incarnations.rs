@@ -58,16 +58,6 @@ fn record(run: Run<'_>) -> RunRecord {
             .filter(|import| !matches!(import.kind, ImportKind::Restore { .. }) && used(&import.path, import.at));
         setup.external = changed.map(|import| import.path.clone()).collect();
         setup.external.extend(run.stale_directories());
-        // Likewise what the final checks changed after the scan.
-        for op in history
-            .iter()
-            .filter(|op| op.call.changes() && run.evidence.scanned.is_some_and(|(_, at)| op.invoked >= at))
-        {
-            setup.external.push(op.call.path().into());
-            if let Call::Rename { to, .. } = &op.call {
-                setup.external.push(to.clone());
-            }
-        }
     } else if span.from > SimTime::ZERO {
         setup.external = vec!["/".into()];
     }

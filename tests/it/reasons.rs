@@ -120,8 +120,13 @@ fn clients_that_never_worked_are_vacuous() {
 
 #[test]
 fn a_final_check_that_fails_is_a_violation() {
-    let checks = "{clients: 0, final_checks: [{run: goosefs fs ls /hbase, contains: [README]}]}";
-    assert_finds(&run(&edited(SMALL, "final-check", &[("{clients: 0}", checks)]), &[]), "`README` is missing");
+    let scenario = edited(SMALL, "final-check", &[("{clients: 0}", "{clients: 0, final_checks: [{files: [ls.txt]}]}")]);
+    let transcript = std::path::Path::new(&scenario).with_file_name("ls.txt");
+    std::fs::write(transcript, "=== listing\n$ goosefs fs ls /hbase\n... /hbase/README\n").unwrap();
+    assert_finds(
+        &run(&scenario, &[]),
+        "ls.txt:2: `goosefs fs ls /hbase`: from line 1 of its output, expected `... /hbase/README`",
+    );
 }
 
 #[test]

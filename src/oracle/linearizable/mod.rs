@@ -50,8 +50,8 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         extra.extend(listings(checkpoint, SimTime::ZERO));
     }
     if let Some(tree) = &run.final_tree {
-        let (index, at) = run.evidence.scanned.unwrap_or((u64::MAX, SimTime::NEVER));
-        let scan = Checkpoint { at, index, entries: tree.entries.clone(), unlisted: Vec::new() };
+        let scan =
+            Checkpoint { at: SimTime::NEVER, index: u64::MAX, entries: tree.entries.clone(), unlisted: Vec::new() };
         extra.extend(listings(&scan, tree.at));
     }
     let history: Vec<&Operation> = run.history.iter().chain(&extra).collect();

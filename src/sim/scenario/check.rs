@@ -325,6 +325,13 @@ fn workload(found: &mut Problems, spec: &Spec) {
     found.spans("workload.think_time", load.think_time);
     found.sizes("workload.file_size", &load.file_size);
     found.sizes("workload.read_size", &load.read_size);
+    for (i, check) in load.final_checks.iter().enumerate() {
+        let place = |key: &str| format!("workload.final_checks.{i}.{key}");
+        found.unless(!check.files.is_empty(), &place("files"), "no transcript", "name a file");
+        found.unless(check.draw != Some(0), &place("draw"), "no script would run", "write 1 or more");
+        let drawn = check.draw.is_none() || spec.storm.is_some();
+        found.unless(drawn, &place("draw"), "only a storm draws scripts", "leave it out, or add `storm: {}`");
+    }
     if !load.has_clients() {
         return;
     }

@@ -53,6 +53,7 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
     let spec: Spec = document.parse()?;
     none(tell(&document, check::size(&spec)))?;
     let (objects, files) = read_all(path, &document, &spec, read)?;
+    transcripts(&spec, &files).map_err(|mistake| Diagnostic { path: beside(path, &mistake.path), ..mistake })?;
     let mut problems = check::spec(path, &spec);
     let mut notes = objects.notes();
     let (dataset, runtime) = match &spec.tachyon {
@@ -77,6 +78,16 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
     mistakes.extend(tell(&dataset.document, check::dataset(&scenario)));
     mistakes.extend(tell(&runtime.document, check::runtime(&scenario)));
     none(mistakes).map(|()| scenario)
+}
+
+/// The commands of scripts that a storm may draw are checked when its plan is read.
+fn transcripts(spec: &Spec, files: &BTreeMap<String, String>) -> Result<(), Diagnostic> {
+    for check in &spec.workload.final_checks {
+        for script in check.scripts(files)?.iter().filter(|_| check.draw.is_none()) {
+            script.actions(spec.kubernetes.is_some())?;
+        }
+    }
+    Ok(())
 }
 
 /// Nothing, if there are no mistakes.
@@ -122,6 +133,11 @@ fn read_all(
     for (i, name) in extra.enumerate() {
         let whole = file(format!("kubernetes.files.{i}"), name, "file")?;
         whole.split().iter().try_for_each(|part| objects.look(part))?;
+    }
+    for (i, check) in spec.workload.final_checks.iter().enumerate() {
+        for (j, name) in check.files.iter().enumerate() {
+            file(format!("workload.final_checks.{i}.files.{j}"), name, "transcript")?;
+        }
     }
     if let Some(tachyon) = &spec.tachyon {
         file("tachyon.env".into(), &tachyon.env, "script")?;

@@ -44,6 +44,7 @@ pub mod schema;
 
 pub mod text;
 mod threshold;
+pub(crate) mod transcript;
 
 #[cfg(test)]
 mod tests;
@@ -137,7 +138,8 @@ impl Spec {
             ManifestSource::Inline(_) => None,
         });
         let more = self.kubernetes.iter_mut().flat_map(|kubernetes| &mut kubernetes.files);
-        manifests.chain(more).chain(self.tachyon.iter_mut().map(|tachyon| &mut tachyon.env))
+        let transcripts = self.workload.final_checks.iter_mut().flat_map(|check| &mut check.files);
+        manifests.chain(more).chain(transcripts).chain(self.tachyon.iter_mut().map(|tachyon| &mut tachyon.env))
     }
 }
 

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::command::CommandLine;
+pub use super::transcript::FinalCheck;
 use super::value::Span;
 use super::world::SpanRange;
 use crate::kube::quantity::Quantity;
@@ -35,38 +35,9 @@ pub struct Workload {
     pub file_size: SizeRange,
     /// Sizes of single reads, from the under-store's files and from the clients' own.
     pub read_size: SizeRange,
-    /// Commands that run in order at the very end, if the cluster has recovered.
+    /// Transcripts that run in order at the very end, if the cluster has recovered.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub final_checks: Vec<FinalCheck>,
-}
-
-/// A command and what it must print.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct FinalCheck {
-    /// The command. It must exit with 0.
-    pub run: CommandLine,
-    /// Texts that its output has. Any run of spaces matches any other.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub contains: Vec<String>,
-    /// Texts that its output does not have.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub lacks: Vec<String>,
-}
-
-impl FinalCheck {
-    /// What is wrong with the command's result, if anything is.
-    pub(crate) fn unmet(&self, status: u8, output: &str) -> Option<String> {
-        let squeezed = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let output = squeezed(output);
-        let has = |text: &&String| output.contains(&squeezed(text));
-        let wrong = (status != 0)
-            .then(|| format!("it exited with {status}"))
-            .or_else(|| self.contains.iter().find(|text| !has(text)).map(|text| format!("`{text}` is missing")))
-            .or_else(|| self.lacks.iter().find(has).map(|text| format!("`{text}` is there")))?;
-        Some(format!("{wrong}; it printed: {}", &output[..output.floor_char_boundary(400)]))
-    }
 }
 
 impl Workload {

@@ -62,6 +62,7 @@ pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadErr
     }
     sizes::draw(&mut spec, scenario, seed);
     knobs::draw(&mut spec, seed);
+    draw_scripts(&mut spec, scenario, seed)?;
     if long {
         // As much load as in a short one.
         let think = &mut spec.workload.think_time;
@@ -72,6 +73,18 @@ pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadErr
     spec.steps = timing::steps(&storm, &sized, long, seed);
     spec.storm = None;
     read(scenario, &spec).map(Some)
+}
+
+/// Replaces each `draw` of the final checks by the names of the scripts that the seed picks.
+fn draw_scripts(spec: &mut Spec, scenario: &Scenario, seed: Seed) -> Result<(), LoadError> {
+    for (check, place) in spec.workload.final_checks.iter_mut().zip(0..) {
+        let Some(count) = check.draw.take() else { continue };
+        let mut names: Vec<String> = check.scripts(&scenario.files)?.iter().map(|script| script.name.into()).collect();
+        chance(seed, "scripts", place).shuffle(&mut names);
+        names.truncate(count as usize);
+        check.scripts = names;
+    }
+    Ok(())
 }
 
 /// Writes a spec out and reads it back, with the files of the scenario that it came from.

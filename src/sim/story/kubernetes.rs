@@ -86,8 +86,7 @@ impl Story<'_> {
             status: printed.status,
             text: printed.text,
         };
-        self.progress.on_screen(&screen);
-        self.outcome.screens.push(screen);
+        self.show_screen(screen);
         Ok(())
     }
 

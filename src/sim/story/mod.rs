@@ -8,6 +8,7 @@ mod audit;
 mod core;
 mod disks;
 mod expect;
+mod final_checks;
 mod kubernetes;
 mod load;
 mod missing;
@@ -100,6 +101,8 @@ pub struct Story<'a> {
     at_step: Option<usize>,
     final_tree: Option<FinalTree>,
     healed: Option<SimTime>,
+    /// The oracles have their evidence: what follows is no longer observed.
+    recorded: bool,
     phase: Option<(Phase, SimTime)>,
     told: SimTime,
     /// What the user's shell remembers from line to line.
@@ -149,6 +152,7 @@ impl<'a> Story<'a> {
             at_step: None,
             final_tree: None,
             healed: None,
+            recorded: false,
             phase: None,
             told: SimTime::ZERO,
             variables: Arc::default(),
@@ -280,6 +284,9 @@ impl<'a> Story<'a> {
             if self.cluster.members[index].life == Life::Stopped {
                 self.cluster.start(&self.lab, index);
             }
+        }
+        if self.recorded {
+            return;
         }
         self.gather_evidence();
         self.keep_clients_up();

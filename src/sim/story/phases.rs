@@ -233,7 +233,6 @@ impl Story<'_> {
         self.arrive()?;
         self.masters_return()?;
         self.require_rest()?;
-        self.final_checks()?;
         self.leave();
         Ok(())
     }

@@ -29,13 +29,12 @@ impl Story<'_> {
         if self.disks.looked_at() != Some(self.now()) {
             self.look_at_disks();
         }
-        let mut record = self.record();
-        match end {
-            None | Some(End::Stopped) => {}
-            Some(End::OverBudget(what)) => record.over_budget = Some(what),
-            Some(End::Deadlock(tasks)) => record.deadlock = Some(tasks),
-            Some(End::Stuck(why)) => record.goals.push(Goal { name: why, reached: 0 }),
+        let mut checks = end.is_none();
+        if let Some(reason) = self.cannot_be_checked().filter(|_| checks) {
+            self.skip_final_checks(reason);
+            checks = false;
         }
+        let mut record = self.record();
         if self.workload.idle() && self.healed.is_some() {
             if record.by_budget && (record.core != Core::Kept || record.taken_down) {
                 self.auditor.skip("M2", Reason::StepMissed);
@@ -44,8 +43,20 @@ impl Story<'_> {
                 record.goals.push(Goal { name: name.into(), reached: 0 });
             }
         }
-        let (judgement, coverage) = assess(Run::new(&record, &self.evidence()));
+        let (evidence, masters) = (self.evidence(), self.masters_table());
+        self.recorded = true;
+        let end = if checks { self.final_checks().err() } else { end };
+        record.due.append(&mut self.due);
+        record.crashes = self.crashes();
+        match end {
+            None | Some(End::Stopped) => {}
+            Some(End::OverBudget(what)) => record.over_budget = Some(what),
+            Some(End::Deadlock(tasks)) => record.deadlock = Some(tasks),
+            Some(End::Stuck(why)) => record.goals.push(Goal { name: why, reached: 0 }),
+        }
+        let (judgement, coverage) = assess(Run::new(&record, &evidence));
         let mut outcome = self.outcome_of(&record);
+        outcome.tables.push(masters);
         outcome.coverage = coverage;
         outcome.verdict = judgement.verdict;
         outcome.violations = judgement.violations;
@@ -55,15 +66,24 @@ impl Story<'_> {
         outcome
     }
 
-    fn record(&mut self) -> RunRecord {
+    /// Why final checks cannot run. A scenario that never made a cache can still run those of kubectl.
+    fn cannot_be_checked(&self) -> Option<Reason> {
+        if self.torn_down() { self.had_a_cache().then_some(Reason::DeletedByUser) } else { self.unrecovered() }
+    }
+
+    /// Panics and broken assertions so far.
+    fn crashes(&self) -> Vec<String> {
         let panics = self.lab.world.panics();
+        let panics = panics.iter().map(|p| format!("{:.3} {} {}: {}", p.at, p.host, p.task, p.message));
+        panics.chain(points::passed().1).collect()
+    }
+
+    fn record(&mut self) -> RunRecord {
         let (lives, setup, taken_down) = (self.lives(), self.setup(), self.had_a_cache());
         let cluster = self.testimony();
-        let (reached, broken) = points::passed();
-        self.outcome.reached = reached;
+        self.outcome.reached = points::passed().0;
         let crossed = Threshold::ALL.iter().filter(|threshold| threshold.crossings() > 0);
         self.outcome.reached.extend(crossed.map(|threshold| (crossing(*threshold), threshold.crossings())));
-        let panics = panics.iter().map(|p| format!("{:.3} {} {}: {}", p.at, p.host, p.task, p.message));
         let (left, destroyed) =
             self.final_tree.as_ref().map(|tree| self.workload.left(tree, &self.faults.rotten)).unwrap_or_default();
         (0..destroyed).for_each(|_| self.auditor.skip("S14", Reason::CopiesDestroyed));
@@ -90,7 +110,7 @@ impl Story<'_> {
             core: self.core.verdict(),
             bounds: self.bounds(),
             deadlock: None,
-            crashes: panics.chain(broken).collect(),
+            crashes: Vec::new(),
             over_budget: None,
             trace_hashes: vec![self.lab.world.digest().0],
             trace_difference: None,
@@ -111,8 +131,11 @@ impl Story<'_> {
             // ZooKeeper has to form, and counts a dead master's session from then on.
             Some(_) => 2 * parameters.zookeeper.session_timeout.0 + Duration::from_secs(10),
         };
+        // A lone master cannot tell an old journal from the latest: it waits for a worker that can, until safe mode ends.
+        let alone = self.cluster.of(Role::Master).count() == 1;
+        let doubt = if alone { parameters.master.safe_mode.0 } else { Duration::ZERO };
         Bounds {
-            leader: chosen + pods,
+            leader: chosen + pods + doubt,
             operation: client.retry_budget.0 + client.request_timeout.0,
             staleness: client.attribute_cache.0 + Duration::from_secs(10),
             ..Bounds::default()
@@ -127,7 +150,6 @@ impl Story<'_> {
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
         outcome.counters.insert("raft.snapshots_installed".into(), self.watch.installed.values().sum());
         outcome.tables.extend(missing::table(record));
-        outcome.tables.push(self.masters_table());
         let (getrandom, clock) = interpose::end();
         outcome.escapes = Escapes { getrandom, clock };
         outcome.events = self.lab.world.events();

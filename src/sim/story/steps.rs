@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use super::shell::MemberShell;
+use super::shell::{Files, MemberShell};
 use super::{End, Story};
 use crate::base::{HostId, lock};
 use crate::oracle::{Goal, Reason};
@@ -94,10 +94,22 @@ impl Story<'_> {
     }
 
     pub(super) fn type_command(&mut self, run: &Run) -> Result<(), End> {
-        let (command, at) = (run.command.to_string(), self.now());
         let entries = self.before_command(&run.command);
+        let screen = self.execute(run, self.files())?;
+        entries.into_iter().for_each(|entry| self.faults.ledger.entries[entry].until = self.lab.now());
+        self.show_screen(screen);
+        Ok(())
+    }
+
+    pub(super) fn show_screen(&mut self, screen: Screen) {
+        self.progress.on_screen(&screen);
+        self.outcome.screens.push(screen);
+    }
+
+    pub(super) fn execute(&mut self, run: &Run, files: Files) -> Result<Screen, End> {
+        let (command, at) = (run.command.to_string(), self.now());
         let (host, out) = if run.command.uses_kubectl() {
-            ("user".to_owned(), self.type_as_user(run.command.line(), self.files())?)
+            ("user".to_owned(), self.type_as_user(run.command.line(), files)?)
         } else {
             let Some(on) = self.terminal(run) else {
                 return Err(End::Stuck(format!("no host to type `{command}` on")));
@@ -110,8 +122,7 @@ impl Story<'_> {
                 move || MemberShell { operator: Operator::new(options, recorder), host: named, variables, starts };
             (self.lab.world.host_name(host), self.type_line(host, COMMAND_BOUND, run.command.line(), shell)?)
         };
-        entries.into_iter().for_each(|entry| self.faults.ledger.entries[entry].until = self.lab.now());
-        let screen = Screen {
+        Ok(Screen {
             name: run.name.clone().unwrap_or_else(|| command.clone()),
             command,
             host,
@@ -119,10 +130,7 @@ impl Story<'_> {
             took: self.now().since(at),
             status: out.status,
             text: out.text,
-        };
-        self.progress.on_screen(&screen);
-        self.outcome.screens.push(screen);
-        Ok(())
+        })
     }
 
     /// Starts what a typed command wants started.

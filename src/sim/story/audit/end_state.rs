@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::kube::store::Store;
 use crate::oracle::cluster::PODS_CONVERGE;
 use crate::oracle::{FinalTree, Reason};
-use crate::sim::scenario::{ExpectedVerdict, Run};
+use crate::sim::scenario::ExpectedVerdict;
 use crate::sim::story::{End, Story};
 use crate::sim::workload::scan::WHOLE_MAX;
 use crate::stack::wire::BlockId;
@@ -79,7 +79,7 @@ impl Story<'_> {
     }
 
     /// Why the cluster cannot be expected to work, if it cannot.
-    fn unrecovered(&self) -> Option<Reason> {
+    pub(in crate::sim::story) fn unrecovered(&self) -> Option<Reason> {
         self.core.is_out().then_some(Reason::NoQuorum).or_else(|| self.witness.unmounted())
     }
 
@@ -120,33 +120,6 @@ impl Story<'_> {
                 return Ok(());
             }
         }
-    }
-
-    /// Runs the scenario's final checks, up to the first that fails.
-    pub(in crate::sim::story) fn final_checks(&mut self) -> Result<(), End> {
-        let checks = &self.scenario.spec.workload.final_checks;
-        if let Some(reason) = self.unrecovered() {
-            checks.iter().for_each(|_| self.auditor.skip("L3", reason));
-            let note = format!("{} final checks were not run: {}", checks.len(), reason.meaning());
-            self.outcome.notes.extend((!checks.is_empty()).then_some(note));
-            return Ok(());
-        }
-        if checks.is_empty() {
-            return Ok(());
-        }
-        self.witness.aims_closed = true;
-        self.auditor.evidence.scanned = self.auditor.committed.map(|committed| (committed.entry.index, self.now()));
-        for check in checks {
-            let since = self.now();
-            self.type_command(&Run::new(check.run.clone()))?;
-            let instead = self.outcome.screens.last().and_then(|screen| check.unmet(screen.status, &screen.text));
-            let failed = instead.is_some();
-            self.recovered(&format!("the final check `{}` passes", check.run), since, instead);
-            if failed {
-                break;
-            }
-        }
-        Ok(())
     }
 
     /// A block of no file, or more bytes than the quota, on a running worker.

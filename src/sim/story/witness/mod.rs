@@ -66,8 +66,6 @@ pub(super) struct Witness {
     rows: Rows,
     journals: Journals,
     aims: Aims,
-    /// The final checks have begun: what they start is not part of the recovery.
-    pub aims_closed: bool,
     pub resources: Resources,
     /// What was found in the trace so far, if there is anything to look for.
     trace: Option<Rc<RefCell<SecretSearch>>>,
@@ -131,7 +129,7 @@ impl Story<'_> {
         witness.looked = Some(now);
         witness.resources.look(kubernetes);
         witness.journals.look(&self.cluster, self.scenario, &witness.clusters, now);
-        if self.healed.is_some() && !witness.aims_closed {
+        if self.healed.is_some() {
             witness.aims.look(&self.cluster, kubernetes, self.scenario, &self.faults.ledger, now);
         }
     }
