@@ -8,6 +8,7 @@
 pub use stormglass_base::base;
 #[doc(inline)]
 pub use stormglass_kube::kube;
+use stormglass_lab::harness;
 #[doc(inline)]
 pub use stormglass_lab::{rt, trace, world};
 #[doc(inline)]
@@ -20,5 +21,7 @@ pub mod sim;
 pub mod hunt;
 
 pub mod report;
+
+mod search;
 
 pub mod cli;

@@ -6,14 +6,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::children::Trial;
 use super::os::{self, Surroundings};
 use super::seeds::Seeds;
-use super::{BAD_INPUT, children, run, scenario};
+use super::{BAD_INPUT, run, scenario};
 use crate::base::{Seed, visible};
 use crate::hunt::check::{CONTEXT, compare, judged};
 use crate::oracle::{Verdict, Violation};
 use crate::report::{run as report, sweep};
+use crate::search::children::{self, Trial};
 use crate::sim::outcome::Outcome;
 use crate::world::engine::EngineKind;
 

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::children::Trial;
 use super::os::{self, Surroundings};
 use super::run::Plain;
 use super::seeds::Seeds;
-use super::{BAD_INPUT, children, run, scenario};
+use super::{BAD_INPUT, run, scenario};
 use crate::base::Seed;
 use crate::hunt::compare::{Comparison, Distribution, Opinion, distributions};
 use crate::oracle::Verdict;
 use crate::report::engines::comparison;
+use crate::search::children::{self, Trial};
 use crate::sim::scenario::Scenario;
 use crate::world::engine::EngineKind;
 

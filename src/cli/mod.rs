@@ -5,8 +5,6 @@
 
 mod os;
 
-mod builtin;
-
 mod scenario;
 
 mod seeds;
@@ -14,8 +12,6 @@ mod seeds;
 mod live;
 
 mod progress;
-
-mod children;
 
 mod results;
 mod run;
@@ -26,17 +22,11 @@ mod check;
 
 mod compare;
 
-mod store;
-
-mod failures;
-
-mod shard;
-
 mod hunt;
 
 mod merge;
 
-mod trials;
+mod search;
 
 mod shrink;
 
@@ -59,6 +49,8 @@ pub mod shell;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+
+use crate::search::children::UNWRITTEN;
 
 /// The program's allocator.
 pub use crate::rt::alloc::Allocator;
@@ -120,12 +112,9 @@ enum Command {
 /// Exit code for input that cannot be used.
 const BAD_INPUT: u8 = 2;
 
-/// Exit code, whatever else there is to say, when some output that was asked for is lost.
-const UNWRITTEN: u8 = 19;
-
 /// Runs the program with the arguments of its process, and with scenarios that come with it.
 pub fn main_with(scenarios: &'static include_dir::Dir<'static>) -> ExitCode {
-    builtin::are(scenarios);
+    crate::search::source::are(scenarios);
     main()
 }
 

@@ -3,7 +3,9 @@
 use std::path::Path;
 
 use super::scenario::FOLDER;
-use super::{BAD_INPUT, UNWRITTEN, builtin, os, store};
+use super::{BAD_INPUT, UNWRITTEN, os};
+use crate::harness::search::files;
+use crate::search::source;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -38,12 +40,12 @@ pub fn run(args: &Args) -> u8 {
         return BAD_INPUT;
     }
     for (model, to) in &paths {
-        let text = builtin::read(model).map(|text| String::from_utf8_lossy(text).replace(MODEL, name));
+        let text = source::builtin(model).map(|text| String::from_utf8_lossy(text).replace(MODEL, name));
         let Some(text) = text else {
             os::err(&format!("error: this program was built without {model}\n"));
             return BAD_INPUT;
         };
-        if let Err(error) = store::write(Path::new(to), &text) {
+        if let Err(error) = files::write(Path::new(to), &text) {
             os::lost(to, &error);
             return UNWRITTEN;
         }

@@ -1,4 +1,4 @@
-//! The command line's doors to the machine: files, processes, threads, environment, terminals.
+//! The command line's I/O: terminals, signals and output files.
 //!
 //! Nothing here is reached from within a run's world. What somebody asked for and does not get is told once, and kept in mind
 //! for the exit code: see [`lost`].
@@ -6,11 +6,9 @@
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the command line is outside of the world")]
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Read, Write};
-use std::os::unix::process::CommandExt;
+use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Write};
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex};
@@ -19,10 +17,14 @@ use std::time::{Duration, Instant};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 
-use super::builtin;
-use super::scenario::MAX_READ;
 use crate::base::{lock, visible};
+use crate::harness::search::child;
+pub use crate::harness::search::child::{Surroundings, cores};
+pub use crate::harness::search::files::{absolute, exists, remove, scratch};
 use crate::report::Paint;
+use crate::search::children;
+pub use crate::search::program;
+pub use crate::search::source::read;
 
 /// Names of what could not be written, or not as a whole.
 static LOST: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -43,15 +45,11 @@ pub fn lost(place: &str, error: &io::Error) {
     }
 }
 
-/// Notes that a child process lost something, with what it said of it.
-pub fn lost_by_child(said: &str) {
-    lock(&LOST).push(said.into());
-    err(said);
-}
-
-/// Whether anything that was asked for could not be written.
+/// Whether any output that was asked for could not be written. Prints what child processes said of theirs.
 pub fn anything_lost() -> bool {
-    !lock(&LOST).is_empty()
+    let by_children = children::take_unwritten();
+    by_children.iter().for_each(|said| err(said));
+    !lock(&LOST).is_empty() || !by_children.is_empty()
 }
 
 /// Writes to standard output. Whatever a terminal would obey is shown instead.
@@ -70,6 +68,11 @@ pub fn painted(text: &str) {
 /// Writes to standard error, as [`out`]. Who cannot hear cannot be told so either.
 pub fn err(text: &str) {
     err_painted(&visible(text));
+}
+
+/// The value, or none after printing the error.
+pub fn or_error<T>(result: Result<T, String>) -> Option<T> {
+    result.inspect_err(|why| err(&format!("error: {why}\n"))).ok()
 }
 
 /// Writes to standard error, as [`painted`].
@@ -144,37 +147,6 @@ pub fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(work).join().unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
-/// How this program was called, for commands that it suggests.
-pub fn program() -> String {
-    std::env::args().next().unwrap_or_else(|| "stormglass".into())
-}
-
-/// At most [`MAX_READ`] bytes of a file, or one that comes with the program, so that a device or a huge file does no harm.
-///
-/// # Errors
-/// In words, without the path.
-pub fn read(path: &str) -> Result<Vec<u8>, String> {
-    let explain = |error: io::Error| match error.kind() {
-        io::ErrorKind::NotFound => "no such file".to_string(),
-        io::ErrorKind::PermissionDenied => "permission denied".into(),
-        _ => error.to_string(),
-    };
-    if Path::new(path).is_dir() {
-        return Err("it is a directory".into());
-    }
-    let mut bytes = Vec::new();
-    if let (false, Some(own)) = (exists(path), builtin::read(path)) {
-        return Ok(own.to_vec());
-    }
-    File::open(path).map_err(explain)?.take(MAX_READ).read_to_end(&mut bytes).map_err(explain)?;
-    Ok(bytes)
-}
-
-/// Whether something is there.
-pub fn exists(path: &str) -> bool {
-    Path::new(path).exists()
-}
-
 /// A new file to write to. What it does not take is [`lost`].
 ///
 /// # Errors
@@ -242,26 +214,6 @@ pub fn lines(path: &Path) -> io::Result<impl BufRead> {
     Ok(BufReader::with_capacity(1 << 20, File::open(path)?))
 }
 
-/// Removes a file; one that is not there is fine.
-pub fn remove(path: &Path) {
-    let _ = fs::remove_file(path);
-}
-
-/// A path for a file of this process that goes away soon.
-pub fn scratch(name: &str) -> PathBuf {
-    std::env::temp_dir().join(format!("stormglass-{}-{name}", std::process::id()))
-}
-
-/// A variable of the environment.
-pub fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}
-
-/// The path from the root, so that it holds in another directory.
-pub fn absolute(path: &str) -> String {
-    std::path::absolute(path).map_or_else(|_| path.into(), |path| path.to_string_lossy().into_owned())
-}
-
 /// All files below `dir` whose name ends with `.yaml` or `.yml`, sorted.
 ///
 /// # Errors
@@ -288,108 +240,6 @@ pub fn yaml_files(dir: &str) -> io::Result<Vec<String>> {
     }
     found.sort();
     Ok(found)
-}
-
-/// How many runs at a time.
-pub fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
-}
-
-/// How a child process ended.
-pub struct Ended {
-    /// Its standard output.
-    pub out: Vec<u8>,
-    /// Its standard error.
-    pub err: String,
-    /// Its status, or why it was killed.
-    pub status: Result<ExitStatus, Killed>,
-}
-
-/// Why a child was killed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Killed {
-    /// It ran for longer than it may.
-    Time,
-    /// It took more memory than it may.
-    Memory,
-}
-
-/// Between two looks at a child's memory, in looks at whether it has ended.
-const MEMORY_EVERY: u32 = 50;
-
-/// Where and how a child runs, besides its arguments.
-#[derive(Debug, Default, Clone)]
-pub struct Surroundings {
-    /// Its working directory; this process's if not given.
-    pub dir: Option<PathBuf>,
-    /// Variables added to its environment.
-    pub env: Vec<(String, String)>,
-    /// Bytes of memory that it may take; no bound if not given.
-    pub memory: Option<u64>,
-}
-
-/// Runs this program again with other arguments, for at most `limit`.
-///
-/// # Errors
-/// When it cannot be started.
-pub fn child(args: &[String], around: &Surroundings, limit: Duration) -> io::Result<Ended> {
-    let mut command = Command::new(std::env::current_exe()?);
-    // Ctrl-C is for this process; it ends its children, or lets them end.
-    command.process_group(0);
-    command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    command.envs(around.env.iter().map(|(key, value)| (key, value)));
-    if let Some(dir) = &around.dir {
-        command.current_dir(dir);
-    }
-    let mut child = command.spawn()?;
-    let out = collect(child.stdout.take());
-    let err = collect(child.stderr.take());
-    let begun = Instant::now();
-    let mut looks = 0u32;
-    let status = loop {
-        if let Some(status) = child.try_wait()? {
-            break Ok(status);
-        }
-        looks = looks.wrapping_add(1);
-        let due = looks.is_multiple_of(MEMORY_EVERY);
-        let too_large = || around.memory.is_some_and(|most| due && memory(child.id()) > most);
-        let late = (begun.elapsed() > limit).then_some(Killed::Time);
-        if let Some(why) = late.or_else(|| too_large().then_some(Killed::Memory)) {
-            let _ = child.kill();
-            let _ = child.wait();
-            break Err(why);
-        }
-        std::thread::sleep(Duration::from_millis(5));
-    };
-    let joined = |reader: JoinHandle<Vec<u8>>| reader.join().unwrap_or_default();
-    Ok(Ended { out: joined(out), err: String::from_utf8_lossy(&joined(err)).into_owned(), status })
-}
-
-/// Bytes of memory that a process has in use; 0 if nobody knows.
-fn memory(process: u32) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
-    let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kibi = resident.and_then(|rest| rest.split_whitespace().next()?.parse::<u64>().ok());
-    kibi.unwrap_or_default() << 10
-}
-
-/// Processor time of all children that have ended, and of theirs; none where the system does not tell.
-pub fn children_time() -> Duration {
-    // proc_pid_stat(5): after the program's name, which is in brackets, fields 16 and 17 in hundredths of a second.
-    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let fields = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().skip(13).take(2);
-    Duration::from_millis(fields.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * 10)
-}
-
-/// Reads a pipe to its end beside this thread, so that a full pipe blocks nobody.
-fn collect(pipe: Option<impl Read + Send + 'static>) -> JoinHandle<Vec<u8>> {
-    std::thread::spawn(move || {
-        let mut bytes = Vec::new();
-        if let Some(mut pipe) = pipe {
-            let _ = pipe.read_to_end(&mut bytes);
-        }
-        bytes
-    })
 }
 
 /// The time of this machine, for whoever waits in front of it.
@@ -421,32 +271,19 @@ pub fn json(value: &impl serde::Serialize) {
     }
 }
 
-/// Does `work` for every item on `jobs` threads and hands each result to `done` as it comes.
+/// Does `work` for every item on `jobs` threads, until nobody reads the output any more.
 pub fn each<T: Send, R: Send>(
     items: impl IntoIterator<Item = T, IntoIter: Send>,
     jobs: usize,
     work: impl Fn(T) -> R + Sync,
-    mut done: impl FnMut(R),
+    done: impl FnMut(R),
 ) {
-    let queue = std::sync::Mutex::new(items.into_iter());
-    let (send, results) = channel();
-    std::thread::scope(|scope| {
-        for _ in 0..jobs.max(1) {
-            let (send, queue, work) = (send.clone(), &queue, &work);
-            scope.spawn(move || {
-                loop {
-                    let next = lock(queue).next();
-                    // Nobody reads what else would come of it.
-                    let Some(item) = next.filter(|_| !UNREAD.load(Ordering::Relaxed)) else { break };
-                    if send.send(work(item)).is_err() {
-                        break;
-                    }
-                }
-            });
-        }
-        drop(send);
-        results.iter().for_each(&mut done);
-    });
+    child::each(items.into_iter().take_while(|_| !is_unread()), jobs, work, done);
+}
+
+/// Whether nobody reads standard output any more.
+pub fn is_unread() -> bool {
+    UNREAD.load(Ordering::Relaxed)
 }
 
 /// Calls a function again and again beside this thread until dropped; then once more.

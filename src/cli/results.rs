@@ -1,75 +1,33 @@
-//! The results of a hunt, or of several merged: added up, printed, and turned into an exit code.
+//! Prints the results of a hunt, or of several merged.
 
 use std::time::Duration;
 
 use clap::ValueEnum;
-use serde::{Deserialize, Serialize};
+use clap::builder::PossibleValue;
 
 use super::os;
 use super::run::Format;
-use crate::hunt::campaign::{Campaign, Record};
-use crate::hunt::totals::{Sum, Totals};
-use crate::oracle::Verdict;
 use crate::report::{campaign, ci};
-use crate::sim::outcome::Outcome;
-use crate::sim::scenario::ExpectedVerdict;
+use crate::search::results::{FailOn, Results};
 
-/// A verdict that `by_budget` accepts, and that the user does not.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum FailOn {
-    /// Faults destroyed every copy of some data.
-    DataLoss,
-}
+impl ValueEnum for FailOn {
+    fn value_variants<'a>() -> &'a [Self] {
+        &[Self::DataLoss]
+    }
 
-impl FailOn {
-    /// The outcome, as a failure if it has the verdict.
-    pub fn apply(fail_on: Option<Self>, outcome: Outcome) -> Outcome {
-        let refused = fail_on == Some(Self::DataLoss)
-            && outcome.verdict == Verdict::DataLoss
-            && outcome.expected == ExpectedVerdict::ByBudget;
-        if refused { Outcome { expected: ExpectedVerdict::Pass, ..outcome } } else { outcome }
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        Some(PossibleValue::new("data-loss").help("Faults destroyed every copy of some data"))
     }
 }
 
-/// One run, in the log and in JSON.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Logged {
-    #[serde(flatten)]
-    pub record: Record,
-    /// Logs of older releases have none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) coverage: Option<Sum>,
-}
-
-#[derive(Default)]
-pub struct Results {
-    pub campaign: Campaign,
-    pub(crate) totals: Totals,
-}
-
-impl Results {
-    pub fn add(&mut self, run: &Logged) {
-        self.campaign.add(&run.record);
-        if let Some(coverage) = run.coverage.as_ref().filter(|_| !run.record.canary) {
-            self.totals.add(&run.record.scenario, coverage);
-        }
+/// Prints the summary and returns the exit code. JSON has a line for each run instead.
+pub fn conclude(results: &Results, format: Format, took: Duration, folder: &str) -> u8 {
+    let (Results { campaign, totals }, program) = (results, os::program());
+    match format {
+        Format::Text => os::painted(&campaign::summary_with(campaign, totals, took, folder, os::out_paint())),
+        Format::Json => totals.shortfalls().iter().for_each(|why| os::err(&format!("vacuous: {why}\n"))),
+        Format::Junit => os::out(&ci::junit_with(&ci::cases_with(campaign, totals, folder, &program), totals)),
+        Format::Markdown => os::out(&ci::markdown_with(campaign, totals, folder, &program)),
     }
-
-    /// Prints the summary and returns the exit code. JSON has a line for each run instead.
-    pub fn conclude(&self, format: Format, took: Duration, folder: &str) -> u8 {
-        let (Self { campaign, totals }, program) = (self, os::program());
-        let shortfalls = totals.shortfalls();
-        match format {
-            Format::Text => os::painted(&campaign::summary_with(campaign, totals, took, folder, os::out_paint())),
-            Format::Json => shortfalls.iter().for_each(|why| os::err(&format!("vacuous: {why}\n"))),
-            Format::Junit => os::out(&ci::junit_with(&ci::cases_with(campaign, totals, folder, &program), totals)),
-            Format::Markdown => os::out(&ci::markdown_with(campaign, totals, folder, &program)),
-        }
-        match campaign.exit_code() {
-            0 if !shortfalls.is_empty() => Verdict::Vacuous.exit_code(),
-            0 if totals.refused_losses > 0 => Verdict::DataLoss.exit_code(),
-            code => code,
-        }
-    }
+    results.exit_code()
 }

@@ -8,24 +8,25 @@ use std::time::Duration;
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::children::Trial;
-use super::failures::Failures;
 use super::live::Live;
 use super::os;
 use super::progress::Lines;
-use super::results::FailOn;
 use super::seeds::Seeds;
-use super::shell::moved;
-use super::{BAD_INPUT, children, scenario, store, sweep};
+use super::{BAD_INPUT, scenario, sweep};
 use crate::base::Seed;
 use crate::base::planted::Bug;
+use crate::harness::search::files;
 use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
 use crate::report::page::{self, Film};
 use crate::report::{ci, run as report};
+use crate::search::children::{self, Trial};
+use crate::search::failures::Failures;
+use crate::search::moved::saved_as;
+use crate::search::results::FailOn;
 use crate::sim::outcome::Outcome;
 use crate::sim::progress::{self, Progress, Silent};
-use crate::sim::scenario::{Planted, Scenario, Spec};
+use crate::sim::scenario::{Planted, Scenario};
 use crate::sim::{self, Options, storm};
 use crate::trace::perfetto::perfetto;
 use crate::trace::written::Both;
@@ -161,7 +162,7 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         return BAD_INPUT;
     }
     if let Some(taken) =
-        args.report.as_deref().filter(|path| store::read(path).is_some_and(|text| !page::is_page(&text)))
+        args.report.as_deref().filter(|path| files::read(path).is_some_and(|text| !page::is_page(&text)))
     {
         os::err(&format!("error: {} is there already, and no report; write another name\n", taken.display()));
         return BAD_INPUT;
@@ -185,7 +186,7 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         FailOn::apply(args.fail_on, Outcome { plant: args.plant.map(|bug| bug.name().to_owned()), ..told })
     };
     if let (Some(path), Some(film)) = (&args.report, film)
-        && let Err(error) = store::write(path, &page::page(film, &outcome, &os::program()))
+        && let Err(error) = files::write(path, &page::page(film, &outcome, &os::program()))
     {
         os::lost(&path.display().to_string(), &error);
     }
@@ -214,10 +215,8 @@ fn write_plan(scenario: &Scenario, seed: Seed, path: &Path) -> Result<(), String
     }
     let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
     let plan = plan.ok_or_else(|| format!("{} is no storm: it is a plain scenario already", scenario.path))?;
-    let name = path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-    let folder = |path: &str| Path::new(&os::absolute(path)).parent().map(Path::to_path_buf).unwrap_or_default();
-    let spec = Spec { name, ..moved(&plan.spec, &folder(&scenario.path), &folder(&path.to_string_lossy())) };
-    if let Err(error) = store::write(path, &storm::text(&spec)) {
+    let spec = saved_as(&plan.spec, &scenario.path, path);
+    if let Err(error) = files::write(path, &storm::text(&spec)) {
         os::lost(&shown.to_string(), &error);
     }
     Ok(())

@@ -1,16 +1,12 @@
 //! Finding and loading the scenario that a command names.
 
-use super::{builtin, os};
-use crate::sim::scenario::{LoadError, Scenario, load, planted, yaml};
-
-/// Bytes of a file that are read: one more than are accepted, so that longer files are noticed.
-pub const MAX_READ: u64 = yaml::MAX_BYTES as u64 + 1;
-
-/// Folder where scenarios are looked for.
-pub const FOLDER: &str = "scenarios";
+use super::os;
+use crate::search::source;
+pub use crate::search::source::{FOLDER, is_manifest};
+use crate::sim::scenario::{LoadError, Scenario, load, planted};
 
 /// Folders in it that are looked through too.
-const FOLDERS: [&str; 4] = ["storms", "regress", "hazards", "planted"];
+const FOLDERS: [&str; 5] = ["storms", "regress", "hazards", "planted", "transcripts"];
 
 /// Loads a scenario by path, or by name from the folder of scenarios or from those that come with the program. Prints every mistake.
 pub fn open(named: &str) -> Option<Scenario> {
@@ -58,18 +54,13 @@ pub fn open_all(named: &[String]) -> Option<Vec<Scenario>> {
     paths.iter().map(|path| open(path)).collect()
 }
 
-/// Whether a file stands among those that scenarios name.
-pub fn is_manifest(path: &str) -> bool {
-    path.split('/').any(|part| part == "manifests")
-}
-
 /// The scenarios and manifests in a folder; of one that is not there, those that come with the program.
 ///
 /// # Errors
 /// As std's.
 pub fn yaml_files(folder: &str) -> std::io::Result<Vec<String>> {
     os::yaml_files(folder).or_else(|error| {
-        let own = if os::exists(folder) { Vec::new() } else { builtin::scenarios(folder) };
+        let own = if os::exists(folder) { Vec::new() } else { source::scenarios(folder) };
         if own.is_empty() { Err(error) } else { Ok(own) }
     })
 }
@@ -81,7 +72,7 @@ pub fn yaml_files(folder: &str) -> std::io::Result<Vec<String>> {
 pub fn known(folder: &str) -> std::io::Result<Vec<String>> {
     let mut files = yaml_files(folder)?;
     if folder == FOLDER {
-        files.extend(builtin::scenarios(FOLDER));
+        files.extend(source::scenarios(FOLDER));
     }
     files.retain(|path| !is_manifest(path));
     files.sort();
@@ -99,7 +90,7 @@ fn resolve(named: &str) -> String {
     let found = places
         .iter()
         .find(|path| os::exists(path))
-        .or_else(|| places.iter().find(|path| builtin::read(path).is_some()));
+        .or_else(|| places.iter().find(|path| source::builtin(path).is_some()));
     found.cloned().unwrap_or_else(|| named.into())
 }
 
@@ -112,7 +103,7 @@ fn stem(path: &str) -> &str {
 /// Says what somebody may have meant who named a scenario that is not there.
 fn meant(named: &str, mut error: LoadError) -> LoadError {
     let path = resolve(named);
-    if os::exists(&path) || builtin::read(&path).is_some() {
+    if os::exists(&path) || source::builtin(&path).is_some() {
         return error;
     }
     let all = known(FOLDER).unwrap_or_default();

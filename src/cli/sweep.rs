@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::children::{self, Trial};
-use super::failures::Failures;
 use super::os::{self, Surroundings};
-use super::results::FailOn;
 use super::run::{Args, Format, bar};
 use crate::base::Seed;
 use crate::hunt::signature::signature;
 use crate::hunt::totals::Totals;
 use crate::report::{ci, run as report, sweep};
+use crate::search::children::{self, Trial};
+use crate::search::failures::Failures;
+use crate::search::results::FailOn;
 use crate::sim::outcome::Outcome;
 use crate::sim::scenario::Scenario;
 

@@ -2,13 +2,12 @@
 
 use serde_json::Value;
 
+use crate::harness::search::failures::{self, dashed};
 use crate::oracle::Violation;
 use crate::sim::outcome::Outcome;
 
 /// Fields of a violation that tell one cause from another, beside its name.
 const TELLING: [&str; 9] = ["column", "what", "object", "goal", "rule", "counted", "member", "worker", "message"];
-/// Words of a field that are kept.
-const WORDS: usize = 6;
 
 /// What a run's failure is called: `row-untrue-phase-dataset`. A word that can name a folder; none for a run that ended as
 /// declared.
@@ -22,6 +21,20 @@ pub fn signature(outcome: &Outcome) -> Option<String> {
     // A cluster that never began is another story than one that ended.
     let never = name == "no-leader" && outcome.counters.get("raft.terms") == Some(&0);
     Some(if never { format!("{name}-ever") } else { name })
+}
+
+/// The signature, and what shrinking must keep besides: the top directory that the failure is about, and the kind of fault that lost data.
+pub(crate) fn cause(outcome: &Outcome) -> Option<String> {
+    let signature = signature(outcome)?;
+    let (path, fault) = match (outcome.violations.first(), outcome.coverage.losses.first()) {
+        (Some(violation), _) => (violation.operations().first().map(|operation| operation.call.path()), None),
+        (None, Some(loss)) => {
+            (loss.what.split_whitespace().find(|word| word.starts_with('/')), loss.fault.split(' ').next())
+        }
+        (None, None) => (None, None),
+    };
+    let top = path.and_then(|path| path.split('/').nth(1));
+    Some(format!("{signature} {} {}", top.unwrap_or_default(), fault.unwrap_or_default()))
 }
 
 fn of(violation: &Violation) -> String {
@@ -43,20 +56,7 @@ fn of(violation: &Violation) -> String {
 /// The words of a text that are no names, numbers or paths: `hbase-master-0` is a `master`.
 fn role(text: &str) -> String {
     const ROLES: [&str; 5] = ["master", "worker", "fuse", "node", "loader"];
-    let first = text.lines().next().unwrap_or_default();
-    let word = |word: &str| {
-        let role = ROLES.iter().find(|role| word.contains(**role));
-        let plain = word.chars().all(|c| c.is_ascii_alphabetic() || matches!(c, '`' | ':' | ',' | '.' | '(' | ')'));
-        role.map(ToString::to_string).or_else(|| plain.then(|| dashed(word))).filter(|word| !word.is_empty())
-    };
-    first.split_whitespace().filter_map(word).take(WORDS).collect::<Vec<_>>().join("-")
-}
-
-/// Lower-case letters and dashes only.
-fn dashed(text: &str) -> String {
-    let plain: String =
-        text.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' }).collect();
-    plain.trim_matches('-').to_owned()
+    failures::signature(text, |word| ROLES.iter().find(|role| word.contains(**role)).map(ToString::to_string))
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@ use std::fmt;
 use std::str::FromStr;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::base::ByteSize;
@@ -106,33 +105,6 @@ impl fmt::Display for Fraction {
     }
 }
 
-/// Reads any scalar as text and parses it, so that the parse error is what the reader of the file sees.
-pub fn from_text<'de, T, D>(deserializer: D, expected: &'static str) -> Result<T, D::Error>
-where
-    T: FromStr<Err: fmt::Display>,
-    D: Deserializer<'de>,
-{
-    struct Text<T>(&'static str, std::marker::PhantomData<T>);
-
-    impl<T: FromStr<Err: fmt::Display>> Visitor<'_> for Text<T> {
-        type Value = T;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str(self.0)
-        }
-
-        fn visit_str<E: Error>(self, text: &str) -> Result<T, E> {
-            text.parse().map_err(E::custom)
-        }
-
-        fn visit_u64<E: Error>(self, number: u64) -> Result<T, E> {
-            self.visit_str(&number.to_string())
-        }
-    }
-
-    deserializer.deserialize_str(Text(expected, std::marker::PhantomData))
-}
-
 /// Gives a type that is written as text its `Serialize`, `Deserialize` and `JsonSchema`.
 #[macro_export]
 macro_rules! text_value {
@@ -162,6 +134,8 @@ macro_rules! text_value {
 }
 
 pub use text_value;
+
+pub use crate::harness::value::from_text;
 
 text_value!(
     Fraction,

@@ -123,8 +123,15 @@ mod names;
 
 pub mod history;
 
+#[doc(hidden)]
+pub mod markers;
+
 #[cfg(feature = "sim")]
 pub mod world;
+
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+pub mod harness;
 
 #[cfg(feature = "sim")]
 pub mod sim;

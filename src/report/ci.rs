@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::campaign::never_reached;
-use crate::base::{visible, visible_line};
+use crate::base::visible_line;
+use crate::harness::report::junit::{self, markup};
 use crate::hunt::campaign::Campaign;
 use crate::hunt::totals::Totals;
 use crate::sim::outcome::Outcome;
@@ -84,29 +85,11 @@ fn groups(cases: &[Case]) -> BTreeMap<&str, Vec<&Case>> {
 
 /// As JUnit's XML.
 pub fn junit(cases: &[Case]) -> String {
-    let failed = |cases: &[&Case]| cases.iter().filter(|case| case.failure.is_some()).count();
-    let mut out = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"stormglass\">\n".to_owned();
-    for (group, cases) in groups(cases) {
-        let group = markup(group);
-        let _ = writeln!(
-            out,
-            "  <testsuite name=\"{group}\" tests=\"{}\" failures=\"{}\" errors=\"0\" skipped=\"0\">",
-            cases.len(),
-            failed(&cases)
-        );
-        for case in cases {
-            let _ = write!(out, "    <testcase classname=\"{group}\" name=\"{}\"", markup(&case.name));
-            let Some(Failure { kind, text, again }) = &case.failure else {
-                out += "/>\n";
-                continue;
-            };
-            let kind = markup(kind);
-            let _ = writeln!(out, ">\n      <failure type=\"{kind}\" message=\"{kind}\">{}", markup(text));
-            let _ = writeln!(out, "again: {}</failure>\n    </testcase>", markup(again));
-        }
-        out += "  </testsuite>\n";
-    }
-    out + "</testsuites>\n"
+    junit::xml(cases.iter().map(|case| junit::Case {
+        suite: &case.group,
+        name: &case.name,
+        failure: case.failure.as_ref().map(|Failure { kind, text, again }| junit::Failure { kind, text, again }),
+    }))
 }
 
 /// [`junit`], with what was checked, skipped and lost as the output of a suite without tests.
@@ -200,20 +183,6 @@ fn told(cases: &[Case], rows: &[(&str, u64, u64)]) -> String {
         let _ = writeln!(out, "<tr><td>{group}</td><td>{runs}</td><td>{failed}</td></tr>");
     }
     out + "</table>\n"
-}
-
-/// A text in XML, in HTML and in Markdown's HTML, where an empty line would end it.
-fn markup(text: &str) -> String {
-    let escape = |c: char| match c {
-        '<' => "&lt;".into(),
-        '>' => "&gt;".into(),
-        '&' => "&amp;".into(),
-        '"' => "&quot;".into(),
-        // XML 1.0 has no way to write these two.
-        '\u{fffe}' | '\u{ffff}' => c.escape_default().to_string(),
-        c => c.to_string(),
-    };
-    visible(text).replace("\n\n", "\n \n").chars().map(escape).collect()
 }
 
 #[cfg(test)]

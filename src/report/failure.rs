@@ -25,10 +25,17 @@ pub fn files(name: &str, plan: &Scenario, outcome: &Outcome, program: &str) -> V
         *named = inside;
     }
     files.push((format!("{name}.yaml"), storm::text(&spec)));
-    files.push(("outcome.json".into(), serde_json::to_string_pretty(outcome).unwrap_or_default()));
-    files.push(("report.txt".into(), report(outcome, program, Paint::PLAIN)));
-    files.push(("README.md".into(), readme(name, outcome, program)));
+    files.extend(reports(name, outcome, program));
     files
+}
+
+/// The files that describe a run of the folder's plan `name`.
+pub(crate) fn reports(name: &str, outcome: &Outcome, program: &str) -> [File; 3] {
+    [
+        ("outcome.json".into(), serde_json::to_string_pretty(outcome).unwrap_or_default()),
+        ("report.txt".into(), report(outcome, program, Paint::PLAIN)),
+        ("README.md".into(), readme(name, outcome, program)),
+    ]
 }
 
 /// A path that stays below the folder.

@@ -48,5 +48,6 @@ fn no_read_goes_back() {
 
 #[test]
 fn without_its_second_step_a_read_goes_back() {
+    // Prints the shrunk plan, and leaves it with its timeline in target/stormglass.
     tokio::seeds(0..200).catch(|sim| storm(sim, false));
 }

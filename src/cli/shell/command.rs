@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use super::session::Session;
 use crate::base::Seed;
-use crate::cli::children::Trial;
 use crate::cli::progress::Lines;
 use crate::cli::run::{available, guarded, trace_file};
 use crate::cli::{BAD_INPUT, os, scenario};
 use crate::report::run as report;
+use crate::search::children::Trial;
 use crate::sim::progress::{Progress, Silent};
 use crate::sim::{self, Options, storm};
 use crate::world::engine::EngineKind;

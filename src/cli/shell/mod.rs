@@ -10,16 +10,14 @@ mod history;
 
 mod line;
 
-mod saved;
-
 mod typist;
 
 mod session;
 
 mod command;
 
+pub use crate::search::moved::moved;
 pub use command::{Args, run};
 pub use complete::complete;
 pub use history::{History, SaveError};
 pub use line::{HELP, Line};
-pub use saved::moved;

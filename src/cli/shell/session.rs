@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::line::WATCHED;
-use super::saved::moved;
 use super::typist::Typist;
 use super::{HELP, History, Line, complete};
 use crate::base::SimTime;
 use crate::cli::os;
 use crate::cli::progress::stamp;
+use crate::search::moved::moved;
 use crate::sim::prompt::{Answer, Ask, Prompt};
 use crate::sim::scenario::{Scenario, Span, Spec, Step, check, load};
 

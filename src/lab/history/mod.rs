@@ -24,8 +24,9 @@ use std::sync::{Arc, Mutex};
 
 pub use models::{Change, Map, Queue, Register, Turn, Value};
 
-use crate::base::{SimTime, lock};
-use crate::rt::backend::world_now;
+use crate::base::{HostId, SimTime, lock};
+use crate::markers::{self, Shown};
+use crate::rt::backend::{with_engine, world_now};
 
 /// What a service promises, as code without faults, clients or time.
 pub trait Model: Clone + Ord {
@@ -67,6 +68,8 @@ pub struct History<C, A>(Arc<Mutex<Notes<C, A>>>);
 #[derive(Debug)]
 struct Notes<C, A> {
     operations: Vec<Operation<C, A>>,
+    /// For each operation: the caller's host, and when the answer came.
+    places: Vec<(Option<HostId>, SimTime)>,
     moments: u64,
 }
 
@@ -79,7 +82,7 @@ impl<C, A> Notes<C, A> {
 
 impl<C, A> Default for History<C, A> {
     fn default() -> Self {
-        Self(Arc::new(Mutex::new(Notes { operations: Vec::new(), moments: 0 })))
+        Self(Arc::new(Mutex::new(Notes { operations: Vec::new(), places: Vec::new(), moments: 0 })))
     }
 }
 
@@ -101,6 +104,7 @@ impl<C, A> Open<C, A> {
     pub fn returned(self, answer: A) {
         let mut notes = lock(&self.history.0);
         let moment = notes.moment();
+        notes.places[self.index].1 = world_now();
         let operation = &mut notes.operations[self.index];
         (operation.answer, operation.returned) = (Some(answer), moment);
     }
@@ -113,6 +117,7 @@ impl<C: Clone, A: Clone> History<C, A> {
         let mut notes = lock(&self.0);
         let called = notes.moment();
         notes.operations.push(Operation { client, call, answer: None, called, returned: u64::MAX, at: world_now() });
+        notes.places.push((with_engine(|engine| engine.host()).flatten(), SimTime::NEVER));
         Open { history: self.clone(), index: notes.operations.len() - 1 }
     }
 
@@ -126,7 +131,34 @@ impl<C: Clone, A: Clone> History<C, A> {
     /// # Errors
     /// There is none: the calls of one key that contradict each other. Or the search was given up.
     pub fn check<M: Model<Call = C, Answer = A>>(&self, model: &M) -> Result<(), NoOrder<C, A>> {
-        search::check(&self.operations(), model)
+        let result = search::check(&self.operations(), model);
+        self.report::<M>(result.as_ref().err());
+        result
+    }
+
+    /// Gives the simulation's report the operations, and those that contradict each other.
+    fn report<M: Model<Call = C, Answer = A>>(&self, wrong: Option<&NoOrder<C, A>>) {
+        let own = lock(&self.0);
+        let all = || own.operations.iter().zip(&own.places);
+        let stuck = |operation: &Operation<C, A>| {
+            wrong.is_some_and(|wrong| wrong.stuck.iter().any(|one| one.called == operation.called))
+        };
+        let last = wrong.and_then(|wrong| wrong.order.last()).map(|operation| operation.called);
+        markers::with(|notes| {
+            notes.contradiction =
+                all().filter(|(operation, _)| stuck(operation)).map(|(_, (_, answered))| *answered).min();
+            let Some(shown) = &mut notes.operations else { return };
+            shown.extend(all().map(|(operation, (host, answered))| {
+                let (call, answer) = debug::<M>(operation);
+                Shown {
+                    host: *host,
+                    client: operation.client,
+                    call: (operation.at, call),
+                    answer: answer.map(|answer| (*answered, answer)),
+                    evidence: stuck(operation) || last == Some(operation.called),
+                }
+            }));
+        });
     }
 
     /// As Jepsen writes histories, a line for each call and each answer, for Knossos, Elle, Porcupine and others. `words` gives
@@ -147,6 +179,10 @@ impl<C: Clone, A: Clone> History<C, A> {
         }
         text
     }
+}
+
+fn debug<M: Model>(operation: &Operation<M::Call, M::Answer>) -> (String, Option<String>) {
+    (format!("{:?}", operation.call), operation.answer.as_ref().map(|answer| format!("{answer:?}")))
 }
 
 /// Why no order was found.

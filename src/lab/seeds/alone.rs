@@ -1,78 +1,172 @@
-//! One seed, in this process: a thread for its world, the log of its programs, and what is answered to whoever asked.
+//! One run in this process: its thread, its log, its report, and the answer to the parent process.
 
-use std::any::type_name_of_val;
-use std::panic::resume_unwind;
+use std::any::{Any, type_name_of_val};
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::Path;
 use std::thread::{Builder, scope};
 use std::time::Duration;
 
-use super::child::{self, ANSWER, TRACE};
-use crate::base::{Seed, visible_line};
+use serde::{Deserialize, Serialize};
+
+use super::env::{self, ANSWER, REPORT, TRACE};
+use crate::base::{Seed, SimTime, visible_line};
+use crate::harness::fault::Step;
+use crate::harness::report::page::{Summary, Violation, page};
+use crate::harness::report::timeline::Timeline;
+use crate::harness::search::files;
+use crate::markers;
 use crate::rt::interpose;
 use crate::rt::log::{Targets, WorldLog};
-use crate::sim::tell::{answer, fail, say};
+use crate::sim::tell::{answer, fail, mistake, say};
 use crate::sim::{Ending, Sim, TEST};
+use crate::trace::written::Both;
 use crate::trace::{Event, Kind, Recorder};
 use crate::world::engine::{EngineKind, Plan};
 
 /// Futures of whole services are deep.
 const STACK: usize = 64 << 20;
 
-/// Runs the test with one seed.
-pub(super) fn run<E: Ending>(seed: u64, patience: Duration, test: &(impl Fn(&Sim) -> E + Sync)) {
-    let asked = child::variable(ANSWER).is_some();
-    if asked {
-        child::end_after(patience);
+/// What to run.
+pub(super) struct Request {
+    pub test: String,
+    pub seed: u64,
+    /// In place of the seed's storms.
+    pub steps: Option<Vec<Step>>,
+    /// The command that does the same.
+    pub command: String,
+}
+
+/// What a child process tells its parent.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Answer {
+    pub trace_hash: String,
+    /// For each kind of the test's own faults: how often it was injected, and how often it had an effect.
+    pub acted: BTreeMap<String, (u64, u64)>,
+    pub reached: BTreeMap<String, u64>,
+    /// The steps of its storms, and their times.
+    pub steps: Vec<Step>,
+    pub times: Vec<Duration>,
+    /// When it failed, and the message.
+    pub failure: Option<(SimTime, String)>,
+}
+
+type Panic = Box<dyn Any + Send>;
+
+pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl Fn(&Sim) -> E + Sync)) {
+    let is_child = env::text(ANSWER).is_some();
+    if is_child {
+        env::exit_after(timeout * 2);
     }
-    // A thread of its own: whatever is random by thread begins here, and follows from the seed.
-    let name = child::thread_name().unwrap_or_default();
-    let run = || simulate(seed, test);
-    let ended = scope(|scope| match Builder::new().name(name).stack_size(STACK).spawn_scoped(scope, run) {
+    // A new thread: its hash keys and other thread-local randomness follow from the seed.
+    let thread = Builder::new().name(env::thread_name().unwrap_or_default()).stack_size(STACK);
+    let ended = scope(|scope| match thread.spawn_scoped(scope, || simulate(request, test)) {
         Ok(thread) => thread.join(),
-        Err(error) => fail(&format!("no thread for the simulation: {error}")),
+        Err(error) => fail(&format!("cannot start the simulation's thread: {error}")),
     });
-    match ended {
-        Ok(of) if asked => answer(&format!("{ANSWER} {of}")),
-        Ok(_) => {}
-        Err(panic) => resume_unwind(panic),
+    let (result, panic) = ended.unwrap_or_else(|panic| resume_unwind(panic));
+    if is_child {
+        answer(&format!("{ANSWER} {}", serde_json::json!(result)));
+    }
+    if let Some(panic) = panic {
+        resume_unwind(panic);
     }
 }
 
-#[expect(clippy::disallowed_types, reason = "whose chance is to be the world's")]
-fn simulate<E: Ending>(seed: u64, test: impl Fn(&Sim) -> E) -> String {
-    interpose::begin(Seed(seed));
-    let trace = Recorder::new(child::variable(TRACE).map(|path| child::file(&path)));
-    let sim = match Sim::new(EngineKind::Glass, Plan { seed: Seed(seed), trace, ..Plan::default() }) {
+#[expect(clippy::disallowed_types, reason = "its keys are to come from the seed")]
+fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, Option<Panic>) {
+    let (seed, report) = (Seed(request.seed), env::text(REPORT));
+    interpose::begin(seed);
+    let timeline = Timeline::default();
+    let trace: Option<Box<dyn Write>> = match (env::text(TRACE).map(|path| env::create(&path)), report.is_some()) {
+        (Some(file), true) => Some(Box::new(Both(file, timeline.trace()))),
+        (None, true) => Some(timeline.trace()),
+        (file, false) => file,
+    };
+    let mut sim = match Sim::new(EngineKind::Glass, Plan { seed, trace: Recorder::new(trace), ..Plan::default() }) {
         Ok(sim) => sim,
         Err(error) => fail(&error.to_string()),
     };
+    sim.timeline = timeline;
+    sim.storms.borrow_mut().replay.clone_from(&request.steps);
+    markers::with(|notes| notes.operations = report.is_some().then(Vec::new));
     let _log = WorldLog::hear(heard(type_name_of_val(&test)));
     show(&sim);
-    // The first hash map of a thread asks for chance: here the world answers.
+    // The first hash map of a thread asks for random keys: here the world answers.
     sim.run(async { std::hint::black_box(std::hash::RandomState::new()) });
-    if let Some(error) = test(&sim).error() {
-        fail(&error);
+    let ended = catch_unwind(AssertUnwindSafe(|| {
+        if let Some(error) = test(&sim).error() {
+            fail(&error);
+        }
+        sim.finish()
+    }));
+    let (world, storms) = (&sim.lab().world, sim.storms.take());
+    let notes = markers::with(std::mem::take).unwrap_or_default();
+    let mut result = Answer {
+        trace_hash: world.digest().to_string(),
+        reached: notes.reached.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect(),
+        steps: storms.steps,
+        times: storms.times,
+        ..Answer::default()
+    };
+    match &ended {
+        Ok(acted) => result.acted = acted.iter().map(|(kind, counts)| ((*kind).to_owned(), *counts)).collect(),
+        Err(panic) => {
+            let at = sim.failed_at.get().or(notes.contradiction).unwrap_or(sim.lab().now());
+            result.failure = Some((at, message(&**panic)));
+        }
     }
-    let acted = sim.finish();
-    let world = &sim.lab().world;
-    let digest = world.digest();
     if let Err(error) = world.finish_trace() {
-        fail(&format!("the trace could not be written: {error}"));
+        mistake(&format!("cannot write the trace: {error}"));
     }
-    let acted = acted.iter().map(|(kind, (came, effects))| format!(" {kind}={came}/{effects}"));
-    format!("{digest}{}", acted.collect::<String>())
+    if let Some(path) = report {
+        write_report(&path, &sim, request, &result, notes.operations.unwrap_or_default());
+    }
+    (result, ended.err())
 }
 
-/// Which logs of programs are heard: warnings, and more of the package that is tested and of the test, whose type `of` names.
+fn message(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().map(ToString::to_string);
+    text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a message".into())
+}
+
+fn write_report(path: &str, sim: &Sim, request: &Request, result: &Answer, operations: Vec<markers::Shown>) {
+    let mut evidence = Vec::new();
+    for (number, operation) in operations.into_iter().enumerate() {
+        let lane = operation.host.map_or_else(|| TEST.into(), |host| sim.lab().world.host_name(host));
+        let asker = format!("client {} operation {number}", operation.client);
+        evidence.extend(operation.evidence.then(|| asker.clone()));
+        let answer = operation.answer.as_ref().map(|(at, answer)| (*at, answer.as_str()));
+        sim.timeline.operation(&lane, asker, (operation.call.0, &operation.call.1), answer);
+    }
+    let summary = Summary {
+        scenario: request.test.clone(),
+        seed: request.seed.to_string(),
+        verdict: if result.failure.is_some() { "failed" } else { "passed" }.into(),
+        as_declared: result.failure.is_none(),
+        trace: result.trace_hash.clone(),
+        again: request.command.clone(),
+        ended: sim.lab().now(),
+        violations: result.failure.iter().map(|(at, message)| Violation::new(Some(*at), "failure", message)).collect(),
+        evidence,
+    };
+    if let Err(error) = files::write(Path::new(path), &page(sim.timeline.clone(), &summary)) {
+        mistake(&format!("cannot write {path}: {error}"));
+    }
+}
+
+/// The log filter: warnings, and `info` of the package under test and of the test, whose type `of` names.
 fn heard(of: &str) -> Targets {
-    let package = child::variable("CARGO_PKG_NAME").map(|name| name.replace('-', "_"));
+    let package = env::text("CARGO_PKG_NAME").map(|name| name.replace('-', "_"));
     let own = package.as_deref().into_iter().chain(of.split("::").next());
     let own: String = own.map(|name| format!(",{name}=info")).collect();
-    let text = child::variable("STORMGLASS_LOG").unwrap_or_else(|| format!("warn{own}"));
+    let text = env::text("STORMGLASS_LOG").unwrap_or_else(|| format!("warn{own}"));
     let bad = |error| fail(&format!("STORMGLASS_LOG={text}: {error}; use a list such as info,my_crate=debug"));
     text.parse().unwrap_or_else(bad)
 }
 
-/// Shows the log as it comes.
+/// Prints the log as it comes.
 fn show(sim: &Sim) {
     let names = sim.names();
     let show = move |event: &Event| {

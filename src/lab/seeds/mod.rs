@@ -1,34 +1,33 @@
-//! A test over many seeds: each runs in a process of its own, on all cores, and the first that fails is told with the command that
-//! shows it again.
-//!
-//! `STORMGLASS_SEED=17 cargo test NAME` runs one seed, in the test's own process, with its whole log. `STORMGLASS_SEEDS=1000` or
-//! `=1000..2000` takes other seeds than the test says. `STORMGLASS_LOG=debug` hears more of the programs' logs; it is a list of
-//! targets and levels.
+//! A test over many seeds. Each runs in a child process, on all cores; a failure is shrunk and kept in a folder.
 
 mod alone;
-mod child;
+mod env;
+mod folder;
+mod plan;
+mod sweep;
+mod system;
 
 use std::any::type_name_of_val;
-use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::base::lock;
-use crate::sim::tell::{fail, say};
+use self::alone::Request;
+use self::plan::Plan;
+use self::sweep::Sweep;
+use crate::sim::tell::{fail, mistake, say};
 use crate::sim::{Ending, Sim};
-use child::Ended;
 
-/// One of so many seeds is run twice, the first among them.
-const TWICE: u64 = 50;
-
-/// Seeds for a test; see [`seeds`].
+/// The seeds and the settings of a test; see [`seeds`].
 #[derive(Debug, Clone)]
 #[must_use = "call `run`"]
 pub struct Seeds {
     range: Range<u64>,
-    patience: Duration,
+    timeout: Duration,
+    shrink: Duration,
+    hunt: Option<Duration>,
+    failures: Option<PathBuf>,
+    must_reach: Vec<&'static str>,
 }
 
 /// Runs a test with each of these seeds.
@@ -46,141 +45,141 @@ pub struct Seeds {
 /// });
 /// ```
 pub const fn seeds(range: Range<u64>) -> Seeds {
-    Seeds { range, patience: Duration::from_secs(120) }
+    let (timeout, shrink) = (Duration::from_secs(120), Duration::from_secs(60));
+    Seeds { range, timeout, shrink, hunt: None, failures: None, must_reach: Vec::new() }
 }
 
-/// Why a seed did not pass.
+/// Why a test did not pass.
 #[derive(Debug)]
 enum Failed {
-    /// The test found something.
+    /// A seed failed.
     Found(String),
-    /// The test could not be carried out, or proves nothing.
+    /// The test could not be carried out.
     Void(String),
+    /// All seeds passed, and that proves nothing.
+    Vacuous(String),
 }
 
 impl Failed {
     fn said(&self) -> &str {
         match self {
-            Self::Found(said) | Self::Void(said) => said,
+            Self::Found(said) | Self::Void(said) | Self::Vacuous(said) => said,
         }
     }
 }
 
-/// Of each kind of fault: how often it came, and how often it had an effect.
-type Acted = BTreeMap<String, (u64, u64)>;
-
 impl Seeds {
-    /// Real time after which one seed is killed and has failed; two minutes if not said.
-    pub const fn patience(mut self, time: Duration) -> Self {
-        self.patience = time;
+    /// The wall-clock time after which one run is killed and fails the test. The default is two minutes.
+    pub const fn timeout(mut self, time: Duration) -> Self {
+        self.timeout = time;
         self
     }
 
-    /// Runs the test. All of it happens in the closure: it is called once for each seed, in another process.
+    /// The older name of [`Self::timeout`].
+    #[doc(hidden)]
+    pub const fn patience(self, time: Duration) -> Self {
+        self.timeout(time)
+    }
+
+    /// The wall-clock time for shrinking and explaining each failure. The default is one minute.
+    pub const fn shrink_for(mut self, time: Duration) -> Self {
+        self.shrink = time;
+        self
+    }
+
+    /// Runs new seeds for this wall-clock time in place of the range, and goes on after a failure. `STORMGLASS_FOR` does the same.
+    pub const fn hunt_for(mut self, time: Duration) -> Self {
+        self.hunt = Some(time);
+        self
+    }
+
+    /// Failure folders go to `FOLDER/PACKAGE/TEST/`. The default is `target/stormglass`; `STORMGLASS_FAILURES` overrides both.
+    pub fn failures(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.failures = Some(folder.into());
+        self
+    }
+
+    /// Fails the test if no seed reaches this [`reachable!`](crate::reachable) or [`sometimes!`](crate::sometimes) marker.
+    pub fn must_reach(mut self, marker: &'static str) -> Self {
+        self.must_reach.push(marker);
+        self
+    }
+
+    /// Runs the test. Put all of it in the closure, which is called once for each seed, in another process.
     ///
     /// # Panics
-    /// If a seed fails: that is how a test does.
+    /// If a seed fails.
     pub fn run<E: Ending>(self, test: impl Fn(&Sim) -> E + Sync) {
-        if let Some(seed) = number("STORMGLASS_SEED") {
-            return alone::run(seed, self.patience, &test);
-        }
-        if let Err(failed) = self.every(&name(type_name_of_val(&test))).and_then(|acted| effective(&acted)) {
+        if let Some(Err(failed)) = self.carry_out(&test, false) {
             fail(failed.said());
         }
     }
 
-    /// Runs a test with a bug that was planted in it, which one of the seeds must find: a promise that cannot break proves nothing.
+    /// Runs a test of code with a planted bug, to show that the test can fail.
     ///
     /// # Panics
     /// If no seed fails.
     pub fn catch<E: Ending>(self, test: impl Fn(&Sim) -> E + Sync) {
-        if let Some(seed) = number("STORMGLASS_SEED") {
-            return alone::run(seed, self.patience, &test);
-        }
-        match self.every(&name(type_name_of_val(&test))) {
-            Err(Failed::Found(found)) => say(&found),
-            Err(Failed::Void(why)) => fail(&why),
-            Ok(_) => fail(&format!("none of the seeds {:?} finds the bug", self.chosen())),
+        match self.carry_out(&test, true) {
+            None => {}
+            Some(Err(Failed::Found(found))) => say(&found),
+            Some(Err(Failed::Void(why))) => fail(&why),
+            Some(_) => fail(&format!("none of the seeds {:?} finds the bug", chosen().unwrap_or(self.range))),
         }
     }
 
-    /// The seeds that the environment names, or else the test.
-    fn chosen(&self) -> Range<u64> {
-        chosen().unwrap_or_else(|| self.range.clone())
-    }
-
-    /// Runs all seeds, or until one fails.
-    fn every(&self, name: &str) -> Result<Acted, Failed> {
-        let range = self.chosen();
-        if range.is_empty() {
-            return Err(Failed::Void(format!("there is no seed in {range:?}")));
-        }
-        let next = AtomicU64::new(range.start);
-        let failed: Mutex<Option<(u64, Failed)>> = Mutex::new(None);
-        let acted = Mutex::new(Acted::new());
-        let work = || {
-            while lock(&failed).is_none() {
-                let seed = next.fetch_add(1, Ordering::Relaxed);
-                if seed >= range.end {
-                    return;
-                }
-                let twice = (seed - range.start).is_multiple_of(TWICE);
-                let ended = child::run(name, seed)
-                    .and_then(|ended| if twice { child::again(name, seed, ended) } else { Ok(ended) });
-                match ended {
-                    Ok(Ended { acted: these, .. }) => {
-                        let mut all = lock(&acted);
-                        for (kind, (came, effects)) in these {
-                            let of = all.entry(kind).or_default();
-                            *of = (of.0 + came, of.1 + effects);
-                        }
-                    }
-                    Err(what) => {
-                        let mut first = lock(&failed);
-                        if first.as_ref().is_none_or(|(known, _)| seed < *known) {
-                            *first = Some((seed, what));
-                        }
-                    }
-                }
+    /// The result of all seeds; none if the environment asked for a single run, which panics if it fails.
+    fn carry_out<E: Ending>(
+        &self,
+        test: &(impl Fn(&Sim) -> E + Sync),
+        expects_failure: bool,
+    ) -> Option<Result<(), Failed>> {
+        let name = name(type_name_of_val(test));
+        let request = if let Some(path) = env::text(env::PLAN) {
+            let plan = Plan::read(Path::new(&path)).unwrap_or_else(|why| mistake(&why));
+            if plan.test != name {
+                say(&format!("skipped: {path} is a plan of the test `{}`", plan.test));
+                return None;
             }
+            Request {
+                command: folder::replay(&name, Path::new(&path)),
+                test: name,
+                seed: plan.seed,
+                steps: Some(plan.steps),
+            }
+        } else if let Some(seed) = env::parsed(env::SEED) {
+            Request { command: command(&name, seed), test: name, seed, steps: None }
+        } else {
+            let known = sweep::markers();
+            if let Some(unknown) = self.must_reach.iter().find(|marker| !known.contains(*marker)) {
+                return Some(Err(Failed::Void(format!("the program has no marker \"{unknown}\"; it has {known:?}"))));
+            }
+            return Some(Sweep::new(self, &name, expects_failure).run());
         };
-        child::on_all_cores(&work);
-        let failed = lock(&failed).take();
-        failed.map_or_else(|| Ok(std::mem::take(&mut *lock(&acted))), |(_, what)| Err(what))
+        alone::run(&request, self.timeout, test);
+        None
     }
 }
 
-/// Whether each kind of fault did something.
-fn effective(acted: &Acted) -> Result<(), Failed> {
-    let idle = acted.iter().find(|(_, (_, effects))| *effects == 0);
-    let said = |(kind, (came, _)): (&String, &(u64, u64))| {
-        Err(Failed::Void(format!(
-            "`{kind}` came {came} times and never had an effect: the test proves nothing about it. Let it come while something \
-             happens there"
-        )))
-    };
-    idle.map_or(Ok(()), said)
+/// The command that runs one seed.
+fn command(test: &str, seed: u64) -> String {
+    format!("{}={seed} cargo test {test}", env::SEED)
 }
 
-/// The whole name of the test, as its harness knows it: that of the thread, or else what its closure belongs to.
+/// The test's full name: that of its thread, or else of the function around its closure.
 fn name(closure: &str) -> String {
-    let of_thread = child::thread_name().filter(|name| name != "main");
+    let of_thread = env::thread_name().filter(|name| name != "main");
     of_thread.unwrap_or_else(|| {
         let path = closure.split("::{{closure}}").next().unwrap_or(closure);
         path.split_once("::").map_or(path, |(_, inside)| inside).to_owned()
     })
 }
 
-fn number(variable: &str) -> Option<u64> {
-    let text = child::variable(variable)?;
-    Some(text.parse().unwrap_or_else(|_| fail(&format!("{variable}={text}: a number is wanted, such as 17"))))
-}
-
 /// The seeds that the environment names.
 fn chosen() -> Option<Range<u64>> {
-    let text = child::variable("STORMGLASS_SEEDS")?;
+    let text = env::text("STORMGLASS_SEEDS")?;
     let (from, to) = text.split_once("..").unwrap_or(("0", &text));
-    let bad = |_| fail(&format!("STORMGLASS_SEEDS={text}: seeds are wanted, such as 1000 or 1000..2000"));
+    let bad = |_| fail(&format!("STORMGLASS_SEEDS={text}: write a count or a range, such as 1000 or 1000..2000"));
     Some(from.parse().unwrap_or_else(bad)..to.parse().unwrap_or_else(bad))
 }
 
@@ -201,14 +200,5 @@ mod rules {
             scope.spawn(|| name("it::raft::it_works::{{closure}}::{{closure}}")).join().unwrap()
         });
         assert_eq!(other, "raft::it_works");
-    }
-
-    #[test]
-    fn a_fault_without_effect_is_told() {
-        let acted = |effects| Acted::from([("kill".into(), (3, 3)), ("partition".into(), (7, effects))]);
-        assert!(effective(&acted(1)).is_ok());
-        assert!(
-            effective(&acted(0)).unwrap_err().said().starts_with("`partition` came 7 times and never had an effect")
-        );
     }
 }

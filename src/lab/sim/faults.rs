@@ -2,15 +2,15 @@
 //! one that never had any, in all seeds of a test, proves nothing, and fails it.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use super::Sim;
 use crate::base::{HostId, ProcessId};
+use crate::harness::layers::Patch;
 use crate::rt::signal::listens;
 use crate::world::disk::{DiskFault, Odds, Pages};
-use crate::world::engine::{Clock, Latency, LinkCounters, LinkRule, Ratio};
+use crate::world::engine::{Clock, Latency, LinkCounters, Ratio};
 
 /// A fault that stands.
 pub struct Fault<'s> {
@@ -21,34 +21,13 @@ pub struct Fault<'s> {
 /// Directions between hosts.
 pub(super) type Links = Rc<RefCell<Vec<(HostId, HostId)>>>;
 
-/// What a fault makes of a link.
-#[derive(Debug, Clone, Copy)]
-enum Change {
-    Latency(Latency),
-    Loss(Ratio),
-}
-
-/// A link without faults, and the changes that stand, in their order.
-pub(super) struct Rules {
-    plain: LinkRule,
-    changes: BTreeMap<u64, Change>,
-}
-
-impl Rules {
-    fn now(&self) -> LinkRule {
-        self.changes.values().fold(self.plain, |rule, change| match *change {
-            Change::Latency(latency) => LinkRule { latency, ..rule },
-            Change::Loss(loss) => LinkRule { loss, ..rule },
-        })
-    }
-}
-
 /// How a fault ends; gives how often it acted.
 type End = Box<dyn FnOnce(&Sim) -> u64>;
 
 pub(super) struct Standing {
     kind: &'static str,
     said: String,
+    hosts: Vec<String>,
     /// Whether the test itself wanted it.
     wanted: bool,
     end: End,
@@ -68,19 +47,22 @@ impl Fault<'_> {
 }
 
 impl Sim {
-    fn fault(&self, kind: &'static str, of: &str, end: impl FnOnce(&Self) -> u64 + 'static) -> Fault<'_> {
-        let said = format!("{kind} {of}");
+    fn fault(&self, kind: &'static str, hosts: &[&str], end: impl FnOnce(&Self) -> u64 + 'static) -> Fault<'_> {
+        let said = format!("{kind} {}", hosts.join(" "));
+        let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
+        self.timeline.fault(self.lab.now(), &said, &hosts);
         self.tell("fault", said.clone());
         let id = self.number();
         self.standing
             .borrow_mut()
-            .insert(id, Standing { kind, said, wanted: !self.in_storm.get(), end: Box::new(end) });
+            .insert(id, Standing { kind, said, hosts, wanted: !self.in_storm.get(), end: Box::new(end) });
         Fault { sim: self, id }
     }
 
     fn end(&self, id: u64) {
         let standing = self.standing.borrow_mut().remove(&id);
-        if let Some(Standing { kind, said, wanted, end }) = standing {
+        if let Some(Standing { kind, said, hosts, wanted, end }) = standing {
+            self.timeline.fault_ends(self.lab.now(), &said, &hosts);
             self.tell("ends", said);
             let acted = end(self);
             if !wanted {
@@ -125,8 +107,8 @@ impl Sim {
     }
 
     fn keeps_down(&self, kind: &'static str, name: &str, hit: Vec<ProcessId>) -> Fault<'_> {
-        let name = name.to_owned();
-        self.fault(kind, &name.clone(), move |sim| {
+        let (hosts, name) = ([name], name.to_owned());
+        self.fault(kind, &hosts, move |sim| {
             let still = hit.iter().filter(|process| sim.lab.world.running(**process));
             still.for_each(|process| sim.lab.world.kill(*process));
             if !sim.stands("power_loss", &name) {
@@ -151,7 +133,7 @@ impl Sim {
     pub fn freeze(&self, name: &str) -> Fault<'_> {
         let frozen = self.all_running(name);
         frozen.iter().for_each(|process| self.lab.world.freeze(*process));
-        self.fault("freeze", name, move |sim| {
+        self.fault("freeze", &[name], move |sim| {
             let still = frozen.iter().filter(|process| sim.lab.world.running(**process));
             still.map(|process| sim.lab.world.thaw(*process) as u64).sum()
         })
@@ -159,7 +141,7 @@ impl Sim {
 
     /// Nothing passes between two hosts, and nobody is told.
     pub fn partition(&self, a: &str, b: &str) -> Fault<'_> {
-        self.cut("partition", &format!("{a} {b}"), Links::new(RefCell::new(self.both_ways(&[a], &[b]))))
+        self.cut("partition", &[a, b], Links::new(RefCell::new(self.both_ways(&[a], &[b]))))
     }
 
     /// Nothing passes between a host and all others, those that come later included.
@@ -168,13 +150,13 @@ impl Sim {
         let others: Vec<&str> = others.iter().map(String::as_str).collect();
         let links = Links::new(RefCell::new(self.both_ways(&[name], &others)));
         self.isolated.borrow_mut().push((self.with(name, |host| host.id), links.clone()));
-        self.cut("isolate", name, links)
+        self.cut("isolate", &[name], links)
     }
 
     /// Nothing passes from one host to another; the other way all does.
     pub fn partition_one_way(&self, from: &str, to: &str) -> Fault<'_> {
         let link = (self.with(from, |host| host.id), self.with(to, |host| host.id));
-        self.cut("partition_one_way", &format!("{from} {to}"), Links::new(RefCell::new(vec![link])))
+        self.cut("partition_one_way", &[from, to], Links::new(RefCell::new(vec![link])))
     }
 
     fn both_ways(&self, a: &[&str], b: &[&str]) -> Vec<(HostId, HostId)> {
@@ -182,10 +164,10 @@ impl Sim {
         a.iter().flat_map(|a| b.iter().flat_map(move |b| [(id(a), id(b)), (id(b), id(a))])).collect()
     }
 
-    fn cut(&self, kind: &'static str, of: &str, links: Links) -> Fault<'_> {
+    fn cut(&self, kind: &'static str, hosts: &[&str], links: Links) -> Fault<'_> {
         let before = self.counted(&links.borrow(), |counters| counters.blocked);
         links.borrow().iter().for_each(|(from, to)| self.lab.world.block(*from, *to));
-        self.fault(kind, of, move |sim| {
+        self.fault(kind, hosts, move |sim| {
             sim.isolated.borrow_mut().retain(|(_, others)| !Rc::ptr_eq(others, &links));
             let links = links.borrow();
             links.iter().for_each(|(from, to)| sim.lab.world.unblock(*from, *to));
@@ -199,43 +181,35 @@ impl Sim {
 
     /// Messages between two hosts take so long, each way.
     pub fn slow_link(&self, a: &str, b: &str, latency: Duration) -> Fault<'_> {
-        self.ruled("slow_link", a, b, Change::Latency(Latency::Const(latency)))
+        self.ruled("slow_link", a, b, Patch { latency: Some(Latency::Const(latency)), ..Patch::default() })
     }
 
     /// Of a hundred messages between two hosts so many are lost, and sent again.
     pub fn lossy_link(&self, a: &str, b: &str, percent: u32) -> Fault<'_> {
-        self.ruled("lossy_link", a, b, Change::Loss(Ratio { num: percent.min(100), den: 100 }))
+        self.ruled(
+            "lossy_link",
+            a,
+            b,
+            Patch { loss: Some(Ratio { num: percent.min(100), den: 100 }), ..Patch::default() },
+        )
     }
 
-    fn ruled(&self, kind: &'static str, a: &str, b: &str, change: Change) -> Fault<'_> {
+    pub(super) fn ruled(&self, kind: &'static str, a: &str, b: &str, patch: Patch) -> Fault<'_> {
         let links = self.both_ways(&[a], &[b]);
         let before = self.counted(&links, |counters| counters.ruled);
-        let id = self.number();
-        links.iter().for_each(|link| self.change_link(*link, id, Some(change)));
-        self.fault(kind, &format!("{a} {b}"), move |sim| {
-            links.iter().for_each(|link| sim.change_link(*link, id, None));
+        let id = self.number() as usize;
+        links.iter().for_each(|link| self.layers.borrow_mut().add(&self.lab, *link, id, patch));
+        self.fault(kind, &[a, b], move |sim| {
+            links.iter().for_each(|link| sim.layers.borrow_mut().remove(&sim.lab, *link, id));
             sim.counted(&links, |counters| counters.ruled) - before
         })
     }
 
-    /// Adds what a fault changes of a link, or takes it back; other faults' changes stay.
-    fn change_link(&self, link: (HostId, HostId), id: u64, change: Option<Change>) {
-        let world = &self.lab.world;
-        let mut all = self.rules.borrow_mut();
-        let plain = || world.link(link.0, link.1).unwrap_or_else(|| world.default_link());
-        let rules = all.entry(link).or_insert_with(|| Rules { plain: plain(), changes: BTreeMap::new() });
-        match change {
-            Some(change) => drop(rules.changes.insert(id, change)),
-            None => drop(rules.changes.remove(&id)),
-        }
-        world.set_link(link.0, link.1, Some(rules.now()));
-    }
-
     /// Resets all connections between two hosts, as a firewall that forgot them.
     pub fn reset_connections(&self, a: &str, b: &str) {
-        let (of, links) = (format!("{a} {b}"), self.both_ways(&[a], &[b]));
+        let links = self.both_ways(&[a], &[b]);
         let reset = self.lab.world.reset_connections(links[0].0, links[0].1);
-        self.fault("reset_connections", &of, move |_| reset).end();
+        self.fault("reset_connections", &[a, b], move |_| reset).end();
     }
 
     /// Breaks the disk of a host.
@@ -252,7 +226,7 @@ impl Sim {
         };
         match self.lab.disks.inject(self.with(name, |host| host.disk), fault) {
             Err(error) => super::mistake(&error.to_string()),
-            Ok(id) => self.fault(kind, name, move |sim| {
+            Ok(id) => self.fault(kind, &[name], move |sim| {
                 sim.lab.disks.clear(id);
                 sim.lab.disks.hits(id)
             }),
@@ -283,7 +257,7 @@ impl Sim {
             sim.lab.world.set_clock(id, Clock { offset_ns: clock.offset_ns.saturating_add(by), ..clock });
         };
         turn(self, by);
-        self.fault("wrong_clock", name, move |sim| {
+        self.fault("wrong_clock", &[name], move |sim| {
             turn(sim, by.saturating_neg());
             1
         })

@@ -22,6 +22,9 @@ pub use storm::Kind;
 use tell::{fail, mistake};
 
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
+use crate::harness::layers::Layers;
+use crate::harness::report::timeline::Timeline;
+use crate::markers;
 use crate::rt::backend::world_now;
 use crate::rt::signal::forget;
 use crate::trace::{Awaited, Kind as Event};
@@ -77,8 +80,11 @@ impl<T, E: Display> Ending for Result<T, E> {
     }
 }
 
-fn ended(error: &str) -> String {
-    format!("ended at {:.6} with an error: {error}", world_now())
+/// A panic, or a program that ended with an error: when, on which host, and the message.
+type Crash = (SimTime, String, String);
+
+fn ended(host: String, error: &str) -> Crash {
+    (world_now(), host, format!("ended at {:.6} with an error: {error}", world_now()))
 }
 
 type Program = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = ()>>>>;
@@ -121,10 +127,13 @@ pub struct Sim {
     in_storm: Cell<bool>,
     /// Hosts that are cut off from all others, also from those that come later.
     isolated: RefCell<Vec<(HostId, faults::Links)>>,
-    /// What links are without faults, and what faults make of them.
-    rules: RefCell<BTreeMap<(HostId, HostId), faults::Rules>>,
-    /// Programs that ended with an error: the host, and what it was.
-    errors: Rc<RefCell<Vec<(String, String)>>>,
+    layers: RefCell<Layers>,
+    pub(crate) storms: RefCell<storm::Storms>,
+    /// The faults, for the report.
+    pub(crate) timeline: Timeline,
+    /// When the failure that ends the test happened, if that is earlier than it was noticed.
+    pub(crate) failed_at: Cell<Option<SimTime>>,
+    errors: Rc<RefCell<Vec<Crash>>>,
     panics_seen: Cell<usize>,
     names: Rc<RefCell<Vec<String>>>,
 }
@@ -136,6 +145,7 @@ impl Sim {
     /// When this build does not have the engine.
     pub fn new(engine: EngineKind, plan: Plan) -> Result<Self, Unavailable> {
         forget();
+        markers::begin();
         let seed = plan.seed;
         let lab = Lab::of(seed, build(engine, plan)?);
         let mut distance = seed.stream("distance", 0);
@@ -154,7 +164,10 @@ impl Sim {
             acted: RefCell::default(),
             in_storm: Cell::default(),
             isolated: RefCell::default(),
-            rules: RefCell::default(),
+            layers: RefCell::default(),
+            storms: RefCell::default(),
+            timeline: Timeline::default(),
+            failed_at: Cell::default(),
             errors: Rc::default(),
             panics_seen: Cell::default(),
             names: Rc::default(),
@@ -198,7 +211,7 @@ impl Sim {
                 let (program, errors, name) = (program.clone(), errors.clone(), name.clone());
                 Box::pin(async move {
                     if let Some(error) = program().await.error() {
-                        errors.borrow_mut().push((name, ended(&error)));
+                        errors.borrow_mut().push(ended(name, &error));
                     }
                 })
             })
@@ -223,7 +236,7 @@ impl Sim {
         let (errors, host) = (self.errors.clone(), name.to_owned());
         let client = self.start_client(name, async move {
             if let Some(error) = future.await.error() {
-                errors.borrow_mut().push((host, ended(&error)));
+                errors.borrow_mut().push(ended(host, &error));
             }
         });
         self.clients.borrow_mut().insert(client.process);
@@ -401,18 +414,27 @@ impl Sim {
         self.lab.world.pending().iter().take(20).map(|task| format!("\n  {task}")).collect()
     }
 
+    /// Fails the test if an [`crate::always`] did not hold.
+    fn check_assertions(&self) {
+        if let Some((at, host, message)) = markers::with(|notes| notes.violated.drain(..).next()).flatten() {
+            self.failed_at.set(Some(at));
+            fail(&format!("`{}` {message}", host.map_or_else(|| TEST.into(), |host| self.lab.world.host_name(host))));
+        }
+    }
+
     /// Whether all is well on the hosts.
     fn look_after(&self) {
         let world = &self.lab.world;
         let panics = world.panics();
         let said = |panic: &crate::world::engine::Panic| {
-            (panic.host.clone(), format!("panicked at {:.6}: {}", panic.at, panic.message))
+            (panic.at, panic.host.clone(), format!("panicked at {:.6}: {}", panic.at, panic.message))
         };
-        let mut bad: Vec<(String, String)> =
-            panics[self.panics_seen.replace(panics.len())..].iter().map(said).collect();
+        let mut bad: Vec<Crash> = panics[self.panics_seen.replace(panics.len())..].iter().map(said).collect();
         bad.append(&mut self.errors.borrow_mut());
-        for (name, what) in bad {
+        self.check_assertions();
+        for (at, name, what) in bad {
             if !self.with(&name, |host| host.may_crash) {
+                self.failed_at.set(Some(at));
                 fail(&format!("`{name}` {what}"));
             }
             if self.running(&name).is_none() {
@@ -429,6 +451,7 @@ impl Sim {
             let name = self.lab.world.host_name(self.lab.world.host_of(process));
             self.go(until, Some((&name, process)));
         }
+        self.check_assertions();
         self.heal();
         self.acted.take()
     }

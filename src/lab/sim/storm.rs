@@ -1,10 +1,15 @@
-//! Storms: faults that the seed chooses, at times that it chooses.
+//! A test's storms: the harness's generator draws them as a plan, or a plan file gives them.
 
 use std::time::Duration;
 
 use super::tell::mistake;
 use super::{Sim, TEST};
-use crate::base::Stream;
+use crate::base::Seed;
+use crate::harness::fault::Step;
+use crate::harness::layers::Patch;
+use crate::harness::link::{self, Direction, Latency};
+use crate::harness::storm::{Generator, with_waits};
+use crate::harness::value::{Odds, Span};
 
 /// A kind of fault that storms know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,66 +43,145 @@ impl Kind {
     ];
 }
 
-const MS: Duration = Duration::from_millis(1);
+/// How a kind is drawn: from a host with a program, any other host, a number from 1 to 100 and a duration.
+type Draw = fn(String, String, u64, Span) -> Step;
+
+/// Each kind with its name for the generator.
+const KINDS: [(Kind, &str, Draw); 10] = [
+    (Kind::Kill, "kill", |target, _, _, restart_after| Step::Kill { target, restart_after }),
+    (Kind::PowerLoss, "power_loss", |target, _, _, restart_after| Step::PowerLoss { target, restart_after }),
+    (Kind::Freeze, "freeze", |target, _, _, lasting| Step::Freeze { target, lasting }),
+    (Kind::Partition, "partition", |from, to, _, lasting| partition(from, Some(to), Direction::Both, lasting)),
+    (Kind::PartitionOneWay, "partition_one_way", |from, to, _, lasting| {
+        partition(from, Some(to), Direction::Out, lasting)
+    }),
+    (Kind::Isolate, "isolate", |from, _, _, lasting| partition(from, None, Direction::Both, lasting)),
+    (Kind::SlowLink, "slow_link", |from, to, strength, lasting| Step::Degrade {
+        from,
+        to,
+        latency: Some(Latency::Const(Span::millis(strength * 5))),
+        loss: None,
+        lasting,
+    }),
+    (Kind::LossyLink, "lossy_link", |from, to, strength, lasting| Step::Degrade {
+        from,
+        to,
+        latency: None,
+        loss: Some(Odds { num: strength.div_ceil(2), den: 100 }),
+        lasting,
+    }),
+    (Kind::ResetConnections, "reset_connections", |from, to, _, _| Step::ResetConnections { from, to }),
+    (Kind::DiskStall, "disk_stall", |target, _, _, lasting| Step::DiskStall { target, lasting }),
+];
+
+const fn partition(from: String, to: Option<String>, direction: Direction, lasting: Span) -> Step {
+    Step::Partition { from, to, direction, lasting }
+}
+
+/// The generator's times are made for a storm of so many seconds, and scaled from there.
+const NOMINAL: u32 = 120;
+/// Small services recover faster than the cache, so their storms are denser.
+const DENSITY: u32 = 5;
+
+/// The storms of a test.
+#[derive(Default)]
+pub(crate) struct Storms {
+    /// The plan to follow in place of the seed's storms.
+    pub replay: Option<Vec<Step>>,
+    /// The steps of the storms so far.
+    pub steps: Vec<Step>,
+    /// When each of those steps comes.
+    pub times: Vec<Duration>,
+    count: u64,
+}
 
 impl Sim {
-    /// Faults of all kinds, on all hosts that run a program, for so long: the last of them has ended then. Time passes while the test lets it.
+    /// Starts a storm of all kinds of faults on the hosts that run a program. Its last fault has ended after `lasts`. Time passes only
+    /// while the test lets it.
     pub fn storm(&self, lasts: Duration) {
         self.storm_of(&Kind::ALL, lasts);
     }
 
-    /// A storm of these faults only. Each seed leaves some of them out, for what is rare shows where other things are not.
+    /// A storm of these kinds only. Each seed uses a random subset of them.
     pub fn storm_of(&self, kinds: &[Kind], lasts: Duration) {
-        let mut chance = self.chance("storm");
-        let programs = |(name, host): (&String, &super::Host)| host.program.is_some().then(|| name.clone());
-        let hosts: Vec<String> = self.hosts.borrow().iter().filter_map(programs).collect();
-        // Clients are cut off too, and live.
-        let peers: Vec<String> = self.hosts.borrow().keys().filter(|name| *name != TEST).cloned().collect();
+        let mut storms = self.storms.borrow_mut();
+        let drawn = self.draw(kinds, lasts, self.seed.fork("storm", storms.count));
+        let steps = match &storms.replay {
+            None => drawn,
+            Some(plan) => {
+                let mut each = plan.split(|step| *step == Step::NextStorm {});
+                each.nth(storms.count as usize).unwrap_or_default().to_vec()
+            }
+        };
+        let (first, mut at) = (storms.count == 0, Duration::ZERO);
+        storms.count += 1;
+        for step in (!first).then_some(Step::NextStorm {}).into_iter().chain(steps) {
+            storms.times.push(self.now() + at);
+            storms.steps.push(step.clone());
+            match step {
+                Step::Wait(span) => at += span.0,
+                fault => self.after(at, move |sim| {
+                    sim.in_storm.set(true);
+                    sim.inject(fault);
+                    sim.in_storm.set(false);
+                }),
+            }
+        }
+    }
+
+    fn draw(&self, kinds: &[Kind], lasting: Duration, seed: Seed) -> Vec<Step> {
+        let all = self.hosts.borrow();
+        let hosts: Vec<&String> = all.iter().filter(|(_, host)| host.program.is_some()).map(|(name, _)| name).collect();
         if hosts.is_empty() {
             mistake("a storm needs hosts: call `host` before it");
         }
-        let mut on: Vec<Kind> = kinds.iter().copied().filter(|_| chance.ratio(1, 2)).collect();
-        if on.is_empty() {
-            on.extend(one(&mut chance, kinds));
+        let kinds: Vec<&str> =
+            KINDS.iter().filter(|(kind, ..)| kinds.contains(kind)).map(|(_, name, _)| *name).collect();
+        let generator =
+            Generator { seed, lasting, kinds: &kinds, second: lasting / NOMINAL, density: DENSITY, stretch: 1 };
+        let faults = generator.faults(|name, rng, span| {
+            let host = *rng.pick(&hosts)?;
+            // Clients are cut off too, but not stopped.
+            let peers: Vec<&String> = all.keys().filter(|peer| *peer != host && *peer != TEST).collect();
+            let peer = rng.pick(&peers).map_or(TEST, |peer| peer);
+            let (.., draw) = KINDS.iter().find(|(_, known, _)| *known == name)?;
+            Some(draw(host.clone(), peer.to_owned(), rng.range(1..=100), span))
+        });
+        let calms = generator.calms();
+        let mut timed: Vec<(Duration, Step)> = faults.into_iter().map(|drawn| (drawn.at, drawn.fault)).collect();
+        timed.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
+        timed.sort_by_key(|(at, _)| *at);
+        for (at, step) in &mut timed {
+            let left = Span::millis(lasting.saturating_sub(*at).as_millis() as u64);
+            step.lasting_mut().into_iter().for_each(|span| *span = left.min(*span));
         }
-        // Some storms are dense, others have quiet hours.
-        let pause = chance.duration(lasts / 200, lasts / 8);
-        let mut at = chance.duration(Duration::ZERO, pause);
-        while at < lasts {
-            let kind = one(&mut chance, &on);
-            let (a, b) = (one(&mut chance, &hosts), one(&mut chance, &peers));
-            let long = chance.duration(MS, pause.max(2 * MS)).min(lasts - at);
-            let strength = chance.range(1..=100);
-            if let (Some(kind), Some(a), Some(b)) = (kind, a, b) {
-                self.after(at, move |sim| {
-                    sim.in_storm.set(true);
-                    sim.strike(kind, (&a, &b), long, strength);
-                    sim.in_storm.set(false);
-                });
+        with_waits(timed, Duration::ZERO, Step::Wait)
+    }
+
+    fn inject(&self, step: Step) {
+        // A storm leaves a host alone that is down already.
+        let up = |host: &str| self.running(host).is_some();
+        let (fault, lasting) = match step {
+            Step::Kill { target, restart_after } if up(&target) => (self.kill(&target), restart_after),
+            Step::PowerLoss { target, restart_after } if up(&target) => (self.power_loss(&target), restart_after),
+            Step::Freeze { target, lasting } if up(&target) => (self.freeze(&target), lasting),
+            Step::DiskStall { target, lasting } => (self.disk_stall(&target), lasting),
+            Step::Partition { from, to, direction, lasting } => match (to, direction) {
+                (None, Direction::Both) => (self.isolate(&from), lasting),
+                (None, _) => mistake("a one-way partition needs `to`"),
+                (Some(to), Direction::Both) => (self.partition(&from, &to), lasting),
+                (Some(to), Direction::Out) => (self.partition_one_way(&from, &to), lasting),
+                (Some(to), Direction::In) => (self.partition_one_way(&to, &from), lasting),
+            },
+            Step::Degrade { from, to, latency, loss, lasting } => {
+                let patch = Patch { latency: latency.map(link::latency), loss: loss.map(link::ratio), burst: None };
+                (self.ruled("degrade", &from, &to, patch), lasting)
             }
-            at += chance.duration(MS, 2 * pause);
-        }
+            Step::ResetConnections { from, to } => return self.reset_connections(&from, &to),
+            Step::Kill { .. } | Step::PowerLoss { .. } | Step::Freeze { .. } | Step::Wait(_) | Step::NextStorm {} => {
+                return;
+            }
+        };
+        fault.lasts(lasting.0);
     }
-
-    fn strike(&self, kind: Kind, (a, b): (&str, &str), long: Duration, strength: u64) {
-        let alone = a == b;
-        match kind {
-            // A host that is down already is left alone.
-            Kind::Kill if self.running(a).is_some() => self.kill(a).lasts(long),
-            Kind::PowerLoss if self.running(a).is_some() => self.power_loss(a).lasts(long),
-            Kind::Freeze if self.running(a).is_some() => self.freeze(a).lasts(long),
-            Kind::DiskStall => self.disk_stall(a).lasts(long),
-            Kind::Isolate => self.isolate(a).lasts(long),
-            Kind::Partition if !alone => self.partition(a, b).lasts(long),
-            Kind::PartitionOneWay if !alone => self.partition_one_way(a, b).lasts(long),
-            Kind::SlowLink if !alone => self.slow_link(a, b, MS * strength as u32 * 5).lasts(long),
-            Kind::LossyLink if !alone => self.lossy_link(a, b, strength as u32 / 2).lasts(long),
-            Kind::ResetConnections if !alone => self.reset_connections(a, b),
-            _ => {}
-        }
-    }
-}
-
-fn one<T: Clone>(chance: &mut Stream, of: &[T]) -> Option<T> {
-    of.get(chance.below(of.len() as u64) as usize).cloned()
 }

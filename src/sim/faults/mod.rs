@@ -6,7 +6,6 @@ mod blocking;
 mod doors;
 mod images;
 pub mod kinds;
-mod links;
 mod needs;
 mod part;
 mod strike;
@@ -22,9 +21,9 @@ pub use strike::{Strike, Way};
 
 use self::doors::Doors;
 use self::images::VolumeImages;
-use self::links::Layers;
 use self::part::{Active, EndedBy, Part};
 use crate::base::{HostId, SimTime, Stream, always};
+use crate::harness::layers::Layers;
 use crate::oracle::fault_ledger::FaultLedger;
 use crate::oracle::{Damage, FaultEffect};
 use crate::sim::cluster::{Cluster, Life};

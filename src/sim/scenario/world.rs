@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::target::Targets;
 use super::url_host;
 use super::value::{Odds, Span};
-use crate::base::{Secret, Stream};
+use crate::base::Secret;
+pub use crate::harness::link::{Burst, Exponential, Latency, Lognormal, Pareto, SpanRange};
 use crate::kube::quantity::Quantity;
 use crate::stack::ufs::bucket::Scheme;
 use crate::stack::ufs::hdfs::HdfsUrl;
@@ -110,85 +111,6 @@ pub struct UfsFile {
     pub path: String,
     /// Length.
     pub size: Quantity,
-}
-
-/// One-way delay of a link, drawn for each segment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Latency {
-    /// Always the same.
-    Const(Span),
-    /// Any in the range with equal chance.
-    Uniform(SpanRange),
-    /// Exponential above a minimum.
-    Exponential(Exponential),
-    /// Log-normal: most near the median, few far above it.
-    Lognormal(Lognormal),
-    /// Pareto: a long tail.
-    Pareto(Pareto),
-}
-
-/// A closed range of durations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct SpanRange {
-    /// Shortest.
-    pub min: Span,
-    /// Longest; not below `min`.
-    pub max: Span,
-}
-
-impl SpanRange {
-    /// One of them.
-    pub fn draw(self, stream: &mut Stream) -> std::time::Duration {
-        stream.duration(self.min.0, self.max.0)
-    }
-}
-
-/// An exponential delay: `min`, and on top `mean` on average, cut at `max`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Exponential {
-    /// Shortest.
-    pub min: Span,
-    /// Average of what comes on top.
-    pub mean: Span,
-    /// Longest.
-    pub max: Span,
-}
-
-/// A log-normal delay: half are shorter than `median`; about one in six is longer than `median` times e to the sigma.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Lognormal {
-    /// Half are shorter.
-    pub median: Span,
-    /// Thousandths of sigma: 500 is a sigma of 0.5.
-    pub sigma_milli: u32,
-    /// Longest; not below `median`.
-    pub max: Span,
-}
-
-/// A Pareto delay: the chance to be longer than x is `(min / x)` to the power of the shape.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Pareto {
-    /// Shortest.
-    pub min: Span,
-    /// Thousandths of the shape: 1500 is a shape of 1.5. The smaller, the longer the tail.
-    pub shape_milli: u32,
-    /// Longest; not below `min`.
-    pub max: Span,
-}
-
-/// Losses in bursts: from the first one on, everything is lost until the burst ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Burst {
-    /// Chance of a segment to begin a burst.
-    pub enter: Odds,
-    /// Chance of a segment in a burst to be the last one lost.
-    pub exit: Odds,
 }
 
 /// Properties of the links between two groups. Later entries override earlier ones.

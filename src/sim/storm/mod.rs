@@ -17,7 +17,8 @@ mod timing;
 
 pub use scene::Scene;
 
-use crate::base::{Seed, Stream};
+use crate::base::Seed;
+use crate::harness::storm::rng as chance;
 use crate::sim::scenario::{ExpectedVerdict, Fault, Limits, LoadError, Scenario, Span, Spec, load, text};
 
 /// The faults that storms can bring, by their keys in scenario files.
@@ -34,11 +35,6 @@ pub fn can_bring(scenario: &Scenario, name: &str) -> bool {
 
 /// One storm in so many lasts so many times longer: some things are given up, or done by force, only after minutes.
 const LONG: (u64, u32) = (12, 5);
-
-/// Chance for one place of the plan.
-fn chance(seed: Seed, place: &str, entity: u64) -> Stream {
-    seed.fork("storm", 0).stream(place, entity)
-}
 
 /// The plain scenario that `seed` makes of a storm; of any other scenario none.
 ///

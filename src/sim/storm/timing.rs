@@ -1,4 +1,4 @@
-//! When faults strike: each kind comes by itself, at its own pace, and some times are quiet. Commands come likewise.
+//! The steps of a storm on the cache: the generator's faults, some of them tied to a trigger, and commands.
 
 use std::time::Duration;
 
@@ -6,24 +6,11 @@ use super::scene::Scene;
 use super::tolerated::Minority;
 use super::{chance, fencing, volumes};
 use crate::base::{Seed, Stream};
+use crate::harness::storm::{Drawn, Generator, arrivals, with_waits};
 use crate::sim::scenario::storm::Storm;
 use crate::sim::scenario::{Fault, Moment, Role, Run, Scenario, Span, Step, Targets};
 
-/// Mean time between two faults of one kind.
-const PACES: [u64; 4] = [5, 12, 30, 60];
-/// How many times slower whole storms are: in most of them a majority of masters must still be able to work now and then.
-const SLOWER: [u32; 4] = [1, 2, 4, 8];
-/// Quiet times of a storm, at most.
-const CALMS: u64 = 2;
-/// A fault lasts between 2 to these powers of milliseconds: from 32 ms to a minute, short as often as long.
-const LASTS: (u64, u64) = (5, 15);
-/// The greatest power in a storm that is long itself: up to nine minutes.
-const LASTS_LONG: u64 = 18;
-
-/// After one fault in so many the power fails, within 2 to these powers of milliseconds.
-const SECOND: u64 = 10;
-const SECOND_AFTER: std::ops::RangeInclusive<u64> = 3..=13;
-const POWER_LOSS: &str = "power_loss";
+const SECOND: Duration = Duration::from_secs(1);
 
 /// One fault in so many strikes where it hurts.
 const AIMED: u64 = 3;
@@ -75,28 +62,24 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed) -> Vec<
         Some(minority) => minority.confine(fault, &scene),
         None => Some(fault),
     };
-    let slower = chance(seed, "slower", 0).pick(&SLOWER).copied().unwrap_or(1) * if long { super::LONG.1 } else { 1 };
-    for kind in super::names().filter(|kind| on(storm, kind, seed)) {
-        for (number, at) in (1..).zip(times(&mut chance(seed, kind, 0), slower, storm.lasting.0)) {
-            // Each fault has chance of its own: what one of them draws moves no other.
-            let mut own = chance(seed, kind, number);
-            let lasting = Span(lasts(&mut own, long));
-            let Some(fault) = Fault::draw(kind, &scene, &mut own, lasting).and_then(confine) else { continue };
-            told.push((at, aimed(fault, &scene, &mut chance(seed, &format!("moment {kind}"), number))));
-            let again = soon_after(storm, &scene, &mut chance(seed, &format!("soon after {kind}"), number));
-            told.extend(
-                again
-                    .and_then(|(wait, fault)| Some((at + wait, Step::Fault(confine(fault)?))))
-                    .filter(|(at, _)| *at < storm.lasting.0),
-            );
-        }
+    let kinds: Vec<&str> = super::names().filter(|kind| allowed(storm, kind)).collect();
+    let stretch = if long { super::LONG.1 } else { 1 };
+    let generator = Generator { seed, lasting: storm.lasting.0, kinds: &kinds, second: SECOND, density: 1, stretch };
+    for Drawn { at, fault, place } in
+        generator.faults(|kind, rng, lasting| confine(Fault::draw(kind, &scene, rng, lasting)?))
+    {
+        let step = match place {
+            Some((kind, number)) => aimed(fault, &scene, &mut chance(seed, &format!("moment {kind}"), number)),
+            None => Step::Fault(fault),
+        };
+        told.push((at, step));
     }
     if let Some((at, faults)) = fencing::draw(&scene, storm.lasting.0, &mut chance(seed, "fencing", 0)) {
         let faults = faults.into_iter().filter(|fault| allowed(storm, fault.name()) && minority.is_none());
         told.extend(faults.map(|fault| (at, Step::Fault(fault))));
     }
-    let calms = calms(storm, seed);
-    told.retain(|(at, _)| !calms.iter().any(|(from, until)| (*from..*until).contains(at)));
+    let calms = generator.calms();
+    told.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
     let mut struck: Vec<Duration> = told.iter().map(|(at, _)| *at).collect();
     struck.sort_unstable();
     let masters = scenario.runtime.flavor().master(&scenario.runtime.metadata().name);
@@ -109,7 +92,7 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed) -> Vec<
     let is_early = |(at, step): &(Duration, Step)| *at < EARLY && matches!(step, Step::Moment(_));
     let (early, told): (Vec<_>, Vec<_>) = told.into_iter().partition(is_early);
     let early = early.into_iter().map(|(_, step)| step);
-    early.chain(scenario.spec.steps.iter().cloned()).chain(in_turn(told, storm.lasting.0)).collect()
+    early.chain(scenario.spec.steps.iter().cloned()).chain(with_waits(told, storm.lasting.0, Step::Wait)).collect()
 }
 
 /// Commands at their times. People go on in quiet times too, and do something when something `struck`.
@@ -123,7 +106,7 @@ fn typed(storm: &Storm, struck: &[Duration], seed: Seed) -> Vec<(Duration, Step)
             continue;
         }
         let mut last = Duration::ZERO;
-        for (at, line) in times(&mut dice, 1, storm.lasting.0).into_iter().zip(lines.iter().cycle()) {
+        for (at, line) in arrivals(&mut dice, SECOND, storm.lasting.0).into_iter().zip(lines.iter().cycle()) {
             let before = struck.iter().rfind(|struck| **struck < at).filter(|_| dice.ratio(1, PROMPTED));
             let soon = before.map(|struck| *struck + Duration::from_millis(1 << dice.range(PROMPTED_AFTER)));
             last = soon.map_or(at, |soon| soon.min(at)).max(last);
@@ -131,26 +114,6 @@ fn typed(storm: &Storm, struck: &[Duration], seed: Seed) -> Vec<(Duration, Step)
         }
     }
     told
-}
-
-/// When something comes that has a pace of its own, `slower` times slower.
-fn times(dice: &mut Stream, slower: u32, end: Duration) -> Vec<Duration> {
-    let pace = Duration::from_secs(dice.pick(&PACES).copied().unwrap_or(PACES[0])) * slower;
-    let mut times = Vec::new();
-    let mut at = dice.duration(Duration::ZERO, pace * 2);
-    while at < end {
-        times.push(at);
-        at += dice.duration(Duration::from_millis(1), pace * 2);
-    }
-    times
-}
-
-/// Swarm testing (Groce et al. 2012): of all kinds a random part is on, for what is always there hides what comes of its
-/// absence. One is on in any case.
-fn on(storm: &Storm, name: &str, seed: Seed) -> bool {
-    let may: Vec<&str> = super::names().filter(|name| allowed(storm, name)).collect();
-    let surely = chance(seed, "surely", 0).pick(&may).copied();
-    allowed(storm, name) && (surely == Some(name) || chance(seed, &format!("swarm {name}"), 0).ratio(1, 3))
 }
 
 /// A fault at its time, or at a moment that comes after it: of whom it hits mostly, or anybody's.
@@ -174,52 +137,6 @@ fn moment(fault: &Fault, scene: &Scene, dice: &mut Stream) -> Option<(&'static s
     Some((*dice.pick(moments)?, on))
 }
 
-/// Now and then the power fails right after: whoever begins anew has taken over what may not be durable, and has told others of it.
-fn soon_after(storm: &Storm, scene: &Scene, dice: &mut Stream) -> Option<(Duration, Fault)> {
-    if !allowed(storm, POWER_LOSS) || !dice.ratio(1, SECOND) {
-        return None;
-    }
-    let wait = Duration::from_millis(1 << dice.range(SECOND_AFTER));
-    let dark = Span::millis(dice.range(50..=900));
-    Some((wait, Fault::draw(POWER_LOSS, scene, dice, dark)?))
-}
-
 fn allowed(storm: &Storm, name: &str) -> bool {
     storm.faults.is_empty() || storm.faults.iter().any(|wanted| wanted == name)
-}
-
-/// How long one fault lasts.
-fn lasts(dice: &mut Stream, long: bool) -> Duration {
-    let power = dice.range(LASTS.0..=if long { LASTS_LONG } else { LASTS.1 });
-    Duration::from_millis(dice.range(1 << power..=2 << power))
-}
-
-/// Times in which no fault begins.
-fn calms(storm: &Storm, seed: Seed) -> Vec<(Duration, Duration)> {
-    let mut dice = chance(seed, "calms", 0);
-    let count = dice.range(0..=CALMS);
-    let calm = |_| {
-        let from = dice.duration(Duration::ZERO, storm.lasting.0);
-        (from, from + dice.duration(Duration::ZERO, storm.lasting.0 / 3))
-    };
-    (0..count).map(calm).collect()
-}
-
-/// What happens at its times, one after the other.
-fn in_turn(told: Vec<(Duration, Step)>, end: Duration) -> Vec<Step> {
-    let (mut steps, mut now) = (Vec::new(), Duration::ZERO);
-    let mut wait = |steps: &mut Vec<Step>, until: Duration| {
-        // Whole milliseconds read better, and no two faults need less between them.
-        let gap = Duration::from_millis((until.saturating_sub(now)).as_millis() as u64);
-        if !gap.is_zero() {
-            steps.push(Step::Wait(Span(gap)));
-            now += gap;
-        }
-    };
-    for (at, step) in told {
-        wait(&mut steps, at);
-        steps.push(step);
-    }
-    wait(&mut steps, end);
-    steps
 }

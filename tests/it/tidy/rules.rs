@@ -11,7 +11,7 @@ const TOO_LONG: usize = 600;
 const MAIN: usize = 60;
 
 /// The layers with their ranks: a module imports from lower ranks only, so equals do not see each other.
-const LAYERS: [(&str, usize); 15] = [
+const LAYERS: [(&str, usize); 18] = [
     ("base", 0),
     ("trace", 1),
     ("rt", 2),
@@ -20,13 +20,16 @@ const LAYERS: [(&str, usize); 15] = [
     ("world", 3),
     ("names", 3),
     ("history", 3),
-    ("oracle", 4),
-    ("sim", 5),
-    ("seeds", 6),
-    ("hunt", 6),
-    ("report", 7),
-    ("cli", 8),
-    ("main", 9),
+    ("markers", 3),
+    ("harness", 4),
+    ("oracle", 5),
+    ("sim", 6),
+    ("seeds", 7),
+    ("hunt", 7),
+    ("report", 8),
+    ("search", 9),
+    ("cli", 10),
+    ("main", 11),
 ];
 
 /// The simulator's package; its folders are layers too.

@@ -1,11 +1,12 @@
 //! The whole way of a user's test: a small service, faults, seeds in processes of their own.
 
 mod ported;
+mod tools;
 
 use std::io;
 use std::time::Duration;
 
-use super::{Failed, Seeds, name, seeds};
+use super::{Failed, seeds};
 use crate::base::HostId;
 use crate::names::fs::{File, OpenOptions, read_to_string};
 use crate::names::io::{AsyncReadExt, AsyncWriteExt};
@@ -63,12 +64,7 @@ fn what_is_not_synced_is_lost_in_some_seed() {
 
 /// What a test says that fails on purpose.
 fn said(test: impl Fn(&Sim) + Sync) -> Option<String> {
-    let seeds: Seeds = seeds(3..9);
-    if super::number("STORMGLASS_SEED").is_some() {
-        seeds.run(test);
-        return None;
-    }
-    seeds.every(&name("")).err().map(|failed| failed.said().to_owned())
+    Some(seeds(3..9).carry_out(&test, false)?.unwrap_err().said().to_owned())
 }
 
 #[test]
@@ -82,7 +78,7 @@ fn a_failure_tells_seed_command_and_log() {
         return;
     };
     for part in [
-        "seed 3 fails",
+        " fails:",
         "starts db",
         "fault partition db db",
         "on purpose",
@@ -109,12 +105,10 @@ fn a_run_that_differs_is_found_with_its_first_difference() {
 
 #[test]
 fn a_planted_bug_is_no_excuse_for_a_mistake_in_the_test() {
-    if super::number("STORMGLASS_SEED").is_some() {
-        return seeds(0..1).run(|sim| sim.kill("bd").end());
-    }
-    let failed = seeds(0..1).every(&name("")).unwrap_err();
+    let Some(result) = seeds(0..1).carry_out(&|sim: &Sim| sim.kill("bd").end(), true) else { return };
+    let failed = result.unwrap_err();
     assert!(matches!(&failed, Failed::Void(said) if said.contains("there is no host `bd`")), "{failed:?}");
-    let none = seeds(5..5).every("").unwrap_err();
+    let none = seeds(5..5).carry_out(&|_: &Sim| {}, true).unwrap().unwrap_err();
     assert!(matches!(&none, Failed::Void(said) if said == "there is no seed in 5..5"), "{none:?}");
 }
 

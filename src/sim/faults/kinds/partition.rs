@@ -6,24 +6,12 @@ use serde::{Deserialize, Serialize};
 use super::everyone;
 use super::kind::{Draw, FaultKind, hits};
 use crate::base::Stream;
+pub use crate::harness::link::Direction;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::{Span, Targets};
 use crate::sim::storm::{Scene, scene};
 use crate::world::engine::Capability;
-
-/// Which way a partition cuts, seen from `from`.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Direction {
-    /// Nothing passes.
-    #[default]
-    Both,
-    /// What `to` sends does not arrive at `from`.
-    In,
-    /// What `from` sends does not arrive at `to`.
-    Out,
-}
 
 /// Two groups that cannot talk. Hosts in both groups still talk to themselves.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -1,10 +1,10 @@
-//! The command line's files that grow and stay: logs that are appended to, folders of failures.
-
-#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the command line is outside of the world")]
+//! Files of the search: logs that are appended to, and folders of failures.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+
+use crate::trace::{Digest, Rolling};
 
 /// Makes a folder and those above it.
 ///
@@ -44,13 +44,16 @@ pub fn alone(path: &Path) -> io::Result<Option<File>> {
     }
 }
 
-/// Hands over this very program piece by piece; nothing if it cannot be read.
-pub fn own_bytes(mut take: impl FnMut(&[u8])) {
-    let Ok(mut file) = std::env::current_exe().and_then(File::open) else { return };
-    let mut piece = vec![0; 1 << 20];
-    while let Ok(length @ 1..) = file.read(&mut piece) {
-        take(&piece[..length]);
+/// A hash of this program's binary, as far as it can be read, and of `more`.
+pub fn own_digest(more: &[Vec<u8>]) -> Digest {
+    let (mut rolling, mut piece) = (Rolling::default(), vec![0; 1 << 20]);
+    if let Ok(mut file) = std::env::current_exe().and_then(File::open) {
+        while let Ok(length @ 1..) = file.read(&mut piece) {
+            rolling.bytes(&piece[..length]);
+        }
     }
+    more.iter().for_each(|bytes| rolling.bytes(bytes));
+    rolling.digest()
 }
 
 /// Ends a last line that was cut short, so that the next one stands for itself.
@@ -109,4 +112,24 @@ pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
 pub fn fresh_seed() -> u64 {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     crate::base::seed::mix(now.as_nanos() as u64 ^ u64::from(std::process::id())) >> 32
+}
+
+/// Whether something is there.
+pub fn exists(path: &str) -> bool {
+    Path::new(path).exists()
+}
+
+/// Removes a file; one that is not there is fine.
+pub fn remove(path: &Path) {
+    let _ = fs::remove_file(path);
+}
+
+/// A path for a file of this process that goes away soon.
+pub fn scratch(name: &str) -> PathBuf {
+    std::env::temp_dir().join(format!("stormglass-{}-{name}", std::process::id()))
+}
+
+/// The path from the root, so that it holds in another directory.
+pub fn absolute(path: &str) -> String {
+    std::path::absolute(path).map_or_else(|_| path.into(), |path| path.to_string_lossy().into_owned())
 }

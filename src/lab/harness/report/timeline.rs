@@ -1,4 +1,4 @@
-//! A run as its page shows it, taken down while it goes on: from what the run tells, and from its trace.
+//! What the HTML report shows of a run, collected from its trace and from the runner.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -8,23 +8,20 @@ use std::rc::Rc;
 use serde::Serialize;
 
 use crate::base::{SimTime, visible, visible_line};
-use crate::sim::outcome::{Phase, Screen};
-use crate::sim::progress::{FaultNews, HostState, Progress};
-use crate::sim::scenario::Step;
 use crate::trace::written::{Line, Lines};
 
-/// Moves on network and disks that are kept while a run goes on; the oldest go first.
+/// Network and disk events that are kept during a run; the oldest go first.
 const MOVES: usize = 2_000_000;
 /// Characters of one text.
 const LONGEST: usize = 4_000;
 
-/// Takes a run down. Its copies are the same film.
+/// Collects a run. Clones share the data.
 #[derive(Clone, Default)]
-pub struct Film(Rc<RefCell<Scenes>>);
+pub struct Timeline(Rc<RefCell<Data>>);
 
-/// What was taken down. Times are microseconds, hosts are numbers in `hosts`.
+/// Times are microseconds, hosts are indexes into `hosts`.
 #[derive(Default, Serialize)]
-pub(super) struct Scenes {
+pub(super) struct Data {
     pub hosts: Vec<String>,
     /// Of each host what it was, one span after another.
     pub bands: Vec<Vec<Band>>,
@@ -52,7 +49,7 @@ pub(super) struct Scenes {
 pub(super) struct Band {
     pub from: u64,
     pub to: u64,
-    pub role: &'static str,
+    pub role: String,
     pub process: String,
     pub term: Option<u64>,
 }
@@ -100,30 +97,30 @@ fn kept(text: &str) -> String {
     }
 }
 
-impl Film {
-    /// Where the trace of the run is to go.
+impl Timeline {
+    /// The writer for the run's trace.
     pub fn trace(&self) -> Box<dyn Write> {
-        let scenes = self.0.clone();
+        let data = self.0.clone();
         Box::new(Lines::new(move |line: &str| {
             if let Some(line) = Line::read(line) {
-                scenes.borrow_mut().take(&line);
+                data.borrow_mut().take(&line);
             }
             Ok(())
         }))
     }
 
-    /// What was taken down, to the end of the run.
-    pub(super) fn cut(self, ended: SimTime) -> Scenes {
-        let mut scenes = self.0.take();
+    /// The data, up to the end of the run.
+    pub(super) fn finish(self, ended: SimTime) -> Data {
+        let mut data = self.0.take();
         let end = micros(ended);
-        scenes.end_faults(None, end);
-        scenes.bands.iter_mut().filter_map(|bands| bands.last_mut()).for_each(|last| last.to = end);
-        scenes.phases.last_mut().into_iter().for_each(|last| last.1 = end);
-        scenes
+        data.end_faults(None, end);
+        data.bands.iter_mut().filter_map(|bands| bands.last_mut()).for_each(|last| last.to = end);
+        data.phases.last_mut().into_iter().for_each(|last| last.1 = end);
+        data
     }
 }
 
-impl Scenes {
+impl Data {
     fn host(&mut self, name: &str) -> usize {
         if let Some(at) = self.hosts.iter().position(|known| known == name) {
             return at;
@@ -222,66 +219,87 @@ impl Scenes {
     }
 }
 
-impl Progress for Film {
-    fn on_phase(&mut self, at: SimTime, phase: Phase) {
-        let (mut scenes, at) = (self.0.borrow_mut(), micros(at));
-        if let Some(last) = scenes.phases.last_mut() {
+impl Timeline {
+    /// A phase begins.
+    pub fn phase(&self, at: SimTime, name: String) {
+        let (mut data, at) = (self.0.borrow_mut(), micros(at));
+        if let Some(last) = data.phases.last_mut() {
             last.1 = at;
         }
-        scenes.phases.push((at, at, phase.to_string()));
-        if phase == Phase::Heal {
-            scenes.end_faults(None, at);
+        data.phases.push((at, at, name));
+    }
+
+    /// A step of the plan begins.
+    pub fn step(&self, at: SimTime, text: &str) {
+        self.0.borrow_mut().steps.push((micros(at), kept(&visible_line(text))));
+    }
+
+    /// A fault begins.
+    pub fn fault(&self, at: SimTime, text: &str, hosts: &[String]) {
+        let mut data = self.0.borrow_mut();
+        let hosts = hosts.iter().map(|host| data.host(host)).collect();
+        data.faults.push(Fault { at: micros(at), until: None, text: kept(&visible_line(text)), hosts });
+    }
+
+    /// The oldest active fault with this text and these hosts ends.
+    pub fn fault_ends(&self, at: SimTime, text: &str, hosts: &[String]) {
+        let mut data = self.0.borrow_mut();
+        let hosts: Vec<usize> = hosts.iter().map(|host| data.host(host)).collect();
+        let same = |open: &&mut Fault| open.until.is_none() && open.text == text && open.hosts == hosts;
+        if let Some(open) = data.faults.iter_mut().find(same) {
+            open.until = Some(micros(at));
         }
     }
 
-    fn on_step(&mut self, at: SimTime, _: usize, _: usize, step: &Step) {
-        self.0.borrow_mut().steps.push((micros(at), kept(&visible_line(&step.to_string()))));
+    /// The faults on these hosts end, or all faults.
+    pub fn heal(&self, at: SimTime, hosts: Option<&[String]>) {
+        let mut data = self.0.borrow_mut();
+        let hosts: Option<Vec<usize>> = hosts.map(|hosts| hosts.iter().map(|host| data.host(host)).collect());
+        data.end_faults(hosts.as_deref(), micros(at));
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
-        let (mut scenes, at) = (self.0.borrow_mut(), micros(at));
-        let hosts: Vec<usize> = hosts.iter().map(|host| scenes.host(host)).collect();
-        match news {
-            FaultNews::Begins => {
-                scenes.faults.push(Fault { at, until: None, text: kept(&visible_line(fault)), hosts });
+    /// A lane's state from now on. `process` is `Up`, `Down`, `Frozen`, `CutOff` or `Pending`.
+    pub fn state(&self, at: SimTime, lane: &str, role: &str, process: &str, term: Option<u64>) {
+        let (mut data, at) = (self.0.borrow_mut(), micros(at));
+        let host = data.host(lane);
+        let now = Band { from: at, to: at, role: kept(&visible_line(role)), process: process.into(), term };
+        let bands = &mut data.bands[host];
+        if let Some(last) = bands.last_mut() {
+            last.to = at;
+            if (&last.role, &last.process, last.term) == (&now.role, &now.process, now.term) {
+                return;
             }
-            FaultNews::Ends => {
-                let same = |open: &&mut Fault| open.until.is_none() && open.text == fault && open.hosts == hosts;
-                if let Some(open) = scenes.faults.iter_mut().find(same) {
-                    open.until = Some(at);
-                }
-            }
-            FaultNews::Remedies => scenes.end_faults(Some(&hosts), at),
         }
+        bands.push(now);
     }
 
-    fn on_roles(&mut self, at: SimTime, hosts: &[HostState]) {
-        let (mut scenes, at) = (self.0.borrow_mut(), micros(at));
-        for state in hosts {
-            let host = scenes.host(&state.name);
-            let process = format!("{:?}", state.process);
-            let now = Band { from: at, to: at, role: state.role, process, term: state.term };
-            let bands = &mut scenes.bands[host];
-            if let Some(last) = bands.last_mut() {
-                last.to = at;
-                if (last.role, &last.process, last.term) == (now.role, &now.process, now.term) {
-                    continue;
-                }
-            }
-            bands.push(now);
-        }
+    /// A log line that is not in the trace.
+    pub fn log(&self, at: SimTime, lane: &str, level: &str, text: &str) {
+        let mut data = self.0.borrow_mut();
+        let host = data.place(Some(lane));
+        data.logs.push((micros(at), host, level.into(), kept(&visible_line(text))));
     }
 
-    fn on_screen(&mut self, screen: &Screen) {
-        let Screen { at, host, command, text, .. } = screen;
+    /// A client's operation that is not in the trace: when it was called, and its answer with its time.
+    pub fn operation(&self, lane: &str, asker: String, call: (SimTime, &str), answer: Option<(SimTime, &str)>) {
+        let mut data = self.0.borrow_mut();
+        let (host, text) = (data.place(Some(lane)), |text| kept(&visible_line(text)));
+        let (until, outcome) = answer.map(|(at, answer)| (micros(at), text(answer))).unzip();
+        let (from, call) = (micros(call.0), text(call.1));
+        data.operations.push(Operation { asker, host, from, until, call, outcome, unknown: false, proof: false });
+    }
+
+    /// A command and its output.
+    pub fn command(&self, at: SimTime, host: &str, command: &str, output: &str) {
         let (host, command) = (visible_line(host).into_owned(), visible_line(command).into_owned());
-        self.0.borrow_mut().screens.push(Shown { at: micros(*at), host, command, text: visible(text).into_owned() });
+        self.0.borrow_mut().screens.push(Shown { at: micros(at), host, command, text: visible(output).into_owned() });
     }
 
-    fn on_objects(&mut self, at: SimTime, show: &dyn Fn() -> String) {
-        let (mut scenes, now) = (self.0.borrow_mut(), visible(&show()).into_owned());
-        if scenes.objects.last().is_none_or(|(_, last)| *last != now) {
-            scenes.objects.push((micros(at), now));
+    /// The state of the system as text, from now on.
+    pub fn objects(&self, at: SimTime, text: &str) {
+        let (mut data, now) = (self.0.borrow_mut(), visible(text).into_owned());
+        if data.objects.last().is_none_or(|(_, last)| *last != now) {
+            data.objects.push((micros(at), now));
         }
     }
 }

@@ -90,9 +90,9 @@ const drawLane = (host) => {
   if (foundHosts.has(host)) box(view.from, view.to, top, LANE - 1, colours.found, 0.5);
   for (const { from, to, role, process, term } of run.bands[host] ?? []) {
     if (to < view.from || from > view.to) continue;
-    const colour = process === "Down" ? colours.down : colours[role] ?? colours.other;
+    const colour = process === "Down" ? colours.down : process === "Pending" ? colours.warn : colours[role] ?? colours.other;
     const width = box(from, to, top + 2, 11, colour);
-    const state = { Up: "", Down: "down", Frozen: "frozen", CutOff: "cut off" }[process];
+    const state = { Up: "", Down: "down", Frozen: "frozen", CutOff: "cut off", Pending: "" }[process];
     const text = [role, term === null ? "" : `term ${term}`, state].filter(Boolean).join(", ");
     const dark = process === "Down" || role === "leader";
     words.push(["9px system-ui", text, Math.max(x(from), NAMES) + 4, top + 11, dark ? "#fff" : colours.text, width - 6]);
@@ -226,7 +226,7 @@ const draw = () => {
   drawHead();
   pin(view.cursor, colours.text);
   run.violations.forEach(({ at: t, name }) => t !== null && pin(t, colours.bad, name));
-  const left = run.left_out ? `; ${run.left_out} events on network and disks, far from the moment, were left out` : "";
+  const left = run.left_out ? `; ${run.left_out} events on network and disks, far from the failure, were left out` : "";
   const told = drawn ? `${count} messages` : at("show-net").checked ? `${count} messages: zoom in to see them` : "messages are hidden";
   const broken = run.violations.filter(({ at: t }) => t !== null && t >= view.from && t <= view.to).map(({ name }) => name);
   const shown = broken.length ? `, ${[...new Set(broken)].join(", ")}` : "";
@@ -330,7 +330,7 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { re
 
 document.title = `${run.scenario}, seed ${run.seed}: ${run.verdict}`;
 at("title").textContent = `${run.scenario}, seed ${run.seed}`;
-at("verdict").textContent = `${run.verdict}${run.as_declared ? run.violations.length ? ", as the scenario declares" : "" : ", not as the scenario declares"}. Trace ${run.trace}`;
+at("verdict").textContent = `${run.verdict}${run.as_declared && run.violations.length ? ", as the scenario declares" : ""}. Trace ${run.trace}`;
 at("verdict").className = run.as_declared ? "good" : "bad";
 at("violations").replaceChildren(...run.violations.map((violation) => {
   const item = document.createElement("li");
@@ -340,7 +340,7 @@ at("violations").replaceChildren(...run.violations.map((violation) => {
 }));
 const command = document.createElement("code");
 command.textContent = run.again;
-at("again").replaceChildren("again: ", command);
+at("again").replaceChildren("Reproduce: ", command);
 at("height").style.height = HEAD + run.hosts.length * LANE + "px";
 lanes.style.height = `min(56vh, ${HEAD + run.hosts.length * LANE + 2}px)`;
 readColours();

@@ -1,12 +1,20 @@
-//! The scenarios that come with the program, for a folder that has none of its own.
-//!
-//! They have the paths that they have in the source tree, `scenarios/…`. A file that is there counts more.
+//! Reads scenario files: from disk, or else from those that are built into the program under `scenarios/`.
 
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
 use std::sync::OnceLock;
 
 use include_dir::Dir;
 
-use super::scenario::{FOLDER, is_manifest};
+use crate::harness::search::files::exists;
+use crate::sim::scenario::yaml;
+
+/// Bytes of a file that are read: one more than are accepted, so that longer files are noticed.
+const MAX_READ: u64 = yaml::MAX_BYTES as u64 + 1;
+
+/// Folder where scenarios are looked for.
+pub const FOLDER: &str = "scenarios";
 
 static FILES: OnceLock<&'static Dir<'static>> = OnceLock::new();
 
@@ -15,15 +23,42 @@ pub fn are(files: &'static Dir<'static>) {
     FILES.get_or_init(|| files);
 }
 
+/// At most [`MAX_READ`] bytes of a file, or one that comes with the program, so that a device or a huge file does no harm.
+///
+/// # Errors
+/// In words, without the path.
+pub fn read(path: &str) -> Result<Vec<u8>, String> {
+    let explain = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => "no such file".to_string(),
+        io::ErrorKind::PermissionDenied => "permission denied".into(),
+        _ => error.to_string(),
+    };
+    if Path::new(path).is_dir() {
+        return Err("it is a directory".into());
+    }
+    let mut bytes = Vec::new();
+    if let (false, Some(own)) = (exists(path), builtin(path)) {
+        return Ok(own.to_vec());
+    }
+    File::open(path).map_err(explain)?.take(MAX_READ).read_to_end(&mut bytes).map_err(explain)?;
+    Ok(bytes)
+}
+
+/// Whether a file stands among those that scenarios name.
+pub fn is_manifest(path: &str) -> bool {
+    path.split('/').any(|part| part == "manifests")
+}
+
 /// What is below the folder of scenarios.
 fn inside(path: &str) -> Option<&str> {
     path.strip_prefix(FOLDER)?.strip_prefix('/')
 }
 
-/// The content of a file. Manifests are found from wherever a scenario that names them was saved to.
-pub fn read(path: &str) -> Option<&'static [u8]> {
+/// A built-in file. Manifests and transcripts are found wherever a plan that names them was saved.
+pub fn builtin(path: &str) -> Option<&'static [u8]> {
     let path = &plain(path);
-    let saved = || path.rfind(&format!("/{FOLDER}/manifests/")).map(|at| &path[at + 1..]);
+    let below = |folder| path.rfind(&format!("/{FOLDER}/{folder}/"));
+    let saved = || below("manifests").or_else(|| below("transcripts")).map(|at| &path[at + 1..]);
     let inside = inside(path).or_else(|| inside(saved()?))?;
     Some(FILES.get()?.get_file(inside)?.contents())
 }

@@ -78,7 +78,7 @@ impl FromStr for Shard {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Self::read(text, &super::os::variable)
+        Self::read(text, &|name| std::env::var(name).ok())
     }
 }
 

@@ -1,7 +1,8 @@
-//! The scenario of a session, for a file in another folder.
+//! A scenario as a file in another folder has it.
 
 use std::path::{Component, Path, PathBuf};
 
+use crate::harness::search::files::absolute;
 use crate::sim::scenario::Spec;
 
 /// The spec for a file in the folder `to`, with the files that it names found from there. Both folders are absolute.
@@ -14,6 +15,13 @@ pub fn moved(spec: &Spec, from: &Path, to: &Path) -> Spec {
         *path = relative(to, &from.join(&*path)).to_string_lossy().into_owned();
     }
     spec
+}
+
+/// As [`moved`], from one scenario file to another, whose name it takes.
+pub fn saved_as(spec: &Spec, from: &str, to: &Path) -> Spec {
+    let folder = |path: &str| Path::new(&absolute(path)).parent().map(Path::to_path_buf).unwrap_or_default();
+    let name = to.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    Spec { name, ..moved(spec, &folder(from), &folder(&to.to_string_lossy())) }
 }
 
 /// The way from the folder `from` to `to`; both are absolute.

@@ -1,24 +1,31 @@
-//! Runs in child processes: one process per run, so that panics, leaks and statics stay with their run.
+//! Runs a scenario in a child process.
 //!
 //! The protocol is `stormglass run SCENARIO --seed N --engine E --format json --quiet`: one outcome as one line of JSON on
 //! standard output. A child that ends without one has crashed.
 
 use std::path::Path;
+use std::sync::Mutex;
 use std::time::Duration;
 
-use super::UNWRITTEN;
-use super::os::{self, Ended, Killed, Surroundings};
-use crate::base::{ByteSize, Seed};
+use crate::base::{ByteSize, Seed, lock};
+use crate::harness::search::child::{self, Ended, Killed, MEMORY_LIMIT, Surroundings};
+use crate::harness::search::files;
 use crate::oracle::{Verdict, Violation};
 use crate::sim::outcome::Outcome;
 use crate::sim::scenario::Scenario;
 use crate::world::engine::EngineKind;
 
-/// Bytes of memory for a run among many that nobody watches: one that goes on and on would take the machine's, and others' programs
-/// with it.
-const UNWATCHED: u64 = 6 << 30;
+/// Exit code, whatever the verdict, when output that was asked for could not be written.
+pub const UNWRITTEN: u8 = 19;
 /// Lines of a dead child's standard error that are kept.
 const LAST_WORDS: usize = 12;
+
+static NOT_WRITTEN: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// What children said of output that they could not write.
+pub fn take_unwritten() -> Vec<String> {
+    std::mem::take(&mut *lock(&NOT_WRITTEN))
+}
 
 /// What a child runs.
 #[derive(Clone, Copy)]
@@ -46,8 +53,8 @@ pub fn run_with(
 ) -> Outcome {
     let Trial { scenario, engine, seed } = *trial;
     // What comes with the program is found from anywhere.
-    let elsewhere = around.dir.is_some() && os::exists(&scenario.path);
-    let path = if elsewhere { os::absolute(&scenario.path) } else { scenario.path.clone() };
+    let elsewhere = around.dir.is_some() && files::exists(&scenario.path);
+    let path = if elsewhere { files::absolute(&scenario.path) } else { scenario.path.clone() };
     let mut args: Vec<String> =
         ["run", &path, "--seed", &seed.to_string(), "--engine", engine.name(), "--format", "json", "--quiet"]
             .map(ToString::to_string)
@@ -56,7 +63,7 @@ pub fn run_with(
     if let Some(trace) = trace {
         args.extend(["--trace".into(), trace.to_string_lossy().into_owned()]);
     }
-    match os::child(&args, around, limit) {
+    match child::run(&args, around, limit) {
         Ok(ended) => outcome(trial, &ended, limit),
         Err(error) => died(trial, Verdict::Crash, format!("the run could not be started: {error}")),
     }
@@ -64,7 +71,7 @@ pub fn run_with(
 
 /// As [`run`], for runs that nobody watches: memory has a limit too.
 pub fn run_unwatched(trial: &Trial<'_>, more: Vec<String>, limit: Duration) -> Outcome {
-    run_with(trial, more, None, &Surroundings { memory: Some(UNWATCHED), ..Surroundings::default() }, limit)
+    run_with(trial, more, None, &Surroundings { memory: Some(MEMORY_LIMIT), ..Surroundings::default() }, limit)
 }
 
 /// What a child left behind.
@@ -74,13 +81,13 @@ fn outcome(trial: &Trial<'_>, ended: &Ended, limit: Duration) -> Outcome {
         Err(why) => {
             let took = match why {
                 Killed::Time => format!("longer than {} s of real time", limit.as_secs()),
-                Killed::Memory => format!("more than {} of memory", ByteSize(UNWATCHED)),
+                Killed::Memory => format!("more than {} of memory", ByteSize(MEMORY_LIMIT)),
             };
             return died(trial, Verdict::OverBudget, format!("the run took {took} and was killed"));
         }
     };
     if status.code() == Some(i32::from(UNWRITTEN)) {
-        os::lost_by_child(&ended.err);
+        lock(&NOT_WRITTEN).push(ended.err.clone());
     }
     match serde_json::from_slice::<Outcome>(&ended.out) {
         Ok(outcome) => outcome,
@@ -111,7 +118,7 @@ mod tests {
     use crate::sim::scenario::load;
 
     fn ended(out: &str, status: Result<i32, Killed>) -> Outcome {
-        let scenario = load("scenarios/goosefs-leader-crash.yaml", &os::read).expect("a scenario");
+        let scenario = load("scenarios/goosefs-leader-crash.yaml", &crate::search::source::read).expect("a scenario");
         let err = (0..20).map(|i| format!("line {i}\n")).collect();
         let ended = Ended { out: out.into(), err, status: status.map(ExitStatus::from_raw) };
         let trial = Trial { scenario: &scenario, engine: EngineKind::Glass, seed: Seed(7) };

@@ -1,0 +1,19 @@
+//! The harness that the cache and users' tests share. It knows nothing about the system under test.
+//!
+//! | module | job |
+//! |---|---|
+//! | [`value`], [`link`] | durations, probabilities and link properties as plans write them |
+//! | [`fault`], [`layers`] | faults on named hosts, as data; link rules that overlap |
+//! | [`storm`] | the storm generator |
+//! | [`search`] | child processes, hunts, the failure store, shrinking and explaining, behind [`search::System`] |
+//! | [`report`] | the HTML timeline and JUnit XML |
+//!
+//! It is public for the `stormglass` package only, and may change in any release.
+
+pub mod fault;
+pub mod layers;
+pub mod link;
+pub mod report;
+pub mod search;
+pub mod storm;
+pub mod value;

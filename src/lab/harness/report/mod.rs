@@ -1,0 +1,5 @@
+//! Reports that do not depend on the system under test.
+
+pub mod junit;
+pub mod page;
+pub mod timeline;

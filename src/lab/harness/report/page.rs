@@ -1,0 +1,130 @@
+//! One run as an HTML report: a lane for each host, opened at the first violation.
+//!
+//! It is one file that needs no network. Its data is JSON, from which the script makes text and never markup.
+
+use serde::Serialize;
+
+use super::timeline::{Data, Timeline, micros};
+use crate::base::{SimTime, visible};
+
+const PAGE: &str = include_str!("page.html");
+const STYLE: &str = include_str!("page.css");
+const SCRIPT: &str = include_str!("page.js");
+
+/// Moves on network and disks that a page holds, those nearest to the moment.
+const MOVES: usize = 100_000;
+/// What a page shows first where no operations prove a violation: this long before the moment that matters, and after it.
+const OPENS: (u64, u64) = (6_000_000, 3_000_000);
+/// The shortest time between such operations that is shown for itself.
+const CLOSE: u64 = 100_000;
+
+/// What the report says of a run besides its timeline.
+#[derive(Debug, Default, Serialize)]
+pub struct Summary {
+    /// The scenario or test.
+    pub scenario: String,
+    /// As text: JavaScript's numbers have fewer than 64 bits.
+    pub seed: String,
+    /// How it ended.
+    pub verdict: String,
+    /// Whether that was expected.
+    pub as_declared: bool,
+    /// The trace hash.
+    pub trace: String,
+    /// The command that reproduces it.
+    pub again: String,
+    /// When it ended.
+    #[serde(skip)]
+    pub ended: SimTime,
+    /// The most severe first.
+    pub violations: Vec<Violation>,
+    /// The operations that prove the violations, by their callers' labels.
+    #[serde(skip)]
+    pub evidence: Vec<String>,
+}
+
+/// A violation in the report.
+#[derive(Debug, Serialize)]
+pub struct Violation {
+    at: Option<u64>,
+    name: String,
+    text: String,
+}
+
+impl Violation {
+    /// With its time, its name for the timeline, and its message.
+    pub fn new(at: Option<SimTime>, name: &str, text: &str) -> Self {
+        Self { at: at.map(micros), name: name.into(), text: visible(text).into_owned() }
+    }
+}
+
+#[derive(Serialize)]
+struct Run<'a> {
+    #[serde(flatten)]
+    summary: &'a Summary,
+    ended: u64,
+    /// The time of the first violation, or else of the first fault.
+    moment: Option<u64>,
+    opens: (u64, u64),
+    #[serde(flatten)]
+    data: Data,
+}
+
+/// Whether a text is such a report, of any version.
+pub fn is_page(text: &str) -> bool {
+    text.starts_with("<!doctype html>") && text.contains("<title>stormglass</title>")
+}
+
+/// The report of a run.
+pub fn page(timeline: Timeline, summary: &Summary) -> String {
+    let mut data = timeline.finish(summary.ended);
+    data.operations.iter_mut().for_each(|operation| operation.proof = summary.evidence.contains(&operation.asker));
+    data.logs.sort_by_key(|log| log.0);
+    let moment = summary.violations.iter().find_map(|violation| violation.at);
+    let moment = moment.or(data.faults.first().map(|fault| fault.at));
+    keep_nearest(&mut data, moment.unwrap_or(0));
+    let opens = opens(&data, moment.unwrap_or(0));
+    let run = Run { summary, ended: micros(summary.ended), moment, opens, data };
+    // Within a script `<` could end it; in JSON it stands in texts only.
+    let json = serde_json::to_string(&run).unwrap_or_default().replace('<', "\\u003c");
+    let part = |page: &str, mark: &str, text: &str| {
+        let (before, after) = page.split_once(mark).unwrap_or((page, ""));
+        [before, text, after].concat()
+    };
+    let page = part(PAGE, "/*STYLE*/", STYLE);
+    let page = part(&page, "/*SCRIPT*/", SCRIPT);
+    part(&page, "/*RUN*/", &json)
+}
+
+/// What a page shows first: the operations that prove a violation, with as much time around them, if they are near each other.
+fn opens(data: &Data, moment: u64) -> (u64, u64) {
+    let first = data.operations.iter().filter(|one| one.proof).map(|one| one.from).min();
+    let near = first.map(|first| moment.saturating_sub(first).max(CLOSE)).filter(|span| *span < OPENS.0);
+    let (before, after) = near.map_or(OPENS, |span| (span * 2, span));
+    (moment.saturating_sub(before), moment + after)
+}
+
+/// Leaves out moves far from the moment where there are too many.
+fn keep_nearest(data: &mut Data, moment: u64) {
+    let surplus = data.moves.len().saturating_sub(MOVES);
+    let at = data.moves.partition_point(|one| one.0 < moment);
+    let first = at.saturating_sub(MOVES / 2).min(surplus);
+    data.moves.drain(..first);
+    data.moves.truncate(MOVES);
+    data.left_out += surplus;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_far_from_the_moment_is_left_out_and_counted() {
+        for (moment, first) in [(0, 0), (60_000, 10_000), (u64::MAX, 20_000)] {
+            let moves = (0..MOVES as u64 + 20_000).map(|at| (at, 0, 1, 0, 0, 0)).collect();
+            let mut data = Data { moves, ..Data::default() };
+            keep_nearest(&mut data, moment);
+            assert_eq!((data.moves.len(), data.moves[0].0, data.left_out), (MOVES, first, 20_000));
+        }
+    }
+}

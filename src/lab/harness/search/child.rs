@@ -1,0 +1,145 @@
+//! Child processes: each run has its own, so that panics, leaks and statics stay with it.
+
+use std::fs;
+use std::io::{self, Read};
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::mpsc::channel;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use crate::base::lock;
+
+/// Bytes of memory for an unattended run: a runaway must not take the whole machine.
+pub const MEMORY_LIMIT: u64 = 6 << 30;
+
+/// How many runs at a time.
+pub fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
+/// How a child process ended.
+pub struct Ended {
+    /// Its standard output.
+    pub out: Vec<u8>,
+    /// Its standard error.
+    pub err: String,
+    /// Its status, or why it was killed.
+    pub status: Result<ExitStatus, Killed>,
+}
+
+/// Why a child was killed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Killed {
+    /// It ran for longer than it may.
+    Time,
+    /// It took more memory than it may.
+    Memory,
+}
+
+/// Between two looks at a child's memory, in looks at whether it has ended.
+const MEMORY_EVERY: u32 = 50;
+
+/// Where and how a child runs, besides its arguments.
+#[derive(Debug, Default, Clone)]
+pub struct Surroundings {
+    /// Its working directory; this process's if not given.
+    pub dir: Option<PathBuf>,
+    /// Variables added to its environment.
+    pub env: Vec<(String, String)>,
+    /// Bytes of memory that it may take; no bound if not given.
+    pub memory: Option<u64>,
+}
+
+/// Runs this program again with other arguments, for at most `limit`.
+///
+/// # Errors
+/// When it cannot be started.
+pub fn run(args: &[String], around: &Surroundings, limit: Duration) -> io::Result<Ended> {
+    let mut command = Command::new(std::env::current_exe()?);
+    // Ctrl-C is for this process; it ends its children, or lets them end.
+    command.process_group(0);
+    command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.envs(around.env.iter().map(|(key, value)| (key, value)));
+    if let Some(dir) = &around.dir {
+        command.current_dir(dir);
+    }
+    let mut child = command.spawn()?;
+    let out = collect(child.stdout.take());
+    let err = collect(child.stderr.take());
+    let begun = Instant::now();
+    let mut looks = 0u32;
+    let status = loop {
+        if let Some(status) = child.try_wait()? {
+            break Ok(status);
+        }
+        looks = looks.wrapping_add(1);
+        let due = looks.is_multiple_of(MEMORY_EVERY);
+        let too_large = || around.memory.is_some_and(|most| due && memory(child.id()) > most);
+        let late = (begun.elapsed() > limit).then_some(Killed::Time);
+        if let Some(why) = late.or_else(|| too_large().then_some(Killed::Memory)) {
+            let _ = child.kill();
+            let _ = child.wait();
+            break Err(why);
+        }
+        // A short run is not kept waiting.
+        std::thread::sleep((begun.elapsed() / 16).min(Duration::from_millis(5)));
+    };
+    let joined = |reader: JoinHandle<Vec<u8>>| reader.join().unwrap_or_default();
+    Ok(Ended { out: joined(out), err: String::from_utf8_lossy(&joined(err)).into_owned(), status })
+}
+
+/// Bytes of memory that a process has in use; 0 if nobody knows.
+fn memory(process: u32) -> u64 {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kibi = resident.and_then(|rest| rest.split_whitespace().next()?.parse::<u64>().ok());
+    kibi.unwrap_or_default() << 10
+}
+
+/// Processor time of all children that have ended, and of theirs; none where the system does not tell.
+pub fn children_time() -> Duration {
+    // proc_pid_stat(5): after the program's name, which is in brackets, fields 16 and 17 in hundredths of a second.
+    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let fields = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().skip(13).take(2);
+    Duration::from_millis(fields.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * 10)
+}
+
+/// Reads a pipe to its end beside this thread, so that a full pipe blocks nobody.
+fn collect(pipe: Option<impl Read + Send + 'static>) -> JoinHandle<Vec<u8>> {
+    std::thread::spawn(move || {
+        let mut bytes = Vec::new();
+        if let Some(mut pipe) = pipe {
+            let _ = pipe.read_to_end(&mut bytes);
+        }
+        bytes
+    })
+}
+
+/// Does `work` for every item on `jobs` threads and hands each result to `done` as it comes.
+pub fn each<T: Send, R: Send>(
+    items: impl IntoIterator<Item = T, IntoIter: Send>,
+    jobs: usize,
+    work: impl Fn(T) -> R + Sync,
+    mut done: impl FnMut(R),
+) {
+    let queue = std::sync::Mutex::new(items.into_iter());
+    let (send, results) = channel();
+    std::thread::scope(|scope| {
+        for _ in 0..jobs.max(1) {
+            let (send, queue, work) = (send.clone(), &queue, &work);
+            scope.spawn(move || {
+                loop {
+                    let next = lock(queue).next();
+                    let Some(item) = next else { break };
+                    if send.send(work(item)).is_err() {
+                        break;
+                    }
+                }
+            });
+        }
+        drop(send);
+        results.iter().for_each(&mut done);
+    });
+}

@@ -1,0 +1,131 @@
+//! Assertions and coverage markers for users' code: [`crate::always`], [`crate::sometimes`] and [`crate::reachable`].
+//!
+//! Outside of a simulation a marker does nothing, and a failed assertion is only logged.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use crate::base::{HostId, SimTime};
+use crate::rt::backend::{with_engine, world_now};
+
+/// Asserts a condition without panicking. A simulation fails at once, even if the host may crash; production logs an error and goes on.
+///
+/// ```
+/// # let (committed, last) = (1, 2);
+/// stormglass_lab::always!(committed <= last, "committed {committed} is beyond the log's end {last}");
+/// ```
+#[macro_export]
+macro_rules! always {
+    ($condition:expr $(,)?) => {
+        $crate::always!($condition, "{}", ::core::stringify!($condition))
+    };
+    ($condition:expr, $($message:tt)+) => {
+        if !$condition {
+            $crate::markers::violate(::std::format!($($message)+), ::core::file!(), ::core::line!());
+        }
+    };
+}
+
+/// A coverage marker that counts when its condition holds. See [`reachable!`](crate::reachable).
+#[macro_export]
+macro_rules! sometimes {
+    ($condition:expr, $name:literal $(,)?) => {
+        if $condition {
+            $crate::reachable!($name);
+        }
+    };
+}
+
+/// A coverage marker. A test lists the markers that none of its seeds reached, and fails for those that it names with `must_reach`.
+///
+/// ```
+/// stormglass_lab::reachable!("a follower installs a snapshot");
+/// ```
+#[macro_export]
+macro_rules! reachable {
+    ($name:literal $(,)?) => {{
+        $crate::__declare_marker!($name);
+        $crate::markers::reach($name);
+    }};
+}
+
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __declare_marker {
+    ($name:literal) => {
+        #[allow(unexpected_cfgs, reason = "inventory names targets that this compiler may not know")]
+        const _: () = {
+            $crate::markers::submit! { $crate::markers::Declared($name) }
+        };
+    };
+}
+
+#[cfg(not(feature = "sim"))]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __declare_marker {
+    ($name:literal) => {};
+}
+
+#[cfg(feature = "sim")]
+pub use inventory::submit;
+
+/// A marker that is in the program, reached or not.
+#[cfg(feature = "sim")]
+pub struct Declared(pub &'static str);
+
+#[cfg(feature = "sim")]
+inventory::collect!(Declared);
+
+/// What this thread's simulation has noted.
+#[derive(Default)]
+#[cfg_attr(not(feature = "sim"), expect(dead_code, reason = "only a simulation reads it"))]
+pub(crate) struct Notes {
+    pub reached: BTreeMap<&'static str, u64>,
+    pub violated: Vec<(SimTime, Option<HostId>, String)>,
+    /// The operations of the histories that were checked, if a report wants them.
+    pub operations: Option<Vec<Shown>>,
+    /// When the last history that failed its check went wrong.
+    pub contradiction: Option<SimTime>,
+}
+
+/// An operation of a history, for the report.
+#[cfg_attr(not(feature = "sim"), expect(dead_code, reason = "only a simulation reads it"))]
+pub(crate) struct Shown {
+    pub host: Option<HostId>,
+    pub client: u64,
+    pub call: (SimTime, String),
+    pub answer: Option<(SimTime, String)>,
+    pub evidence: bool,
+}
+
+thread_local! {
+    static NOTES: RefCell<Option<Notes>> = const { RefCell::new(None) };
+}
+
+/// Starts taking notes on this thread.
+#[cfg(feature = "sim")]
+pub(crate) fn begin() {
+    NOTES.set(Some(Notes::default()));
+}
+
+/// The notes, if this thread simulates.
+pub(crate) fn with<R>(f: impl FnOnce(&mut Notes) -> R) -> Option<R> {
+    NOTES.try_with(|notes| notes.borrow_mut().as_mut().map(f)).ok().flatten()
+}
+
+/// For [`crate::reachable`].
+#[inline]
+pub fn reach(name: &'static str) {
+    if cfg!(feature = "sim") {
+        with(|notes| *notes.reached.entry(name).or_default() += 1);
+    }
+}
+
+/// For [`crate::always`].
+pub fn violate(message: String, file: &str, line: u32) {
+    tracing::error!("assertion failed at {file}:{line}: {message}");
+    let (at, host) = (world_now(), with_engine(|engine| engine.host()).flatten());
+    with(|notes| notes.violated.push((at, host, format!("assertion failed: {message}\n  at {file}:{line}"))));
+}

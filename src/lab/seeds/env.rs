@@ -1,0 +1,69 @@
+//! The environment variables that steer a test, and the files and the process around it.
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "a test's boundary to the machine")]
+
+use std::fmt::Display;
+use std::fs::File;
+use std::io::{BufReader, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::time::Duration;
+
+use crate::sim::tell::{fail, mistake};
+use crate::trace::diff::first_difference;
+
+/// One seed, run in this process.
+pub(super) const SEED: &str = "STORMGLASS_SEED";
+/// A plan file, run in this process.
+pub(super) const PLAN: &str = "STORMGLASS_PLAN";
+/// Where the trace of that run goes.
+pub(super) const TRACE: &str = "STORMGLASS_TRACE";
+/// Where its HTML report goes.
+pub(super) const REPORT: &str = "STORMGLASS_REPORT";
+/// Set for child processes; also the word before their answer.
+pub(super) const ANSWER: &str = "STORMGLASS_ANSWER";
+
+pub(super) fn text(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|text| !text.is_empty())
+}
+
+pub(super) fn parsed<T: FromStr<Err: Display>>(name: &str) -> Option<T> {
+    let text = text(name)?;
+    Some(text.parse().unwrap_or_else(|error| fail(&format!("{name}={text}: {error}"))))
+}
+
+pub(super) fn thread_name() -> Option<String> {
+    std::thread::current().name().map(ToOwned::to_owned)
+}
+
+/// `target/stormglass`, found from the test's binary, which is in `target/PROFILE/deps`.
+pub(super) fn default_folder() -> PathBuf {
+    let binary = std::env::current_exe().unwrap_or_default();
+    let target = binary.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
+    target.unwrap_or(Path::new("target")).join("stormglass")
+}
+
+/// Ends this process after so much wall-clock time, even if its parent is gone.
+#[expect(unsafe_code, reason = "alarm(2) has no safe wrapper in std")]
+pub(super) fn exit_after(time: Duration) {
+    // SAFETY: sets a timer of this process, and touches no memory.
+    unsafe { libc::alarm(u32::try_from(time.as_secs()).unwrap_or(u32::MAX).max(1)) };
+}
+
+pub(super) fn create(path: &str) -> Box<dyn Write> {
+    match File::create(path) {
+        Ok(file) => Box::new(BufWriter::new(file)),
+        Err(error) => mistake(&format!("cannot write {path}: {error}")),
+    }
+}
+
+/// The first difference between two trace files, as text.
+pub(super) fn difference([left, right]: &[PathBuf; 2]) -> String {
+    /// Common lines before the difference.
+    const CONTEXT: usize = 8;
+    let open = |path| File::open(path).map(BufReader::new);
+    match open(left).and_then(|left| first_difference(left, open(right)?, CONTEXT)) {
+        Ok(Some(difference)) => difference.to_string(),
+        Ok(None) => "the next two runs were the same".into(),
+        Err(error) => format!("the traces cannot be read: {error}"),
+    }
+}

@@ -1,0 +1,87 @@
+//! A test's plan file: its seed, and the steps of its storms.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::harness::fault::Step;
+use crate::harness::search::files;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Plan {
+    /// Other tests that the command matches leave the plan alone.
+    pub test: String,
+    pub seed: u64,
+    pub steps: Vec<Step>,
+}
+
+impl Plan {
+    pub fn read(path: &Path) -> Result<Self, String> {
+        let text = files::read(path).ok_or_else(|| format!("{}: cannot read this plan", path.display()))?;
+        // Through JSON values, so that a step is a mapping with one key, as the shrinker has it.
+        let value: Value = serde_saphyr::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))?;
+        for (step, number) in value["steps"].as_array().into_iter().flatten().zip(1..) {
+            Step::deserialize(step).map_err(|error| format!("{}: step {number}: {error}", path.display()))?;
+        }
+        Self::deserialize(value).map_err(|error| format!("{}: {error}", path.display()))
+    }
+
+    pub fn value(&self) -> Value {
+        json!(self)
+    }
+
+    /// YAML, one line for each step.
+    pub fn text(&self) -> String {
+        let steps: String = self.steps.iter().map(|step| format!("\n  - {}", line(step))).collect();
+        let steps = if steps.is_empty() { " []" } else { &steps };
+        format!("test: {}\nseed: {}\nsteps:{steps}\n", flow(&json!(self.test)), self.seed)
+    }
+}
+
+/// `kill: {restart_after: 2s, target: a}`.
+pub(super) fn line(step: &Step) -> String {
+    let whole = flow(&json!(step));
+    whole[1..whole.len() - 1].to_owned()
+}
+
+fn flow(value: &Value) -> String {
+    match value {
+        Value::Object(fields) => {
+            // Who is hit comes first.
+            let (whom, rest): (Vec<_>, Vec<_>) =
+                fields.iter().partition(|(key, _)| ["target", "from", "to"].contains(&key.as_str()));
+            let fields: Vec<String> =
+                whom.iter().chain(&rest).map(|(key, value)| format!("{key}: {}", flow(value))).collect();
+            format!("{{{}}}", fields.join(", "))
+        }
+        Value::String(text) if is_plain(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// Whether YAML reads it as this text without quotes.
+fn is_plain(text: &str) -> bool {
+    text.chars().all(|c| c.is_ascii_alphanumeric() || "_-/".contains(c))
+        && text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && serde_saphyr::from_str::<Value>(text).is_ok_and(|read| read == text)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::harness::value::Span;
+
+    proptest! {
+        #[test]
+        fn any_host_name_reads_back(target in "no|null|1e3|0x1f|12|[ -~é]{0,6}") {
+            let steps = vec![Step::Wait(Span::millis(5)), Step::NextStorm {}, Step::Kill { target, restart_after: Span::secs(2) }];
+            let plan = Plan { test: "a::b".into(), seed: u64::MAX, steps };
+            let read: Value = serde_saphyr::from_str(&plan.text()).unwrap();
+            prop_assert_eq!(read, plan.value());
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! A test over many seeds: the runs, their totals, and the failures that they leave.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::plan::Plan;
+use super::system::{Run, Test};
+use super::{Failed, Seeds, env, folder};
+use crate::base::{Seed, lock};
+use crate::harness::report::junit;
+use crate::harness::search::failures::{self, Seen, Store};
+use crate::harness::search::hunt::{Hunt, Limits, Log};
+use crate::harness::search::shard::Shard;
+use crate::harness::search::{child, files};
+use crate::harness::value::Span;
+use crate::markers::Declared;
+use crate::sim::tell::say;
+
+/// One seed in so many is run twice, the first among them.
+const TWICE: u64 = 50;
+
+/// What identifies a hunt in its log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Header {
+    test: String,
+    base: u64,
+    /// Of the test's binary: runs of other code are not resumed.
+    digest: String,
+}
+
+/// One run in the log.
+#[derive(Serialize, Deserialize)]
+struct Record {
+    seed: u64,
+    failure: Option<String>,
+    acted: BTreeMap<String, (u64, u64)>,
+    reached: BTreeMap<String, u64>,
+}
+
+#[derive(Default)]
+struct Totals {
+    runs: u64,
+    acted: BTreeMap<String, (u64, u64)>,
+    reached: BTreeSet<String>,
+    /// By signature: how many runs, and the lowest seed.
+    failures: BTreeMap<String, (u64, u64)>,
+}
+
+impl Totals {
+    fn add(&mut self, record: &Record) {
+        self.runs += 1;
+        for (kind, (injected, effects)) in &record.acted {
+            let sum = self.acted.entry(kind.clone()).or_default();
+            *sum = (sum.0 + injected, sum.1 + effects);
+        }
+        self.reached.extend(record.reached.keys().cloned());
+        if let Some(signature) = &record.failure {
+            let (count, lowest) = self.failures.entry(signature.clone()).or_insert((0, record.seed));
+            (*count, *lowest) = (*count + 1, record.seed.min(*lowest));
+        }
+    }
+
+    /// Why the runs prove nothing, if so.
+    fn vacuous(&self, must_reach: &[&str]) -> Option<String> {
+        let idle = self.acted.iter().find(|(_, (_, effects))| *effects == 0);
+        let idle = idle.map(|(kind, (injected, _))| {
+            format!("`{kind}` was injected {injected} times and never had an effect; inject it while something happens there")
+        });
+        let missed = must_reach.iter().find(|name| !self.reached.contains(**name));
+        let missed = missed.map(|name| format!("none of {} seeds reached the marker \"{name}\"", self.runs));
+        (self.runs == 0)
+            .then(|| "no seed ran; give this shard or this hunt more seeds or time".into())
+            .or(idle)
+            .or(missed)
+    }
+}
+
+/// The markers in this program.
+pub(super) fn markers() -> BTreeSet<&'static str> {
+    inventory::iter::<Declared>.into_iter().map(|declared| declared.0).collect()
+}
+
+/// A failure with its folder.
+struct Found {
+    signature: String,
+    text: String,
+    command: String,
+}
+
+pub(super) struct Sweep<'a> {
+    seeds: &'a Seeds,
+    test: Test<'a>,
+    /// The seeds, or none in a hunt, which takes new ones until its time is over.
+    range: Option<Range<u64>>,
+    limits: Limits,
+    folder: PathBuf,
+    expects_failure: bool,
+}
+
+impl<'a> Sweep<'a> {
+    /// With `expects_failure` it ends at the first failure, even in a hunt.
+    pub fn new(seeds: &'a Seeds, name: &'a str, expects_failure: bool) -> Self {
+        let time = env::parsed::<Span>("STORMGLASS_FOR").map(Span::get).or(seeds.hunt);
+        let shard = env::parsed::<Shard>("STORMGLASS_SHARD");
+        let range = super::chosen().or_else(|| time.is_none().then(|| seeds.range.clone()));
+        let runs = range.as_ref().map(|range| range.end.saturating_sub(range.start));
+        let failures = (expects_failure || time.is_none()).then_some(1);
+        let root = env::text("STORMGLASS_FAILURES").map(PathBuf::from).or_else(|| seeds.failures.clone());
+        let mut folder = root.unwrap_or_else(env::default_folder);
+        folder.extend(
+            env::text("CARGO_PKG_NAME").into_iter().chain([name.replace("::", ".")]).chain(shard.map(Shard::folder)),
+        );
+        let folder = files::absolute(&folder.to_string_lossy()).into();
+        Self {
+            seeds,
+            test: Test { name, timeout: seeds.timeout },
+            range,
+            limits: Limits { time, runs, failures, shard },
+            folder,
+            expects_failure,
+        }
+    }
+
+    pub fn run(&self) -> Result<(), Failed> {
+        let (mut totals, mut found) = (Totals::default(), Vec::new());
+        let result = self.explore(&mut totals).map_err(Failed::Void).and_then(|unsaved| {
+            found = totals.failures.keys().map(|signature| self.describe(signature, &totals, &unsaved)).collect();
+            self.conclude(&totals, &found)
+        });
+        match env::text("STORMGLASS_JUNIT") {
+            Some(folder) => self.junit(Path::new(&folder), &totals, &found, result.as_ref().err()).and(result),
+            None => result,
+        }
+    }
+
+    /// Runs the seeds. Returns the logs of the failures whose folders could not be written, by signature.
+    fn explore(&self, totals: &mut Totals) -> Result<BTreeMap<String, String>, String> {
+        if let Some(range) = self.range.as_ref().filter(|range| range.is_empty()) {
+            return Err(format!("there is no seed in {range:?}"));
+        }
+        let mut base = self.range.as_ref().map_or_else(files::fresh_seed, |range| range.start);
+        let (mut log, mut done, mut spent) = (None, BTreeSet::new(), Duration::ZERO);
+        if self.limits.time.is_some() {
+            let header = Header { test: self.test.name.into(), base, digest: files::own_digest(&[]).to_string() };
+            let same = |old: &Header| old.digest == header.digest && (self.range.is_none() || old.base == base);
+            let (opened, logged) = Log::open::<_, Record>(&self.folder, header.clone(), same)?;
+            logged.runs.iter().for_each(|(_, record)| totals.add(record));
+            done = logged.runs.iter().map(|(number, _)| *number).collect();
+            (log, base, spent) = (Some(opened), logged.header.base, logged.spent);
+        }
+        let (hunt, mut store) = (Hunt::new(self.limits, spent), Store::new(&self.folder).replacing());
+        let (mut void, mut unsaved) = (Mutex::new(None::<(u64, String)>), BTreeMap::new());
+        let numbers = hunt.numbers().take_while(|_| lock(&void).is_none()).filter(|number| !done.contains(number));
+        let run = |(count, number): (u64, u64)| {
+            (number, self.checked(base.wrapping_add(number), count.is_multiple_of(TWICE)))
+        };
+        child::each((0..).zip(numbers), child::cores(), run, |(number, run)| {
+            let seed = base.wrapping_add(number);
+            if let Some(why) = &run.void {
+                let mut first = lock(&void);
+                let this = (seed, format!("seed {seed} {why}:\n\n{}\n{}", run.log, self.again(seed)));
+                *first = first.take().into_iter().chain([this]).min();
+                return;
+            }
+            let failure = run.signature();
+            if let Some(signature) = &failure {
+                hunt.fail();
+                if let Err(error) = self.keep(&mut store, signature, seed, &run) {
+                    let text = format!("seed {seed} fails:\n\n{}\n{}", run.log, self.unwritten(signature, &error));
+                    unsaved.insert(signature.clone(), text);
+                }
+            }
+            let record = Record { seed, failure, acted: run.answer.acted, reached: run.answer.reached };
+            totals.add(&record);
+            if let Some(Err(error)) = log.as_ref().map(|log| log.run(number, hunt.spent(), &record)) {
+                say(&format!("warning: cannot write the hunt's log in {}: {error}", self.folder.display()));
+            }
+        });
+        log.into_iter().for_each(Log::end);
+        void.get_mut().ok().and_then(Option::take).map_or(Ok(unsaved), |(_, why)| Err(why))
+    }
+
+    fn checked(&self, seed: u64, twice: bool) -> Run {
+        let run = self.test.seed(seed);
+        let passed = run.void.is_none() && run.answer.failure.is_none();
+        match (twice && passed).then(|| self.test.differs(seed, &run)).flatten() {
+            Some(why) => Run { void: Some(why), ..Run::default() },
+            None => run,
+        }
+    }
+
+    fn keep(&self, store: &mut Store, signature: &str, seed: u64, run: &Run) -> std::io::Result<()> {
+        let plan = Plan { test: self.test.name.into(), seed, steps: run.answer.steps.clone() };
+        let seen = Seen { scenario: plan.test.clone(), seed: Seed(seed) };
+        store.keep(signature, seen, plan.steps.len(), |folder| files::write(&failures::plan(folder), &plan.text()))
+    }
+
+    fn unwritten(&self, signature: &str, error: &std::io::Error) -> String {
+        format!("The failure folder {} is incomplete: {error}\n", self.folder.join(signature).display())
+    }
+
+    fn again(&self, seed: u64) -> String {
+        format!("Run the seed with its whole log:\n\n    {}\n", super::command(self.test.name, seed))
+    }
+
+    fn describe(&self, signature: &str, totals: &Totals, unsaved: &BTreeMap<String, String>) -> Found {
+        let (count, seed) = totals.failures[signature];
+        let finished = match unsaved.get(signature) {
+            Some(text) => Err(text.clone()),
+            None => folder::finish(&self.test, &self.folder.join(signature), signature, self.seeds.shrink).map_err(
+                |error| {
+                    format!("seed {seed} fails:\n\n{}\n{}", self.test.seed(seed).log, self.unwritten(signature, &error))
+                },
+            ),
+        };
+        let (mut text, command) = finished.unwrap_or_else(|text| (text, super::command(self.test.name, seed)));
+        let _ = write!(text, "\n{count} of {} seeds failed this way. {}", totals.runs, self.again(seed));
+        Found { signature: signature.into(), text, command }
+    }
+
+    fn conclude(&self, totals: &Totals, found: &[Found]) -> Result<(), Failed> {
+        if !found.is_empty() {
+            return Err(Failed::Found(found.iter().map(|found| found.text.as_str()).collect::<Vec<_>>().join("\n")));
+        }
+        say(&format!("{} seeds passed", totals.runs));
+        let missed = markers().into_iter().filter(|name| !totals.reached.contains(*name));
+        missed.for_each(|name| say(&format!("never reached: {name}")));
+        totals.vacuous(&self.seeds.must_reach).map_or(Ok(()), |why| Err(Failed::Vacuous(why)))
+    }
+
+    /// One case for each failure signature, and one for the other seeds.
+    fn junit(&self, folder: &Path, totals: &Totals, found: &[Found], failed: Option<&Failed>) -> Result<(), Failed> {
+        let (suite, failing) = (self.test.name, totals.failures.values().map(|(count, _)| count).sum::<u64>());
+        let (rest, again) =
+            (format!("{} seeds without a failure", totals.runs - failing), format!("cargo test {suite}"));
+        // Where a failure is expected, it is the test's success.
+        let expected = self.expects_failure;
+        let cases = found.iter().map(|Found { signature, text, command }| junit::Case {
+            suite,
+            name: signature,
+            failure: (!expected).then_some(junit::Failure { kind: signature, text, again: command }),
+        });
+        let text = match failed {
+            Some(Failed::Found(_)) => None,
+            Some(Failed::Void(why)) => Some(why.as_str()),
+            _ if expected => Some("no seed finds the bug"),
+            other => other.map(Failed::said),
+        };
+        let failure = text.map(|text| junit::Failure { kind: "vacuous", text, again: &again });
+        let xml = junit::xml(cases.chain([junit::Case { suite, name: &rest, failure }]));
+        let name = self.folder.iter().rev().take(2 + usize::from(self.limits.shard.is_some())).collect::<Vec<_>>();
+        let name: Vec<_> = name.iter().rev().map(|part| part.to_string_lossy()).collect();
+        let path = folder.join(format!("{}.xml", name.join(".")));
+        files::write(&path, &xml).map_err(|error| Failed::Void(format!("cannot write {}: {error}", path.display())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runs_without_an_effect_or_a_marker_are_vacuous() {
+        let totals = |effects| Totals {
+            runs: 9,
+            acted: [("kill".into(), (3, 3)), ("partition".into(), (7, effects))].into(),
+            reached: ["seen".into()].into(),
+            ..Totals::default()
+        };
+        assert_eq!(totals(1).vacuous(&["seen"]), None);
+        assert!(
+            totals(0).vacuous(&[]).unwrap().starts_with("`partition` was injected 7 times and never had an effect")
+        );
+        assert_eq!(totals(1).vacuous(&["rare"]).unwrap(), "none of 9 seeds reached the marker \"rare\"");
+        assert!(Totals::default().vacuous(&[]).is_some());
+    }
+}

@@ -1,0 +1,169 @@
+//! A hunt on the cache: storms by seed, with canaries that show that it would notice a bug.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::children::{self, Trial};
+use super::failures::Failures;
+use super::results::{FailOn, Logged, Results};
+use crate::base::Seed;
+use crate::base::planted::Bug;
+use crate::harness::search::hunt::{Hunt, Limits, Log};
+use crate::harness::search::shard::Shard;
+use crate::harness::search::{child, files};
+use crate::hunt::campaign::Record;
+use crate::hunt::canary;
+use crate::hunt::totals::Sum;
+use crate::sim::outcome::Outcome;
+use crate::sim::scenario::Scenario;
+use crate::trace::Digest;
+use crate::world::engine::EngineKind;
+
+/// What identifies a hunt in its log: the same command resumes it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Header {
+    stormglass: String,
+    pub scenarios: Vec<String>,
+    pub base: Seed,
+    pub seeds: Option<u64>,
+    plant: Option<String>,
+    /// Of the program and the scenarios: runs of other code are not resumed.
+    #[serde(default)]
+    digest: Option<Digest>,
+    #[serde(default)]
+    pub shard: Option<Shard>,
+    #[serde(default)]
+    fail_on: Option<FailOn>,
+}
+
+/// What to hunt.
+pub struct Request<'a> {
+    pub scenarios: &'a [Scenario],
+    /// The storms that canaries run in; none for a hunt without canaries.
+    pub canary_scenarios: &'a [Scenario],
+    /// The first seed; that of the resumed hunt or a fresh one if none is given.
+    pub base: Option<Seed>,
+    /// How many seeds each scenario gets.
+    pub seeds: Option<u64>,
+    pub limits: Limits,
+    pub plant: Option<Bug>,
+    pub fail_on: Option<FailOn>,
+    pub jobs: usize,
+    pub timeout: Duration,
+    pub folder: &'a Path,
+}
+
+/// What the caller hears of.
+pub enum Event<'a> {
+    /// So many runs were taken from this log.
+    Resumed(u64, &'a Path),
+    /// A run has ended, after so much of the hunt's time.
+    Ran {
+        run: &'a Logged,
+        outcome: &'a Outcome,
+        results: &'a Results,
+        spent: Duration,
+    },
+    Unwritten(&'a Path, io::Error),
+}
+
+/// One run to be done.
+pub struct Next<'a> {
+    /// Its place among all, from 0.
+    pub number: u64,
+    /// What is run.
+    pub scenario: &'a Scenario,
+    /// With which seed.
+    pub seed: Seed,
+    /// And which bug.
+    pub plant: Option<Bug>,
+}
+
+impl<'a> Next<'a> {
+    /// The run with this number: scenarios take turns. With `seeds`, each has all of them; else every run has its own, for storms of one
+    /// seed are alike.
+    pub fn new(scenarios: &'a [Scenario], (base, seeds): (Seed, Option<u64>), number: u64, plant: Option<Bug>) -> Self {
+        let count = scenarios.len() as u64;
+        let seed = Seed(base.0.wrapping_add(if seeds.is_some() { number / count } else { number }));
+        Self { number, scenario: &scenarios[(number % count) as usize], seed, plant }
+    }
+
+    /// Runs it in a process of its own.
+    pub fn run(&self, limit: Duration) -> Outcome {
+        let trial = Trial { scenario: self.scenario, engine: EngineKind::Glass, seed: self.seed };
+        let plant = self.plant.map(|bug| vec!["--plant".to_owned(), bug.name().to_owned()]);
+        children::run_unwatched(&trial, plant.unwrap_or_default(), limit)
+    }
+}
+
+/// Hunts until a limit is reached or it is `interrupted`. Returns the results and the time spent.
+pub fn hunt(
+    request: &Request<'_>,
+    interrupted: &(dyn Fn() -> bool + Sync),
+    mut notify: impl FnMut(Event<'_>),
+) -> Result<(Results, Duration), String> {
+    let Request { scenarios, canary_scenarios, folder, timeout, plant, .. } = *request;
+    let header = header(request);
+    let same = |old: &Header| *old == Header { base: request.base.unwrap_or(old.base), ..header.clone() };
+    let (log, before) = Log::open::<_, Logged>(folder, header.clone(), same)?;
+    let (hunt, mut results) = (Hunt::new(request.limits, before.spent), Results::default());
+    before.runs.iter().for_each(|(_, run)| results.add(run));
+    (0..results.campaign.failed()).for_each(|_| hunt.fail());
+    if !before.runs.is_empty() {
+        notify(Event::Resumed(results.campaign.runs, log.path()));
+    }
+    // Canaries have numbers of their own.
+    let done: BTreeSet<(u64, bool)> = before.runs.iter().map(|(number, run)| (*number, run.record.canary)).collect();
+    let (base, caught) = (before.header.base, AtomicBool::new(results.campaign.canaries.1 > 0));
+    let storms = hunt.numbers().take_while(|_| !interrupted()).filter(|number| !done.contains(&(*number, false)));
+    let mut storms = storms.map(|number| Next::new(scenarios, (base, request.seeds), number, plant)).fuse();
+    let wanted = |_: &u64| !canary_scenarios.is_empty() && !caught.load(Ordering::Relaxed) && !interrupted();
+    let canaries = (0..canary::MOST).take_while(wanted).filter(|number| !done.contains(&(*number, true)));
+    let canaries = canaries.map(|number| Next::new(canary_scenarios, (base, None), number, Some(canary::BUG)));
+    // Canaries come early, since a hunt may be stopped at any time; after one storm, so that the shortest hunt has one.
+    let work = storms.next().into_iter().chain(canaries).chain(storms);
+    let mut failures = Failures::new(folder, timeout);
+    let run = |next| (FailOn::apply(request.fail_on, Next::run(&next, timeout)), next);
+    child::each(work, request.jobs, run, |(outcome, next)| {
+        let is_canary = plant.is_none() && next.plant.is_some();
+        let minimum = next.scenario.spec.storm.as_ref().map(|storm| storm.coverage).unwrap_or_default();
+        let record = Record::of(&next.scenario.path, &outcome, is_canary);
+        let run = Logged { record, coverage: Some(Sum::of(&outcome, minimum)) };
+        results.add(&run);
+        caught.store(results.campaign.canaries.1 > 0, Ordering::Relaxed);
+        if let Some(signature) = run.record.failure.as_ref().filter(|_| !is_canary) {
+            // Before the folder is written, which takes longer than many runs.
+            hunt.fail();
+            if let Err(error) = failures.keep(signature, (next.scenario, next.seed, next.plant), &outcome) {
+                notify(Event::Unwritten(&folder.join(signature), error));
+            }
+        }
+        if let Err(error) = log.run(next.number, hunt.spent(), &run) {
+            notify(Event::Unwritten(log.path(), error));
+        }
+        notify(Event::Ran { run: &run, outcome: &outcome, results: &results, spent: hunt.spent() });
+    });
+    if !interrupted() {
+        log.end();
+    }
+    Ok((results, hunt.spent()))
+}
+
+fn header(request: &Request<'_>) -> Header {
+    let content = |scenario: &Scenario| serde_json::to_vec(&(&scenario.spec, &scenario.files)).unwrap_or_default();
+    Header {
+        stormglass: env!("CARGO_PKG_VERSION").into(),
+        scenarios: request.scenarios.iter().map(|scenario| scenario.path.clone()).collect(),
+        base: request.base.unwrap_or_else(|| Seed(files::fresh_seed())),
+        seeds: request.seeds,
+        plant: request.plant.map(|bug| bug.name().to_owned()),
+        digest: Some(files::own_digest(&request.scenarios.iter().map(content).collect::<Vec<_>>())),
+        shard: request.limits.shard,
+        fail_on: request.fail_on,
+    }
+}

@@ -1,0 +1,20 @@
+//! The cache as a system under test of the harness's search: child runs, hunts, failure folders, shrinking and planted bugs.
+//!
+//! Nothing here prints. What the user must hear of goes to the caller.
+
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the search runs outside of the simulation")]
+
+pub mod children;
+pub mod failures;
+pub mod hunt;
+pub mod merge;
+pub mod moved;
+pub mod planted;
+pub mod results;
+pub mod source;
+pub mod variants;
+
+/// How this program was called, for the commands that reports suggest.
+pub fn program() -> String {
+    std::env::args().next().unwrap_or_else(|| "stormglass".into())
+}

@@ -1,0 +1,61 @@
+//! The results of a hunt, or of several merged, added up.
+
+use serde::{Deserialize, Serialize};
+
+use crate::hunt::campaign::{Campaign, Record};
+use crate::hunt::totals::{Sum, Totals};
+use crate::oracle::Verdict;
+use crate::sim::outcome::Outcome;
+use crate::sim::scenario::ExpectedVerdict;
+
+/// A verdict that `by_budget` accepts, and that the user does not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FailOn {
+    /// Faults destroyed every copy of some data.
+    DataLoss,
+}
+
+impl FailOn {
+    /// The outcome, as a failure if it has the verdict.
+    pub fn apply(fail_on: Option<Self>, outcome: Outcome) -> Outcome {
+        let refused = fail_on == Some(Self::DataLoss)
+            && outcome.verdict == Verdict::DataLoss
+            && outcome.expected == ExpectedVerdict::ByBudget;
+        if refused { Outcome { expected: ExpectedVerdict::Pass, ..outcome } } else { outcome }
+    }
+}
+
+/// One run, in the log and in JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Logged {
+    #[serde(flatten)]
+    pub record: Record,
+    /// Logs of older releases have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) coverage: Option<Sum>,
+}
+
+#[derive(Default)]
+pub struct Results {
+    pub campaign: Campaign,
+    pub(crate) totals: Totals,
+}
+
+impl Results {
+    pub fn add(&mut self, run: &Logged) {
+        self.campaign.add(&run.record);
+        if let Some(coverage) = run.coverage.as_ref().filter(|_| !run.record.canary) {
+            self.totals.add(&run.record.scenario, coverage);
+        }
+    }
+
+    /// The exit code of a hunt with these results.
+    pub fn exit_code(&self) -> u8 {
+        match self.campaign.exit_code() {
+            0 if !self.totals.shortfalls().is_empty() => Verdict::Vacuous.exit_code(),
+            0 if self.totals.refused_losses > 0 => Verdict::DataLoss.exit_code(),
+            code => code,
+        }
+    }
+}
