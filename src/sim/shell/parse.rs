@@ -1,54 +1,71 @@
-//! From text to a [`Line`].
+//! Parses commands. `words` has the rest of the parser.
 
-use std::str::FromStr;
 use std::time::Duration;
 
+use super::LineError;
 use super::filter::Filter;
-use super::{Join, Line, LineError, Piece, Pipeline, Simple, Word};
+use super::syntax::{Command, Join, List, Redirect, RedirectTo, Simple, Word};
+use super::words::is_delimiter;
 use crate::sim::scenario::Span;
 
-/// `$(…)` within `$(…)` so many times at most.
-const DEEPEST: usize = 8;
+/// How deep commands may nest.
+const MAX_DEPTH: usize = 32;
 
-impl FromStr for Line {
-    type Err = LineError;
+/// Operator, stream and whether it appends; the longest first.
+const REDIRECTS: [(&str, u8, bool); 7] = [
+    ("1>>", 1, true),
+    ("2>>", 2, true),
+    (">>", 1, true),
+    ("&>", 0, false),
+    ("1>", 1, false),
+    ("2>", 2, false),
+    (">", 1, false),
+];
 
-    fn from_str(text: &str) -> Result<Self, LineError> {
-        let mut parser = Parser { text: text.chars().collect(), at: 0, depth: 0 };
-        let line = parser.line()?;
-        match parser.peek() {
-            Some(_) => Err(parser.error("`)` closes nothing", "quote it, or open it with `$(`")),
-            None => Ok(line),
-        }
+/// Parses a script, which may be empty.
+pub fn parse(script: &str) -> Result<List, LineError> {
+    let mut parser = Parser { text: script.chars().collect(), at: 0, depth: 0 };
+    let list = parser.list(&[])?;
+    match parser.peek() {
+        None => Ok(list),
+        Some(')') => Err(parser.error("`)` closes nothing", "quote it, or open it with `$(`")),
+        Some(_) => Err(parser.error("a separator is missing", "write `;`")),
     }
 }
 
-struct Parser {
-    text: Vec<char>,
-    at: usize,
-    /// Of `$(`.
+/// The error for a missing command at a character index.
+pub fn missing(at: usize) -> LineError {
+    LineError { column: at + 1, wrong: "a command is missing".into(), help: "write one or remove the operator".into() }
+}
+
+pub struct Parser {
+    pub text: Vec<char>,
+    pub at: usize,
     depth: usize,
 }
 
 impl Parser {
-    fn error(&self, wrong: impl Into<String>, help: impl Into<String>) -> LineError {
+    pub fn error(&self, wrong: impl Into<String>, help: impl Into<String>) -> LineError {
         self.error_at(self.at, wrong, help)
     }
 
-    #[expect(clippy::unused_self, reason = "beside `error`")]
-    fn error_at(&self, at: usize, wrong: impl Into<String>, help: impl Into<String>) -> LineError {
-        LineError { column: at + 1, wrong: wrong.into(), help: help.into() }
+    pub fn error_at(&self, at: usize, wrong: impl Into<String>, help: impl Into<String>) -> LineError {
+        LineError { column: at.min(self.text.len()) + 1, wrong: wrong.into(), help: help.into() }
     }
 
-    fn peek(&self) -> Option<char> {
+    pub fn unsupported(&self, what: &str) -> LineError {
+        self.error(format!("`{what}` is not supported by the simulated shell"), "quote it, or do without it")
+    }
+
+    pub fn peek(&self) -> Option<char> {
         self.text.get(self.at).copied()
     }
 
-    fn next_is(&self, text: &str) -> bool {
+    pub fn next_is(&self, text: &str) -> bool {
         text.chars().enumerate().all(|(i, c)| self.text.get(self.at + i) == Some(&c))
     }
 
-    fn eat(&mut self, text: &str) -> bool {
+    pub fn eat(&mut self, text: &str) -> bool {
         let found = self.next_is(text);
         if found {
             self.at += text.chars().count();
@@ -56,327 +73,272 @@ impl Parser {
         found
     }
 
-    /// White space and a comment.
-    fn spaces(&mut self) {
-        while self.peek().is_some_and(|c| c == ' ' || c == '\t') || self.next_is("\\\n") {
-            self.at += if self.peek() == Some('\\') { 2 } else { 1 };
-        }
-        if self.peek() == Some('#') {
-            while self.peek().is_some_and(|c| c != '\n') {
-                self.at += 1;
-            }
+    pub fn take_while(&mut self, wanted: impl Fn(char) -> bool) -> String {
+        let taken: String = self.text[self.at..].iter().take_while(|c| wanted(**c)).collect();
+        self.at += taken.chars().count();
+        taken
+    }
+
+    /// Skips white space and a comment, but no newline.
+    pub fn spaces(&mut self) {
+        while self.eat(" ") || self.eat("\t") || self.eat("\r") || self.eat("\\\n") {}
+        if self.next_is("#") {
+            self.take_while(|c| c != '\n');
         }
     }
 
-    /// White space and line feeds.
-    fn blanks(&mut self) {
+    fn blank_lines(&mut self) {
         self.spaces();
         while self.eat("\n") {
             self.spaces();
         }
     }
 
-    /// Up to the end or to a `)`.
-    fn line(&mut self) -> Result<Line, LineError> {
-        let mut all = Vec::new();
-        let mut join = Join::Always;
+    /// The next word as written, to compare with reserved words.
+    fn keyword(&self) -> String {
+        self.text[self.at..].iter().take_while(|c| !is_delimiter(**c)).collect()
+    }
+
+    fn require(&mut self, word: &str) -> Result<(), LineError> {
+        self.blank_lines();
+        if self.keyword() == word && self.eat(word) {
+            return Ok(());
+        }
+        Err(self.error(format!("`{word}` is expected here"), "add it"))
+    }
+
+    /// Commands up to the end, a `)` or one of the reserved words `ends`.
+    fn list(&mut self, ends: &[&str]) -> Result<List, LineError> {
+        let (mut list, mut join) = (List::new(), Join::Then);
         loop {
-            self.blanks();
-            let done = matches!(self.peek(), None | Some(')'));
-            if done && join == Join::Always && !all.is_empty() {
-                return Ok(Line(all));
+            self.blank_lines();
+            if join == Join::Then && (matches!(self.peek(), None | Some(')')) || ends.contains(&&*self.keyword())) {
+                return Ok(list);
             }
-            all.push((join, self.pipeline()?));
-            self.spaces();
+            list.push((join, self.pipeline()?));
             join = match self.peek() {
-                None | Some(')') => return Ok(Line(all)),
-                _ if self.eat("&&") => Join::IfDone,
-                _ if self.eat("||") => Join::IfFailed,
-                _ if self.eat(";") || self.eat("\n") => Join::Always,
-                _ => return Err(self.error("nothing can run in the background", "write `&&` or `;`")),
+                _ if self.eat("&&") => Join::And,
+                _ if self.eat("||") => Join::Or,
+                _ if self.eat(";") || self.eat("\n") => Join::Then,
+                Some('&') => return Err(self.error("nothing can run in the background", "write `&&` or `;`")),
+                _ => return Ok(list),
             };
         }
     }
 
-    fn pipeline(&mut self) -> Result<Pipeline, LineError> {
-        let head = self.simple()?;
-        let mut filters = Vec::new();
-        self.spaces();
-        while self.peek() == Some('|') && !self.next_is("||") {
-            self.at += 1;
-            self.blanks();
-            let start = self.at;
-            let words = self.words()?;
-            let literal = words.iter().map(Word::literal).collect::<Option<Vec<_>>>();
-            let literal = literal.ok_or_else(|| self.error_at(start, "a variable in a filter", "write it out"))?;
-            let (name, rest) = literal.split_first().ok_or_else(|| self.missing())?;
-            filters.push(Filter::parse(name, rest).map_err(|(wrong, help)| self.error_at(start, wrong, help))?);
-            self.spaces();
-        }
-        if let (Simple::Set(_), false) = (&head, filters.is_empty()) {
-            return Err(self.error("variables that are set print nothing", "put the filter inside `$(…)`"));
-        }
-        Ok(Pipeline { head, filters })
+    /// A list that must not be empty.
+    pub fn commands(&mut self, ends: &[&str]) -> Result<List, LineError> {
+        let list = self.list(ends)?;
+        if list.is_empty() { Err(missing(self.at)) } else { Ok(list) }
     }
 
-    fn missing(&self) -> LineError {
-        self.error("a command is missing", "write one such as `kubectl get pod`")
+    fn body(&mut self, end: &str) -> Result<List, LineError> {
+        let list = self.commands(&[end])?;
+        self.require(end)?;
+        Ok(list)
+    }
+
+    /// Every recursion goes through here, so that no script overflows the stack.
+    fn nested(&mut self, parse: fn(&mut Self) -> Result<Command, LineError>) -> Result<Command, LineError> {
+        if self.depth == MAX_DEPTH {
+            return Err(self.error(format!("commands nest more than {MAX_DEPTH} deep"), "use variables"));
+        }
+        self.depth += 1;
+        let command = parse(self);
+        self.depth -= 1;
+        command
+    }
+
+    fn pipeline(&mut self) -> Result<Command, LineError> {
+        self.spaces();
+        if self.keyword() == "!" {
+            self.at += 1;
+            return Ok(Command::Not(Box::new(self.nested(Self::pipeline)?)));
+        }
+        let (head, mut filters) = (self.nested(Self::command)?, Vec::new());
+        self.spaces();
+        while !self.next_is("||") && self.eat("|") {
+            self.blank_lines();
+            let start = self.at;
+            let words = self.words()?.iter().map(Word::literal).collect::<Option<Vec<_>>>();
+            let words = words.ok_or_else(|| self.error_at(start, "a variable in a filter", "write it out"))?;
+            let (name, rest) = words.split_first().ok_or_else(|| missing(self.at))?;
+            filters.push(Filter::parse(name, rest).map_err(|(wrong, help)| self.error_at(start, wrong, help))?);
+        }
+        match (&head, self.peek()) {
+            (_, Some('>')) => Err(self.error("only a simple command can be redirected", "redirect each command")),
+            _ if filters.is_empty() => Ok(head),
+            (Command::Simple(simple), _) if simple.words.is_empty() => {
+                Err(self.error("an assignment prints nothing", "put the filter inside `$(…)`"))
+            }
+            _ => Ok(Command::Pipeline(Box::new(head), filters)),
+        }
+    }
+
+    fn command(&mut self) -> Result<Command, LineError> {
+        let word = self.keyword();
+        if matches!(&*word, "{" | "if" | "while" | "until" | "for") {
+            self.at += word.len();
+        }
+        match &*word {
+            "{" => Ok(Command::Group(self.body("}")?)),
+            "if" => self.rest_of_if(),
+            "while" | "until" => Ok(Command::While(word == "until", self.body("do")?, self.body("done")?)),
+            "for" => {
+                let name = self.word()?.and_then(|word| word.literal()).unwrap_or_default();
+                self.require("in")?;
+                let words = self.words()?;
+                self.eat(";");
+                self.require("do")?;
+                Ok(Command::For(name, words, self.body("done")?))
+            }
+            "case" | "function" | "select" => Err(self.unsupported(&word)),
+            "then" | "else" | "elif" | "fi" | "do" | "done" | "}" => {
+                Err(self.error(format!("`{word}` is not expected here"), "remove it, or quote it"))
+            }
+            _ => self.simple().map(Command::Simple),
+        }
+    }
+
+    /// After `if` or `elif`.
+    fn rest_of_if(&mut self) -> Result<Command, LineError> {
+        let (condition, yes) = (self.body("then")?, self.commands(&["else", "elif", "fi"])?);
+        let no = if self.require("elif").is_ok() {
+            vec![(Join::Then, self.nested(Self::rest_of_if)?)]
+        } else if self.require("else").is_ok() {
+            self.body("fi")?
+        } else {
+            self.require("fi").map(|()| List::new())?
+        };
+        Ok(Command::If(condition, yes, no))
     }
 
     fn simple(&mut self) -> Result<Simple, LineError> {
-        let mut set = Vec::new();
-        let start = loop {
-            self.spaces();
-            let start = self.at;
-            let Some(name) = self.assignment() else { break start };
-            let (word, _) = self.word()?;
-            set.push((name, word));
-        };
-        let (start, within) = self.timeout(start)?;
-        let words = self.words()?;
-        let Some((program, words)) = words.split_first() else {
-            return if set.is_empty() || within.is_some() { Err(self.missing()) } else { Ok(Simple::Set(set)) };
-        };
-        if !set.is_empty() {
-            let help = "put `;` between the two";
-            return Err(self.error_at(start, "a variable for one command only is not supported", help));
-        }
-        let name = program.literal();
-        let help = "write one such as `kubectl`";
-        let name = name.ok_or_else(|| self.error_at(start, "the program depends on a variable", help))?;
-        Ok(Simple::Program { name, words: words.to_vec(), column: start + 1, within })
-    }
-
-    /// `timeout 30s` once or several times: where the program behind begins, and the shortest time.
-    fn timeout(&mut self, mut start: usize) -> Result<(usize, Option<Duration>), LineError> {
-        let mut within: Option<Duration> = None;
-        while self.next_is("timeout ") {
-            self.at += "timeout ".len();
-            self.spaces();
-            let at = self.at;
-            let text = self.word()?.0.literal().unwrap_or_default();
-            // As coreutils has it, a bare number is seconds.
-            let span = text.parse().or_else(|_| format!("{text}s").parse::<Span>());
-            let help = "write one such as `timeout 30s kubectl get pod -w`";
-            let span = span.map_err(|_| self.error_at(at, "timeout: a time is expected", help))?;
-            within = Some(within.map_or(span.0, |before| before.min(span.0)));
-            self.spaces();
-            start = self.at;
-        }
-        Ok((start, within))
-    }
-
-    /// `name=`, if that is what comes.
-    fn assignment(&mut self) -> Option<String> {
-        let name: String = self.text[self.at..].iter().take_while(|c| is_name(**c)).collect();
-        let legal = name.starts_with(|c: char| !c.is_ascii_digit());
-        let found = legal && self.text.get(self.at + name.len()) == Some(&'=');
-        found.then(|| {
-            self.at += name.len() + 1;
-            name
-        })
-    }
-
-    fn words(&mut self) -> Result<Vec<Word>, LineError> {
-        let mut words = Vec::new();
+        let mut simple = Simple::default();
         loop {
-            self.spaces();
-            let (word, length) = self.word()?;
-            if length == 0 {
-                return Ok(words);
+            if let Some(redirect) = self.redirect()? {
+                simple.redirects.push(redirect);
+                continue;
             }
-            words.push(word);
-        }
-    }
-
-    /// A word and how many characters it took; none if no word comes.
-    fn word(&mut self) -> Result<(Word, usize), LineError> {
-        let (start, mut pieces, mut text) = (self.at, Vec::new(), String::new());
-        let mut quoted = false;
-        while let Some(c) = self.peek() {
-            match c {
-                ' ' | '\t' | '\n' | ';' | '&' | '|' | ')' => break,
-                '>' | '<' => return Err(self.error("files cannot be written or read here", "quote it, or use `|`")),
-                '(' => return Err(self.error("`(` is not understood here", "quote it, or write `$(`")),
-                '`' => return Err(self.error("back quotes are not understood", "write `$(…)`")),
-                '\'' => {
-                    quoted = true;
-                    text.push_str(&self.single()?);
-                }
-                '"' => {
-                    quoted = true;
-                    self.double(&mut pieces, &mut text)?;
-                }
-                '$' => self.dollar(&mut pieces, &mut text, false)?,
-                '\\' => {
-                    self.at += 1;
-                    text.push(self.peek().ok_or_else(|| self.error("`\\` escapes nothing", "leave it out"))?);
-                    self.at += 1;
-                }
-                other => {
-                    text.push(other);
-                    self.at += 1;
-                }
+            let Some(word) = self.word()? else { break };
+            match word.assignment().filter(|_| simple.words.is_empty()) {
+                Some(assign) => simple.assigns.push(assign),
+                None => simple.words.push(word),
             }
         }
-        if !text.is_empty() || quoted && pieces.is_empty() {
-            pieces.push(Piece::Text(text));
+        if let Some(c @ ('<' | '(')) = self.peek() {
+            return Err(self.unsupported(&c.to_string()));
         }
-        Ok((Word(pieces), self.at - start))
+        while let Some(span) = timeout(&simple.words) {
+            simple.timeout = Some(simple.timeout.map_or(span, |outer| outer.min(span)));
+            simple.words.drain(..2);
+        }
+        let empty = simple == Simple::default() || simple.timeout.is_some() && simple.words.is_empty();
+        if empty { Err(missing(self.at)) } else { Ok(simple) }
     }
 
-    fn single(&mut self) -> Result<String, LineError> {
-        let start = self.at;
-        let rest = &self.text[start + 1..];
-        let Some(length) = rest.iter().position(|c| *c == '\'') else {
-            return Err(self.error("this quote is not closed", "write `'` at its end"));
+    fn redirect(&mut self) -> Result<Option<Redirect<Word>>, LineError> {
+        self.spaces();
+        let column = self.at + 1;
+        let Some((_, stream, append)) = REDIRECTS.into_iter().find(|(operator, ..)| self.eat(operator)) else {
+            return Ok(None);
         };
-        let text = rest[..length].iter().collect();
-        self.at = start + length + 2;
-        Ok(text)
-    }
-
-    fn double(&mut self, pieces: &mut Vec<Piece>, text: &mut String) -> Result<(), LineError> {
-        let start = self.at;
-        self.at += 1;
-        loop {
-            match self.peek() {
-                None => return Err(self.error_at(start, "this quote is not closed", "write `\"` at its end")),
-                Some('"') => break,
-                Some('$') => self.dollar(pieces, text, true)?,
-                Some('\\') if self.text.get(self.at + 1).is_some_and(|c| "$\"\\`".contains(*c)) => {
-                    text.push(self.text[self.at + 1]);
-                    self.at += 2;
-                }
-                Some('`') => return Err(self.error("back quotes are not understood", "write `$(…)`")),
-                Some(other) => {
-                    text.push(other);
-                    self.at += 1;
-                }
+        let to = match self.peek() {
+            _ if self.eat("&1") => RedirectTo::Stream(1),
+            _ if self.eat("&2") => RedirectTo::Stream(2),
+            Some('&') => return Err(self.unsupported(">&")),
+            _ => {
+                let name = self.word()?.ok_or_else(|| self.error("a redirection without a file", "name one"))?;
+                RedirectTo::File { name, append }
             }
-        }
-        self.at += 1;
-        Ok(())
-    }
-
-    fn dollar(&mut self, pieces: &mut Vec<Piece>, text: &mut String, quoted: bool) -> Result<(), LineError> {
-        let start = self.at;
-        let mut flush = |piece| {
-            if !text.is_empty() {
-                pieces.push(Piece::Text(std::mem::take(text)));
-            }
-            pieces.push(piece);
         };
-        self.at += 1;
-        if self.eat("(") {
-            if self.depth == DEEPEST {
-                return Err(self.error_at(start, "`$(` within too many others", "use variables"));
-            }
-            self.depth += 1;
-            let line = Box::new(self.line()?);
-            self.depth -= 1;
-            if !self.eat(")") {
-                return Err(self.error_at(start, "this `$(` is not closed", "write `)` at its end"));
-            }
-            flush(Piece::Output { line, quoted });
-            return Ok(());
-        }
-        let braced = self.eat("{");
-        let name: String = self.text[self.at..].iter().take_while(|c| is_name(**c)).collect();
-        self.at += name.len();
-        if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) {
-            return Err(self.error_at(start, "`$` without a name", "write `$name`, or quote it with `'`"));
-        }
-        if braced && !self.eat("}") {
-            return Err(self.error("`}` is expected here", format!("write `${{{name}}}`")));
-        }
-        flush(Piece::Variable { name, quoted });
-        Ok(())
+        Ok(Some(Redirect { stream, to, column }))
     }
 }
 
-const fn is_name(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_'
+/// The time of a leading `timeout 30s`. As in coreutils, a bare number is seconds.
+fn timeout(words: &[Word]) -> Option<Duration> {
+    let [program, time, ..] = words else { return None };
+    let time = time.literal().filter(|_| program.literal().as_deref() == Some("timeout"))?;
+    time.parse().or_else(|_| format!("{time}s").parse::<Span>()).ok().map(|span| span.0)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_lines_of_the_documents_are_understood() {
-        let calls = |text: &str| {
-            let line: Line = text.parse().unwrap_or_else(|error| panic!("{text}: {error}"));
-            let show = |call: super::super::Call| {
-                (call.program, call.words.map_or_else(|| "?".into(), |words| words.join("|")), call.column)
+    /// The shape of a script: words in brackets, structure in capitals.
+    fn shape(list: &List) -> String {
+        let one = |(join, command): &(Join, Command)| {
+            let mark = match join {
+                Join::Then => "",
+                Join::And => "&&",
+                Join::Or => "||",
             };
-            line.calls().into_iter().map(show).collect::<Vec<_>>()
+            let inner = match command {
+                Command::Simple(simple) => {
+                    let assigns = simple.assigns.iter().map(|(name, _)| format!("{name}="));
+                    let words = simple.words.iter().map(|word| word.literal().unwrap_or_else(|| "$".into()));
+                    let redirects = simple.redirects.iter().map(|redirect| format!("{}>", redirect.stream));
+                    assigns.chain(words).chain(redirects).collect::<Vec<_>>().join(" ")
+                }
+                Command::Pipeline(head, filters) => {
+                    format!("PIPE {}{}", filters.len(), shape(&vec![(Join::Then, (**head).clone())]))
+                }
+                Command::Group(list) => format!("GROUP{}", shape(list)),
+                Command::Not(command) => format!("NOT{}", shape(&vec![(Join::Then, (**command).clone())])),
+                Command::If(a, b, c) => format!("IF{}{}{}", shape(a), shape(b), shape(c)),
+                Command::While(until, a, b) => format!("WHILE {until}{}{}", shape(a), shape(b)),
+                Command::For(name, words, body) => format!("FOR {name} {}{}", words.len(), shape(body)),
+            };
+            format!("{mark}[{inner}]")
         };
-        let call = |program: &str, words: &str, column| (program.to_owned(), words.to_owned(), column);
-        let line = "master_node=$(kubectl get pod -o wide | awk '/demo-jindofs-master-0/ {print $7}')";
-        assert_eq!(calls(line), [call("kubectl", "get|pod|-o|wide", 15)]);
-        let line = "kubectl taint node $master_node test-jindofs-master=reschedule:NoSchedule";
-        assert_eq!(calls(line), [call("kubectl", "?", 1)]);
-        let line = "kubectl delete -f pod.yaml && kubectl create -f pod.yaml";
-        let two = [call("kubectl", "delete|-f|pod.yaml", 1), call("kubectl", "create|-f|pod.yaml", 31)];
-        assert_eq!(calls(line), two);
-        assert_eq!(calls("kubectl exec -it nginx -- ls /data"), [call("kubectl", "exec|-it|nginx|--|ls|/data", 1)]);
-        let line = "kubectl get pod -o jsonpath='{.items[*].metadata.name}' # all";
-        assert_eq!(calls(line), [call("kubectl", "get|pod|-o|jsonpath={.items[*].metadata.name}", 1)]);
-        assert_eq!(calls("a 'x y' \"\" z\\ z\nb;"), [call("a", "x y||z z", 1), call("b", "", 17)]);
-        assert_eq!(calls("x=$(timeout 5 a b) && timeout 1m c"), [call("a", "b", 15), call("c", "", 34)]);
-        assert_eq!(calls("a \"$(b \"$(c d)\")\""), [call("a", "?", 1), call("b", "?", 6), call("c", "d", 11)]);
+        format!("({})", list.iter().map(one).collect::<String>())
     }
 
     #[test]
-    fn a_timeout_is_as_in_coreutils_or_as_in_a_scenario_and_the_shortest_counts() {
-        let within = |text: &str| text.parse::<Line>().expect(text).calls()[0].within.map(|within| within.as_millis());
-        for (text, ms) in [
-            ("a 5", None),
-            ("timeout 5 a", Some(5_000)),
-            ("timeout 1m30s a", Some(90_000)),
-            ("timeout 1500ms timeout 9s a 7", Some(1_500)),
-            ("timeout 9s timeout 1500ms a", Some(1_500)),
+    fn scripts_have_the_shape_that_posix_gives_them() {
+        for (script, want) in [
+            ("", "()"),
+            ("set -x; time cp -r /data/hbase ./", "([set -x][time cp -r /data/hbase ./])"),
+            ("a && b || c\nd", "([a]&&[b]||[c][d])"),
+            ("a &&\n b;", "([a]&&[b])"),
+            ("A=1 B= c A=2 > /f 2>&1 d", "([A= B= c A=2 d 1> 2>])"),
+            ("while true; do ls /d; sleep 5; done", "([WHILE false([true])([ls /d][sleep 5])])"),
+            ("if a; then b; elif c; then d; else e; fi; f", "([IF([a])([b])([IF([c])([d])([e])])][f])"),
+            ("for f in a b c\ndo echo x\ndone && y", "([FOR f 3([echo x])]&&[y])"),
+            ("{ a; b; } ; ! c", "([GROUP([a][b])][NOT([c])])"),
+            ("a # b; c\nd a#b", "([a][d a#b])"),
+            ("{ a; } | grep b | wc -l || c", "([PIPE 2([GROUP([a])])]||[c])"),
+            ("timeout 5 a $(b); timeout -s 9 c", "([a $][timeout -s 9 c])"),
+            ("echo if then", "([echo if then])"),
         ] {
-            assert_eq!(within(text), ms, "{text}");
+            assert_eq!(parse(script).map(|list| shape(&list)).as_deref(), Ok(want), "{script}");
         }
-        let both: Line = "timeout 20m a && timeout 5 b".parse().expect("legal");
-        assert_eq!(both.bound(), Duration::from_secs(1_205));
     }
 
     #[test]
-    fn mistakes_are_told_by_column() {
-        let table = [
-            ("", 1, "a command is missing"),
-            ("a &&", 5, "a command is missing"),
-            ("a | ", 5, "a command is missing"),
-            ("a && && b", 6, "a command is missing"),
-            ("; a", 1, "a command is missing"),
-            ("a &", 3, "nothing can run in the background"),
-            ("a 'b", 3, "this quote is not closed"),
-            ("a \"b'", 3, "this quote is not closed"),
-            ("x=$(a", 3, "this `$(` is not closed"),
-            ("x=$()", 5, "a command is missing"),
-            ("a )", 3, "`)` closes nothing"),
-            ("a $ b", 3, "`$` without a name"),
-            ("a ${b", 6, "`}` is expected here"),
-            ("a > b", 3, "files cannot be written or read here"),
-            ("a `b`", 3, "back quotes are not understood"),
-            ("a | b c", 5, "b: not a known filter"),
-            ("a | grep $x", 5, "a variable in a filter"),
-            ("a | wc", 5, "wc only counts lines"),
-            ("$x a", 1, "the program depends on a variable"),
-            ("x=1 a", 5, "a variable for one command only is not supported"),
-            ("(a)", 1, "`(` is not understood here"),
-            ("timeout soon a", 9, "timeout: a time is expected"),
-            ("timeout 5s", 11, "a command is missing"),
-            ("x=1 timeout 5s | a", 16, "a command is missing"),
-        ];
-        for (text, column, wrong) in table {
-            let error = text.parse::<Line>().expect_err(text);
-            assert_eq!((error.column, error.wrong.as_str()), (column, wrong), "{text}");
-            assert!(!error.help.is_empty(), "{text}");
+    fn errors_name_what_is_wrong_or_unsupported() {
+        for (script, want) in [
+            ("a | b", "not a known filter"),
+            ("a &", "background"),
+            ("(a)", "`(`"),
+            ("echo $((1))", "`$((`"),
+            ("echo ${a:-b}", "`}` is expected"),
+            ("cat <<EOF", "`<`"),
+            ("case a in", "`case`"),
+            (";;", "a command is missing"),
+            ("if a; then b", "`fi` is expected"),
+            ("while; do a; done", "a command is missing"),
+            ("fi", "`fi` is not expected"),
+            ("{ a; } > f", "only a simple command"),
+            ("a >", "without a file"),
+        ] {
+            let error = parse(script).expect_err(script);
+            assert!(error.wrong.contains(want), "{script}: {error}");
         }
-        assert!("a $(".repeat(10_000).parse::<Line>().is_err(), "no stack overflow");
+        for opening in ["a $(", "! ", "{ ", "if a; then b; el"] {
+            assert!(parse(&opening.repeat(10_000)).expect_err(opening).wrong.contains("nest"), "{opening}");
+        }
     }
 }

@@ -1,16 +1,13 @@
-//! Running a [`Line`]: variables are put in, one simple command after the other is given to a [`Runner`].
-//!
-//! As in bash: an unquoted value is split at white space and disappears if it is empty; `$(…)` sees standard output only,
-//! without the line feeds at its end; a pipeline's exit code is that of its last program; `name=$(…)` has that of `…`.
+//! Runs a scenario's [`Line`]: a [`Runner`] gets each simple command.
 
 use std::collections::BTreeMap;
-use std::future::Future;
+use std::future::{Future, ready};
 use std::pin::Pin;
 use std::sync::Mutex;
 
-use super::{Join, Line, Piece, Pipeline, Simple, Word};
+use super::interpreter::list;
+use super::{Field, Host, Later, Line, Pipe, Redirect, State};
 use crate::base::lock;
-use crate::rt::time::timeout;
 
 /// Exit code of what `timeout` ends.
 pub const TIMED_OUT: u8 = 124;
@@ -38,129 +35,75 @@ pub trait Runner: Send + Sync {
     fn run<'a>(&'a self, words: Vec<String>, output: Output<'a>) -> Pin<Box<dyn Future<Output = u8> + Send + 'a>>;
 }
 
-/// A future that may call itself.
-type Later<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
-/// Runs a line and gives its exit code.
+/// Runs a line and returns its exit code.
 pub fn run<'a>(line: &'a Line, shell: &'a dyn Runner, variables: &'a Variables, output: Output<'a>) -> Later<'a, u8> {
     Box::pin(async move {
-        let mut status = 0;
-        for (join, part) in &line.0 {
-            let due = match join {
-                Join::Always => true,
-                Join::IfDone => status == 0,
-                Join::IfFailed => status != 0,
-            };
-            if due {
-                status = pipeline(part, shell, variables, output).await;
-            }
-        }
-        status
+        let state = State { variables: lock(variables).clone(), ..State::default() };
+        let mut session = Session { terminal: Terminal { runner: shell, output, state }, variables };
+        u8::try_from(list(&mut session.terminal, &line.list, &None, true).await).unwrap_or(u8::MAX)
     })
 }
 
-async fn pipeline(part: &Pipeline, shell: &dyn Runner, variables: &Variables, output: Output<'_>) -> u8 {
-    if part.filters.is_empty() {
-        return simple(&part.head, shell, variables, output).await;
-    }
-    let text = Mutex::new(String::new());
-    let collect = collector(&text, output);
-    let mut status = simple(&part.head, shell, variables, &collect).await;
-    let mut passed = std::mem::take(&mut *lock(&text));
-    for filter in &part.filters {
-        (passed, status) = filter.apply(&passed);
-    }
-    output(Stream::Out, &passed);
-    status
+/// Keeps the variables that a line set, also if it is interrupted.
+struct Session<'a> {
+    terminal: Terminal<'a>,
+    variables: &'a Variables,
 }
 
-/// Keeps standard output, lets the rest through.
-fn collector<'a>(text: &'a Mutex<String>, output: Output<'a>) -> impl Fn(Stream, &str) + Send + Sync + 'a {
-    move |stream, piece| match stream {
-        Stream::Out => lock(text).push_str(piece),
-        Stream::Err => output(stream, piece),
+impl Drop for Session<'_> {
+    fn drop(&mut self) {
+        lock(self.variables).append(&mut self.terminal.state.variables);
     }
 }
 
-async fn simple(command: &Simple, shell: &dyn Runner, variables: &Variables, output: Output<'_>) -> u8 {
-    match command {
-        Simple::Set(set) => {
-            let mut status = 0;
-            for (name, word) in set {
-                let (parts, ended) = expand(word, shell, variables, output).await;
-                let whole: String = parts.into_iter().map(|(text, _)| text).collect();
-                status = ended.unwrap_or(status);
-                lock(variables).insert(name.clone(), whole);
-            }
-            status
-        }
-        Simple::Program { name, words, within, .. } => {
-            let mut all = vec![name.clone()];
-            for word in words {
-                let (parts, _) = expand(word, shell, variables, output).await;
-                all.extend(split(&parts));
-            }
-            let ended = shell.run(all, output);
-            match within {
-                Some(span) => timeout(*span, ended).await.unwrap_or(TIMED_OUT),
-                None => ended.await,
-            }
+#[derive(Clone)]
+struct Terminal<'a> {
+    runner: &'a dyn Runner,
+    output: Output<'a>,
+    state: State,
+}
+
+impl Terminal<'_> {
+    fn write(&self, pipe: Option<&Pipe>, stream: Stream, text: &str) {
+        match (pipe, stream) {
+            (Some(pipe), Stream::Out) => pipe.write(text.as_bytes()),
+            _ => (self.output)(stream, text),
         }
     }
 }
 
-/// The pieces of a word with their values, each with whether it is to be split; and the exit code of the last `$(…)`.
-async fn expand(
-    word: &Word,
-    shell: &dyn Runner,
-    variables: &Variables,
-    output: Output<'_>,
-) -> (Vec<(String, bool)>, Option<u8>) {
-    let (mut parts, mut status) = (Vec::new(), None);
-    for piece in &word.0 {
-        match piece {
-            Piece::Text(text) => parts.push((text.clone(), false)),
-            Piece::Variable { name, quoted } => {
-                let value = lock(variables).get(name).cloned().unwrap_or_default();
-                parts.push((value, !quoted));
-            }
-            Piece::Output { line, quoted } => {
-                let text = Mutex::new(String::new());
-                let collect = collector(&text, output);
-                // A shell of its own: what it sets is gone with it.
-                let own = Mutex::new(lock(variables).clone());
-                status = Some(run(line, shell, &own, &collect).await);
-                let text = lock(&text).trim_end_matches('\n').to_owned();
-                parts.push((text, !quoted));
-            }
-        }
-    }
-    (parts, status)
-}
+impl Host for Terminal<'_> {
+    type Io = Option<Pipe>;
 
-/// The arguments that a word becomes.
-fn split(parts: &[(String, bool)]) -> Vec<String> {
-    let (mut words, mut open): (Vec<String>, Option<String>) = (Vec::new(), None);
-    for (text, splits) in parts {
-        if !splits {
-            open.get_or_insert_default().push_str(text);
-            continue;
-        }
-        if text.starts_with(char::is_whitespace) {
-            words.extend(open.take());
-        }
-        for (i, word) in text.split_whitespace().enumerate() {
-            if i > 0 {
-                words.extend(open.take());
-            }
-            open.get_or_insert_default().push_str(word);
-        }
-        if text.ends_with(char::is_whitespace) {
-            words.extend(open.take());
-        }
+    fn state(&self) -> &State {
+        &self.state
     }
-    words.extend(open);
-    words
+
+    fn state_mut(&mut self) -> &mut State {
+        &mut self.state
+    }
+
+    fn pipe(_: &Self::Io) -> (Self::Io, Pipe) {
+        let pipe = Pipe::default();
+        (Some(pipe.clone()), pipe)
+    }
+
+    fn print<'a>(&'a self, io: &'a Self::Io, stream: Stream, text: &'a str) -> Later<'a, ()> {
+        self.write(io.as_ref(), stream, text);
+        Box::pin(ready(()))
+    }
+
+    fn glob<'a>(&'a self, _: &'a Field) -> Later<'a, Vec<String>> {
+        Box::pin(ready(Vec::new()))
+    }
+
+    /// A [`Line`] has no redirections.
+    fn program<'a>(&'a mut self, words: &'a [String], _: &'a [Redirect<String>], io: &'a Self::Io) -> Later<'a, i32> {
+        Box::pin(async move {
+            let output = |stream, text: &str| self.write(io.as_ref(), stream, text);
+            self.runner.run(words.to_vec(), &output).await.into()
+        })
+    }
 }
 
 #[cfg(test)]
@@ -207,7 +150,7 @@ mod tests {
 
     #[test]
     fn lines_do_what_bash_does() {
-        let table: [(&[&str], &str, u8); 22] = [
+        let table: [(&[&str], &str, u8); 27] = [
             (&["a b"], "[a|b]\n", 0),
             (&["a && b"], "[a]\n[b]\n", 0),
             (&["fail && b"], "failed\n", 3),
@@ -228,6 +171,11 @@ mod tests {
             (&["both | grep err && a"], "err\n", 1),
             (&["fail | wc -l"], "failed\n0\n", 0),
             (&["n=$(say 'm-0 1/1 a' | awk '/m-0/ {print $3}'); taint node $n k=v:E"], "[taint|node|a|k=v:E]\n", 0),
+            (&["x=1; a '$x' \\$x \"\\$x\" \"\\n\" $ *"], "[a|$x|$x|$x|\\n|$|*]\n", 0),
+            (&["fail; a $?"], "failed\n[a|3]\n", 0),
+            (&["for n in $(say 1 2); do a $n; done", "b $n"], "[a|1]\n[a|2]\n[b|2]\n", 0),
+            (&["if ! both | grep no; then a; else b; fi"], "err\n[a]\n", 0),
+            (&["if fail; then a; fi"], "failed\n", 0),
             (&["x=' 1 '; a p${x}q"], "[a|p|1|q]\n", 0),
             (&["a \"$(say \"$(say in)\")\""], "[a|in]\n", 0),
         ];

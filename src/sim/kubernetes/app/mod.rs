@@ -2,8 +2,7 @@
 //!
 //! | module | what |
 //! |---|---|
-//! | `token`, `parse`, `expand` | a script's text as commands and words |
-//! | `shell` | running them |
+//! | `shell`, `glob` | what a container adds to `sim::shell`: builtins, redirections and file name patterns |
 //! | `commands` | `ls`, `du`, `cp`, `cat`, `md5sum` and their like |
 //! | `tree`, `output` | files and output, as programs see them |
 //! | `node_tree`, `fuse_tree`, `disk_tree` | the files of a container: its own, its volumes, what is mounted there |
@@ -14,13 +13,11 @@
 mod commands;
 mod disk_tree;
 mod errors;
-mod expand;
 mod fuse_tree;
+mod glob;
 mod node_tree;
 mod output;
-mod parse;
 mod shell;
-mod token;
 mod tree;
 
 #[cfg(test)]

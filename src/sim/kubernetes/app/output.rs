@@ -6,6 +6,7 @@ use super::tree::Writing;
 use crate::base::lock;
 use crate::rt::chan;
 use crate::sim::kubernetes::images::Log;
+use crate::sim::shell::Pipe;
 use crate::stack::fuse::Errno;
 
 /// Bytes of output that `exec` hands back at most; the rest is dropped.
@@ -23,6 +24,8 @@ pub enum Out {
     Log(Log),
     /// Kept, up to a bound.
     Captured(Captured),
+    /// Into a pipe or a `$(…)`.
+    Pipe(Pipe),
     /// Into a file.
     File(Target),
 }
@@ -37,6 +40,7 @@ impl Out {
             Self::Null => {}
             Self::Log(log) => log.write(&String::from_utf8_lossy(bytes)),
             Self::Captured(kept) => kept.add(bytes),
+            Self::Pipe(pipe) => pipe.write(bytes),
             Self::File(target) => match &mut *target.lock().await {
                 Some(file) => file.write(bytes).await?,
                 None => return Err(Errno::EBADF),

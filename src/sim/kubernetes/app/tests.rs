@@ -70,7 +70,10 @@ fn the_shell_runs_what_it_is_told() {
         ("cd /nowhere", 2, "", "sh: cd: can't cd to /nowhere: No such file or directory\n"),
         ("set -x; echo 'a b' c", 0, "a b c\n", "+ echo 'a b' c\n"),
         ("exec echo a; echo never", 0, "a\n", ""),
-        ("a | b", 2, "", "sh: `|` is not supported by the simulated shell\n"),
+        ("a &", 2, "", "sh: column 3: nothing can run in the background; write `&&` or `;`\n"),
+        ("n=$(cat /etc/words | grep t | wc -l); echo $n", 0, "2\n", ""),
+        ("echo $(exit 3)a; x=$(cd /etc; exit 4) || pwd", 0, "a\n/\n", ""),
+        ("dd if=/dev/zero bs=1M count=17 2>/dev/null | wc -l", 2, "", "sh: a simulated pipe holds at most 16 MiB\n"),
     ]);
 }
 
