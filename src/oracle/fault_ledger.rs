@@ -40,7 +40,7 @@ pub(crate) struct Entry {
 
 /// What a fault blocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Layer {
+pub enum Layer {
     /// The process is ended.
     Process,
     /// The process is paused.

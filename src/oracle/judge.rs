@@ -5,17 +5,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::coverage::{Coverage, LossKind, Reason};
-use super::evidence::{Evidence, ImportKind, Run, Window};
-use super::history::Call;
+use super::coverage::{Coverage, LossKind};
+use super::evidence::{Evidence, ImportKind, Run};
 use super::record::{Core, RunRecord};
-use super::tally::{Tally, alone};
+use super::registry::{Context, REGISTRY};
+use super::tally::Tally;
 use super::verdict::Verdict;
 use super::violation::Violation;
-use super::{
-    agreement, bytes, converge, copies, corruption, durability, evicted, identity, incarnations, leadership,
-    linearizable, liveness, meta, once, programs, restore, rows, secrets, stored,
-};
+use super::{incarnations, liveness};
 use crate::base::SimTime;
 
 /// What one oracle found.
@@ -51,87 +48,7 @@ pub struct Oracle {
     pub check: fn(&RunRecord) -> Finding,
 }
 
-/// The oracles, in the order of the table above.
-pub const ORACLES: &[Oracle] = &[
-    oracle("S1", "metadata operations are linearizable", true, linearizable::check).of_one_cache(),
-    oracle("S2", "what was acknowledged is there", false, durability::check).of_one_cache(),
-    oracle("S3", "nothing is resurrected or applied twice", false, once::check).of_one_cache(),
-    oracle("S4", "one leader acknowledges in a term", true, leadership::check).of_one_cache(),
-    oracle("S5", "logs and states agree", false, agreement::check).of_one_cache(),
-    oracle("S6", "what is restored is a prefix of the log", false, restore::check),
-    oracle("S7", "a read gives the bytes of one legal version", false, bytes::check).of_one_cache(),
-    oracle("S9", "what has no other copy is not evicted", false, evicted::check),
-    oracle("S10", "corruption is never served", false, corruption::check),
-    oracle("S11", "one pod one process, one writer a disk", false, identity::check),
-    oracle("S12", "rows tell the truth in time", false, rows::check),
-    oracle("S13", "secrets stay where they belong", false, secrets::check),
-    oracle("S14", "programs leave what they must", false, programs::check),
-    oracle("S15", "what an under-store has is seen", false, stored::check),
-    oracle("L1", "a leader within the bound", false, liveness::leader),
-    oracle("L2", "every operation ends", false, liveness::completion),
-    oracle("L3", "everything converges", false, |record| alone(record, converges)),
-    oracle("L4", "no exit without a cause", false, |record| alone(record, liveness::tally_exits)),
-    oracle("L5", "no deadlock", false, liveness::deadlock),
-    oracle("L6", "resources return to their baseline", false, converge::resources),
-    oracle("M1", "the same seed gives the same trace", false, meta::determinism),
-    oracle("M2", "every fault acts", false, meta::effects),
-    oracle("M3", "what a step expects comes", false, meta::expectations),
-];
-
-const fn oracle(id: &'static str, promise: &'static str, must_check: bool, check: fn(&RunRecord) -> Finding) -> Oracle {
-    Oracle { id, promise, must_check, of_one_cache: false, check }
-}
-
-/// The cluster, and on Kubernetes every object.
-fn converges(run: Run<'_>) -> Tally {
-    liveness::tally_recovery(run).and(converge::tally(run))
-}
-
-impl Oracle {
-    /// Checks a run with its evidence. `found` are the violations of the oracles before this one.
-    fn tally(&self, run: Run<'_>, incarnations: &[(Window, RunRecord)], found: &[Violation]) -> Tally {
-        let each = |oracle: &dyn Fn(Run<'_>) -> Tally| {
-            incarnations
-                .iter()
-                .map(|(span, record)| oracle(Run { record, span: *span, ..run }))
-                .fold(Tally::default(), Tally::and)
-        };
-        match self.id {
-            "S1" => {
-                let mut tally = each(&linearizable::tally);
-                let of_metadata = run.history.iter().filter(|op| !matches!(op.call, Call::Read { .. }));
-                let straddling = of_metadata.filter(|op| incarnations::is_ambiguous(op, run)).count();
-                tally.skip_many(Reason::NoReference, straddling);
-                tally.operations.of += straddling as u64;
-                tally
-            }
-            "S2" => each(&|run| durability::names(run.record).into()).and(copies::tally(run)),
-            "S6" => restore::tally(run),
-            "S7" => each(&bytes::tally),
-            "S9" => {
-                let lost = |file: &str| {
-                    found.iter().any(|found| matches!(found, Violation::LostAckedBytes { path, .. } if path == file))
-                };
-                evicted::among(run.record, lost).into()
-            }
-            "S11" => identity::tally(run),
-            "S12" => rows::tally(run),
-            "S15" => stored::tally(run),
-            "L1" => liveness::tally_leader(run),
-            "L2" => liveness::tally_completion(run),
-            "L3" => converges(run),
-            "L4" => liveness::tally_exits(run),
-            "M2" => meta::tally_effects(run),
-            "M3" => meta::tally_expectations(run),
-            _ if self.of_one_cache => each(&|run| (self.check)(run.record).into()),
-            _ => (self.check)(run.record).into(),
-        }
-    }
-
-    const fn of_one_cache(self) -> Self {
-        Self { of_one_cache: true, ..self }
-    }
-}
+pub use super::registry::ORACLES;
 
 /// One line of the report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,13 +98,11 @@ pub(crate) fn assess(run: Run<'_>) -> (Judgement, Coverage) {
     let mut idle = Vec::new();
     let began = |at: &SimTime| format!("at {at:.3} s the masters started over, empty or from a backup or snapshot");
     judgement.notes.extend(record.lives.iter().map(began));
-    for oracle in ORACLES {
-        let mut tally = oracle.tally(run, &incarnations, &judgement.violations);
+    for entry in REGISTRY {
+        let oracle = &entry.oracle;
+        let mut tally = entry.tally(&Context { run, incarnations: &incarnations, found: &judgement.violations });
         run.evidence.skipped.iter().filter(|(id, _)| *id == oracle.id).for_each(|(_, reason)| tally.skip(*reason));
-        if let (None, "S2" | "S3" | "S9" | "S14" | "S15", Err(reason)) =
-            (&record.final_tree, oracle.id, liveness::recovery_start(record))
-        {
-            // These need the final scan.
+        if let (None, true, Err(reason)) = (&record.final_tree, entry.needs_scan, liveness::recovery_start(record)) {
             tally.skip(reason);
         }
         let Tally { finding, skipped, losses, files, operations } = tally;

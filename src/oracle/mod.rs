@@ -32,6 +32,7 @@ pub(crate) mod evidence;
 pub(crate) mod fault_ledger;
 mod incarnations;
 mod journals;
+mod registry;
 mod tally;
 pub mod durability;
 pub mod evicted;

@@ -5,6 +5,8 @@
 //! scores, spreading and preferences are no promises. What has changed just before the choice is left out: a scheduler
 //! decides on a cache.
 
+pub(crate) mod observer;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 

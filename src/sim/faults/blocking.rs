@@ -16,32 +16,10 @@ pub(super) struct Blocking {
     incarnation: u32,
 }
 
-const fn layer(fault: &Fault) -> Option<Layer> {
-    Some(match fault {
-        Fault::Kill(_) | Fault::Terminate(_) | Fault::OutOfMemory(_) => Layer::Process,
-        Fault::Freeze(_) => Layer::Scheduling,
-        Fault::PowerLoss(_) => Layer::Power,
-        Fault::Partition(_)
-        | Fault::Hold(_)
-        | Fault::Degrade(_)
-        | Fault::ResetConnections(_)
-        | Fault::ConnectFails(_)
-        | Fault::Dns(_) => Layer::Network,
-        Fault::DiskFull(_) | Fault::DiskError(_) | Fault::DiskStall(_) => Layer::Disk,
-        Fault::StoreFails(_) | Fault::ApiFails(_) | Fault::AttachFails(_) => Layer::Service,
-        Fault::Drain(_) | Fault::Taint(_) => Layer::Placement,
-        // What these destroy is entered where the disks and the pods are watched.
-        Fault::BitRot(_) | Fault::DeletePod(_) | Fault::RestoreVolumes(_) | Fault::Overwrite(_) => return None,
-        Fault::ClockJump(_) | Fault::SnapshotVolumes(_) | Fault::Thaw(_) | Fault::Restart(_) | Fault::Heal(_) => {
-            return None;
-        }
-    })
-}
-
 impl Faults {
     /// Call before the fault begins.
     pub(super) fn block(&mut self, cluster: &Cluster, fault: &Fault, members: &[usize], now: SimTime) {
-        let Some(layer) = layer(fault) else { return };
+        let Some(layer) = fault.blocks() else { return };
         for &index in members {
             let member = &cluster.members[index];
             if matches!(layer, Layer::Process | Layer::Scheduling) && !member.running() {

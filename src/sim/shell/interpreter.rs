@@ -36,7 +36,12 @@ pub trait Host: Clone + Send + Sync {
     fn glob<'a>(&'a self, field: &'a Field) -> Later<'a, Vec<String>>;
 
     /// Runs a program or a builtin, and returns its exit code. `words` is empty for a bare redirection.
-    fn program<'a>(&'a mut self, words: &'a [String], redirects: &'a [Redirect<String>], io: &'a Self::Io) -> Later<'a, i32>;
+    fn program<'a>(
+        &'a mut self,
+        words: &'a [String],
+        redirects: &'a [Redirect<String>],
+        io: &'a Self::Io,
+    ) -> Later<'a, i32>;
 }
 
 /// The variables and options of one shell.

@@ -50,7 +50,10 @@ pub struct Redirect<Name> {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RedirectTo<Name> {
-    File { name: Name, append: bool },
+    File {
+        name: Name,
+        append: bool,
+    },
     /// `>&n`.
     Stream(u8),
 }
@@ -68,9 +71,15 @@ pub enum Piece {
     Plain(String),
     Quoted(String),
     /// `$name`, or one of `$?`, `$#`, `$$`, `$@`, `$*` and `$1`.
-    Variable { name: String, quoted: bool },
+    Variable {
+        name: String,
+        quoted: bool,
+    },
     /// `$(…)`.
-    Output { list: List, quoted: bool },
+    Output {
+        list: List,
+        quoted: bool,
+    },
 }
 
 impl Word {

@@ -34,7 +34,11 @@ impl Parser {
                 _ if self.eat("\\\n") => {}
                 '\\' => {
                     self.at += 1;
-                    push(&mut pieces, self.peek().ok_or_else(|| self.error("`\\` escapes nothing", "remove it"))?, true);
+                    push(
+                        &mut pieces,
+                        self.peek().ok_or_else(|| self.error("`\\` escapes nothing", "remove it"))?,
+                        true,
+                    );
                     self.at += 1;
                 }
                 _ => self.character(c, &mut pieces, false)?,

@@ -50,7 +50,7 @@ impl Story<'_> {
             self.create(class_manifest(class))?;
         }
         if let Some(kubernetes) = &self.cluster.kubernetes {
-            self.witness.resources.begin(kubernetes);
+            self.observers.resources.begin(kubernetes);
         }
         if spec.by_hand {
             return Ok(());

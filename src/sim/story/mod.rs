@@ -19,7 +19,7 @@ mod record;
 mod shared;
 mod shell;
 mod steps;
-mod witness;
+mod observers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ use self::core::CoreWatch;
 use self::disks::DiskWatch;
 use self::load::Workload;
 use self::moments::Moments;
-use self::witness::Witness;
+use self::observers::Observers;
 
 /// Time between two looks at the cluster: the resolution of failover times.
 pub const SLICE: Duration = Duration::from_millis(20);
@@ -76,7 +76,7 @@ pub struct Story<'a> {
     watch: Watch,
     core: CoreWatch,
     disks: DiskWatch,
-    witness: Witness,
+    observers: Observers,
     auditor: Auditor,
     workload: Workload,
     progress: &'a mut dyn Progress,
@@ -119,7 +119,7 @@ impl<'a> Story<'a> {
         let cluster = build(&lab, scenario, seed);
         let workload = Workload::new(scenario, &cluster);
         let logs = Logs::new(scenario, &cluster);
-        let witness = Witness::new(&lab, scenario, logs.clone());
+        let observers = Observers::new(&lab, scenario, logs.clone());
         let auditor = Auditor::new(&lab, &cluster, logs);
         if let Some(kubernetes) = &cluster.kubernetes {
             kubernetes.keep_history(workload.recorder());
@@ -137,7 +137,7 @@ impl<'a> Story<'a> {
             core: CoreWatch::default(),
             disks: DiskWatch::default(),
             auditor,
-            witness,
+            observers,
             workload,
             progress,
             prompt: None,
@@ -290,7 +290,7 @@ impl<'a> Story<'a> {
         }
         self.gather_evidence();
         self.keep_clients_up();
-        self.bear_witness();
+        self.observe();
         self.follow_blocks();
         if self.going_down() {
             self.core.form_anew();

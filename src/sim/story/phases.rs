@@ -96,7 +96,7 @@ impl Story<'_> {
         }
         let backoff = self.faults.ledger.backoff_end().since(self.now());
         self.wait_for(CONVERGES_WITHIN + backoff, |story| {
-            story.cluster.kubernetes.as_ref().is_none_or(|kubernetes| story.witness.resources.back(kubernetes))
+            story.cluster.kubernetes.as_ref().is_none_or(|kubernetes| story.observers.resources.back(kubernetes))
         })?;
         self.leave();
         Ok(())
@@ -245,7 +245,7 @@ impl Story<'_> {
         let left = self.scenario.spec.limits.time.0.saturating_sub(self.now().elapsed());
         self.wait_for(left, |story| {
             let since = healed.max(story.faults.ledger.backoff_end()).max(story.core.last_end());
-            story.witness.arrived(since, story.now())
+            story.observers.arrived(since, story.now())
         })?;
         Ok(())
     }

@@ -80,7 +80,7 @@ impl Story<'_> {
 
     fn record(&mut self) -> RunRecord {
         let (lives, setup, taken_down) = (self.lives(), self.setup(), self.had_a_cache());
-        let cluster = self.testimony();
+        let cluster = self.cluster_record();
         self.outcome.reached = points::passed().0;
         let crossed = Threshold::ALL.iter().filter(|threshold| threshold.crossings() > 0);
         self.outcome.reached.extend(crossed.map(|threshold| (crossing(*threshold), threshold.crossings())));

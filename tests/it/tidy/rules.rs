@@ -84,6 +84,10 @@ fn finding(source: &Source, at: usize, what: String) -> Finding {
 fn layer(path: &str) -> Option<(&str, usize)> {
     let inside = path.strip_prefix(LAB).or_else(|| path.strip_prefix("src/"))?.strip_suffix(".rs")?;
     let names: Vec<&str> = inside.split('/').filter(|name| *name != "mod").collect();
+    // An observer sits beside its oracle, and reads the simulated cluster.
+    if names.first() == Some(&"oracle") && names.contains(&"observer") {
+        return Some(("sim", names.len()));
+    }
     names.first().filter(|_| names.last() != Some(&"lib")).map(|name| (*name, names.len()))
 }
 
@@ -253,7 +257,9 @@ mod tests {
 
     #[test]
     fn imports_from_the_right_are_found() {
-        let rows: [(&str, &str, &[usize]); 18] = [
+        let rows: [(&str, &str, &[usize]); 20] = [
+            ("src/oracle/rows/observer/sets.rs", "use crate::sim::cluster::Cluster;", &[]),
+            ("src/oracle/rows.rs", "use crate::sim::cluster::Cluster;", &[1]),
             ("src/rt/time.rs", "use crate::base::SimTime;\nuse crate::trace::Event;", &[]),
             ("src/lab/rt/time.rs", "use crate::rt::task;", &[]),
             ("src/base/ids.rs", "\nuse crate::trace::Event;", &[2]),

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::kind::{Draw, FaultKind, hits};
 use super::{always, everyone};
 use crate::kube::apiserver::ApiFailure;
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
@@ -40,6 +41,7 @@ impl FaultKind for Kind {
     type Fields = ApiFails;
 
     const NAME: &'static str = "api_fails";
+    const BLOCKS: Option<Layer> = Some(Layer::Service);
     const NEEDS_KUBERNETES: bool = true;
     const DRAW: Option<Draw<ApiFails>> = Some(|scene, dice, lasting| {
         let node = scene.node(dice)?;

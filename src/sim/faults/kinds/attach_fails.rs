@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::always;
 use super::kind::{Draw, FaultKind, hits};
 use crate::kube::volume::cloud::AttachFailure;
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
@@ -39,6 +40,7 @@ impl FaultKind for Kind {
     type Fields = AttachFails;
 
     const NAME: &'static str = "attach_fails";
+    const BLOCKS: Option<Layer> = Some(Layer::Service);
     const NEEDS_KUBERNETES: bool = true;
     const DRAW: Option<Draw<AttachFails>> = Some(|scene, dice, lasting| {
         let target = scene.nodes_with_volumes(dice)?;

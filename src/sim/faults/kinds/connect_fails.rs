@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, FaultKind, hits};
 use super::{Direction, everyone};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::{Span, Targets};
@@ -49,6 +50,7 @@ impl FaultKind for Kind {
     type Fields = ConnectFails;
 
     const NAME: &'static str = "connect_fails";
+    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<ConnectFails>> = Some(|scene, dice, lasting| {
         let (from, to) = (scene.program(dice)?, scene.others(dice));
         let how = if dice.ratio(1, 2) { ConnectFailure::Refused } else { ConnectFailure::Dropped };

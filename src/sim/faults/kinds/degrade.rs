@@ -8,6 +8,7 @@ use super::{Direction, everyone};
 use crate::base::Stream;
 use crate::harness::layers::Patch;
 use crate::harness::link::{burst, latency, ratio};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
@@ -62,6 +63,7 @@ impl FaultKind for Kind {
     type Fields = Degrade;
 
     const NAME: &'static str = "degrade";
+    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<Degrade>> = Some(draw);
 
     fn needs(links: &Degrade) -> Vec<Capability> {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::always;
 use super::kind::{Draw, FaultKind, hits};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
@@ -48,6 +49,7 @@ impl FaultKind for Kind {
     type Fields = DiskError;
 
     const NAME: &'static str = "disk_error";
+    const BLOCKS: Option<Layer> = Some(Layer::Disk);
     const DRAW: Option<Draw<DiskError>> = Some(|scene, dice, lasting| {
         let target = scene.disk(dice)?;
         let on = dice.pick(&[DiskCall::Read, DiskCall::Write, DiskCall::Sync]).copied()?;

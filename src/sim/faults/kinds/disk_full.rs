@@ -2,6 +2,7 @@
 
 use super::Pause;
 use super::kind::{Draw, FaultKind};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::world::disk::DiskFault;
@@ -13,6 +14,7 @@ impl FaultKind for Kind {
     type Fields = Pause;
 
     const NAME: &'static str = "disk_full";
+    const BLOCKS: Option<Layer> = Some(Layer::Disk);
     const DRAW: Option<Draw<Pause>> =
         Some(|scene, dice, lasting| Some(Pause { target: scene.disk(dice)?, lasting: Some(lasting) }));
 

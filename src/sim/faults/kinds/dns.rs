@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, FaultKind, hits};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::cluster::latency;
 use crate::sim::faults::part::{Begun, Meter, Part, Site};
 use crate::sim::faults::strike::Strike;
@@ -50,6 +51,7 @@ impl FaultKind for Kind {
     type Fields = Dns;
 
     const NAME: &'static str = "dns";
+    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<Dns>> = Some(|scene, dice, lasting| {
         let target = scene.program(dice)?;
         let (answers, latency) = match dice.below(4) {

@@ -2,6 +2,7 @@
 
 use super::Pause;
 use super::kind::{Draw, FaultKind};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::kubernetes::Barrier;
@@ -15,6 +16,7 @@ impl FaultKind for Kind {
     type Fields = Pause;
 
     const NAME: &'static str = "drain";
+    const BLOCKS: Option<Layer> = Some(Layer::Placement);
     const NEEDS_KUBERNETES: bool = true;
     const DRAW: Option<Draw<Pause>> =
         Some(|scene, dice, lasting| Some(Pause { target: scene.node(dice)?, lasting: Some(lasting) }));

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, FaultKind, hits};
 use super::short::{or_targets, target_alone};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::cluster::Life;
 use crate::sim::faults::part::{Begun, Part};
 use crate::sim::faults::strike::Strike;
@@ -34,6 +35,7 @@ impl FaultKind for Kind {
     type Fields = Pause;
 
     const NAME: &'static str = "freeze";
+    const BLOCKS: Option<Layer> = Some(Layer::Scheduling);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Pause>> =
         Some(|scene, dice, lasting| Some(Pause { target: scene.program(dice)?, lasting: Some(lasting) }));

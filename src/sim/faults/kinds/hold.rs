@@ -2,6 +2,7 @@
 
 use super::kind::{Draw, FaultKind};
 use super::{Direction, Partition};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::world::engine::Capability;
@@ -13,6 +14,7 @@ impl FaultKind for Kind {
     type Fields = Partition;
 
     const NAME: &'static str = "hold";
+    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<Partition>> = Some(Partition::draw);
 
     fn needs(hold: &Partition) -> Vec<Capability> {

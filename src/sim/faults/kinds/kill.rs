@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, FaultKind, hits};
 use super::short::{or_targets, target_alone};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::cluster::Cluster;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
@@ -34,6 +35,7 @@ impl FaultKind for Kind {
     type Fields = Stop;
 
     const NAME: &'static str = "kill";
+    const BLOCKS: Option<Layer> = Some(Layer::Process);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Stop>> = Some(|scene, dice, lasting| {
         Some(Stop { target: scene.program(dice)?, restart_after: scene::back(dice, lasting) })

@@ -1,6 +1,7 @@
 //! What a kind of fault says of itself.
 
 use crate::base::Stream;
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
@@ -61,6 +62,9 @@ pub trait FaultKind {
 
     /// Its key in a scenario file.
     const NAME: &'static str;
+    /// What it blocks on its targets, for the ledger. Without this it excuses no delay.
+    #[doc(hidden)]
+    const BLOCKS: Option<Layer> = None;
     /// Whether it ends or undoes other faults rather than being one.
     const REMEDY: bool = false;
     /// Whether it is meant to end the leadership of a leader that it hits.
@@ -168,6 +172,12 @@ macro_rules! registry {
             pub fn check(&self, check: &mut FaultCheck<'_>) {
                 match self {
                     $(Self::$variant(fields) => $kind::Kind::check(fields, check),)+
+                }
+            }
+
+            pub(in crate::sim::faults) const fn blocks(&self) -> Option<Layer> {
+                match self {
+                    $(Self::$variant(_) => $kind::Kind::BLOCKS,)+
                 }
             }
 

@@ -65,6 +65,7 @@ pub use terminate::Terminate;
 use super::part::Begun;
 use super::strike::Strike;
 use crate::base::Stream;
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::scenario::check::FaultCheck;
 use crate::sim::scenario::{Odds, Span, Target, Targets};
 use crate::sim::storm::Scene;

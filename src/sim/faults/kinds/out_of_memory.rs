@@ -1,6 +1,7 @@
 //! `out_of_memory`: the kernel kills a container at its limit.
 
 use super::kind::{Draw, FaultKind};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::cluster::Cluster;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
@@ -13,6 +14,7 @@ impl FaultKind for Kind {
     type Fields = Targets;
 
     const NAME: &'static str = "out_of_memory";
+    const BLOCKS: Option<Layer> = Some(Layer::Process);
     const NEEDS_KUBERNETES: bool = true;
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Targets>> = Some(|scene, dice, _| scene.pod(dice));

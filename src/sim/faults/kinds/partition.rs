@@ -7,6 +7,7 @@ use super::everyone;
 use super::kind::{Draw, FaultKind, hits};
 use crate::base::Stream;
 pub use crate::harness::link::Direction;
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::{Span, Targets};
@@ -47,6 +48,7 @@ impl FaultKind for Kind {
     type Fields = Partition;
 
     const NAME: &'static str = "partition";
+    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Partition>> = Some(Partition::draw);
 

@@ -2,6 +2,7 @@
 
 use super::Stop;
 use super::kind::{Draw, FaultKind};
+use crate::oracle::fault_ledger::Layer;
 use crate::oracle::observation::Damage;
 use crate::sim::cluster::{Cluster, block_files};
 use crate::sim::faults::part::Begun;
@@ -17,6 +18,7 @@ impl FaultKind for Kind {
     type Fields = Stop;
 
     const NAME: &'static str = "power_loss";
+    const BLOCKS: Option<Layer> = Some(Layer::Power);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Stop>> = Some(|scene, dice, lasting| {
         Some(Stop { target: scene.machine(dice)?, restart_after: scene::back(dice, lasting) })

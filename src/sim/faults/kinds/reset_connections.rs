@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, FaultKind, Hits};
 use super::{Direction, everyone};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::Targets;
@@ -40,6 +41,7 @@ impl FaultKind for Kind {
     type Fields = ResetConnections;
 
     const NAME: &'static str = "reset_connections";
+    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<ResetConnections>> =
         Some(|scene, dice, _| Some(ResetConnections { from: scene.program(dice)?, to: scene.others(dice) }));
 

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::always;
 use super::kind::{Draw, FaultKind, hits};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::{Begun, Meter, Part, Site};
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
@@ -72,6 +73,7 @@ impl FaultKind for Kind {
     type Fields = StoreFails;
 
     const NAME: &'static str = "store_fails";
+    const BLOCKS: Option<Layer> = Some(Layer::Service);
     const DRAW: Option<Draw<StoreFails>> = Some(|scene, dice, lasting| {
         let (target, kind) = scene.store(dice)?;
         let fitting = |how: &StoreFailure| how.fits(kind);

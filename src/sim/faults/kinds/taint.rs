@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, FaultKind, hits};
 use super::short::{or_targets, target_alone};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::kubernetes::Barrier;
@@ -48,6 +49,7 @@ impl FaultKind for Kind {
     type Fields = Taint;
 
     const NAME: &'static str = "taint";
+    const BLOCKS: Option<Layer> = Some(Layer::Placement);
     const NEEDS_KUBERNETES: bool = true;
     const DRAW: Option<Draw<Taint>> = Some(|scene, dice, lasting| {
         let effect = if dice.ratio(1, 4) { TaintEffect::NoSchedule } else { TaintEffect::NoExecute };

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, FaultKind, hits};
 use super::short::{or_targets, target_alone};
+use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::{Begun, Part};
 use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::{Span, Targets};
@@ -45,6 +46,7 @@ impl FaultKind for Kind {
     type Fields = Terminate;
 
     const NAME: &'static str = "terminate";
+    const BLOCKS: Option<Layer> = Some(Layer::Process);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Terminate>> = Some(|scene, dice, lasting| {
         let grace = scene::whole(Span(dice.duration(Duration::ZERO, GRACE.0)));

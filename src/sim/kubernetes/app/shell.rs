@@ -98,20 +98,18 @@ impl Shell {
             let out = match &redirect.to {
                 RedirectTo::Stream(1) => io.out.clone(),
                 RedirectTo::Stream(_) => io.err.clone(),
-                RedirectTo::File { name, append } => {
-                    match self.path(name).as_str() {
-                        "/dev/null" => Out::Null,
-                        "/dev/stdout" => io.out.clone(),
-                        "/dev/stderr" => io.err.clone(),
-                        path => {
-                            let file = self.tree.create(path, *append).await;
-                            let file = file.map_err(|e| format!("sh: can't create {name}: {}", text_of(e)))?;
-                            let out = Out::File(Arc::new(chan::Mutex::new(Some(file))));
-                            opened.push(out.clone());
-                            out
-                        }
+                RedirectTo::File { name, append } => match self.path(name).as_str() {
+                    "/dev/null" => Out::Null,
+                    "/dev/stdout" => io.out.clone(),
+                    "/dev/stderr" => io.err.clone(),
+                    path => {
+                        let file = self.tree.create(path, *append).await;
+                        let file = file.map_err(|e| format!("sh: can't create {name}: {}", text_of(e)))?;
+                        let out = Out::File(Arc::new(chan::Mutex::new(Some(file))));
+                        opened.push(out.clone());
+                        out
                     }
-                }
+                },
             };
             match redirect.stream {
                 1 => io.out = out,

@@ -80,7 +80,7 @@ impl Story<'_> {
 
     /// Why the cluster cannot be expected to work, if it cannot.
     pub(in crate::sim::story) fn unrecovered(&self) -> Option<Reason> {
-        self.core.is_out().then_some(Reason::NoQuorum).or_else(|| self.witness.unmounted())
+        self.core.is_out().then_some(Reason::NoQuorum).or_else(|| self.observers.unmounted())
     }
 
     /// After a storm, without load, nothing logs or spins, and neither the journal nor an API object keeps changing.

@@ -9,7 +9,7 @@ use crate::sim::kubernetes::{Kubernetes, Lived};
 
 /// When the objects of pods went.
 #[derive(Default)]
-pub(super) struct Gone {
+pub(crate) struct Gone {
     at: BTreeMap<String, SimTime>,
     version: u64,
 }

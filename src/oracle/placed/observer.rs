@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 
-use super::chain::{failed_plane, missing};
 use crate::base::SimTime;
 use crate::kube::apiserver::ApiFailure;
 use crate::kube::client::decoded;
 use crate::kube::kind::{ApiObject, ObjectKey};
 use crate::kube::store::{Change, Object, Selection, Store};
 use crate::oracle::cluster::Placement;
+use crate::oracle::rows::observer::chain::{failed_plane, missing};
 use crate::sim::cluster::Cluster;
 use crate::sim::kubernetes::{Component, Kubernetes};
 
@@ -57,7 +57,7 @@ struct Seen {
 
 /// All bindings.
 #[derive(Default)]
-pub(super) struct Bindings {
+pub(crate) struct Bindings {
     all: Vec<Placement>,
     pods: u64,
     seen: Seen,

@@ -1,10 +1,13 @@
 //! Rows of the dataset and its runtime, beside what is true at that moment.
 
+pub(crate) mod chain;
+mod sets;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::chain::Chain;
-use super::sets::{Sets, Stored};
+use self::chain::Chain;
+use self::sets::{Sets, Stored};
 use crate::base::ByteSize;
 use crate::base::SimTime;
 use crate::kube::client::decoded;
@@ -23,7 +26,7 @@ const EVERY: Duration = Duration::from_secs(5);
 
 /// All rows.
 #[derive(Default)]
-pub(super) struct Rows {
+pub(crate) struct Rows {
     all: Vec<RowSeen>,
     looked: Option<SimTime>,
     stored: Stored,

@@ -62,7 +62,7 @@ impl Names {
 
 /// All that was presented.
 #[derive(Default)]
-pub(super) struct Journals {
+pub(crate) struct Journals {
     seen: Vec<JournalSeen>,
     names: BTreeMap<usize, Names>,
     last: BTreeMap<usize, Brief>,

@@ -21,7 +21,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(3);
 
 /// The sets of a cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Sets {
+pub(crate) struct Sets {
     /// None if there is no such set.
     pub masters: Option<SetTruth>,
     /// None if there is no such set.
@@ -32,7 +32,7 @@ pub(super) struct Sets {
 
 /// What the store says of the sets.
 #[derive(Default)]
-pub(super) struct Stored {
+pub(crate) struct Stored {
     /// The store's decisive revision that this was read at.
     revision: u64,
     /// The machines' turns at the last look, and what it saw.

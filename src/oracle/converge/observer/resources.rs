@@ -19,7 +19,7 @@ const STACK_MOST: u64 = 51;
 
 /// Counts before the story, and the most there was of what can heap up.
 #[derive(Default)]
-pub(in crate::sim::story) struct Resources {
+pub(crate) struct Resources {
     baseline: Option<Counts>,
     /// The deepest stack of mounts at one place, by node.
     stacks: Counts,

@@ -14,7 +14,7 @@ use crate::kube::store::{Object, Selection};
 use crate::sim::kubernetes::Kubernetes;
 
 /// Every object by kind and name, with what is wrong with it.
-pub(super) fn look(kubernetes: &Kubernetes) -> Vec<(String, Option<String>)> {
+pub(crate) fn look(kubernetes: &Kubernetes) -> Vec<(String, Option<String>)> {
     let all = kubernetes.server.look(|store| {
         let (mut all, everything) = (Vec::new(), Selection::default());
         for (id, kind) in store.kinds().iter().filter(|(_, kind)| !matches!(&*kind.kind, "Event" | "Lease")) {

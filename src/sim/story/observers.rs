@@ -1,32 +1,5 @@
-//! What the harness sees of a Kubernetes while the story goes on, past the API server where it can: the facts that the
-//! oracles judge.
-//!
-//! | facts | oracle | module |
-//! |---|---|---|
-//! | processes of containers | S11 | `processes` |
-//! | disks mounted and written | S11 | `disks` |
-//! | bindings | S11 | `bindings` |
-//! | rows beside the truth | S12 | `rows`, `sets`, `chain` |
-//! | secrets in places that should not hold them | S13 | `secrets` |
-//! | homes of metadata | S6 | `journals` |
-//! | clusters of masters | S1 to S7 | `clusters` |
-//! | what all comes to after the heal | L3 | `aims`, `objects` |
-//! | what was given back | L6 | `resources` |
-//!
-//! Looking changes nothing.
+//! Calls the observers of a Kubernetes run. Each sits beside its oracle, in `oracle/NAME/observer`, and changes nothing.
 
-mod aims;
-mod bindings;
-mod chain;
-mod clusters;
-mod disks;
-mod journals;
-mod objects;
-mod processes;
-mod resources;
-mod rows;
-mod secrets;
-mod sets;
 #[cfg(test)]
 mod tests;
 
@@ -40,26 +13,23 @@ use crate::base::SimTime;
 use crate::kube::store::Store;
 use crate::oracle::cluster::PODS_CONVERGE;
 use crate::oracle::cluster::SecretSearch;
+use crate::oracle::converge::observer::{aims::Aims, resources::Resources};
 use crate::oracle::fault_ledger::before;
+use crate::oracle::identity::observer::{disks::DiskUses, processes::Gone};
+use crate::oracle::placed::observer::Bindings;
+use crate::oracle::restore::observer::{clusters::Clusters, journals::Journals};
+use crate::oracle::rows::observer::Rows;
+use crate::oracle::secrets::observer as secrets;
 use crate::oracle::{ClusterRecord, Reason, Setup};
 use crate::sim::scenario::Scenario;
 use crate::world::lab::Lab;
-
-use self::aims::Aims;
-use self::bindings::Bindings;
-use self::clusters::Clusters;
-use self::disks::DiskUses;
-use self::journals::Journals;
-use self::processes::Gone;
-use self::resources::Resources;
-use self::rows::Rows;
 
 /// Between two looks at what is read from objects.
 const EVERY: Duration = Duration::from_secs(1);
 
 /// All that was seen.
 #[derive(Default)]
-pub(super) struct Witness {
+pub(super) struct Observers {
     gone: Gone,
     disks: DiskUses,
     bindings: Bindings,
@@ -75,7 +45,7 @@ pub(super) struct Witness {
     clusters: Clusters,
 }
 
-impl Witness {
+impl Observers {
     /// Has seen nothing yet, and listens to the trace.
     pub fn new(lab: &Lab, scenario: &Scenario, logs: Logs) -> Self {
         let search = secrets::trace_search(scenario);
@@ -102,41 +72,41 @@ impl Witness {
 
 impl Story<'_> {
     /// Looks at everything, as often as each needs it.
-    pub(super) fn bear_witness(&mut self) {
+    pub(super) fn observe(&mut self) {
         let now = self.lab.now();
-        let witness = &mut self.witness;
-        witness.clusters.look(&self.cluster, self.auditor.cluster_committing_at(now), now);
+        let observers = &mut self.observers;
+        observers.clusters.look(&self.cluster, self.auditor.cluster_committing_at(now), now);
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
-        witness.disks.look(&self.lab, kubernetes, now);
+        observers.disks.look(&self.lab, kubernetes, now);
         let seen = (kubernetes.server.look(Store::decisive_revision), self.cluster.changes());
-        let changed = std::mem::replace(&mut witness.seen, seen) != seen;
-        let due = witness.looked.is_none_or(|at| now.since(at) >= EVERY);
+        let changed = std::mem::replace(&mut observers.seen, seen) != seen;
+        let due = observers.looked.is_none_or(|at| now.since(at) >= EVERY);
         if changed {
-            witness.gone.look(kubernetes, now);
-            witness.bindings.look(&self.cluster, kubernetes, now);
-            witness.clusters.look_at_wishes(kubernetes, self.scenario);
+            observers.gone.look(kubernetes, now);
+            observers.bindings.look(&self.cluster, kubernetes, now);
+            observers.clusters.look_at_wishes(kubernetes, self.scenario);
         }
         if changed || due {
             // A symptom on the way to a status field counts only while a fault's effects may last.
             let (ledger, from) = (&self.faults.ledger, before(now, PODS_CONVERGE));
             let disturbed =
                 self.core.is_out() || ledger.blocked(from, now).or(ledger.journal_damage(from, now)).is_some();
-            witness.rows.look(&self.lab, &self.cluster, self.scenario, disturbed, now);
+            observers.rows.look(&self.lab, &self.cluster, self.scenario, disturbed, now);
         }
         if !due {
             return;
         }
-        witness.looked = Some(now);
-        witness.resources.look(kubernetes);
-        witness.journals.look(&self.cluster, self.scenario, &witness.clusters, now);
+        observers.looked = Some(now);
+        observers.resources.look(kubernetes);
+        observers.journals.look(&self.cluster, self.scenario, &observers.clusters, now);
         if self.healed.is_some() {
-            witness.aims.look(&self.cluster, kubernetes, self.scenario, &self.faults.ledger, now);
+            observers.aims.look(&self.cluster, kubernetes, self.scenario, &self.faults.ledger, now);
         }
     }
 
     /// When the masters began anew.
     pub(super) fn lives(&self) -> Vec<SimTime> {
-        let mut lives = self.witness.clusters.lives();
+        let mut lives = self.observers.clusters.lives();
         lives.extend(self.rollbacks());
         lives.sort_unstable();
         lives
@@ -144,7 +114,7 @@ impl Story<'_> {
 
     /// Whether there was a cache, and the story has taken it down.
     pub(super) fn had_a_cache(&self) -> bool {
-        self.witness.clusters.were_wanted() && self.torn_down()
+        self.observers.clusters.were_wanted() && self.torn_down()
     }
 
     /// The namespace before the history begins.
@@ -153,22 +123,22 @@ impl Story<'_> {
     }
 
     /// The record of the run; none without Kubernetes.
-    pub(super) fn testimony(&mut self) -> Option<ClusterRecord> {
-        self.cluster.kubernetes.as_ref()?;
-        let searches = self.search_for_secrets();
+    pub(super) fn cluster_record(&mut self) -> Option<ClusterRecord> {
         let kubernetes = self.cluster.kubernetes.as_ref()?;
-        let resources = self.witness.resources.told(kubernetes, self.torn_down());
-        let witness = std::mem::take(&mut self.witness);
-        witness.aims.excused.iter().for_each(|reason| self.auditor.skip("L3", *reason));
+        let trace = self.observers.trace.as_ref().map(|search| search.borrow().clone());
+        let searches = secrets::search(kubernetes, self.scenario, &self.outcome.screens, trace);
+        let resources = self.observers.resources.told(kubernetes, self.torn_down());
+        let observers = std::mem::take(&mut self.observers);
+        observers.aims.excused.iter().for_each(|reason| self.auditor.skip("L3", *reason));
         Some(ClusterRecord {
-            processes: witness.gone.processes(kubernetes),
-            disks: witness.disks.told(),
-            placements: witness.bindings.told(),
-            rows: witness.rows.told(),
+            processes: observers.gone.processes(kubernetes),
+            disks: observers.disks.told(),
+            placements: observers.bindings.told(),
+            rows: observers.rows.told(),
             searches,
             resources,
-            journals: witness.journals.told(),
-            aims: witness.aims.told(),
+            journals: observers.journals.told(),
+            aims: observers.aims.told(),
         })
     }
 }

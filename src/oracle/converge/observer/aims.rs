@@ -9,7 +9,6 @@ use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::chain::failed_plane;
 use crate::base::SimTime;
 use crate::kube::apiserver::ApiFailure;
 use crate::kube::fluid::api::Mount;
@@ -18,6 +17,7 @@ use crate::kube::store::Object;
 use crate::oracle::Reason;
 use crate::oracle::cluster::{Aim, BACK_OFF_MAX, DATASET_CONVERGES, MOUNTS_CONVERGE, PODS_CONVERGE, PODS_GO};
 use crate::oracle::fault_ledger::{Effect, FaultLedger, Layer};
+use crate::oracle::rows::observer::chain::failed_plane;
 use crate::sim::cluster::Cluster;
 use crate::sim::kubernetes::Kubernetes;
 use crate::sim::scenario::{ExpectedVerdict, Scenario};
@@ -27,7 +27,7 @@ const SLACK: Duration = Duration::from_secs(30);
 
 /// All aims by what they are about.
 #[derive(Default)]
-pub(super) struct Aims {
+pub(crate) struct Aims {
     aims: BTreeMap<String, Aim>,
     looked: bool,
     /// Why aims were left out at the last look.
@@ -148,7 +148,7 @@ fn waits(kubernetes: &Kubernetes, pod: &Object, pods: &[Arc<Object>], dataset: &
 }
 
 /// The claims of a pod's volumes.
-pub(super) fn claims(pod: &Object) -> impl Iterator<Item = &str> {
+pub(crate) fn claims(pod: &Object) -> impl Iterator<Item = &str> {
     let volumes = pod.at("spec.volumes").and_then(Value::as_array).into_iter().flatten();
     volumes.filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str())
 }

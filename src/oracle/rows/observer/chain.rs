@@ -26,7 +26,7 @@ const NEEDED: [Component; 3] = [Component::ApiServer, Component::ControllerManag
 
 /// When each node was heard of last.
 #[derive(Default)]
-pub(super) struct Chain {
+pub(crate) struct Chain {
     /// The version of its lease, and since when it is that.
     leases: BTreeMap<String, (u64, SimTime)>,
     /// Answers of the API server that had been spoiled at the last look.
@@ -91,7 +91,7 @@ impl Chain {
 }
 
 /// Whether Kubernetes takes a node for well. If not, no pod on it counts as ready, whatever runs there.
-pub(super) fn is_ready(store: &Store, node: &str) -> bool {
+pub(crate) fn is_ready(store: &Store, node: &str) -> bool {
     store.find_word("nodes", "", node).is_some_and(|node| node.is_true("Ready"))
 }
 
@@ -110,7 +110,7 @@ fn unasked(cluster: &Cluster) -> Option<String> {
 }
 
 /// Which program of the control plane that is needed does not run, if one does not.
-pub(super) fn missing(cluster: &Cluster, needed: &[Component]) -> Option<String> {
+pub(crate) fn missing(cluster: &Cluster, needed: &[Component]) -> Option<String> {
     let needed = |name: &str| needed.iter().any(|component| component.name() == name);
     let mut control = cluster.of(Role::Control).map(|index| &cluster.members[index]);
     let missing = control.find(|member| needed(&member.plan.name) && member.life != Life::Up)?;
@@ -118,7 +118,7 @@ pub(super) fn missing(cluster: &Cluster, needed: &[Component]) -> Option<String>
 }
 
 /// How often the API server has failed the control plane in one of these ways.
-pub(super) fn failed_plane(kubernetes: &Kubernetes, ways: &[ApiFailure]) -> u64 {
+pub(crate) fn failed_plane(kubernetes: &Kubernetes, ways: &[ApiFailure]) -> u64 {
     kubernetes.server.troubles.hits_of(|whom, how| *whom == kubernetes.plane_host.1 && ways.contains(&how))
 }
 

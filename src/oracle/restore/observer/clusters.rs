@@ -49,7 +49,7 @@ struct Nobody {
 
 /// All that were seen.
 #[derive(Default)]
-pub(super) struct Clusters {
+pub(crate) struct Clusters {
     formed: BTreeMap<u64, Formed>,
     nobody: Option<Nobody>,
     /// The last look.

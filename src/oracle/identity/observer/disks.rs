@@ -15,7 +15,7 @@ struct Open {
 
 /// All mounts.
 #[derive(Default)]
-pub(super) struct DiskUses {
+pub(crate) struct DiskUses {
     open: Vec<Open>,
     ended: Vec<DiskUse>,
 }
