@@ -153,7 +153,7 @@ fn check(trial: &Trial<'_>, limit: Duration) -> Checked {
         }
     };
     let difference: Vec<String> = violations.iter().map(ToString::to_string).collect();
-    let outcome = Outcome { verdict, violations, violation_counts: Vec::new(), ..left };
+    let outcome = Outcome { verdict, violations, violation_counts: Vec::new(), violation_times: Vec::new(), ..left };
     let headline = report::headline(&outcome, os::out_paint());
     let traces = format!("traces: {} {}", left_trace.display(), right_trace.display());
     Checked { difference: format!("{headline}\n{}\n{traces}", visible(&difference.join("\n"))), outcome }

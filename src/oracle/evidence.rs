@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::coverage::Reason;
 use super::fault_ledger::{Cause, Effect, FaultLedger};
 use super::history::Seen;
+use super::judge::Finding;
 use super::observation::LogId;
 use super::record::RunRecord;
 use crate::base::SimTime;
@@ -33,6 +34,8 @@ pub(crate) struct Evidence {
     /// Times in which, besides, no link, disk or service was faulty, and how long an operation may take in them.
     pub calm: (Vec<Window>, Duration),
     pub exits: Vec<Exit>,
+    /// What the registry's observers found, by oracle.
+    pub observed: Vec<(&'static str, Finding)>,
     /// Facts that an observer left out: the oracle, and why.
     pub skipped: Vec<(&'static str, Reason)>,
 }

@@ -3,7 +3,6 @@
 //! One [`Operation`] is one call to a master (or one read of bytes), through all its retries. Three outcomes only. No error
 //! proves that a change did not happen, with two exceptions argued at [`Outcome::of`]: a refusal that carries a journal
 //! index was decided by the replicated state, and a refusal of a malformed request never reached the journal.
-#![expect(missing_docs, reason = "the doc of a variant names its fields")]
 
 use std::fmt;
 

@@ -143,6 +143,11 @@ pub(crate) fn assess(run: Run<'_>) -> (Judgement, Coverage) {
     (judgement, coverage)
 }
 
+/// When each violation first showed.
+pub(crate) fn times(violations: &[Violation], record: &RunRecord) -> Vec<SimTime> {
+    violations.iter().map(|found| found.time_in(record)).collect()
+}
+
 /// The first violation of each cause, and how many there were.
 fn by_cause(all: Vec<Violation>) -> (Vec<Violation>, Vec<u64>) {
     let mut causes: Vec<(Violation, u64)> = Vec::new();
@@ -201,8 +206,8 @@ mod tests {
         assert_eq!(
             idle,
             [
-                "S2", "S5", "S6", "S7", "S9", "S10", "S11", "S12", "S13", "S14", "S15", "L1", "L2", "L3", "L4", "L6",
-                "M1", "M2", "M3"
+                "S2", "S5", "S6", "S7", "S9", "S10", "S11", "S12", "S13", "S14", "S15", "S16", "L1", "L2", "L3", "L4",
+                "L6", "M1", "M2", "M3"
             ]
         );
     }

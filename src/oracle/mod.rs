@@ -17,15 +17,22 @@
 //! | S13 secrets stay where they belong | Fluid's `encryptOptions` | [`secrets`] |
 //! | S14 programs of the load leave what they must | FoundationDB's Cycle workload | [`programs`] |
 //! | S15 what an under-store has is seen through the cache | Alluxio loads metadata once | [`stored`] |
+//! | S16 API objects keep their invariants | the Kubernetes API reference | `api_objects` |
 //! | L1 a leader within the bound, L2 operations end, L4 no exit without a cause, L5 no deadlock | Alluxio issue 16725, PR 16042 | [`liveness`] |
 //! | L3 everything converges, L6 resources return to their baseline | Fluid issues 3283, 3399; Kubernetes issues 45191, 81097 | [`converge`] |
 //! | M1 the same seed, the same trace; M2 every fault acts; M3 what a step expects comes | FoundationDB's and TigerBeetle's simulators | [`meta`] |
 
+#[doc(hidden)]
 pub mod agreement;
+mod api_objects;
+#[doc(hidden)]
 pub mod bytes;
+#[doc(hidden)]
 pub mod cluster;
+#[doc(hidden)]
 pub mod converge;
 mod copies;
+#[doc(hidden)]
 pub mod corruption;
 pub mod coverage;
 pub(crate) mod evidence;
@@ -34,28 +41,51 @@ mod incarnations;
 mod journals;
 mod registry;
 mod tally;
+#[doc(hidden)]
 pub mod durability;
+#[doc(hidden)]
 pub mod evicted;
+#[doc(hidden)]
 pub mod facts;
+#[doc(hidden)]
 pub mod history;
+#[doc(hidden)]
 pub mod identity;
+#[doc(hidden)]
 pub mod judge;
+#[doc(hidden)]
 pub mod leadership;
 mod ledger;
+#[doc(hidden)]
 pub mod linearizable;
+#[doc(hidden)]
 pub mod liveness;
+#[doc(hidden)]
 pub mod meta;
+#[doc(hidden)]
 pub mod model;
+#[doc(hidden)]
 pub mod observation;
+pub(crate) mod observer;
+#[doc(hidden)]
 pub mod once;
+#[doc(hidden)]
 pub mod placed;
+#[doc(hidden)]
 pub mod programs;
+#[doc(hidden)]
 pub mod record;
+#[doc(hidden)]
 pub mod restore;
+#[doc(hidden)]
 pub mod rows;
+#[doc(hidden)]
 pub mod secrets;
+#[doc(hidden)]
 pub mod stored;
+#[doc(hidden)]
 pub mod verdict;
+#[doc(hidden)]
 pub mod violation;
 
 #[cfg(test)]

@@ -4,12 +4,13 @@ use super::coverage::Reason;
 use super::evidence::{Run, Window};
 use super::history::Call;
 use super::judge::{Finding, Oracle};
+use super::observer::Observer;
 use super::record::RunRecord;
 use super::tally::{Tally, alone};
 use super::violation::Violation;
 use super::{
-    agreement, bytes, converge, copies, corruption, durability, evicted, identity, incarnations, leadership,
-    linearizable, liveness, meta, once, programs, restore, rows, secrets, stored,
+    agreement, api_objects, bytes, converge, copies, corruption, durability, evicted, identity, incarnations,
+    leadership, linearizable, liveness, meta, once, programs, restore, rows, secrets, stored,
 };
 
 #[rustfmt::skip]
@@ -28,6 +29,7 @@ pub(super) const REGISTRY: &[Entry] = &[
     oracle("S13", "secrets stay where they belong", secrets::check),
     oracle("S14", "programs leave what they must", programs::check).needs_scan(),
     oracle("S15", "what an under-store has is seen", stored::check).needs_scan().with(|of| stored::tally(of.run)),
+    observer::<api_objects::ApiObjects>("S16", "API objects keep their invariants"),
     oracle("L1", "a leader within the bound", liveness::leader).with(|of| liveness::tally_leader(of.run)),
     oracle("L2", "every operation ends", liveness::completion).with(|of| liveness::tally_completion(of.run)),
     oracle("L3", "everything converges", |record| alone(record, converges)).with(|of| converges(of.run)),
@@ -55,6 +57,7 @@ pub(super) struct Entry {
     /// Without the final scan it counts a skip.
     pub needs_scan: bool,
     tally: Option<fn(&Context<'_>) -> Tally>,
+    pub observer: Option<fn() -> Box<dyn Observer>>,
 }
 
 /// What an oracle may use.
@@ -75,7 +78,12 @@ impl Context<'_> {
 
 const fn oracle(id: &'static str, promise: &'static str, check: fn(&RunRecord) -> Finding) -> Entry {
     let oracle = Oracle { id, promise, must_check: false, of_one_cache: false, check };
-    Entry { oracle, needs_scan: false, tally: None }
+    Entry { oracle, needs_scan: false, tally: None, observer: None }
+}
+
+/// An oracle that checks while the run goes on.
+const fn observer<O: Observer + Default + 'static>(id: &'static str, promise: &'static str) -> Entry {
+    Entry { observer: Some(|| Box::new(O::default())), ..oracle(id, promise, |_| Finding::default()) }
 }
 
 impl Entry {
@@ -100,6 +108,9 @@ impl Entry {
     }
 
     pub fn tally(&self, of: &Context<'_>) -> Tally {
+        if let Some((_, finding)) = of.run.evidence.observed.iter().find(|(id, _)| *id == self.oracle.id) {
+            return finding.clone().into();
+        }
         match self.tally {
             Some(tally) => tally(of),
             None if self.oracle.of_one_cache => of.each(|run| (self.oracle.check)(run.record).into()),

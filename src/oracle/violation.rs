@@ -1,7 +1,6 @@
 //! What was found: each variant is named as the broken promise and carries what its sentence needs to explain itself.
 //!
 //! A violation is neither an error nor a panic: the system under test did wrong, or the run proves nothing.
-#![expect(missing_docs, reason = "the doc of a variant names its fields")]
 
 mod explain;
 mod moment;

@@ -2,26 +2,32 @@
 //!
 //! Nothing here runs, reads or prints anything; a report is a function of outcomes.
 
+#[doc(hidden)]
 pub mod paint;
 
+#[doc(hidden)]
 pub mod table;
 
 pub mod run;
 
 pub mod sweep;
 
+#[doc(hidden)]
 pub mod campaign;
 
 mod coverage;
 
+#[doc(hidden)]
 pub mod failure;
 
+#[doc(hidden)]
 pub mod snapshot;
 
 pub mod page;
 
 pub mod ci;
 
+#[doc(hidden)]
 pub mod engines;
 
 pub use paint::Paint;

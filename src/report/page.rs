@@ -58,12 +58,18 @@ impl Progress for Film {
     fn on_objects(&mut self, at: SimTime, show: &dyn Fn() -> String) {
         self.0.objects(at, &show());
     }
+
+    fn on_pending(&mut self, at: SimTime, pods: &dyn Fn() -> Vec<(String, String)>) {
+        self.0.pending(at, &pods());
+    }
 }
 
 /// The report of a run; `program` is this program's name in commands.
 pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
-    let violations =
-        outcome.violations.iter().map(|found| Violation::new(found.shown_at(), found.name(), &found.to_string()));
+    let violations = outcome.violations.iter().enumerate().map(|(index, found)| {
+        let at = outcome.violation_times.get(index).copied().or_else(|| found.shown_at());
+        Violation::new(at, found.name(), &found.to_string())
+    });
     let losses = outcome.coverage.losses.iter().take(LOSSES);
     let losses = losses.map(|loss| Violation::new(Some(loss.at), "DataLoss", &format!("DataLoss: {loss}")));
     let evidence = outcome.violations.iter().flat_map(|found| found.operations());

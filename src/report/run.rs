@@ -35,11 +35,14 @@ pub fn ending(outcome: &Outcome, program: &str, paint: Paint) -> String {
     let mut out = String::new();
     if !outcome.violations.is_empty() {
         section(&mut out, "violations", paint);
-        for (violation, count) in outcome.found() {
+        for (index, (violation, count)) in outcome.found().enumerate() {
             let text = violation.to_string();
             let (name, rest) = text.split_once(": ").unwrap_or((&text, ""));
             let times = if count > 1 { format!(", {count} times, first") } else { String::new() };
             let _ = writeln!(out, "  {}{times}: {}", paint.bad(name), visible(rest));
+            if let Some(at) = outcome.violation_times.get(index) {
+                let _ = writeln!(out, "    {}", paint.faint(&visible_line(&circumstances(outcome, *at))));
+            }
         }
     }
     losses(&mut out, outcome, paint);
@@ -55,6 +58,16 @@ pub fn ending(outcome: &Outcome, program: &str, paint: Paint) -> String {
     }
     let _ = writeln!(out, "trace {}", outcome.trace_hash);
     out
+}
+
+/// The time of a violation, and the last faults that had an effect before it.
+fn circumstances(outcome: &Outcome, at: SimTime) -> String {
+    const LISTED: usize = 3;
+    let before = outcome.faults.iter().rev().filter(|fault| fault.effects > 0 && fault.at <= at).take(LISTED);
+    let faults: Vec<_> = before.map(|fault| format!("`{}` at {}", fault.fault, seconds(fault.at))).collect();
+    let after =
+        if faults.is_empty() { "before any fault".into() } else { format!("last faults: {}", faults.join(", ")) };
+    format!("seen at {}; {after}", seconds(at))
 }
 
 /// `goosefs-leader-crash, seed 7: pass`, and what was declared where that is something else.

@@ -1,21 +1,30 @@
 //! One run: a scenario, its cluster, faults, workload, phases and outcome.
 
+#[doc(hidden)]
 pub mod shell;
 
 pub mod scenario;
 
+#[doc(hidden)]
 pub mod cluster;
+#[doc(hidden)]
 pub mod kubernetes;
+#[doc(hidden)]
 pub mod faults;
+#[doc(hidden)]
 pub mod watch;
+#[doc(hidden)]
 pub mod workload;
+#[doc(hidden)]
 pub mod story;
+#[doc(hidden)]
 pub mod storm;
 
 pub mod outcome;
 
 pub mod progress;
 
+#[doc(hidden)]
 pub mod prompt;
 
 use std::io::Write;

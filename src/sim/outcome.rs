@@ -39,6 +39,9 @@ pub struct Outcome {
     /// How often each of them was found; once where nothing stands.
     #[serde(default)]
     pub violation_counts: Vec<u64>,
+    /// When each of them first showed. Empty if the run did not end.
+    #[serde(default)]
+    pub violation_times: Vec<SimTime>,
     /// What each oracle checked.
     pub oracles: Vec<OracleReport>,
     /// What they skipped and why, and what was lost by design.
@@ -185,6 +188,7 @@ impl Outcome {
             expected: scenario.spec.verdict.clone(),
             violations: Vec::new(),
             violation_counts: Vec::new(),
+            violation_times: Vec::new(),
             oracles: Vec::new(),
             coverage: Coverage::default(),
             notes: scenario.notes.clone(),
@@ -272,6 +276,7 @@ pub(crate) mod tests {
             expected: ExpectedVerdict::Pass,
             violations: Vec::new(),
             violation_counts: Vec::new(),
+            violation_times: Vec::new(),
             oracles: vec![OracleReport {
                 id: "S1".into(),
                 promise: "linearizable".into(),

@@ -44,6 +44,11 @@ pub trait Progress {
         let _ = (at, show);
     }
 
+    /// Once per simulated second on Kubernetes: `pods` gives the pods that wait for a node or a volume, each with the reason.
+    fn on_pending(&mut self, at: SimTime, pods: &dyn Fn() -> Vec<(String, String)>) {
+        let _ = (at, pods);
+    }
+
     /// Simulated time passed; called at least once per simulated second.
     fn on_time(&mut self, at: SimTime, load: Load) {
         let _ = (at, load);
@@ -149,6 +154,11 @@ impl Progress for Both<'_> {
     fn on_objects(&mut self, at: SimTime, show: &dyn Fn() -> String) {
         self.0.on_objects(at, show);
         self.1.on_objects(at, show);
+    }
+
+    fn on_pending(&mut self, at: SimTime, pods: &dyn Fn() -> Vec<(String, String)>) {
+        self.0.on_pending(at, pods);
+        self.1.on_pending(at, pods);
     }
 
     fn on_time(&mut self, at: SimTime, load: Load) {

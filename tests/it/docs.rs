@@ -61,6 +61,39 @@ fn scenarios_of_the_manual_can_be_read() {
     assert!(whole > 0, "the manual shows no whole scenario");
 }
 
+/// In a `console` block, `$ stormglass …` is run, and must print the lines below it in that order. `...` stands for any text.
+#[test]
+fn output_in_the_manual_is_what_the_program_prints() {
+    let shows = |line: &str, shown: &str| {
+        let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let (line, shown) = (words(line), words(shown));
+        let mut parts = shown.split("...");
+        let rest = line.strip_prefix(parts.next().unwrap_or_default());
+        let rest = parts.fold(rest, |rest, part| Some(rest?.split_once(part)?.1));
+        rest.is_some_and(|rest| rest.is_empty() || shown.ends_with("..."))
+    };
+    let mut commands = 0;
+    for (page, text) in pages() {
+        let folder = tempfile::tempdir().unwrap();
+        for exchange in blocks(&text, "console").iter().flat_map(|block| block.split("$ stormglass ").skip(1)) {
+            let (command, shown) = exchange.split_once('\n').unwrap();
+            let mut program = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+            let output = program.args(command.split(' ')).current_dir(&folder).output().unwrap();
+            let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            let printed = printed.replace(env!("CARGO_BIN_EXE_stormglass"), "stormglass");
+            let mut lines = printed.lines();
+            for shown in shown.lines().filter(|line| !["", "..."].contains(&line.trim())) {
+                assert!(
+                    lines.any(|line| shows(line, shown)),
+                    "{page}: `{command}` does not print\n{shown}\nbut\n{printed}"
+                );
+            }
+            commands += 1;
+        }
+    }
+    assert!(commands > 0, "the manual shows no output");
+}
+
 #[test]
 fn every_command_and_flag_is_in_the_manual() {
     let help = |args: &[&str]| {

@@ -11,6 +11,7 @@ mod docs;
 mod elsewhere;
 mod engines;
 mod examples;
+mod explained;
 mod fluid;
 mod hunts;
 mod journal;

@@ -135,6 +135,7 @@ impl Client {
             Some((version, words.next()?.to_owned()))
         };
         let replies = self.majority(format!("get {key}\n")).await?;
+        tokio::sometimes!(replies.iter().any(|reply| *reply != replies[0]), "replicas disagree");
         replies.iter().filter_map(version).max().ok_or_else(|| io::ErrorKind::InvalidData.into())
     }
 

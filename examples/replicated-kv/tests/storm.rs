@@ -43,7 +43,7 @@ fn storm(sim: &Sim, careful: bool) -> Result<(), NoOrder<Value<String>, String>>
 
 #[test]
 fn no_read_goes_back() {
-    tokio::seeds(0..200).run(|sim| storm(sim, true));
+    tokio::seeds(0..200).must_reach("replicas disagree").run(|sim| storm(sim, true));
 }
 
 #[test]

@@ -121,7 +121,11 @@ pub trait CacheProbe: Send + Sync {
     /// Room and use of the workers.
     fn capacity<'a>(&'a self, master: &'a PodRef) -> Answer<'a, Capacity>;
     /// What clients have read since the cluster began, as `fsadmin report metrics` tells.
-    fn reads<'a>(&'a self, master: &'a PodRef) -> Answer<'a, Reads>;
+    fn reads<'a>(&'a self, master: &'a PodRef) -> Answer<'a, Reads> {
+        let _ = master;
+        let (command, message) = ("fsadmin report metrics".into(), "this probe does not support it".into());
+        Box::pin(async { Err(ProbeError::Failed { command, message }) })
+    }
     /// Name of the pod of the master that leads, as the second line of `fsadmin report` tells.
     fn leader<'a>(&'a self, master: &'a PodRef) -> Answer<'a, String>;
     /// What the info file of a backup tells, which the container of a restored master mounts.

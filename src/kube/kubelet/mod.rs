@@ -40,3 +40,6 @@ pub mod worker;
 pub mod server;
 
 pub mod run;
+
+#[doc(hidden)]
+pub use super::compat::events;

@@ -39,5 +39,8 @@ pub mod bind;
 
 mod run;
 
+#[doc(hidden)]
+pub use super::compat::tell;
+
 pub use config::SchedulerConfig;
 pub use run::run;

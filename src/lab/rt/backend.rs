@@ -98,8 +98,19 @@ pub trait Engine {
     /// Frees a lookup that nobody waits for any more.
     fn dns_cancel(&self, lookup: SocketKey);
 
-    /// Adds an event to the trace, at the calling host.
-    fn tell(&self, kind: Kind);
+    /// Adds an event to the trace, at the calling host. Implement this, or the older `log`.
+    fn tell(&self, kind: Kind) {
+        if let Kind::Log { level, target, message } = kind {
+            #[expect(deprecated, reason = "for engines that were written before `tell`")]
+            self.log(level, &target, &message);
+        }
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `tell(Kind::Log { .. })`")]
+    fn log(&self, level: &'static str, target: &str, message: &str) {
+        self.tell(Kind::Log { level, target: target.into(), message: message.into() });
+    }
 }
 
 /// How to open a file; std's `OpenOptions`.
@@ -186,7 +197,10 @@ pub trait Files {
     /// The device has answered: the data are durable, or the error of the device.
     fn sync_end(&self, sync: SyncKey) -> io::Result<()>;
     /// Ready as soon as the device answers again, whatever ended its silence.
-    fn poll_answers(&self, device: Stalled, cx: &mut Context<'_>) -> Poll<()>;
+    fn poll_answers(&self, device: Stalled, cx: &mut Context<'_>) -> Poll<()> {
+        let _ = (device, cx);
+        Poll::Ready(())
+    }
     /// Closes; never an error, never a sync.
     fn close(&self, file: FileKey);
     /// Atomic replacement within one disk; `CrossesDevices` otherwise.

@@ -11,6 +11,7 @@ mod images;
 mod machine;
 mod maintenance;
 mod node;
+mod pending;
 mod plane;
 mod probe;
 mod tool;
@@ -113,7 +114,7 @@ impl Kubernetes {
         mut ground: impl FnMut(usize) -> Ground,
     ) -> Self {
         let plane_ip = Ipv4Addr::new(10, 0, 0, 250);
-        let plane_host = lab.world.add_host("apiserver", plane_ip);
+        let plane_host = lab.world.add_host("kube-apiserver", plane_ip);
         let user = lab.world.add_host("user", Ipv4Addr::new(10, 0, 0, 251));
         let desk = Desk::default();
         let images = Arc::new(Images::new(scenario.spec.parameters.clone()));

@@ -15,6 +15,7 @@ use crate::sim::cluster::{Cluster, Life};
 use crate::sim::scenario::Scenario;
 use crate::sim::scenario::target::Role;
 use crate::sim::workload::probe::probe;
+use crate::sim::workload::redirects::misdirected;
 use crate::sim::workload::rereads::{Rereads, scan_cold_and_warm};
 use crate::sim::workload::{Load, LoadSpec, Program, Recorder, made_of, run};
 use crate::stack::client::FileSystemClient;
@@ -202,6 +203,13 @@ impl Workload {
         let (recorder, client) = (self.recorder().clone(), cluster.programs().client_options());
         let program = probe(recorder, client, self.load.spec().root().to_owned());
         lab.world.start(host, "service-check", Box::pin(program)).ok()
+    }
+
+    /// Asks every master who leads; see [`misdirected`].
+    pub fn ask_masters(&self, lab: &Lab, cluster: &Cluster) -> Answer<Option<String>> {
+        let (host, client) =
+            (Self::fuse_hosts(cluster).first().copied().unwrap_or_default(), cluster.programs().client_options());
+        Answer::of(lab, cluster, host, "who-leads", misdirected(client.masters, client.attempt))
     }
 
     /// Takes note of files that somebody replaced in the under-stores.

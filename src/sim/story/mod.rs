@@ -35,6 +35,7 @@ use super::scenario::{Fault, Scenario};
 use super::shell::Variables;
 use super::watch::Watch;
 use crate::base::{Seed, SimTime, Stream};
+use crate::oracle::observer::Registered;
 use crate::oracle::{Due, FinalTree, Goal};
 use crate::trace::Kind;
 use crate::world::engine::Stop;
@@ -77,6 +78,7 @@ pub struct Story<'a> {
     core: CoreWatch,
     disks: DiskWatch,
     observers: Observers,
+    registered: Registered,
     auditor: Auditor,
     workload: Workload,
     progress: &'a mut dyn Progress,
@@ -157,6 +159,7 @@ impl<'a> Story<'a> {
             told: SimTime::ZERO,
             variables: Arc::default(),
             starts: shell::Starts::default(),
+            registered: Registered::default(),
             second: (SimTime::ZERO, 0),
         }
     }
@@ -322,6 +325,7 @@ impl<'a> Story<'a> {
             self.progress.on_time(now, load);
             if let Some(kubernetes) = &self.cluster.kubernetes {
                 self.progress.on_objects(now, &|| kubernetes.show());
+                self.progress.on_pending(now, &|| kubernetes.pending_pods());
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Calls the observers of a Kubernetes run. Each sits beside its oracle, in `oracle/NAME/observer`, and changes nothing.
+//! Calls the observers of a run. Each sits beside its oracle, and changes nothing.
 
 #[cfg(test)]
 mod tests;
@@ -76,6 +76,7 @@ impl Story<'_> {
         let now = self.lab.now();
         let observers = &mut self.observers;
         observers.clusters.look(&self.cluster, self.auditor.cluster_committing_at(now), now);
+        self.registered.observe(&self.cluster, now);
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
         observers.disks.look(&self.lab, kubernetes, now);
         let seen = (kubernetes.server.look(Store::decisive_revision), self.cluster.changes());

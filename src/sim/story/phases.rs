@@ -232,6 +232,7 @@ impl Story<'_> {
         self.recovered("all masters vote and have applied the same entries", since, instead);
         self.arrive()?;
         self.masters_return()?;
+        self.require_redirects()?;
         self.require_rest()?;
         self.leave();
         Ok(())

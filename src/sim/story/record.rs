@@ -7,7 +7,7 @@ use crate::base::points;
 use crate::base::thresholds::Threshold;
 use crate::oracle::cluster::PODS_CONVERGE;
 use crate::oracle::evidence::Run;
-use crate::oracle::judge::assess;
+use crate::oracle::judge::{assess, times};
 use crate::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord};
 use crate::rt::interpose;
 use crate::sim::outcome::{Escapes, Outcome, Table, crossing};
@@ -44,6 +44,7 @@ impl Story<'_> {
             }
         }
         let (evidence, masters) = (self.evidence(), self.masters_table());
+        let pending = self.pending_table();
         self.recorded = true;
         let end = if checks { self.final_checks().err() } else { end };
         record.due.append(&mut self.due);
@@ -57,8 +58,10 @@ impl Story<'_> {
         let (judgement, coverage) = assess(Run::new(&record, &evidence));
         let mut outcome = self.outcome_of(&record);
         outcome.tables.push(masters);
+        outcome.tables.extend(pending);
         outcome.coverage = coverage;
         outcome.verdict = judgement.verdict;
+        outcome.violation_times = times(&judgement.violations, &record);
         outcome.violations = judgement.violations;
         outcome.violation_counts = judgement.counts;
         outcome.oracles = judgement.oracles;
@@ -160,6 +163,13 @@ impl Story<'_> {
             outcome.notes.push(format!("the trace file is not whole: {error}"));
         }
         outcome
+    }
+
+    fn pending_table(&self) -> Option<Table> {
+        let pods = self.cluster.kubernetes.as_ref()?.pending_pods();
+        let rows: Vec<_> = pods.into_iter().map(|(pod, reason)| vec![pod, reason]).collect();
+        let columns = vec!["POD".into(), "REASON".into()];
+        (!rows.is_empty()).then(|| Table { title: "pending pods".into(), columns, rows })
     }
 
     fn masters_table(&self) -> Table {

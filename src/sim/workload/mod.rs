@@ -20,6 +20,7 @@ pub mod client;
 mod operator;
 pub mod plan;
 pub mod probe;
+pub(crate) mod redirects;
 pub mod programs;
 pub mod record;
 pub(crate) mod rereads;

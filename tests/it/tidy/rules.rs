@@ -123,6 +123,9 @@ pub fn imports(source: &Source) -> Vec<Finding> {
     let Some(own_rank) = rank(own) else {
         return vec![finding(source, 0, format!("`{own}` is no layer of the design: move it into one"))];
     };
+    // So does an oracle that is its own observer.
+    let observes = own == "oracle" && source.code.contains("impl Observer for");
+    let (own, own_rank) = if observes { ("sim", own_rank + 1) } else { (own, own_rank) };
     let mut found = Vec::new();
     let root = if own == "main" { "stormglass::" } else { "crate::" };
     for at in source.find(root) {

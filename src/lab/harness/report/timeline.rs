@@ -42,6 +42,8 @@ pub(super) struct Data {
     pub known: BTreeMap<String, usize>,
     #[serde(skip)]
     pub open: BTreeMap<String, usize>,
+    #[serde(skip)]
+    pub pending: Vec<(String, String)>,
 }
 
 /// What a host was for a while.
@@ -271,6 +273,18 @@ impl Timeline {
             }
         }
         bands.push(now);
+    }
+
+    /// The lanes that wait from now on, each with its reason. Any other lane has stopped waiting.
+    pub fn pending(&self, at: SimTime, lanes: &[(String, String)]) {
+        let before = std::mem::replace(&mut self.0.borrow_mut().pending, lanes.to_vec());
+        for (lane, _) in before.iter().filter(|(lane, _)| lanes.iter().all(|(other, _)| other != lane)) {
+            self.state(at, lane, "", "Up", None);
+        }
+        for (lane, reason) in lanes.iter().filter(|now| !before.contains(now)) {
+            self.state(at, lane, &format!("Pending: {reason}"), "Pending", None);
+            self.log(at, lane, "WARN", &format!("Pending: {reason}"));
+        }
     }
 
     /// A log line that is not in the trace.

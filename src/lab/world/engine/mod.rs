@@ -250,8 +250,10 @@ pub trait World: Engine {
     /// Tells `listener` of every text in the trace from now on.
     fn listen(&self, listener: Listener);
     /// Looks out for the first of these in the trace from now on. When it comes, time stands still: at once, or after the engine's
-    /// smallest step.
-    fn look_out(&self, awaited: Vec<Awaited>);
+    /// smallest step. By default none ever comes.
+    fn look_out(&self, awaited: Vec<Awaited>) {
+        drop(awaited);
+    }
     /// Ends the trace file.
     ///
     /// # Errors

@@ -78,6 +78,29 @@ impl Story<'_> {
         self.require("workers give space back", FINISHES_WITHIN, |story| story.wasted_space(story.final_tree.as_ref()?))
     }
 
+    /// After a storm, every standby redirects clients to the leader. Masters that share a journal leave that to ZooKeeper.
+    pub(in crate::sim::story) fn require_redirects(&mut self) -> Result<(), End> {
+        if self.scenario.spec.verdict != ExpectedVerdict::ByBudget || self.scenario.runtime.tachyon().is_some() {
+            return Ok(());
+        }
+        if let Some(reason) = self.unrecovered() {
+            self.auditor.skip("L3", reason);
+            return Ok(());
+        }
+        let (since, bounds) = (self.now(), self.bounds());
+        loop {
+            let answer = self.workload.ask_masters(&self.lab, &self.cluster);
+            self.wait_for(bounds.operation, |_| answer.is_done())?;
+            let instead = answer.take().unwrap_or_else(|| Some("the masters did not answer".into()));
+            // An election may be under way.
+            if instead.is_none() || self.now().since(since) >= bounds.leader {
+                self.recovered("every master names the leader", since, instead);
+                return Ok(());
+            }
+            self.advance(self.now() + POLL)?;
+        }
+    }
+
     /// Why the cluster cannot be expected to work, if it cannot.
     pub(in crate::sim::story) fn unrecovered(&self) -> Option<Reason> {
         self.core.is_out().then_some(Reason::NoQuorum).or_else(|| self.observers.unmounted())

@@ -126,6 +126,7 @@ impl Story<'_> {
         self.auditor.keep_checkpoint();
         Evidence {
             ledger: self.faults.ledger.clone(),
+            observed: self.registered.take_findings(),
             occupied: self.workload.recorder().occupied(),
             ..std::mem::take(&mut self.auditor.evidence)
         }

@@ -16,7 +16,9 @@ use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::base::planted::{Bug, planted};
 use crate::base::{lock, reachable, sometimes};
 use crate::stack::journal::{self, SnapshotStore};
-use crate::stack::master::replica::{Entry, Replica};
+use crate::stack::master::replica::Entry;
+#[doc(hidden)]
+pub use crate::stack::master::replica::Replica;
 use crate::stack::master::state::{Reply, State};
 use crate::stack::observe::{EntryId, Observer};
 

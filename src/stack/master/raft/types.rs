@@ -10,7 +10,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::machine::Machine;
 use crate::rt::raft::Seam;
-use crate::stack::master::members::{NodeId, Peer};
+#[doc(hidden)]
+pub use crate::stack::master::members::{NodeId, Peer};
 use crate::stack::master::state::{Command, Reply};
 
 /// A command as Raft carries it: the log's cache, each replication and the state share one.

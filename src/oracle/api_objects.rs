@@ -1,0 +1,155 @@
+//! S16: API objects keep the invariants that Kubernetes documents, in every version that is seen.
+//!
+//! No fault excuses a violation: a controller may lag, but what it writes is consistent.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::base::SimTime;
+use crate::kube::store::{Object, Selection};
+use crate::oracle::Violation;
+use crate::oracle::judge::Finding;
+use crate::oracle::observer::Observer;
+use crate::sim::cluster::Cluster;
+
+enum Rule {
+    /// Once it has a value, it keeps it.
+    SetOnce,
+    NeverFalls,
+    /// It is at most this other field.
+    AtMost(&'static str),
+    /// It keeps any of these values.
+    Final(&'static [&'static str]),
+    /// With this value, the other field is set.
+    Needs(&'static str, &'static str),
+    /// It grows when `spec` changes.
+    FollowsSpec,
+}
+
+const SETS: &[&str] = &["Deployment", "ReplicaSet", "StatefulSet"];
+
+/// The kinds, or none for all; the field; its rule.
+const RULES: &[(&[&str], &str, Rule)] = &[
+    (&[], "metadata.creationTimestamp", Rule::SetOnce),
+    (&[], "metadata.generation", Rule::NeverFalls),
+    (&[], "status.observedGeneration", Rule::AtMost("metadata.generation")),
+    (&["DaemonSet", "Deployment", "Job", "ReplicaSet", "StatefulSet"], "metadata.generation", Rule::FollowsSpec),
+    (SETS, "status.readyReplicas", Rule::AtMost("status.replicas")),
+    (SETS, "status.availableReplicas", Rule::AtMost("status.readyReplicas")),
+    (SETS, "status.updatedReplicas", Rule::AtMost("status.replicas")),
+    (&["DaemonSet"], "status.numberReady", Rule::AtMost("status.currentNumberScheduled")),
+    (&["DaemonSet"], "status.currentNumberScheduled", Rule::AtMost("status.desiredNumberScheduled")),
+    (&["Job"], "status.succeeded", Rule::NeverFalls),
+    (&["Job"], "status.failed", Rule::NeverFalls),
+    (&["Job"], "status.completionTime", Rule::SetOnce),
+    (&["PersistentVolumeClaim"], "spec.volumeName", Rule::SetOnce),
+    (&["PersistentVolumeClaim"], "status.phase", Rule::Needs("Bound", "spec.volumeName")),
+    (&["Pod"], "spec.nodeName", Rule::SetOnce),
+    (&["Pod"], "status.phase", Rule::Final(&["Succeeded", "Failed"])),
+    (&["Pod"], "status.phase", Rule::Needs("Running", "spec.nodeName")),
+];
+
+static NULL: Value = Value::Null;
+
+impl Rule {
+    /// Why `field` of the version `now` cannot follow the version `before`.
+    fn broken<'a>(
+        &self,
+        field: &str,
+        before: &dyn Fn(&str) -> &'a Value,
+        now: &dyn Fn(&str) -> &'a Value,
+    ) -> Option<String> {
+        let (was, is) = (before(field), now(field));
+        let number = |value: &Value| value.as_u64().unwrap_or(0);
+        let changed = match self {
+            Self::SetOnce => !was.is_null() && was != "" && was != is,
+            Self::NeverFalls => number(is) < number(was),
+            Self::Final(values) => values.iter().any(|value| was == value) && was != is,
+            Self::AtMost(other) => {
+                return (number(is) > number(now(other))).then(|| format!("{other} is {}", number(now(other))));
+            }
+            Self::Needs(value, other) => {
+                return (is == value && now(other).is_null()).then(|| format!("{other} is not set"));
+            }
+            Self::FollowsSpec => {
+                return (was == is && before("spec") != now("spec")).then(|| "the spec changed".into());
+            }
+        };
+        changed.then(|| format!("it was {was}"))
+    }
+}
+
+/// The last version of each object, by uid.
+#[derive(Default)]
+pub(crate) struct ApiObjects {
+    seen: BTreeMap<String, Arc<Object>>,
+    revision: u64,
+}
+
+impl Observer for ApiObjects {
+    fn observe(&mut self, cluster: &Cluster, at: SimTime, finding: &mut Finding) {
+        let Some(kubernetes) = &cluster.kubernetes else { return };
+        kubernetes.server.look(|store| {
+            if std::mem::replace(&mut self.revision, store.decisive_revision()) == self.revision {
+                return;
+            }
+            let everything = Selection::default();
+            for (id, kind) in store.kinds().iter().filter(|(_, kind)| !matches!(&*kind.kind, "Event" | "Lease")) {
+                for now in store.list(id, &everything) {
+                    if self.seen.get(now.uid()).is_some_and(|before| Arc::ptr_eq(before, now)) {
+                        continue;
+                    }
+                    let before = self.seen.insert(now.uid().into(), now.clone()).unwrap_or_else(|| now.clone());
+                    let (before, after) = (before.to_value(), now.to_value());
+                    check(&kind.kind, &now.key.name, [&before, &after], at, finding);
+                }
+            }
+        });
+    }
+}
+
+fn check(kind: &str, name: &str, [before, now]: [&Value; 2], at: SimTime, finding: &mut Finding) {
+    fn get<'a>(object: &'a Value, path: &str) -> &'a Value {
+        path.split('.').try_fold(object, |value, key| value.get(key)).unwrap_or(&NULL)
+    }
+    for (_, field, rule) in RULES.iter().filter(|(kinds, ..)| kinds.is_empty() || kinds.contains(&kind)) {
+        let why = rule.broken(field, &|path| get(before, path), &|path| get(now, path));
+        finding.check(why.map(|why| Violation::RowImpossible {
+            object: format!("{} {name}", kind.to_lowercase()),
+            column: (*field).into(),
+            shown: get(now, field).to_string(),
+            why,
+            at,
+        }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_rule_fires_and_lets_a_legal_change_pass() {
+        let pod = |node, phase| json!({"spec": {"nodeName": node}, "status": {"phase": phase}});
+        let set = |generation, spec, ready| json!({"metadata": {"generation": generation}, "spec": spec, "status": {"replicas": 2, "readyReplicas": ready}});
+        for (kind, before, now, want) in [
+            ("Pod", pod(None, "Pending"), pod(Some("a"), "Running"), None),
+            ("Pod", pod(Some("a"), "Running"), pod(Some("b"), "Running"), Some("spec.nodeName")),
+            ("Pod", pod(Some("a"), "Failed"), pod(Some("a"), "Running"), Some("status.phase")),
+            ("Pod", pod(None, "Pending"), pod(None, "Running"), Some("status.phase")),
+            ("StatefulSet", set(1, 1, 2), set(2, 2, 1), None),
+            ("StatefulSet", set(1, 1, 2), set(1, 1, 3), Some("status.readyReplicas")),
+            ("StatefulSet", set(1, 1, 2), set(1, 2, 2), Some("metadata.generation")),
+            ("StatefulSet", set(2, 1, 2), set(1, 1, 2), Some("metadata.generation")),
+        ] {
+            let mut finding = Finding::default();
+            check(kind, "x", [&before, &now], SimTime::ZERO, &mut finding);
+            let fields: Vec<_> = finding.violations.iter().map(|found| found.cause().1).collect();
+            assert_eq!(fields, Vec::from_iter(want), "{before} {now}");
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Names of earlier releases. See docs/upgrading.md.
+
+use super::master::registry::Registry;
+
+impl Registry {
+    #[doc(hidden)]
+    #[deprecated(note = "use `totals().0`")]
+    pub fn live_count(&self) -> usize {
+        self.totals().0
+    }
+}

@@ -1,0 +1,47 @@
+//! A failure explains itself, and the plans of users' tests speak the language of scenario files.
+#![expect(clippy::disallowed_methods, reason = "a test reads what the program wrote")]
+
+use serde_json::{Value, json};
+use stormglass::sim::scenario::Step;
+
+use crate::cli::{stormglass, text};
+
+/// The text report and the HTML report's data.
+fn reports(args: &[&str]) -> (String, Value) {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("run.html");
+    let output = stormglass(&[&["run", "--quiet", "--report", path.to_str().unwrap()], args].concat());
+    let page = std::fs::read_to_string(path).unwrap();
+    let data = page.split_once("id=\"run\">").unwrap().1.split_once("</script>").unwrap().0;
+    (text(&output.stdout), serde_json::from_str(data).unwrap())
+}
+
+#[test]
+fn a_pending_pod_has_a_lane_and_the_reason() {
+    let (report, page) = reports(&["planted-provisioner-ignores-node", "--seed", "0"]);
+    let lanes = page["hosts"].as_array().unwrap();
+    let lane = lanes.iter().position(|lane| lane.as_str().unwrap().starts_with("pod/demo-jindofs-master")).unwrap();
+    assert!(page["bands"][lane].to_string().contains("nodes are available"), "{}", page["bands"][lane]);
+    assert!(report.split_once("pending pods").unwrap().1.contains("nodes are available"), "{report}");
+    assert!(!lanes.contains(&json!("apiserver")));
+    assert_eq!(page["moment"], page["violations"][0]["at"]);
+    assert!(page["moment"].is_u64() && report.contains("seen at "), "{report}");
+}
+
+#[test]
+fn a_step_of_a_users_plan_is_a_step_of_a_scenario() {
+    for step in [
+        json!({"wait": "1s"}),
+        json!({"kill": {"target": "a", "restart_after": "1s"}}),
+        json!({"power_loss": {"target": "a", "restart_after": "1s"}}),
+        json!({"freeze": {"target": "a", "for": "1s"}}),
+        json!({"partition": {"from": "a", "to": "b", "direction": "out", "for": "1s"}}),
+        json!({"degrade": {"from": "a", "to": "b", "loss": "10%", "for": "1s"}}),
+        json!({"reset_connections": {"from": "a", "to": "b"}}),
+        json!({"disk_stall": {"target": "a", "for": "1s"}}),
+    ] {
+        let users: stormglass_lab::harness::fault::Step = serde_json::from_value(step.clone()).unwrap();
+        let scenario = |step| serde_json::from_value::<Step>(step).unwrap();
+        assert_eq!(scenario(serde_json::to_value(users).unwrap()), scenario(step));
+    }
+}
