@@ -18,7 +18,7 @@ use crate::sim::outcome::Outcome;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
-Each seed runs in two child processes with their whole traces kept. Where they differ, the first differing event is shown with those before it, the traces are left in place, and the exit code is 14. How a run ends does not matter here, except that it must leave a trace.
+Runs each seed in two child processes and compares their traces. If they differ, it prints the first differing event with its context, keeps both traces, and exits with code 14. The verdict of a run is ignored, as long as the run leaves a trace.
 
 Examples:
   stormglass check goosefs-leader-crash --seed 7
@@ -26,30 +26,30 @@ Examples:
   stormglass check scenarios/storms --seeds 0..100
   stormglass check goosefs-leader-crash --seed 7 --engine turmoil";
 
-/// Run the same seed twice, in two processes, and compare.
+/// Check determinism: run each seed twice and compare the traces.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario files, names of some in `scenarios/`, or folders with some.
+    /// Scenario files, scenario names, or folders of scenarios.
     #[arg(required = true, value_name = "SCENARIO")]
     scenarios: Vec<String>,
-    /// The seed; the scenario's own, or 0, if not given.
+    /// Random seed [default: the scenario's, or 0].
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     seed: Option<Seed>,
-    /// A range of seeds: A..B without B, A..=B with it.
+    /// Range of seeds: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B")]
     seeds: Option<Seeds>,
-    /// What the world runs on: glass, or a second opinion.
+    /// Simulation engine; see `stormglass engines`.
     #[arg(long, value_name = "ENGINE", default_value_t)]
     engine: EngineKind,
-    /// No progress.
+    /// Print no progress.
     #[arg(long, short)]
     quiet: bool,
-    /// How many seeds at a time; the number of cores if not given.
+    /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Real seconds after which one run is killed.
-    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
+    /// Wall-clock seconds after which one run is killed.
+    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
     patience: u64,
 }
 
@@ -99,9 +99,9 @@ fn conclude(all: &[Checked]) {
     let differ = all.iter().filter(|checked| !checked.difference.is_empty()).count();
     let name = all.first().map_or("", |checked| checked.outcome.scenario.as_str());
     let word = if differ == 0 {
-        paint.good(&format!("{} of {} seeds the same in two processes", all.len(), all.len()))
+        paint.good(&format!("{} of {} seeds are deterministic", all.len(), all.len()))
     } else {
-        paint.bad(&format!("{differ} of {} seeds not the same in two processes", all.len()))
+        paint.bad(&format!("{differ} of {} seeds are nondeterministic", all.len()))
     };
     os::painted(&format!("{}: {word}\n", paint.strong(&visible(name))));
     if let ([one], 0) = (all, differ) {

@@ -20,36 +20,36 @@ use crate::world::engine::EngineKind;
 const DISAGREEMENT: u8 = 18;
 
 const EXAMPLES: &str = "\
-Each seed runs once on each engine, in a process of its own. Verdicts and broken promises must agree; where they do not, the first oracle that differs is named and the exit code is 18. A run that an engine had to leave a fault out of has no say; where nothing was compared, the exit code is 17. A seed means another run on each engine, so operations, failover times and final states are shown and not compared.
+Runs each seed once on each engine, in separate processes. Verdicts and violated invariants must agree; otherwise it names the first oracle that differs and exits with code 18. A run in which an engine skipped a fault is not compared; if nothing was compared, the exit code is 17. The same seed gives a different schedule on each engine, so operations, failover times and final states are shown but not compared.
 
 Examples:
   stormglass compare goosefs-leader-crash --seeds 0..20
   stormglass compare goosefs-leader-crash --seeds 0..20 --engines glass,turmoil
   stormglass compare goosefs-leader-crash --seeds 0..20 --format json > opinions.jsonl";
 
-/// Run the same seeds on several engines and compare what they find.
+/// Run the same seeds on several engines and compare the verdicts.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario file, or the name of one in `scenarios/`.
+    /// Scenario file or name.
     scenario: String,
-    /// The seeds: A..B without B, A..=B with it.
+    /// Range of seeds: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B", default_value = "0..10")]
     seeds: Seeds,
-    /// Engines to ask, separated by commas; all of this build if not given.
+    /// Engines to compare, separated by commas [default: all in this build].
     #[arg(long, value_name = "ENGINES", value_delimiter = ',')]
     engines: Vec<EngineKind>,
-    /// A table, or one line of JSON per seed and then one with the failover times.
+    /// Output format: a table, or one JSON line per seed and a last one with the failover times.
     #[arg(long, value_enum, default_value_t = Plain::Text)]
     format: Plain,
-    /// No progress.
+    /// Print no progress.
     #[arg(long, short)]
     quiet: bool,
-    /// How many runs at a time; the number of cores if not given.
+    /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Real seconds after which one run is killed and counts as over budget.
-    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    /// Wall-clock seconds after which one run is killed and counts as over budget.
+    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 600)]
     patience: u64,
 }
 
@@ -93,7 +93,7 @@ fn engines(args: &Args) -> Option<Vec<EngineKind>> {
         return None;
     }
     if engines.len() < 2 {
-        os::err("error: there is nothing to compare with: use `cargo run --features second-opinions -- compare ...`\n");
+        os::err("error: comparing needs two engines; use `cargo run --features second-opinions -- compare ...`\n");
         return None;
     }
     Some(engines)

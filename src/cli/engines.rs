@@ -8,17 +8,17 @@ use crate::report::engines::capabilities;
 use crate::world::engine::{EngineKind, Row};
 
 const EXAMPLES: &str = "\
-A fault that an engine cannot do is skipped by name, and a run without one of its faults ends as `skipped`, never as passed.
+An engine skips the faults that it does not support. A run with a skipped fault never passes: its verdict is at best `skipped`.
 
 Examples:
   stormglass engines
   stormglass engines --format json";
 
-/// Show what each engine can do, and which of them this build has.
+/// List the simulation engines, their capabilities, and which are in this build.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// A table, or one line of JSON per engine.
+    /// Output format: a table, or one JSON line per engine.
     #[arg(long, value_enum, default_value_t = Plain::Text)]
     format: Plain,
 }

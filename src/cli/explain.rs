@@ -14,19 +14,19 @@ use crate::sim::outcome::{Outcome, Phase};
 use crate::sim::scenario::Span;
 
 const EXAMPLES: &str = "\
-Leaves out each step of the scenario, moves each that it needs until it passes, and runs it with other seeds. It explains the small scenario that `shrink` made, if there is one. Run it before and after a change of the code to see whether a failure became rarer.
+Reruns the scenario without each step to find the required steps, shifts each of those to find its time window, and runs other seeds to measure the failure rate. It uses the scenario that `shrink` wrote, if there is one. Run it before and after a code change to see whether a failure became rarer.
 
 Examples:
   stormglass explain failures/stale-read
   stormglass explain failures/stale-read --runs 400";
 
-/// Tell which step makes a scenario fail, when it must come, and how likely that is.
+/// Find the steps that cause a failure, their time windows, and the failure rate.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
     #[command(flatten)]
     search: Search,
-    /// How many other seeds are tried.
+    /// Number of other seeds to run.
     #[arg(long, value_name = "N", default_value_t = 40)]
     runs: u64,
 }

@@ -19,7 +19,7 @@ use crate::search::results::FailOn;
 use crate::sim::scenario::{Scenario, Span, planted};
 
 const EXAMPLES: &str = "\
-Without scenarios it draws from the storms that come with the program. Each way to fail gets a folder with a scenario that shows it again. A hunt that was killed goes on when the same command is given again. The exit code is that of the gravest failure, 0 if there was none; see `stormglass --help`.
+A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. Without scenarios it runs the built-in storms. Each failure signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
 
 Examples:
   stormglass hunt --for 10m
@@ -33,47 +33,47 @@ const STORMS: &str = "scenarios/storms";
 /// How long a hunt goes on that is told no end.
 const USUAL: Span = Span::secs(600);
 
-/// Run storms by seed and keep what fails.
+/// Search for failures by running randomized fault scenarios (storms).
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario files, names of some in `scenarios/`, or folders with some.
+    /// Scenario files, scenario names, or folders of scenarios.
     scenarios: Vec<String>,
-    /// Real time after which no more runs begin, such as 10m or 8h.
+    /// Wall-clock time after which no new run starts, such as 10m or 8h.
     #[arg(long = "for", value_name = "TIME")]
     lasting: Option<Span>,
-    /// These seeds of each scenario: A..B without B, A..=B with it.
+    /// Seeds to run for each scenario: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B")]
     seeds: Option<Seeds>,
-    /// The first seed; a fresh one if not given.
+    /// First seed [default: random].
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     seed_base: Option<Seed>,
-    /// End when so many runs have failed.
+    /// Stop after this many failed runs.
     #[arg(long, value_name = "N")]
     until_failures: Option<u64>,
-    /// Run one of several parts, such as 3/16, for machines that share a hunt; `auto` takes the place of a job in Slurm's array, `auto/16`
-    /// in Kubernetes' indexed Job. Its folder stands below that of failures; see `merge`.
+    /// Run one shard of the hunt, such as 3/16. `auto` takes the index from a Slurm job array, `auto/16` from a
+    /// Kubernetes indexed Job. Each shard writes to a subfolder of --failures; see `merge`.
     #[arg(long, value_name = "K/N")]
     shard: Option<Shard>,
-    /// How many runs at a time; the number of cores if not given.
+    /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Plant this bug in every run.
+    /// Enable this planted bug in every run.
     #[arg(long, value_name = "BUG")]
     plant: Option<Bug>,
-    /// Folder for failures and for the log of the hunt.
+    /// Output folder for failures and the hunt's log.
     #[arg(long, value_name = "DIR", default_value = "failures")]
     failures: PathBuf,
-    /// Count this verdict as a failure under `by_budget`.
+    /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
     #[arg(long, value_enum, value_name = "VERDICT")]
     fail_on: Option<FailOn>,
-    /// Real seconds after which one run is killed and counts as over budget.
-    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
+    /// Wall-clock seconds after which one run is killed and counts as over budget.
+    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 120)]
     patience: u64,
-    /// How outcomes are printed: a summary, one line of JSON per run, or as a CI job shows them.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
-    /// No progress.
+    /// Print no progress.
     #[arg(long, short)]
     quiet: bool,
 }
@@ -115,7 +115,7 @@ pub fn run(args: &Args) -> u8 {
     let interrupted = os::interrupts();
     let ended = hunt(&request, &|| interrupted() || os::is_unread(), |event| match event {
         Event::Resumed(..) if args.quiet => {}
-        Event::Resumed(runs, log) => os::err(&format!("goes on after {runs} runs of {}\n", log.display())),
+        Event::Resumed(runs, log) => os::err(&format!("resuming after {runs} runs of {}\n", log.display())),
         Event::Unwritten(path, error) => bar.suspend(|| os::lost(&path.to_string_lossy(), &error)),
         Event::Ran { run, outcome, results, spent } => {
             if args.format == Format::Json {

@@ -10,11 +10,11 @@ Examples:
   stormglass list
   stormglass list my/scenarios";
 
-/// List scenarios with what they are about.
+/// List scenarios and their descriptions.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Folder to look in.
+    /// Folder to list.
     #[arg(default_value = FOLDER)]
     folder: String,
 }

@@ -8,26 +8,26 @@ use crate::search::merge::merge;
 use crate::search::results::FailOn;
 
 const EXAMPLES: &str = "\
-Each folder is that of a hunt, or holds the folders of its parts. A run that several of them have counts once, and of each way to fail the smallest example is kept. A missing shard, or one that did not finish its seeds, makes the result vacuous. The exit code is that of a hunt; see `stormglass --help`.
+Each folder is a hunt's output folder, or contains the folders of its shards. Duplicate runs count once, and the smallest example of each failure signature is kept. A missing or unfinished shard makes the result vacuous. Exit codes are those of `hunt`; see `stormglass --help`.
 
 Examples:
   stormglass merge failures
   stormglass merge node-1/failures node-2/failures --into all";
 
-/// Join the folders of several hunts into one summary.
+/// Merge the results of several hunts or shards.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Folders of hunts.
+    /// Output folders of the hunts.
     #[arg(required = true, value_name = "DIR")]
     folders: Vec<PathBuf>,
-    /// Folder for the failures of all of them; without it they stay where they are.
+    /// Copy all failures into this folder.
     #[arg(long, value_name = "DIR")]
     into: Option<PathBuf>,
     /// Exit with the code of this verdict if a run ended with it.
     #[arg(long, value_enum, value_name = "VERDICT")]
     fail_on: Option<FailOn>,
-    /// How the summary is printed.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
 }

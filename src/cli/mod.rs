@@ -60,15 +60,15 @@ Exit codes:
    0  pass; with --seeds: every seed ended as the scenario declares
    2  bad input: the command line, a scenario or a manifest
   10  safety violation
-  11  liveness violation: something did not come in time, such as what a step expects
-  12  expected unavailability: beyond the fault budget, and nothing lost
+  11  liveness violation: a deadline was missed, or an `expect` step failed
+  12  expected unavailability: the faults exceeded the cluster's fault tolerance; no data loss was found
   13  vacuous: a fault without effect, a failed command, idle clients, too little coverage, a missing shard
   14  nondeterministic: two runs of one seed differ
   15  crash: a process or the harness panicked, or something exited without a cause
-  16  over budget: the run was cut short
-  17  skipped: the engine cannot do a fault of the scenario, and nothing else went wrong
+  16  over budget: the run hit a timeout or a resource limit
+  17  skipped: the engine does not support one of the faults; nothing else failed
   18  disagreement: engines do not agree on a scenario
-  19  unwritten: output that was asked for could not be written
+  19  unwritten: requested output could not be written
   20  data loss: the faults destroyed every copy that the configuration keeps
 
 Examples:
@@ -80,10 +80,10 @@ Examples:
   stormglass hunt --for 10m
   stormglass shrink failures/stale-read";
 
-/// Deterministic simulation and chaos for distributed caches on Kubernetes.
+/// Deterministic simulation and fault injection for distributed caches on Kubernetes.
 ///
-/// Runs a whole cache cluster in a sealed world, breaks it by seed, and says whether it kept its promises: the same way
-/// every time.
+/// Runs a simulated cache cluster in one process, injects seeded faults, and checks safety and liveness invariants. The
+/// same scenario and seed reproduce the same run.
 #[derive(Parser)]
 #[command(name = "stormglass", version, after_help = EXIT_CODES, max_term_width = 110)]
 struct Cli {

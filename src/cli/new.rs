@@ -15,11 +15,11 @@ Examples:
 /// The scenario that is copied: it is there to be read.
 const MODEL: &str = "a-first-scenario";
 
-/// Write a scenario to start from, with its manifests and comments that tell what each part is.
+/// Create a commented starter scenario and its manifests.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Its name: letters, digits and `-`. It goes to `scenarios/NAME.yaml`.
+    /// Scenario name: letters, digits and `-`. The file is `scenarios/NAME.yaml`.
     name: String,
 }
 
@@ -27,7 +27,7 @@ pub struct Args {
 pub fn run(args: &Args) -> u8 {
     let name = &args.name;
     if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') || name.starts_with('-') {
-        os::err(&format!("error: `{name}` is no name for a scenario: use letters, digits and `-`\n"));
+        os::err(&format!("error: `{name}` is not a valid scenario name: use letters, digits and `-`\n"));
         return BAD_INPUT;
     }
     let paths = [
@@ -36,7 +36,7 @@ pub fn run(args: &Args) -> u8 {
         (format!("{FOLDER}/manifests/{MODEL}/runtime.yaml"), format!("{FOLDER}/manifests/{name}/runtime.yaml")),
     ];
     if let Some((_, there)) = paths.iter().find(|(_, to)| os::exists(to)) {
-        os::err(&format!("error: {there} is there already: choose another name\n"));
+        os::err(&format!("error: {there} already exists: choose another name\n"));
         return BAD_INPUT;
     }
     for (model, to) in &paths {

@@ -16,7 +16,7 @@ use crate::search::variants::Effort;
 use crate::sim::scenario::{Span, planted};
 
 const EXAMPLES: &str = "\
-Plants one bug after the other and runs the storms that come with the program until enough of them have failed; then it makes the smallest of those as small as it can. A failure counts only if the same seed passes without the bug. A hunt that finds no planted bug says little when it finds no other. The exit code is 0 if all of them were found, else 13.
+Enables one planted bug at a time, runs the built-in storms until --times of them fail, and shrinks the smallest failure. A failure counts only if the same seed passes without the bug. This measures how well a hunt detects bugs. The exit code is 0 if every bug was found, otherwise 13.
 
 Examples:
   stormglass planted
@@ -26,37 +26,37 @@ Examples:
 /// So many steps are read at a glance.
 const FEW: usize = 5;
 
-/// Plant bugs, and see which of them storms find.
+/// Measure which planted (deliberate) bugs the storms detect.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Their names; all of them if none is given.
+    /// Bugs to test [default: all].
     bugs: Vec<Bug>,
-    /// Storms after which a bug counts as missed.
+    /// Number of storms after which a bug counts as missed.
     #[arg(long, value_name = "N", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     storms: u64,
-    /// How often each is to be found.
+    /// Number of failures to find for each bug.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..))]
     times: u64,
-    /// Real time for making the smallest example of each smaller.
+    /// Wall-clock time limit for shrinking each bug's failure.
     #[arg(long, value_name = "TIME", default_value = "2m")]
     shrink: Span,
-    /// The first seed; a fresh one if not given.
+    /// First seed [default: random].
     #[arg(long, value_name = "N")]
     seed_base: Option<Seed>,
-    /// How many runs at a time; the number of cores if not given.
+    /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Real seconds after which one run is killed.
-    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
+    /// Wall-clock seconds after which one run is killed.
+    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 120)]
     patience: u64,
-    /// Folder for what was found, a folder for each bug.
+    /// Output folder, with one subfolder per bug.
     #[arg(long, value_name = "DIR", default_value = "failures/planted")]
     failures: PathBuf,
-    /// How the table is printed: for people, or one line of JSON for each bug as soon as it is known.
+    /// Output format: a table, or one JSON line per bug as it finishes.
     #[arg(long, value_enum, default_value_t = Plain::Text)]
     format: Plain,
-    /// No progress.
+    /// Print no progress.
     #[arg(long, short)]
     quiet: bool,
 }

@@ -33,7 +33,7 @@ use crate::trace::written::Both;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
-The last line of a run's report is the hash of its trace: same scenario, same seed, same hash. A run that did not end as its scenario declares prints the command that shows it again. One run exits with the code of its verdict, a range with 0 if every seed ended as declared; see `stormglass --help`.
+The report ends with the trace hash, which is the same for the same scenario and seed. A run that does not end as its scenario declares prints the command that reproduces it. A single run exits with the code of its verdict; a range exits with 0 if every seed ended as declared. See `stormglass --help`.
 
 Examples:
   stormglass run goosefs-leader-crash
@@ -44,77 +44,77 @@ Examples:
   stormglass run scenarios --failures failures --format junit > stormglass.xml
   stormglass run goosefs-leader-crash --seeds 0..1000 --jobs 8 --format json > outcomes.jsonl";
 
-/// Run a scenario and judge it.
+/// Run a scenario and check its invariants.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario files, names of some in `scenarios/`, or folders with some.
+    /// Scenario files, scenario names, or folders of scenarios.
     #[arg(required = true, value_name = "SCENARIO")]
     scenarios: Vec<String>,
-    /// The number from which everything random follows; decimal, or hexadecimal after 0x.
-    /// Without it, the scenario's own, or 0.
+    /// Random seed, decimal or 0x-prefixed hexadecimal [default: the scenario's, or 0].
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     pub seed: Option<Seed>,
-    /// Run a range of seeds, each in its own process: A..B without B, A..=B with it.
+    /// Run a range of seeds, each in its own process: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B")]
     pub seeds: Option<Seeds>,
-    /// What the world runs on: glass, or a second opinion.
+    /// Simulation engine; see `stormglass engines`.
     #[arg(long, value_name = "ENGINE", default_value_t)]
     pub engine: EngineKind,
     /// Write the whole trace to a file, one event per line.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     trace: Option<PathBuf>,
-    /// How the trace is written: a line per event, or for Perfetto's viewer.
+    /// Format of the trace file.
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = TraceFormat::Text, requires = "trace")]
     trace_format: TraceFormat,
-    /// Write a page that shows the run, to be opened in a browser.
+    /// Write an HTML report with a timeline of the run.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     report: Option<PathBuf>,
-    /// Write what the seed makes of a storm as a plain scenario, and run that.
+    /// Write the storm's generated plan as a plain scenario, and run that scenario.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     write_plan: Option<PathBuf>,
-    /// Plant a deliberate bug, by its name.
+    /// Enable this planted (deliberate) bug.
     #[arg(long, value_name = "BUG")]
     pub plant: Option<Bug>,
-    /// Folder for failures: one for each way to fail, with a page, and a scenario that shows it again.
+    /// Output folder for failures: one subfolder per failure signature, with an HTML report and a scenario that
+    /// reproduces it.
     #[arg(long, value_name = "DIR")]
     pub failures: Option<PathBuf>,
-    /// Count this verdict as a failure under `by_budget`.
+    /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
     #[arg(long, value_enum, value_name = "VERDICT")]
     pub fail_on: Option<FailOn>,
-    /// How outcomes are printed: a report, one line of JSON per run, or as a CI job shows them.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub format: Format,
-    /// No progress, and of the report only how it ended.
+    /// Print only the result, without progress.
     #[arg(long, short)]
     pub quiet: bool,
-    /// How many runs of a range at a time; the number of cores if not given.
+    /// Parallel runs for a range of seeds [default: the number of cores].
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
-    /// Real seconds after which one run of a range is killed and counts as over budget.
-    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
+    /// Wall-clock seconds after which one run of a range is killed and counts as over budget.
+    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
     pub patience: u64,
 }
 
 /// How outcomes are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// A report for people.
+    /// Human-readable text.
     Text,
     /// One line of JSON per run.
     Json,
-    /// JUnit's XML, as CI servers read it.
+    /// JUnit XML.
     Junit,
-    /// A summary that GitHub shows on a job's page.
+    /// Markdown, for a GitHub job summary.
     Markdown,
 }
 
 /// How a comparison is printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Plain {
-    /// A report for people.
+    /// Human-readable text.
     Text,
-    /// Lines of JSON.
+    /// JSON lines.
     Json,
 }
 
@@ -123,7 +123,7 @@ pub enum Plain {
 pub enum TraceFormat {
     /// One event per line.
     Text,
-    /// Chrome's format: open it at ui.perfetto.dev.
+    /// Chrome trace format; open it at ui.perfetto.dev.
     Perfetto,
 }
 
@@ -164,7 +164,7 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
     if let Some(taken) =
         args.report.as_deref().filter(|path| files::read(path).is_some_and(|text| !page::is_page(&text)))
     {
-        os::err(&format!("error: {} is there already, and no report; write another name\n", taken.display()));
+        os::err(&format!("error: {} already exists and is not a report; choose another name\n", taken.display()));
         return BAD_INPUT;
     }
     let Ok(trace) = trace_file(args.trace.as_deref()) else { return BAD_INPUT };
@@ -211,10 +211,10 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
 fn write_plan(scenario: &Scenario, seed: Seed, path: &Path) -> Result<(), String> {
     let shown = path.display();
     if path.exists() {
-        return Err(format!("{shown} is there already; write another name"));
+        return Err(format!("{shown} already exists; choose another name"));
     }
     let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
-    let plan = plan.ok_or_else(|| format!("{} is no storm: it is a plain scenario already", scenario.path))?;
+    let plan = plan.ok_or_else(|| format!("{} has no `storm`, so there is no plan to write", scenario.path))?;
     let spec = saved_as(&plan.spec, &scenario.path, path);
     if let Err(error) = files::write(path, &storm::text(&spec)) {
         os::lost(&shown.to_string(), &error);

@@ -110,7 +110,7 @@ fn meant(named: &str, mut error: LoadError) -> LoadError {
     let like = |path: &String| (strsim::jaro_winkler(stem(named), stem(path)) * 1000.0) as u32;
     let best = all.iter().max_by_key(|path| like(path)).filter(|path| like(path) > 850);
     if let [mistake] = &mut error.0[..] {
-        let list = "`stormglass list` shows those that there are, `stormglass new NAME` writes one";
+        let list = "`stormglass list` lists the scenarios, `stormglass new NAME` writes one";
         mistake.help = best.map_or_else(|| list.to_owned(), |best| format!("did you mean `{}`? {list}", stem(best)));
     }
     error

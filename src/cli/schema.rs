@@ -13,11 +13,11 @@ Examples:
 An editor with a YAML language server completes and checks a scenario that begins with
   # yaml-language-server: $schema=schema.json";
 
-/// Print the JSON Schema of scenario files, or which fields of a manifest act.
+/// Print the JSON Schema of scenario files, or the supported fields of a manifest.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Which fields of this kind of object act, have no effect or are refused: `StatefulSet`, or `all`.
+    /// List the fields of this Kubernetes kind that are simulated, ignored or refused: `StatefulSet`, or `all`.
     kind: Option<String>,
 }
 
@@ -29,7 +29,7 @@ pub fn run(args: &Args) -> u8 {
         Some(kind) => fields::page(kind),
     };
     let Some(text) = text else {
-        os::err("error: this kind has no list of fields; `stormglass schema all` shows those that have\n");
+        os::err("error: no field list for this kind; `stormglass schema all` shows the supported kinds\n");
         return BAD_INPUT;
     };
     os::out(&text);

@@ -18,7 +18,7 @@ pub struct Search {
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
     /// Wall-clock seconds after which one run is killed.
-    #[arg(long, visible_alias = "timeout", value_name = "SECONDS", default_value_t = 60)]
+    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 60)]
     patience: u64,
     /// Print no progress.
     #[arg(long, short)]

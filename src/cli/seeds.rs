@@ -43,7 +43,7 @@ impl FromStr for Seeds {
             None => last.parse::<Seed>().ok().and_then(|end| end.0.checked_sub(1)).ok_or_else(refuse)?,
         };
         match last.checked_sub(first) {
-            None => Err(format!("`{text}` holds no seed")),
+            None => Err(format!("`{text}` is an empty range")),
             Some(span) if span >= MOST => Err(format!("`{text}` holds more than {MOST} seeds")),
             Some(_) => Ok(Self { first, last }),
         }

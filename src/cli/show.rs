@@ -6,11 +6,11 @@ const EXAMPLES: &str = "\
 Examples:
   stormglass show goosefs-leader-crash";
 
-/// Print a scenario, one that comes with the program too.
+/// Print a scenario file or a built-in scenario.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario file, or the name of one.
+    /// Scenario file or name.
     scenario: String,
 }
 

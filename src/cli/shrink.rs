@@ -10,23 +10,23 @@ use crate::search::variants::{Effort, Shrunk, plan_of};
 use crate::sim::scenario::Span;
 
 const EXAMPLES: &str = "\
-Takes out steps, hosts, clients and knobs, and makes times round, as long as the same promise is broken by the same roles. The result is a plain scenario; it stands beside the one that was given, with `-small` in its name, from the first thing that could go. Called again, it goes on from there.
+Removes steps, hosts, clients and parameters, and rounds durations, as long as the failure keeps its signature and cause. The result is a plain scenario, written next to the input with `-small` in its name and updated after each reduction. Repeat the command to continue from that file.
 
 Examples:
   stormglass shrink failures/stale-read
   stormglass shrink scenarios/storms/goosefs-storm.yaml --seed 17
   stormglass shrink failures/stale-read --for 10m --out scenarios/regress/stale-read.yaml";
 
-/// Make a failing scenario as small as it can be.
+/// Minimize a failing scenario.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
     #[command(flatten)]
     search: Search,
-    /// Real time after which the smallest so far is the result.
+    /// Wall-clock time limit; the smallest scenario found by then is the result.
     #[arg(long = "for", value_name = "TIME", default_value = "5m")]
     lasting: Span,
-    /// Where the result goes.
+    /// Output file.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -37,7 +37,7 @@ pub fn run(args: &Args) -> u8 {
     let path = plan_of(named);
     let out = args.out.clone().unwrap_or_else(|| shrunk(Path::new(&path)));
     if out.exists() && args.out.is_some() {
-        os::err(&format!("error: {} is there already; write another name\n", out.display()));
+        os::err(&format!("error: {} already exists; choose another name\n", out.display()));
         return BAD_INPUT;
     }
     let from = if out.exists() { out.to_string_lossy().into_owned() } else { path.clone() };

@@ -262,7 +262,7 @@ fn a_session_at_the_prompt_is_judged_and_saved_as_a_scenario() {
         "hbase-master-0",
         " 10.000 s passed, ",
         "kill leader on hbase-master-",
-        " so it is, after ",
+        " condition met after ",
         "current leader master: hbase-master-",
         "a-session.yaml: ",
         "    2  kubectl get pod\n",
@@ -289,8 +289,8 @@ fn a_session_that_misses_what_it_asked_for_exits_as_a_run_does() {
     let output = typed(&["goosefs-leader-crash", "--seed", "5", "--quiet"], &lines);
     let (out, err) = (text(&output.stdout), text(&output.stderr));
     assert_eq!(output.status.code(), Some(i32::from(Verdict::Liveness.exit_code())), "{out}\n{err}");
-    assert!(out.contains(" not so, after 2.000 s\n") && out.contains(" events\n"), "{out}");
-    assert!(err.contains("Cargo.toml is there already") && err.contains("kubectl without Kubernetes"), "{err}");
+    assert!(out.contains(" condition not met after 2.000 s\n") && out.contains(" events\n"), "{out}");
+    assert!(err.contains("Cargo.toml already exists") && err.contains("kubectl without Kubernetes"), "{err}");
     shows_again(&out, output.status.code());
     assert_eq!(typed(&["none"], &[]).status.code(), Some(2));
 }
@@ -325,7 +325,7 @@ fn a_cluster_that_did_not_form_can_be_looked_at() {
     let output = typed(&[&far, "--quiet"], &["run 1s", "expect leader: present", "quit"]);
     let (out, err) = (text(&output.stdout), text(&output.stderr));
     assert!(err.contains("the cluster did not form") && out.contains(" 1.000 s passed, "), "{out}\n{err}");
-    assert!(out.contains(" not so, "), "{out}");
+    assert!(out.contains(" condition not met "), "{out}");
     assert_eq!(shows_again(&out, output.status.code()), far);
 }
 

@@ -46,7 +46,7 @@ fn a_scenario_to_start_from_is_written_once_and_runs() {
     assert!(before.contains("name: mine\n") && !before.contains("a-first-scenario"), "{before}");
     let again = stormglass(&folder, &["new", "mine"]);
     assert_eq!(again.status.code(), Some(2));
-    assert!(text(&again.stderr).contains("scenarios/mine.yaml is there already"));
+    assert!(text(&again.stderr).contains("scenarios/mine.yaml already exists"));
     assert_eq!(read(), before);
     assert_eq!(stormglass(&folder, &["new", "../x"]).status.code(), Some(2));
 }

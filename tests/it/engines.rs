@@ -287,6 +287,6 @@ fn a_seed_is_one_run_in_every_process() {
             .output()
             .unwrap();
         let said = String::from_utf8_lossy(&checked.stdout).into_owned();
-        assert!(checked.status.success() && said.contains("1 of 1 seeds the same"), "{engine}: {said}");
+        assert!(checked.status.success() && said.contains("1 of 1 seeds are deterministic"), "{engine}: {said}");
     });
 }

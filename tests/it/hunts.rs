@@ -53,7 +53,7 @@ fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
         let text = fs::read_to_string(&log).expect("a log");
         fs::write(&log, text.strip_suffix("{\"end\":{}}\n").expect("a hunt that ended")).expect("a log");
     };
-    let goes_on = |output: &Output| text(&output.stderr).contains("goes on after 2 runs");
+    let goes_on = |output: &Output| text(&output.stderr).contains("resuming after 2 runs");
     assert!(!goes_on(&hunt()), "there was none before");
     kill();
     assert!(goes_on(&hunt()), "it was killed");
@@ -68,7 +68,7 @@ fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
     alone.lock().expect("nobody else hunts there");
     let second = hunt();
     assert_eq!(second.status.code(), Some(2));
-    assert!(text(&second.stderr).contains("another hunt writes to "), "{second:?}");
+    assert!(text(&second.stderr).contains("another hunt is writing to "), "{second:?}");
 }
 
 #[test]

@@ -14,30 +14,29 @@ use crate::sim::{self, Options, storm};
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
-The world of the scenario is formed, and lines from standard input take the place of its steps: `help` lists them. Ctrl-C ends what runs now and keeps the world. `quit`, Ctrl-D or the end of input ends the story; then the world is healed and judged, and the exit code is that of the verdict, as of `run`; see `stormglass --help`. The same lines with the same seed are the same run.
+Starts the scenario's cluster and reads commands from standard input instead of running its steps; `help` lists them. Ctrl-C interrupts the current command. `quit`, Ctrl-D or end of input heals all faults, checks the invariants, and exits with the code of the verdict; see `stormglass --help`. The same input and seed reproduce the same run.
 
 Examples:
   stormglass shell goosefs-on-kubernetes
   stormglass shell goosefs-leader-crash --seed 7 --trace /tmp/session.trace
   printf '%s\\n' 'run 10s' 'kill leader' 'until leader: changed' 'save mine.yaml' | stormglass shell goosefs-leader-crash";
 
-/// Sit at a prompt on a scenario's running world.
+/// Open an interactive shell in a running simulation.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Scenario file, or the name of one in `scenarios/`.
+    /// Scenario file or name.
     scenario: String,
-    /// The number from which everything random follows; decimal, or hexadecimal after 0x.
-    /// Without it, the scenario's own, or 0.
+    /// Random seed, decimal or 0x-prefixed hexadecimal [default: the scenario's, or 0].
     #[arg(long, value_name = "N")]
     seed: Option<Seed>,
-    /// What the world runs on: glass, or a second opinion.
+    /// Simulation engine; see `stormglass engines`.
     #[arg(long, value_name = "ENGINE", default_value_t)]
     engine: EngineKind,
     /// Write the whole trace to a file, one event per line.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// No progress, and of the report only how it ended.
+    /// Print only the result, without progress.
     #[arg(long, short)]
     quiet: bool,
 }
@@ -50,7 +49,7 @@ pub fn run(args: &Args) -> u8 {
     let mut scenario = match storm::plan(&scenario, seed) {
         Ok(plan) => plan.unwrap_or(scenario),
         Err(why) => {
-            os::err(&format!("error: the storm's plan is no scenario: {why}\n"));
+            os::err(&format!("error: the storm's plan is not a valid scenario: {why}\n"));
             return BAD_INPUT;
         }
     };

@@ -92,7 +92,11 @@ impl History {
         let spec = Spec { name: name.to_owned(), steps: self.steps.clone(), ..base.clone() };
         let text = serde_saphyr::to_string(&spec).map_err(|error| SaveError(error.to_string()))?;
         let again: Spec = Document::whole(name, text.clone()).parse().map_err(|error| SaveError(error.message))?;
-        if again == spec { Ok(text) } else { Err(SaveError("it reads back as another".into())) }
+        if again == spec {
+            Ok(text)
+        } else {
+            Err(SaveError("the saved file would load as a different scenario".into()))
+        }
     }
 }
 

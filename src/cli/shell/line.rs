@@ -11,19 +11,19 @@ use crate::sim::scenario::{CommandLine, Expect, Fault, Run, Span, Step};
 
 /// Shown by `help`.
 pub const HELP: &str = "\
-step [N]          go on by at least N events of the world, one if not given
-run SPAN          go on for that long: run 30s
-until CONDITION   go on until it is so: until leader: present, within: 60s
-expect CONDITION  ask whether it is so now: expect live_workers: 3
-FAULT WHOM        break or mend something: kill leader, freeze worker/0 for 5s
-fault FAULT       the same as a scenario writes it: fault kill: leader
-trace [N]         the last N events, 20 if not given
-history           what was typed
-save FILE         write what was done as a scenario
-help              this
+step [N]          advance by at least N events (default 1)
+run SPAN          advance simulated time: run 30s
+until CONDITION   advance until the condition holds: until leader: present, within: 60s
+expect CONDITION  check the condition now: expect live_workers: 3
+FAULT TARGET      inject or heal a fault: kill leader, freeze worker/0 for 5s
+fault FAULT       the same in scenario syntax: fault kill: leader
+trace [N]         show the last N events (default 20)
+history           show the commands entered
+save FILE         save the session as a scenario
+help              show this help
 quit              end the run
 Conditions and faults are written as in a scenario's steps. Any other line is a command: kubectl get pod.
-Ctrl-C ends what runs now and keeps the world, Ctrl-D is quit, and Tab shows what a line may become.";
+Ctrl-C interrupts the current command, Ctrl-D quits, and Tab completes.";
 
 /// How long a watch goes on that nobody gave a time: some rounds of the controllers.
 pub const WATCHED: Span = Span::secs(30);
@@ -74,7 +74,7 @@ impl Line {
         let (word, rest) = (word.strip_suffix(':').unwrap_or(word), rest.trim());
         let alone = |line: Self| match rest {
             "" => Ok(line),
-            _ => Err(format!("`{word}` stands alone; leave `{rest}` out")),
+            _ => Err(format!("`{word}` takes no argument; remove `{rest}`")),
         };
         match word {
             "" => Ok(Self::Nothing),
@@ -103,7 +103,7 @@ fn count(word: &str, text: &str, otherwise: u64) -> Result<u64, String> {
     match text.parse() {
         _ if text.is_empty() => Ok(otherwise),
         Ok(0) | Err(_) => {
-            Err(format!("`{text}` is no number from 1; write `{word}` or `{word} {}`", otherwise.max(10)))
+            Err(format!("`{text}` is not a positive integer; write `{word}` or `{word} {}`", otherwise.max(10)))
         }
         Ok(number) => Ok(number),
     }
@@ -148,12 +148,14 @@ fn fault(text: &str) -> Result<Fault, String> {
             return Err(format!("a fault is missing; write `kill leader`, or one of {}", Fault::NAMES.join(", ")));
         }
         ("", _) => text.to_owned(),
-        (_, "") => return Err(format!("whom does it hit? write `{name} leader`, `{name} worker/0` or a host's name")),
+        (_, "") => {
+            return Err(format!("a target is missing; write `{name} leader`, `{name} worker/0` or a host's name"));
+        }
         _ => format!("{{{name}: {}}}", whom(rest)),
     };
     match flow(&text)? {
         Step::Fault(fault) => Ok(fault),
-        other => Err(format!("`{}` is no fault; type it without `fault`", other.name())),
+        other => Err(format!("`{}` is not a fault; type it without `fault`", other.name())),
     }
 }
 
@@ -176,7 +178,7 @@ fn whom(text: &str) -> String {
 fn command(word: &str, text: &str) -> Result<Line, String> {
     let line = text.parse::<CommandLine>().map_err(|why| {
         match closest(word, Line::WORDS.into_iter().chain(Fault::NAMES)) {
-            Some(near) => format!("`{word}` is no word of this prompt; did you mean `{near}`?"),
+            Some(near) => format!("`{word}` is not a shell command; did you mean `{near}`?"),
             None => why,
         }
     })?;
@@ -256,8 +258,8 @@ mod tests {
     #[test]
     fn mistakes_say_what_to_write() {
         for (text, part) in [
-            ("step 0", "no number from 1"),
-            ("step back", "no number from 1"),
+            ("step 0", "not a positive integer"),
+            ("step back", "not a positive integer"),
             ("run", "write `run 30s`"),
             ("run 0s", "write `run 30s`"),
             ("run 30", "30s"),
@@ -273,7 +275,7 @@ mod tests {
             ("kil leader", "did you mean `kill`"),
             ("freeze leader for ever", "ever"),
             ("save", "save FILE.yaml"),
-            ("history all", "leave `all` out"),
+            ("history all", "remove `all`"),
             ("unitl leader: present", "did you mean `until`"),
             ("goosefs fs masterinfo", "goosefs fs masterInfo"),
         ] {

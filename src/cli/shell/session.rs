@@ -21,7 +21,7 @@ use crate::sim::scenario::{Scenario, Span, Spec, Step, check, load};
 const UNTIL_WITHIN: Duration = Duration::from_secs(600);
 
 /// What can be done when nothing more can happen.
-const LEFT: &str = "the run has come to its end: `trace`, `history`, `save FILE` and `quit` are left";
+const LEFT: &str = "the run has ended: only `trace`, `history`, `save FILE` and `quit` are available";
 
 /// A session at the prompt.
 pub struct Session<'a> {
@@ -155,7 +155,7 @@ impl<'a> Session<'a> {
     fn save(&mut self, path: &str) -> Result<(), String> {
         let steps = self.history.steps().to_vec();
         if steps.is_empty() {
-            return Err("nothing was done yet that a scenario could do; let time pass or type a command first".into());
+            return Err("nothing to save yet; advance time or run a command first".into());
         }
         self.write(path)?;
         self.unsaved = None;
@@ -167,14 +167,14 @@ impl<'a> Session<'a> {
     /// Writes what was done so far as a scenario that can be run.
     fn write(&mut self, path: &str) -> Result<(), String> {
         let stem = Path::new(path).file_stem().map(|stem| stem.to_string_lossy().into_owned());
-        let name = stem.ok_or_else(|| format!("{path} is no file's name; write `save FILE.yaml`"))?;
+        let name = stem.ok_or_else(|| format!("{path} is not a file name; write `save FILE.yaml`"))?;
         let text = self.history.scenario(&self.moved(path), &name).map_err(|error| error.to_string())?;
         let ours = self.written.get(path).map(String::as_str);
         match os::write_new(path.as_ref(), &text, ours) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                let whose = if ours.is_some() { "was changed since it was saved" } else { "is there already" };
-                return Err(format!("{path} {whose}; write another name"));
+                let whose = if ours.is_some() { "was changed since it was saved" } else { "already exists" };
+                return Err(format!("{path} {whose}; choose another name"));
             }
             Err(error) => {
                 let why = format!("cannot write {path}: {error}");
@@ -200,7 +200,7 @@ impl<'a> Session<'a> {
             None => os::line(),
         };
         line.unwrap_or_else(|error| {
-            os::err(&format!("error: cannot read what is typed: {error}\n"));
+            os::err(&format!("error: cannot read the input: {error}\n"));
             None
         })
     }
@@ -284,8 +284,8 @@ fn shown(now: SimTime, answer: &Answer) -> String {
             let status = if screen.status == 0 { String::new() } else { format!("exit status {}\n", screen.status) };
             format!("{}{end}{status}", screen.text)
         }
-        Answer::Expected { met: true, took } => format!("{} so it is, after {}\n", stamp(now), seconds(took)),
-        Answer::Expected { met: false, took } => format!("{} not so, after {}\n", stamp(now), seconds(took)),
+        Answer::Expected { met: true, took } => format!("{} condition met after {}\n", stamp(now), seconds(took)),
+        Answer::Expected { met: false, took } => format!("{} condition not met after {}\n", stamp(now), seconds(took)),
         Answer::Fault(text) => format!("{} {text}\n", stamp(now)),
         Answer::Trace(events) => events.iter().map(|event| format!("{event}\n")).collect(),
         Answer::Refused(_) => String::new(),
@@ -317,8 +317,8 @@ mod tests {
             (screen("a\nb\n", 0), "a\nb\n"),
             (screen("", 0), ""),
             (screen("gone", 1), "gone\nexit status 1\n"),
-            (Answer::Expected { met: true, took }, "[    12.340 s] so it is, after 4.070 s\n"),
-            (Answer::Expected { met: false, took }, "[    12.340 s] not so, after 4.070 s\n"),
+            (Answer::Expected { met: true, took }, "[    12.340 s] condition met after 4.070 s\n"),
+            (Answer::Expected { met: false, took }, "[    12.340 s] condition not met after 4.070 s\n"),
             (Answer::Fault("kill leader on a".into()), "[    12.340 s] kill leader on a\n"),
             (Answer::Trace(vec!["a".into(), "b".into()]), "a\nb\n"),
         ] {
