@@ -6,17 +6,17 @@ use super::value::{Odds, Span};
 use crate::base::Stream;
 use crate::world::engine::{self, Ratio};
 
-/// Which way a partition cuts, seen from `from`.
+/// Direction of the affected traffic, relative to `from`.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
-    /// Nothing passes.
+    /// Both directions.
     #[default]
     Both,
-    /// What `to` sends does not arrive at `from`.
+    /// Traffic from `to` to `from`.
     In,
-    /// What `from` sends does not arrive at `to`.
+    /// Traffic from `from` to `to`.
     Out,
 }
 
@@ -25,9 +25,9 @@ pub enum Direction {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Latency {
-    /// Always the same.
+    /// Constant.
     Const(Span),
-    /// Any in the range with equal chance.
+    /// Uniformly distributed in the range.
     Uniform(SpanRange),
     /// Exponential above a minimum.
     Exponential(Exponential),
@@ -55,14 +55,14 @@ impl SpanRange {
     }
 }
 
-/// An exponential delay: `min`, and on top `mean` on average, cut at `max`.
+/// An exponential delay: `min` plus an exponential with mean `mean`, capped at `max`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Exponential {
     /// Shortest.
     pub min: Span,
-    /// Average of what comes on top.
+    /// Mean of the delay added to `min`.
     pub mean: Span,
     /// Longest.
     pub max: Span,
@@ -73,7 +73,7 @@ pub struct Exponential {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Lognormal {
-    /// Half are shorter.
+    /// Median delay.
     pub median: Span,
     /// Thousandths of sigma: 500 is a sigma of 0.5.
     pub sigma_milli: u32,
@@ -81,7 +81,7 @@ pub struct Lognormal {
     pub max: Span,
 }
 
-/// A Pareto delay: the chance to be longer than x is `(min / x)` to the power of the shape.
+/// A Pareto delay: the probability of exceeding x is `(min / x)` to the power of the shape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -94,14 +94,14 @@ pub struct Pareto {
     pub max: Span,
 }
 
-/// Losses in bursts: from the first one on, everything is lost until the burst ends.
+/// Burst loss: every segment is lost until the burst ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Burst {
-    /// Chance of a segment to begin a burst.
+    /// Probability that a segment starts a burst.
     pub enter: Odds,
-    /// Chance of a segment in a burst to be the last one lost.
+    /// Probability that a lost segment ends the burst.
     pub exit: Odds,
 }
 

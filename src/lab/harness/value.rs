@@ -79,7 +79,7 @@ pub enum SpanError {
     #[error("`{0}` is not a duration; write one such as 30s, 200ms or 1m30s")]
     Form(String),
     /// Longer than 584 years.
-    #[error("`{0}` is longer than simulated time can be")]
+    #[error("`{0}` exceeds the maximum simulated time")]
     TooLong(String),
 }
 
@@ -166,18 +166,18 @@ text_value!(
     "A length of simulated time with its unit: 30s, 200ms, 1m30s, 2h."
 );
 
-/// An exact chance: `1/1000`, `0`, `1`.
+/// An exact probability: `1/1000`, `0`, `1`.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Odds {
-    /// Times it happens,
+    /// Numerator.
     pub num: u64,
-    /// of so many.
+    /// Denominator.
     pub den: u64,
 }
 
 /// Why a text is not [`Odds`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not a chance; write a ratio such as 1/1000, or 0, or 1")]
+#[error("`{0}` is not a probability; write a ratio such as 1/1000, or 0, or 1")]
 pub struct OddsError(String);
 
 impl Odds {
@@ -215,7 +215,7 @@ text_value!(
     "Odds",
     "a ratio such as 1/1000",
     r"^([01]|[0-9]+/[0-9]+)$",
-    "An exact chance between 0 and 1, such as 1/1000."
+    "An exact probability between 0 and 1, such as 1/1000."
 );
 
 #[cfg(test)]

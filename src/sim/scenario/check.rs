@@ -80,7 +80,7 @@ impl Problems {
                 let place = format!("{place}.pareto");
                 self.spans(&place, SpanRange { min: p.min, max: p.max });
                 let help = "write one such as 1500";
-                self.unless(p.shape_milli > 0, &format!("{place}.shape_milli"), "a tail without end", help);
+                self.unless(p.shape_milli > 0, &format!("{place}.shape_milli"), "`shape_milli` must be positive", help);
             }
         }
     }
@@ -108,7 +108,7 @@ pub fn spec(path: &str, spec: &Spec) -> Vec<Problem> {
     found.unless(
         !spec.about.trim().is_empty(),
         "about",
-        "nothing is said",
+        "`about` is empty",
         "say in a line what happens and what must hold",
     );
     nodes(&mut found, spec);
@@ -121,13 +121,18 @@ pub fn spec(path: &str, spec: &Spec) -> Vec<Problem> {
     if spec.tachyon.is_some() {
         let place = |name: &str| format!("tachyon{name}");
         let help = "keep `tachyon`, or form the cluster from manifests";
-        found.unless(spec.manifests.is_empty(), "manifests", "a Tachyon cluster has none", help);
-        found.unless(spec.kubernetes.is_none(), "kubernetes", "Fluid has no Tachyon", "leave it out");
+        found.unless(spec.manifests.is_empty(), "manifests", "a Tachyon cluster takes no manifests", help);
+        found.unless(spec.kubernetes.is_none(), "kubernetes", "Tachyon cannot run on Kubernetes", "leave it out");
         let masters = spec.tachyon.as_ref().map_or(0, |tachyon| tachyon.masters);
         found.unless(masters > 0, &place(".masters"), "no masters", "write 2");
     }
     let told = !spec.steps.is_empty() || spec.storm.is_some();
-    found.unless(told, "steps", "nothing happens", "add a step such as `wait: 30s`, or `storm: {}`");
+    found.unless(
+        told,
+        "steps",
+        "the scenario has no steps and no storm",
+        "add a step such as `wait: 30s`, or `storm: {}`",
+    );
     storm(&mut found, spec);
     commands(&mut found, spec);
 
@@ -151,7 +156,7 @@ fn commands(found: &mut Problems, spec: &Spec) {
         }
         kubectl(found, spec, &format!("steps.{i}.run"));
         let help = "leave `on` out";
-        found.unless(run.on.is_none(), &format!("steps.{i}.run.on"), "kubectl is typed on the user's host", help);
+        found.unless(run.on.is_none(), &format!("steps.{i}.run.on"), "kubectl always runs on the user's host", help);
     }
 }
 
@@ -163,13 +168,13 @@ fn kubectl(found: &mut Problems, spec: &Spec, place: &str) {
 fn storm(found: &mut Problems, spec: &Spec) {
     let Some(storm) = &spec.storm else { return };
     let fine = storm.lasting.0 < spec.limits.time.0;
-    let message = format!("longer than a run may be, {}", spec.limits.time);
+    let message = format!("longer than `limits.time`, {}", spec.limits.time);
     found.unless(fine, "storm.for", &message, "write less, or a longer `limits.time`");
     for (i, _) in storm.commands.iter().enumerate().filter(|(_, command)| command.uses_kubectl()) {
         kubectl(found, spec, &format!("storm.commands.{i}"));
     }
     for (i, session) in storm.sessions.iter().enumerate() {
-        found.unless(!session.is_empty(), &format!("storm.sessions.{i}"), "nothing is typed", "write a command");
+        found.unless(!session.is_empty(), &format!("storm.sessions.{i}"), "the session is empty", "write a command");
         if session.iter().any(CommandLine::uses_kubectl) {
             kubectl(found, spec, &format!("storm.sessions.{i}"));
         }
@@ -183,7 +188,7 @@ fn storm(found: &mut Problems, spec: &Spec) {
         found.unless(
             names().any(|known| known == name),
             &format!("storm.faults.{i}"),
-            "storms do not bring this",
+            "storms cannot generate this fault",
             &help,
         );
     }
@@ -195,8 +200,8 @@ fn nodes(found: &mut Problems, spec: &Spec) {
         let place = format!("nodes.{i}");
         let legal = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-' || b == b'.';
         let fine = !node.is_empty() && node.len() <= 253 && node.bytes().all(legal);
-        found.unless(fine, &place, "this is no name of a node", "write lower-case letters, digits, `-` and `.`");
-        found.unless(!spec.nodes[..i].contains(node), &place, "a second node of this name", "give it another name");
+        found.unless(fine, &place, "invalid node name", "write lower-case letters, digits, `-` and `.`");
+        found.unless(!spec.nodes[..i].contains(node), &place, "duplicate node name", "give it another name");
     }
 }
 
@@ -214,13 +219,18 @@ fn under_stores(found: &mut Problems, spec: &Spec) {
             let parts = || file.path.split('/');
             let fine = parts().all(|part| !matches!(part, "" | "." | ".."))
                 && !file.path.chars().any(|c| c.is_control() || matches!(c, '"' | '<' | '>' | '?' | '#' | '%'));
-            found.unless(fine, &place, "this is no relative path", "write one such as docs/index.html");
+            found.unless(fine, &place, "not a relative path", "write one such as docs/index.html");
             let below = format!("{}/", file.path);
             let above = file.path.match_indices('/').any(|(end, _)| seen.contains(&file.path[..end]));
             let clash = above
                 || seen.contains(file.path.as_str())
                 || seen.range(below.as_str()..).next().is_some_and(|other| other.starts_with(&below));
-            found.unless(!clash, &place, "this path is taken", "give each file its own path; a file is no directory");
+            found.unless(
+                !clash,
+                &place,
+                "this path conflicts with another file",
+                "give each file its own path; a file cannot also be a directory",
+            );
             seen.insert(&file.path);
         }
     }
@@ -239,7 +249,7 @@ fn hdfs(found: &mut Problems, place: &str, store: &UnderStore) {
 
 fn no_account(found: &mut Problems, place: &str, store: &UnderStore, what: &str) {
     for (field, given) in [("endpoint", store.endpoint.is_some()), ("credentials", store.credentials.is_some())] {
-        found.unless(!given, &format!("{place}.{field}"), &format!("{what} has none"), "leave it out");
+        found.unless(!given, &format!("{place}.{field}"), &format!("{what} takes no `{field}`"), "leave it out");
     }
 }
 
@@ -264,18 +274,18 @@ fn bucket(found: &mut Problems, place: &str, store: &UnderStore) {
             let (host, port) = endpoint.split_once(':').unwrap_or((endpoint, "80"));
             let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.');
             let fine = !host.is_empty() && host.bytes().all(legal) && port.parse::<u16>().is_ok_and(|port| port > 0);
-            found.unless(fine, &format!("{place}.endpoint"), "this is no name of a host", help);
+            found.unless(fine, &format!("{place}.endpoint"), "invalid host name", help);
         }
     }
     let help = "write `credentials: {keys: {id: ..., secret: ...}}`, or `{secret: {name: ..., id: ..., secret: ...}}`";
-    found.unless(store.credentials.is_some(), place, "a bucket that lets nobody in", help);
+    found.unless(store.credentials.is_some(), place, "bucket has no `credentials`", help);
 }
 
 fn parameters(found: &mut Problems, spec: &Spec) {
     let all = &spec.parameters;
     let nonzero = |found: &mut Problems, place: &str, span: Span| {
         let place = format!("parameters.{place}");
-        found.unless(!span.0.is_zero(), &place, "this takes no time at all", "write a duration such as 1s");
+        found.unless(!span.0.is_zero(), &place, "the duration must be positive", "write a duration such as 1s");
     };
     nonzero(found, "raft.heartbeat", all.raft.heartbeat);
     nonzero(found, "raft.election_timeout.min", all.raft.election_timeout.min);
@@ -287,7 +297,7 @@ fn parameters(found: &mut Problems, spec: &Spec) {
     found.unless(
         all.raft.heartbeat < all.raft.election_timeout.min,
         "parameters.raft.heartbeat",
-        "followers would stand for election between two heartbeats",
+        "followers would start an election between two heartbeats",
         "write less than election_timeout.min; Ratis takes half of it",
     );
     // Half of it is openraft's election timeout, which must leave room for a heartbeat that is late.
@@ -315,7 +325,12 @@ fn parameters(found: &mut Problems, spec: &Spec) {
     found.spans("parameters.disk.latency", all.disk.latency);
     found.spans("parameters.disk.sync", all.disk.sync);
     let bandwidth = all.disk.bandwidth.get();
-    found.unless(bandwidth > 0, "parameters.disk.bandwidth", "a disk without bandwidth", "write one such as 500Mi");
+    found.unless(
+        bandwidth > 0,
+        "parameters.disk.bandwidth",
+        "the bandwidth must be positive",
+        "write one such as 500Mi",
+    );
     let fine = all.clock.drift_ppm <= 100_000;
     found.unless(fine, "parameters.clock.drift_ppm", "more than 10 percent", "write at most 100000");
 }
@@ -344,7 +359,7 @@ fn workload(found: &mut Problems, spec: &Spec) {
     );
     found.unless(load.paths > 0, "workload.paths", "no paths to work on", "write 1 or more");
     let fine = load.root.starts_with('/') && load.root.len() > 1 && !load.root.ends_with('/');
-    found.unless(fine, "workload.root", "this is no directory below /", "write one such as /work");
+    found.unless(fine, "workload.root", "not an absolute path below /", "write one such as /work");
     let paced = !load.think_time.max.0.is_zero() || load.operations.is_some();
     let help = "give `operations` a bound, or `think_time` a `max`";
     found.unless(paced, "workload.think_time", "clients that never pause and never end", help);
@@ -352,9 +367,14 @@ fn workload(found: &mut Problems, spec: &Spec) {
 
 fn limits(found: &mut Problems, spec: &Spec) {
     let limits = &spec.limits;
-    found.unless(!limits.time.0.is_zero(), "limits.time", "no time at all", "write one such as 30m");
-    found.unless(limits.events > 0, "limits.events", "no events at all", "write one such as 50000000");
-    found.unless(limits.events_per_second > 0, "limits.events_per_second", "no events at all", "write 1 or more");
+    found.unless(!limits.time.0.is_zero(), "limits.time", "the time limit must be positive", "write one such as 30m");
+    found.unless(limits.events > 0, "limits.events", "the event limit must be positive", "write one such as 50000000");
+    found.unless(
+        limits.events_per_second > 0,
+        "limits.events_per_second",
+        "the event limit must be positive",
+        "write 1 or more",
+    );
     let waits = spec.steps.iter().map(|step| match step {
         Step::Wait(span) => span.0,
         Step::Moment(moment) if moment.then.is_none() => moment.within.0,
@@ -382,10 +402,10 @@ fn verdict(found: &mut Problems, spec: &Spec) {
         !empty,
         "verdict.violation",
         "no violation is named",
-        "name the broken promise, such as LostAckedWrite",
+        "name the expected violation, such as LostAckedWrite",
     );
     let by_budget = spec.storm.is_some() || spec.verdict == ExpectedVerdict::ByBudget;
     let fine = spec.planted.is_none() || !declared.is_empty() || empty || by_budget;
-    let help = "write `verdict: {violation: [...]}` with the promise it breaks";
+    let help = "write `verdict: {violation: [...]}` with the violation that it causes";
     found.unless(fine, "planted", "a planted bug must be caught", help);
 }

@@ -68,7 +68,7 @@ impl FromStr for CommandLine {
         let runs = |names: &[&str]| calls.iter().any(|call| names.contains(&call.program.as_str()));
         let inside = runs(&OperatorCommand::PROGRAMS) || runs(&[START]);
         if inside && runs(&["kubectl"]) {
-            return Err("the cache's programs are not where kubectl is; write two steps".into());
+            return Err("kubectl and the cache's commands run on different hosts; write two steps".into());
         }
         Ok(Self { text, line, kubectl: !inside })
     }
@@ -189,7 +189,7 @@ mod tests {
             ("sleep 5", "sleep: command not found; write a step `wait: 10s`"),
             (
                 "kubectl get pod && goosefs fs masterInfo",
-                "the cache's programs are not where kubectl is; write two steps",
+                "kubectl and the cache's commands run on different hosts; write two steps",
             ),
             ("kubectl get 'pod", "column 13: this quote is not closed; write `'` at its end"),
         ] {

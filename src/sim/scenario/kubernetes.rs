@@ -15,33 +15,34 @@ use crate::kube::release::Release;
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct KubernetesSpec {
-    /// Which Fluid: what it creates and how it judges differs by version.
+    /// Fluid version to model. Versions differ in the objects they create and the status they report.
     pub fluid: FluidVersion,
-    /// The manifests are not applied at the start: steps do it.
+    /// Do not apply the manifests at the start; steps apply them.
     pub by_hand: bool,
-    /// Files that `kubectl -f` finds, relative to this file, beside the manifests.
+    /// Additional files for `kubectl -f`, relative to this file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<String>,
-    /// What nodes are like that differ from a node of four cores and 16 GiB without zone, by name.
+    /// Per-node settings, by node name. Default: four cores, 16 GiB, no zone.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub nodes: BTreeMap<String, NodeSpec>,
-    /// Storage classes of zonal disks, bound when a pod waits for them.
+    /// Storage classes of zonal disks, bound on first consumer.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub storage_classes: Vec<String>,
     /// Feature gate `FuseRecovery` of Fluid's node plugin, off upstream.
     pub fuse_recovery: bool,
-    /// Version that nodes tell. Numbers and messages that differ by version follow it.
+    /// Kubernetes version that nodes report. It selects version-dependent defaults and messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 }
 
-/// A version of Fluid, by what it is known from.
+/// A version of Fluid.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FluidVersion {
-    /// That of the GooseFS document, April 2022: workers and fuses are DaemonSets, masters are odd in number.
+    /// Fluid as of April 2022, as described in the GooseFS guide: workers and fuses are DaemonSets, and the number of
+    /// masters is odd. This selects the Fluid version, not the runtime.
     Goosefs,
-    /// v0.7, that of the Alluxio document.
+    /// Fluid v0.7, as described in the Alluxio guide.
     V07,
     /// v1.0 and later.
     #[default]

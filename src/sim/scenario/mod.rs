@@ -82,7 +82,7 @@ use crate::sim::kubernetes::Component;
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Stormglass scenario")]
 pub struct Spec {
-    /// Name: that of the file without `.yaml`.
+    /// Scenario name; must equal the file name without `.yaml`.
     pub name: String,
     /// What happens and what must hold, in a line or two; shown by `stormglass list`.
     pub about: String,
@@ -94,38 +94,38 @@ pub struct Spec {
     /// In place of manifests: a Tachyon cluster, whose masters share a journal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tachyon: Option<TachyonSpec>,
-    /// The Kubernetes that the cluster lives on. Without it masters, workers and fuse clients are started directly.
+    /// Run the cluster on simulated Kubernetes. Without it, masters, workers and fuse clients are started directly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes: Option<KubernetesSpec>,
     /// The under-stores that the manifests mount.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub under_stores: Vec<UnderStore>,
-    /// The links between hosts. Without any: 100 to 500 microseconds each way, no loss, no bound of bandwidth.
+    /// Network links between hosts. Default: 100 to 500 microseconds each way, no loss, unlimited bandwidth.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<Link>,
-    /// Knobs of the stack and the world that differ from their defaults.
+    /// Overrides of cache and simulator parameters.
     #[serde(default)]
     pub parameters: Parameters,
-    /// What the clients do meanwhile.
+    /// The client workload.
     #[serde(default)]
     pub workload: Workload,
-    /// What happens, in order. The first step starts when the cluster serves.
+    /// Steps to run in order, starting once the cluster serves.
     #[serde(default)]
     pub steps: Vec<Step>,
-    /// Faults that the seed draws; they come after the steps.
+    /// Faults generated from the seed, injected after the steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storm: Option<Storm>,
-    /// The seed of a run that is given none; 0 without it.
+    /// Seed to use when none is given. Default: 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<u64>")]
     pub seed: Option<Seed>,
-    /// What a run may use.
+    /// Resource limits of a run.
     #[serde(default)]
     pub limits: Limits,
-    /// How the run is to end.
+    /// The expected verdict.
     #[serde(default)]
     pub verdict: ExpectedVerdict,
-    /// The deliberate bug that is switched on.
+    /// Planted (deliberate) bug to enable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planted: Option<Planted>,
 }
@@ -147,15 +147,16 @@ impl Spec {
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ExpectedVerdict {
-    /// Every promise is kept and the cluster serves again.
+    /// Every invariant holds and the cluster recovers.
     #[default]
     Pass,
-    /// The faults are more than a correct system must survive: it refuses service, loses nothing and comes back.
+    /// The faults exceed the cluster's fault tolerance: it refuses service and then recovers, and no data loss is
+    /// found.
     Unavailable,
-    /// As the watched fault budget asks: within it a pass, beyond it refusal, or data loss if the faults destroy every copy.
-    /// Faults that hit nothing are only counted. For faults that were drawn.
+    /// Depends on the observed faults: a pass within the cluster's fault tolerance, unavailability beyond it, or data
+    /// loss if they destroy every copy. Faults without effect are only counted. Meant for generated faults.
     ByBudget,
-    /// One of these violations is found, by the name of the broken promise. For planted bugs.
+    /// One of these violations is found. Meant for planted bugs.
     Violation(Vec<String>),
     /// The faults destroy every copy of some acknowledged data, and no invariant is violated.
     DataLoss,

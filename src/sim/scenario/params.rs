@@ -9,7 +9,7 @@ use super::value::Span;
 use super::world::SpanRange;
 use crate::kube::quantity::Quantity;
 
-/// All knobs.
+/// Parameters of the cache and the simulator.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Parameters {
@@ -29,7 +29,7 @@ pub struct Parameters {
     pub clock: ClockParameters,
     /// The order in which ready tasks run.
     pub schedule: Schedule,
-    /// Size thresholds of the stack that are lowered, so that a small workload crosses them.
+    /// Size thresholds of the cache to lower, so that a small workload crosses them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub low_thresholds: Vec<super::LowThreshold>,
 }
@@ -40,7 +40,7 @@ pub struct Parameters {
 pub struct RaftParameters {
     /// Time between the leader's heartbeats: half of the shortest election timeout, as Ratis has it.
     pub heartbeat: Span,
-    /// How long a follower waits for a heartbeat before it stands for election.
+    /// How long a follower waits for a heartbeat before it starts an election.
     pub election_timeout: SpanRange,
     /// Entries between two snapshots. Differs: Alluxio takes 2,000,000; here few enough that scenarios reach some.
     pub snapshot_every: u64,
@@ -86,7 +86,7 @@ pub struct MasterParameters {
     pub safe_mode: Span,
     /// Silence after which a worker counts as lost.
     pub worker_timeout: Span,
-    /// Time between two looks for lost workers.
+    /// Interval between checks for lost workers.
     pub lost_worker_detection: Span,
     /// Operation ids remembered, so that a retried change is applied once.
     pub retry_cache: u64,
@@ -130,9 +130,10 @@ pub struct ClientParameters {
     pub retry_max: Span,
     /// How long an operation is retried before it fails.
     pub retry_budget: Span,
-    /// How long one request waits for its answer, 10 s at most; also the wait for each master in the search for the leader.
+    /// How long the client waits for each master while it looks for the leader. Also the timeout of one request
+    /// attempt, where it is capped at 10 s.
     pub request_timeout: Span,
-    /// How long attributes are trusted without asking; 0s asks each time.
+    /// How long attributes are cached; 0s disables the cache.
     pub attribute_cache: Span,
 }
 
@@ -178,9 +179,9 @@ impl Default for DiskParameters {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ClockParameters {
-    /// Largest error of a wall clock at the start, either way.
+    /// Maximum initial offset of a wall clock, in either direction.
     pub offset: Span,
-    /// Largest error of the speed of a clock, either way, in parts per million.
+    /// Maximum clock drift in either direction, in parts per million.
     #[schemars(range(max = 100_000))]
     pub drift_ppm: u32,
 }

@@ -19,13 +19,13 @@ use super::value::Span;
 pub enum Step {
     /// Let simulated time pass.
     Wait(Span),
-    /// Let time pass until something happens, and stop right there; or have a fault strike then.
+    /// Wait for a trace event, or inject a fault when it occurs.
     Moment(Moment),
-    /// Type a command and keep its screen.
+    /// Run a command and record its output.
     Run(Run),
-    /// Ask for something to be so; otherwise the run fails.
+    /// Assert a condition; the run fails if it does not hold.
     Expect(Expect),
-    /// Break (or mend) something.
+    /// Inject or heal a fault.
     Fault(Fault),
 }
 
@@ -79,21 +79,21 @@ impl std::fmt::Display for Step {
     }
 }
 
-/// A moment in the life of the cluster, as the trace tells of it. The step after it begins right there: a fault between a write and
-/// its sync, say. With `then` the story goes on at once, and that fault strikes when the moment comes.
+/// A trigger on a trace event. The next step starts at that event, for example between a write and its sync. With
+/// `then`, the scenario continues at once and the fault is injected when the event occurs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Moment {
-    /// A part of the line that the trace has for it, behind time and host; `*` stands for anything. Such as `disk write *.journal`
-    /// or `primary master`.
+    /// Text to match in a trace line, after its time and host; `*` is a wildcard. Examples: `disk write *.journal`,
+    /// `primary master`.
     pub says: String,
-    /// Where; anywhere if not given.
+    /// Hosts to watch. Default: all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Targets>,
-    /// How long to wait for it.
+    /// Maximum time to wait for the event.
     #[serde(default = "Moment::within")]
     pub within: Span,
-    /// A fault that strikes right then, whatever the story is at.
+    /// Fault to inject at the event, while later steps continue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<Box<Fault>>,
 }
@@ -113,17 +113,17 @@ impl std::fmt::Display for Moment {
     }
 }
 
-/// A command to type.
+/// A command to run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_command)]
 pub struct Run {
-    /// What is typed.
+    /// The command line.
     pub command: CommandLine,
-    /// On which host. Without it, on the first master that runs.
+    /// Host to run it on. Default: the first running master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Target>,
-    /// Name of its screen in the outcome. Without it, the command.
+    /// Name of its output in the outcome. Default: the command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
 }
@@ -135,26 +135,26 @@ impl Run {
     }
 }
 
-/// What should be so. All given conditions hold at the same moment.
+/// Conditions that must all hold at the same time.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Expect {
-    /// About the masters' leader.
+    /// Expected state of the leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<LeaderExpect>,
-    /// About the service: whether a change of the namespace goes through.
+    /// Whether namespace changes are acknowledged.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<ServiceExpect>,
     /// Workers that the leader counts as live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub live_workers: Option<u32>,
-    /// Snapshots that masters took over from a leader, since the start of the run: at least so many.
+    /// Minimum number of snapshots that masters have installed from a leader since the run started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshots_installed: Option<u32>,
-    /// About the screen of the last `run` step.
+    /// Expected output of the last `run` step.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub output: Option<OutputExpect>,
-    /// It becomes so within this time; at once if not given.
+    /// Time within which the conditions must hold. Default: immediately.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub within: Option<Span>,
 }
@@ -167,9 +167,9 @@ pub enum LeaderExpect {
     Present,
     /// No master leads with a majority behind it.
     Absent,
-    /// One leads with a majority, and it is another than before the last fault.
+    /// A new leader has a majority since the last fault.
     Changed,
-    /// The one that led before the last fault leads still.
+    /// The leader from before the last fault still leads.
     Unchanged,
 }
 
@@ -183,14 +183,14 @@ pub enum ServiceExpect {
     Unavailable,
 }
 
-/// What is expected of a screen.
+/// Expected output of a command.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OutputExpect {
-    /// Texts that are in it.
+    /// Strings that the output must contain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub contains: Vec<String>,
-    /// Texts that are not in it.
+    /// Strings that the output must not contain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lacks: Vec<String>,
 }
@@ -201,8 +201,8 @@ impl OutputExpect {
         let missing = self.contains.iter().find(|text| !screen.contains(text.as_str()));
         let found = self.lacks.iter().find(|text| screen.contains(text.as_str()));
         missing
-            .map(|t| format!("the screen lacks `{t}`"))
-            .or_else(|| found.map(|t| format!("the screen contains `{t}`")))
+            .map(|t| format!("the output lacks `{t}`"))
+            .or_else(|| found.map(|t| format!("the output contains `{t}`")))
     }
 }
 
@@ -372,12 +372,15 @@ impl JsonSchema for Step {
         let wait = arm("wait", "Let simulated time pass.", generator.subschema_for::<Span>());
         let moment = arm(
             "moment",
-            "Let time pass until something happens, and stop right there; or have a fault strike then.",
+            "Wait for a trace event, or inject a fault when it occurs.",
             generator.subschema_for::<Moment>(),
         );
-        let run = arm("run", "Type a command and keep its screen.", generator.subschema_for::<Run>());
-        let expect =
-            arm("expect", "Ask for something to be so; otherwise the run fails.", generator.subschema_for::<Expect>());
+        let run = arm("run", "Run a command and record its output.", generator.subschema_for::<Run>());
+        let expect = arm(
+            "expect",
+            "Assert a condition; the run fails if it does not hold.",
+            generator.subschema_for::<Expect>(),
+        );
         let fault = generator.subschema_for::<Fault>();
         json_schema!({ "description": "One step: a mapping with one key.", "anyOf": [wait, moment, run, expect, fault] })
     }

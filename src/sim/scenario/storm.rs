@@ -6,24 +6,24 @@ use serde::{Deserialize, Serialize};
 use super::command::CommandLine;
 use super::value::Span;
 
-/// Faults that the seed draws. They come after the written steps; sizes, knobs and load that the file leaves at their
-/// defaults are drawn as well.
+/// Faults generated from the seed, injected after the steps. Sizes, parameters and workload settings left at their
+/// defaults are randomized too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Storm {
-    /// How long faults begin.
+    /// Length of the period in which faults start.
     #[serde(rename = "for")]
     pub lasting: Span,
-    /// The faults that may come, by name; all that fit the world if none is named.
+    /// Fault kinds to choose from. Default: all that apply to the scenario.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
-    /// What people type meanwhile: each again and again or never, in an order that nobody planned.
+    /// Commands run during the storm, in random order. A seed repeats each command or never runs it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub commands: Vec<CommandLine>,
-    /// What people type in an order that has a meaning, one list each: they make something, use it and take it away, and begin again.
+    /// Command sequences that each run in order and then repeat, such as create, use, delete.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sessions: Vec<Vec<CommandLine>>,
-    /// What a hunt of 100 or more runs of this storm must check. Below that it is vacuous.
+    /// Minimum coverage for a hunt of 100 or more runs of this storm. Below it, the hunt is vacuous.
     pub coverage: MinimumCoverage,
 }
 
@@ -52,7 +52,7 @@ pub struct MinimumCoverage {
 
 fn percent<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
     let number = u64::deserialize(deserializer)?;
-    let refused = || serde::de::Error::custom(format!("{number} is no percentage; write 0 to 100"));
+    let refused = || serde::de::Error::custom(format!("{number} is not a percentage; write 0 to 100"));
     u8::try_from(number).ok().filter(|percent| *percent <= 100).ok_or_else(refused)
 }
 

@@ -178,7 +178,7 @@ pub(super) fn read(
     let zookeeper: Vec<String> = servers.split(',').map(str::to_owned).collect();
     let fine = |server: &String| server.split_once(':').is_some_and(|(host, port)| !host.is_empty() && port == "2181");
     if let Some(server) = zookeeper.iter().find(|server| !fine(server)) {
-        return Err(bad(line, format!("`{server}` is no server of ZooKeeper here"), "write HOST:2181"));
+        return Err(bad(line, format!("`{server}` is not a valid ZooKeeper address"), "write HOST:2181"));
     }
     let hdfs = |key: &str, help: &str| {
         let (url, line) = get(key, help)?;
@@ -238,7 +238,7 @@ pub(super) fn read(
     };
     if !is_path(&tachyon.election) {
         let (path, line) = &options["tachyon.zookeeper.election.path"];
-        return Err(bad(*line, format!("`{path}` is no path in ZooKeeper"), "write one such as /election"));
+        return Err(bad(*line, format!("`{path}` is not a valid ZooKeeper path"), "write one such as /election"));
     }
     let idle: BTreeSet<&str> = options.keys().map(String::as_str).filter(|key| !ACTING.contains(key)).collect();
     let idle: Vec<&str> = idle.into_iter().collect();
@@ -290,14 +290,18 @@ mod tests {
         for (old, new, want) in [
             ("usezookeeper=true", "usezookeeper=false", "`tachyon.usezookeeper` is `false`"),
             ("-Dtachyon.usezookeeper", "-Dtachyon.usezookeper", "did you mean it by `tachyon.usezookeper`?"),
-            (":2181", ":2182", "is no server of ZooKeeper here"),
+            (":2181", ":2182", "is not a valid ZooKeeper address"),
             ("journal.folder=hdfs://cluster04:9000", "journal.folder=/home/journal", "all masters must reach it"),
             (
                 "journal.folder=hdfs://cluster04",
                 "journal.folder=hdfs://cluster06",
                 "on `cluster06`, where no HDFS runs",
             ),
-            ("-Dtachyon.usez", "-Dtachyon.zookeeper.election.path=/e/ -Dtachyon.usez", "`/e/` is no path in ZooKeeper"),
+            (
+                "-Dtachyon.usez",
+                "-Dtachyon.zookeeper.election.path=/e/ -Dtachyon.usez",
+                "`/e/` is not a valid ZooKeeper path",
+            ),
             ("MEMORY_SIZE=1GB", "MEMORY_SIZE=much", "write one such as 1GB"),
         ] {
             let script = ENV.replace(old, new);

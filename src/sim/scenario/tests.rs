@@ -179,7 +179,7 @@ fn kubectl_needs_a_kubernetes_and_the_users_host() {
     let text = GOOD.replacen("wait: 30s", "run: {command: kubectl get pod, on: leader}", 1);
     let text = text.replacen("steps:", "kubernetes: {}\nsteps:", 1);
     let error = try_load(text.into(), RUNTIME).expect_err("on a host").to_string();
-    assert!(error.contains("kubectl is typed on the user's host"), "{error}");
+    assert!(error.contains("kubectl always runs on the user's host"), "{error}");
 }
 
 #[test]

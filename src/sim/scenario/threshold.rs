@@ -20,7 +20,10 @@ impl TryFrom<String> for LowThreshold {
 
     fn try_from(name: String) -> Result<Self, String> {
         let found = Threshold::ALL.iter().find(|threshold| threshold.name() == name);
-        found.copied().map(Self).ok_or_else(|| format!("`{name}` is no threshold; write one of {}", names().join(", ")))
+        found
+            .copied()
+            .map(Self)
+            .ok_or_else(|| format!("`{name}` is not a threshold; write one of {}", names().join(", ")))
     }
 }
 

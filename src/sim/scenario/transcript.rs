@@ -122,7 +122,7 @@ impl Script<'_> {
         for exchange in &self.exchanges {
             let action = match exchange.command.strip_prefix("sleep ") {
                 Some(seconds) => {
-                    let seconds = seconds.parse::<u32>().map_err(|_| "this is no duration; write whole seconds".into());
+                    let seconds = seconds.parse::<u32>().map_err(|_| "invalid duration; write whole seconds".into());
                     seconds.map(|seconds| Action::Sleep(Span::secs(seconds.into())))
                 }
                 None => exchange.command.parse::<CommandLine>().and_then(|command| {
@@ -227,7 +227,7 @@ mod tests {
             ("$ echo a", Some(1), "text before the first script"),
             ("=== a\nout", Some(2), "output without a command"),
             ("=== a\n$ echo a\n=== a", Some(3), "a script needs a name of its own"),
-            ("=== a\n$ sleep 1m", Some(2), "this is no duration"),
+            ("=== a\n$ sleep 1m", Some(2), "invalid duration"),
             ("=== a\n\n$ kubectl get pod", Some(3), "kubectl without Kubernetes"),
             ("=== a", None, "script `a` has no command"),
             ("", None, "this transcript has no script"),

@@ -9,25 +9,25 @@ use super::world::SpanRange;
 use crate::kube::quantity::Quantity;
 use crate::sim::workload::Program;
 
-/// What the clients do, from the first step on until all steps are done, or until their operations are.
+/// The client workload. It runs from the first step until the steps end or `operations` is reached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Workload {
-    /// Client programs, spread over the fuse clients in turn. 0 means no load.
+    /// Number of clients, assigned round-robin to the fuse clients. 0 means no load.
     pub clients: u32,
-    /// What further clients do, one each, beside those of the mix.
+    /// Additional workloads, each with one client of its own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub programs: Vec<Program>,
     /// Pause of a client between two operations.
     pub think_time: SpanRange,
-    /// Operations of all clients together; no bound if not given.
+    /// Total number of operations of all clients. Default: unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operations: Option<u64>,
     /// How long the load goes on after the last step, before everything is healed.
     pub tail: Span,
-    /// How often each kind of operation is picked.
+    /// Relative weights of the operations.
     pub mix: Mix,
-    /// Size of the pool of paths that all clients share; the fewer, the more they contend.
+    /// Number of paths that all clients share; fewer paths mean more contention.
     pub paths: u32,
     /// Directory where the clients make their files.
     pub root: String,
@@ -94,7 +94,7 @@ pub struct Mix {
     pub delete: u32,
     /// List a directory.
     pub list: u32,
-    /// Ask for attributes.
+    /// Get attributes.
     pub stat: u32,
     /// Read a piece of a file.
     pub read: u32,

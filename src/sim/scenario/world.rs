@@ -25,10 +25,10 @@ pub struct UnderStore {
     /// serve several. Not for web locations, whose url names the host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
-    /// Who may come in, for buckets. The host lets in whoever any of its entries names.
+    /// Credentials that a bucket accepts. A host accepts the credentials of all its entries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials: Option<Credentials>,
-    /// Its files. Their content follows from path, version and offset.
+    /// The files. Their content is generated from path, version and offset.
     pub files: Vec<UfsFile>,
 }
 
@@ -64,7 +64,7 @@ pub enum StoreKind {
     Hdfs,
 }
 
-/// Who may come in.
+/// Credentials that a bucket accepts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Credentials {
@@ -78,9 +78,9 @@ pub enum Credentials {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KeyPair {
-    /// Names the account.
+    /// Access key ID.
     pub id: String,
-    /// Proves it. It is shown nowhere but in this file.
+    /// Secret access key. It is never printed.
     #[serde(serialize_with = "written")]
     #[schemars(with = "String")]
     pub secret: Secret,
@@ -92,9 +92,9 @@ pub struct KeyPair {
 pub struct SecretPair {
     /// The Secret's name.
     pub name: String,
-    /// The key of it that names the account, such as `fs.oss.accessKeyId`.
+    /// Key in the Secret that holds the access key ID, such as `fs.oss.accessKeyId`.
     pub id: String,
-    /// The key of it that proves the account, such as `fs.oss.accessKeySecret`.
+    /// Key in the Secret that holds the secret access key, such as `fs.oss.accessKeySecret`.
     pub secret: String,
 }
 
@@ -126,7 +126,7 @@ pub struct Link {
     /// One-way latency, the same both ways.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency: Option<Latency>,
-    /// Chance that a segment is lost, and sent again by TCP.
+    /// Probability that a segment is lost and retransmitted by TCP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<Odds>,
     /// Losses in bursts, on top of `loss`.
@@ -137,7 +137,7 @@ pub struct Link {
     pub bandwidth: Option<Quantity>,
 }
 
-/// What one run may use; beyond it the run ends as over budget.
+/// Resource limits of one run. A run that exceeds one ends as over budget.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
@@ -147,7 +147,7 @@ pub struct Limits {
     pub events: u64,
     /// Bytes of trace that are kept.
     pub trace: Quantity,
-    /// Events per simulated second, and turns of tasks without time moving on; more is a livelock.
+    /// Maximum events per simulated second, and task polls without time advancing; more counts as a livelock.
     pub events_per_second: u64,
 }
 

@@ -44,7 +44,7 @@ pub fn text_of(path: &str, bytes: Vec<u8>) -> Result<String, Diagnostic> {
         refuse(format!("byte {offset} is not UTF-8 text"), "give the path of a YAML file")
     })?;
     if let Some(offset) = text.find('\0') {
-        return Err(refuse(format!("byte {offset} is NUL: this is no text file"), "give the path of a YAML file"));
+        return Err(refuse(format!("byte {offset} is NUL: not a text file"), "give the path of a YAML file"));
     }
     if text.trim().is_empty() {
         return Err(refuse("the file is empty".into(), "`stormglass show goosefs-leader-crash` prints one"));

@@ -135,7 +135,7 @@ fn a_fault_that_is_named_and_has_nothing_to_hit_is_refused() {
     let storm = Some(Storm { faults: vec!["api_fails".into(), "attach_fails".into()], ..Storm::default() });
     let refused = read(&scenario, &Spec { storm, ..scenario.spec.clone() }).unwrap_err();
     assert_eq!(refused.0.len(), 1, "{refused}");
-    assert!(refused.to_string().contains("nothing here that `attach_fails` hits"), "{refused}");
+    assert!(refused.to_string().contains("no target for `attach_fails`"), "{refused}");
 }
 
 #[test]

@@ -15,26 +15,26 @@ use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
 use crate::sim::scenario::{Odds, Span, Targets};
 
-/// Requests to the API server that go wrong. What users type is served.
+/// Failing requests to the API server. Users' commands are not affected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ApiFails {
-    /// Whose: those of all programs on their hosts. The control plane has one host.
+    /// Hosts whose requests fail. The whole control plane is one host.
     #[serde(default = "everyone")]
     pub target: Targets,
-    /// How.
+    /// Failure mode.
     pub answers: ApiFailure,
-    /// How many answers.
+    /// Probability that a request is affected.
     #[serde(default = "always")]
     pub odds: Odds,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
 
 hits!(ApiFails: target, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

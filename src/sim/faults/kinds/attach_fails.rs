@@ -12,18 +12,18 @@ use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
 use crate::sim::scenario::{Odds, Role, Span, Targets};
 
-/// Attaches and detaches that go wrong.
+/// Failing disk attach and detach calls.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AttachFails {
-    /// At which nodes.
+    /// Target nodes.
     pub target: Targets,
-    /// How.
+    /// Failure mode.
     pub answers: AttachFailure,
-    /// How many answers.
+    /// Probability that a request is affected.
     #[serde(default = "always")]
     pub odds: Odds,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
@@ -33,7 +33,7 @@ hits!(AttachFails: target, for lasting);
 /// Disks move seldom: in a storm it lasts this long at least, or it would meet none.
 const SHORTEST: Span = Span::secs(30);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

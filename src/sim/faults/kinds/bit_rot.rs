@@ -13,12 +13,12 @@ use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
 use crate::sim::scenario::{Role, Targets};
 
-/// Bits that flip at rest.
+/// Bit flips in stored blocks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_targets)]
 pub struct BitRot {
-    /// Whose cached blocks.
+    /// Hosts whose cached blocks are corrupted.
     pub target: Targets,
     /// How many blocks at most, picked by the seed; all if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -29,7 +29,7 @@ target_alone!(BitRot, |target| BitRot { target, blocks: None });
 
 hits!(BitRot: target);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

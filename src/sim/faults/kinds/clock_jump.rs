@@ -14,9 +14,9 @@ use crate::world::engine::Capability;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClockJump {
-    /// Whose clock.
+    /// Hosts whose clock jumps.
     pub target: Targets,
-    /// How far.
+    /// Size of the jump.
     pub by: Span,
     /// Back instead of forward.
     #[serde(default)]
@@ -25,7 +25,7 @@ pub struct ClockJump {
 
 hits!(ClockJump: target);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

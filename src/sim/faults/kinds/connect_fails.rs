@@ -12,7 +12,7 @@ use crate::sim::scenario::{Span, Targets};
 use crate::sim::storm::scene;
 use crate::world::engine::{Capability, SynPolicy};
 
-/// What becomes of an attempt to connect.
+/// How a connection attempt fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConnectFailure {
@@ -22,7 +22,7 @@ pub enum ConnectFailure {
     Dropped,
 }
 
-/// Connections that cannot begin.
+/// Failing connection attempts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConnectFails {
@@ -36,14 +36,14 @@ pub struct ConnectFails {
     pub direction: Direction,
     /// How they fail.
     pub how: ConnectFailure,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
 
 hits!(ConnectFails: from -> to by direction, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -26,19 +26,19 @@ pub struct Degrade {
     /// The other side; all other hosts if not given.
     #[serde(default = "everyone")]
     pub to: Targets,
-    /// Which way is slow.
+    /// Direction of the affected traffic.
     #[serde(default)]
     pub direction: Direction,
-    /// One-way latency meanwhile.
+    /// One-way latency during the fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency: Option<Latency>,
-    /// Chance that a segment is lost, and sent again by TCP.
+    /// Probability that a segment is lost and retransmitted by TCP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<Odds>,
     /// Losses in bursts, on top of `loss`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub burst: Option<Burst>,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
@@ -56,7 +56,7 @@ fn draw(scene: &Scene, dice: &mut Stream, lasting: Span) -> Option<Degrade> {
 
 hits!(Degrade: from -> to by direction, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -28,21 +28,21 @@ pub enum DiskCall {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskError {
-    /// Whose disk.
+    /// Hosts whose disk fails.
     pub target: Targets,
     /// Which calls.
     pub on: DiskCall,
-    /// How many of them.
+    /// Probability that a call fails.
     #[serde(default = "always")]
     pub odds: Odds,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
 
 hits!(DiskError: target, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

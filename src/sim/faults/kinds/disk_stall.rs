@@ -7,7 +7,7 @@ use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::world::disk::DiskFault;
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

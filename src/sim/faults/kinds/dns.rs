@@ -17,11 +17,11 @@ use crate::world::engine::{Capability, DnsFault};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DnsFailure {
-    /// No such name, whatever is asked.
+    /// Every lookup fails with an unknown name.
     Unknown,
-    /// Nothing: the lookup fails after 10 s.
+    /// No response: the lookup times out after 10 s.
     Silent,
-    /// What was right when the fault began.
+    /// The records from when the fault began.
     Stale,
 }
 
@@ -29,22 +29,22 @@ pub enum DnsFailure {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Dns {
-    /// Whose resolver.
+    /// Hosts whose resolver is affected.
     pub target: Targets,
-    /// What it answers; the truth if not given.
+    /// Failure mode. Default: correct answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answers: Option<DnsFailure>,
-    /// How long an answer takes meanwhile.
+    /// Latency of a lookup during the fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency: Option<Latency>,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
 
 hits!(Dns: target, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

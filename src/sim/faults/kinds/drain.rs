@@ -9,7 +9,7 @@ use crate::sim::kubernetes::Barrier;
 use crate::sim::scenario::Role;
 use crate::sim::scenario::check::FaultCheck;
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -12,14 +12,14 @@ use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::{Span, Targets};
 use crate::world::engine::Capability;
 
-/// Something that stands still for a while.
+/// A target and a duration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_targets)]
 pub struct Pause {
-    /// Which.
+    /// Target hosts.
     pub target: Targets,
-    /// How long. Without it, until it is thawed or healed.
+    /// Duration. Default: until thawed or healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
@@ -28,7 +28,7 @@ target_alone!(Pause, |target| Pause { target, lasting: None });
 
 hits!(Pause: target, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -17,9 +17,9 @@ use crate::sim::storm::scene;
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_targets)]
 pub struct Stop {
-    /// Which.
+    /// Target hosts.
     pub target: Targets,
-    /// Start it again after so long. Without it, a `restart` step or the heal phase does.
+    /// Delay before it restarts. Default: it stays down until a `restart` step or the heal phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart_after: Option<Span>,
 }
@@ -28,7 +28,7 @@ target_alone!(Stop, |target| Stop { target, restart_after: None });
 
 hits!(Stop: target, for restart_after);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -72,64 +72,66 @@ use crate::sim::storm::Scene;
 use crate::world::engine::Capability;
 
 kind::registry! {
-    /// End a process at once, as `kill -9` does: its kernel lives on and resets its connections. Acts if it ran.
+    /// Kill a process, as `kill -9` does; the kernel resets its connections. Effective if it was running.
     Kill(Stop) = kill,
-    /// Cut the power of a host: peers hear nothing, what was not synced may be lost. Acts if it ran.
+    /// Cut a host's power: peers get no reset, and unsynced data may be lost. Effective if it was running.
     PowerLoss(Stop) = power_loss,
-    /// Ask a process to end and kill it after its grace. Acts if it ran.
+    /// Send SIGTERM, then kill the process after its grace period. Effective if it was running.
     Terminate(Terminate) = terminate,
-    /// Stop a process without telling it, as a long garbage collection does; its kernel goes on acknowledging. Acts if it ran.
+    /// Pause a process, like a long garbage collection; its kernel still acknowledges TCP segments. Effective if it was
+    /// running.
     Freeze(Pause) = freeze,
-    /// Let a frozen process go on. Acts if it was frozen.
+    /// Resume a frozen process. Effective if it was frozen.
     Thaw(Targets) = thaw,
-    /// Start what was stopped again. Acts if it was down.
+    /// Restart a stopped process or host. Effective if it was down.
     Restart(Restart) = restart,
-    /// Cut the network between two groups. Acts if it dropped a segment.
+    /// Partition the network between two groups. Effective if a segment was dropped.
     Partition(Partition) = partition,
-    /// Keep back what two groups send each other, and let all of it arrive at the end. Acts if it held a segment.
+    /// Hold the traffic between two groups and deliver it when the fault ends. Effective if a segment was held.
     Hold(Partition) = hold,
-    /// Make links slow or lossy. Acts if it delayed or dropped a segment.
+    /// Add latency or loss to links. Effective if a segment was delayed or dropped.
     Degrade(Degrade) = degrade,
-    /// Reset all connections between two groups at both ends, as a middlebox that lost its state. Acts if there was one.
+    /// Reset all connections between two groups at both ends. Effective if a connection existed.
     ResetConnections(ResetConnections) = reset_connections,
-    /// Let no new connections begin; those that stand go on. Acts if somebody tried to connect.
+    /// Fail new connections; established ones continue. Effective if a connection was attempted.
     ConnectFails(ConnectFails) = connect_fails,
-    /// Break or slow down the resolver of a host. Acts if it changed what a lookup found, or when.
+    /// Break or slow down a host's DNS resolver. Effective if it changed or delayed a lookup.
     Dns(Dns) = dns,
-    /// Let an under-store answer badly. Acts if it spoiled an answer.
+    /// Inject errors into an under-store's responses. Effective if a response was affected.
     StoreFails(StoreFails) = store_fails,
-    /// Leave no space on a disk: writes fail with ENOSPC. Acts if a write failed.
+    /// Fill a disk: writes fail with ENOSPC. Effective if a write failed.
     DiskFull(DiskFull) = disk_full,
-    /// Make a disk answer with EIO. Acts if a call failed.
+    /// Fail disk calls with EIO. Effective if a call failed.
     DiskError(DiskError) = disk_error,
-    /// Make a disk answer nothing. Acts if a call waited.
+    /// Stall all calls to a disk. Effective if a call waited.
     DiskStall(Pause) = disk_stall,
-    /// Flip one bit in cached blocks that are at rest, behind their checksums. Acts if a block was there.
+    /// Flip one bit in stored cache blocks without updating their checksums. Effective if a block existed.
     BitRot(BitRot) = bit_rot,
-    /// Step a host's wall clock. Acts if the host ran.
+    /// Step a host's wall clock. Effective if the host was running.
     ClockJump(ClockJump) = clock_jump,
     /// End faults: `all`, or those of the given hosts. Restarts nothing.
     Heal(Targets) = heal,
-    /// Deletes the pods of members, as `kubectl delete pod` does; whoever made them makes new ones. Kubernetes only.
-    /// Effect: pods deleted.
+    /// Delete the targets' pods, as `kubectl delete pod` does; their controllers recreate them. Kubernetes only.
+    /// Effective if a pod was deleted.
     DeletePod(Targets) = delete_pod,
-    /// The kernel kills a member's program for want of memory. Kubernetes only. Effect: processes killed.
+    /// OOM-kill the target's process. Kubernetes only. Effective if a process was killed.
     OutOfMemory(Targets) = out_of_memory,
-    /// Take a snapshot of the volumes of members, as a crash leaves them. Kubernetes only. Acts if there was a volume.
+    /// Take a crash-consistent snapshot of the targets' volumes. Kubernetes only. Effective if a volume existed.
     SnapshotVolumes(VolumeImage) = snapshot_volumes,
-    /// Put the volumes of members back to a snapshot, a program that uses them or not. Kubernetes only. Acts if what a
-    /// volume held was something else.
+    /// Restore the targets' volumes from a snapshot, even while in use. Kubernetes only. Effective if a volume's
+    /// content changed.
     RestoreVolumes(VolumeImage) = restore_volumes,
-    /// Empty a node for maintenance, as `kubectl drain` does, and let pods come back when the fault ends. Kubernetes only. Acts if
-    /// a pod had to go.
+    /// Drain a node, as `kubectl drain` does, and uncordon it when the fault ends. Kubernetes only. Effective if a pod
+    /// was evicted.
     Drain(Pause) = drain,
-    /// Let a node repel pods that do not tolerate it. Kubernetes only. Acts if there was a node.
+    /// Taint a node. Kubernetes only. Effective if the node existed.
     Taint(Taint) = taint,
-    /// Replace files in an under-store behind the cache's back. Acts if there was one.
+    /// Replace files in an under-store without notifying the cache. Effective if a file was replaced.
     Overwrite(Overwrite) = overwrite,
-    /// Let the API server answer kubelets and controllers badly. Kubernetes only. Acts if it spoiled an answer.
+    /// Inject errors into the API server's responses to kubelets and controllers. Kubernetes only. Effective if a
+    /// response was affected.
     ApiFails(ApiFails) = api_fails,
-    /// Let the cloud fail to attach and detach disks. Kubernetes only. Acts if it was asked to.
+    /// Fail the cloud's disk attach and detach calls. Kubernetes only. Effective if such a call was made.
     AttachFails(AttachFails) = attach_fails,
 }
 

@@ -10,14 +10,14 @@ use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::check::FaultCheck;
 use crate::sim::scenario::{Role, Targets};
 
-/// Files that are replaced by others of the same length, so that nothing but their version tells.
+/// Files that are replaced by a new version of the same length.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_targets)]
 pub struct Overwrite {
-    /// Whose files.
+    /// Target under-stores.
     pub target: Targets,
-    /// How many at most, picked by the seed; all if not given. What the cache itself has written stays.
+    /// Maximum number of files, picked by the seed. Default: all. Files written by the cache are not replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<u32>,
 }
@@ -26,7 +26,7 @@ target_alone!(Overwrite, |target| Overwrite { target, files: None });
 
 hits!(Overwrite: target);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

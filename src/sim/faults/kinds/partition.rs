@@ -14,7 +14,7 @@ use crate::sim::scenario::{Span, Targets};
 use crate::sim::storm::{Scene, scene};
 use crate::world::engine::Capability;
 
-/// Two groups that cannot talk. Hosts in both groups still talk to themselves.
+/// A network partition between two groups. A host in both groups can still reach itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Partition {
@@ -23,10 +23,10 @@ pub struct Partition {
     /// The other side; all other hosts if not given.
     #[serde(default = "everyone")]
     pub to: Targets,
-    /// Which way is cut.
+    /// Direction of the affected traffic.
     #[serde(default)]
     pub direction: Direction,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
@@ -41,7 +41,7 @@ impl Partition {
 
 hits!(Partition: from -> to by direction, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

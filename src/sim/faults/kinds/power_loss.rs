@@ -11,7 +11,7 @@ use crate::sim::scenario::Role;
 use crate::sim::storm::scene;
 use crate::world::engine::Capability;
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -34,7 +34,7 @@ impl Hits for ResetConnections {
     }
 }
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

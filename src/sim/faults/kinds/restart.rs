@@ -10,14 +10,14 @@ use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::Targets;
 use crate::world::engine::Capability;
 
-/// Something that is started again.
+/// A process or host to restart.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_targets)]
 pub struct Restart {
-    /// Which.
+    /// Target hosts.
     pub target: Targets,
-    /// Under another address than before, as a pod that was made anew; its name follows.
+    /// Restart with a new IP address, like a recreated pod; DNS is updated.
     #[serde(default)]
     pub new_address: bool,
 }
@@ -26,7 +26,7 @@ target_alone!(Restart, |target| Restart { target, new_address: false });
 
 hits!(Restart: target);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -5,7 +5,7 @@ use super::kind::FaultKind;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -12,15 +12,15 @@ use crate::sim::scenario::Targets;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VolumeImage {
-    /// Whose volumes: those of their pods, or of the pods they had last.
+    /// Members whose current or last pod's volumes are used.
     pub target: Targets,
-    /// What the snapshot is called. A second one of this name takes the place of the first.
+    /// Snapshot name. A later snapshot with the same name replaces it.
     pub name: String,
 }
 
 hits!(VolumeImage: target);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

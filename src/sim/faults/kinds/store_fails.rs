@@ -12,7 +12,7 @@ use crate::sim::scenario::check::FaultCheck;
 use crate::sim::scenario::world::StoreKind;
 use crate::sim::scenario::{Odds, Role, Span, Targets};
 
-/// What is wrong with an answer.
+/// How a response fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum StoreFailure {
@@ -22,7 +22,7 @@ pub enum StoreFailure {
     Throttled,
     /// The connection breaks in the middle of a file.
     Truncated,
-    /// It comes after five seconds; of HDFS only when something is written.
+    /// The response is delayed by five seconds; for HDFS, only on writes.
     Slow,
     /// A change is made, and the connection breaks before the answer. Buckets and HDFS only.
     Lost,
@@ -48,25 +48,25 @@ impl StoreFailure {
     }
 }
 
-/// An under-store that answers badly.
+/// An under-store with injected errors.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StoreFails {
-    /// Which.
+    /// Target hosts.
     pub target: Targets,
-    /// How.
+    /// Failure mode.
     pub answers: StoreFailure,
-    /// How many answers.
+    /// Probability that a request is affected.
     #[serde(default = "always")]
     pub odds: Odds,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
 
 hits!(StoreFails: target, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

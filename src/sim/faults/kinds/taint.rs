@@ -16,9 +16,9 @@ use crate::sim::scenario::{Role, Span, Targets};
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TaintEffect {
-    /// No new one comes.
+    /// New pods are not scheduled on the node.
     NoSchedule,
-    /// Those that are there go, too.
+    /// Running pods are evicted too.
     #[default]
     NoExecute,
 }
@@ -28,12 +28,12 @@ pub enum TaintEffect {
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_targets)]
 pub struct Taint {
-    /// Which.
+    /// Target hosts.
     pub target: Targets,
-    /// What it does.
+    /// The taint's effect.
     #[serde(default)]
     pub effect: TaintEffect,
-    /// How long. Without it, until healed.
+    /// Duration. Default: until healed.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasting: Option<Span>,
 }
@@ -42,7 +42,7 @@ target_alone!(Taint, |target| Taint { target, effect: TaintEffect::NoExecute, la
 
 hits!(Taint: target, for lasting);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -13,17 +13,17 @@ use crate::sim::faults::strike::Strike;
 use crate::sim::scenario::{Span, Targets};
 use crate::sim::storm::scene;
 
-/// A process that is asked to end.
+/// A process that receives SIGTERM.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
 #[schemars(transform = or_targets)]
 pub struct Terminate {
-    /// Which.
+    /// Target hosts.
     pub target: Targets,
-    /// How long until it is killed; Kubernetes' default of 30 s.
+    /// Grace period before it is killed. Default: 30 s, as in Kubernetes.
     #[serde(default = "grace")]
     pub grace: Span,
-    /// Start it again after so long. Without it, a `restart` step or the heal phase does.
+    /// Delay before it restarts. Default: it stays down until a `restart` step or the heal phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart_after: Option<Span>,
 }
@@ -39,7 +39,7 @@ target_alone!(Terminate, |target| Terminate { target, grace: GRACE, restart_afte
 
 hits!(Terminate: target, for restart_after);
 
-/// What there is to know of it.
+/// The registry entry of this fault.
 pub struct Kind;
 
 impl FaultKind for Kind {

@@ -23,13 +23,13 @@ pub fn dataset(scenario: &Scenario) -> Vec<Problem> {
         let place = format!("spec.mounts.{i}");
         let others = &dataset.spec.mounts[..i];
         let taken = others.iter().any(|other| other.name == mount.name);
-        found.unless(!taken, &format!("{place}.name"), "a second mount of this name", "give it another name");
+        found.unless(!taken, &format!("{place}.name"), "duplicate mount name", "give it another name");
         let taken = others.iter().any(|other| other.path() == mount.path());
-        found.unless(!taken, &format!("{place}.path"), "a second mount at this path", "give it another path");
+        found.unless(!taken, &format!("{place}.path"), "duplicate mount path", "give it another path");
         let path = mount.path();
         let root = path == "/" && scenario.spec.kubernetes.is_some();
         let fine = root || path.starts_with('/') && !path.contains("..") && path.len() > 1;
-        found.unless(fine, &format!("{place}.path"), "this is no path below /", "write one such as /hbase");
+        found.unless(fine, &format!("{place}.path"), "not an absolute path below /", "write one such as /hbase");
         let load = &scenario.spec.workload;
         let writable = Scheme::of(&mount.mount_point).is_some() && !mount.read_only;
         let inside = load.clients > 0 && !writable && format!("{}/", load.root).starts_with(&format!("{path}/"));
@@ -84,7 +84,7 @@ pub fn runtime(scenario: &Scenario) -> Vec<Problem> {
     found.unless(!direct || fits(masters), place, &many(masters, "masters"), help);
     let workers = runtime.workers();
     found.unless(workers > 0, "spec.replicas", "no workers", "write 1 or more");
-    let help = "write at most one per node, or add nodes: a dataset has its nodes for itself";
+    let help = "write at most one per node, or add nodes: a dataset uses its nodes exclusively";
     found.unless(!direct || fits(workers), "spec.replicas", &many(workers, "workers"), help);
     let levels = &runtime.tieredstore().levels;
     found.unless(!levels.is_empty(), "spec.tieredstore.levels", "no level", "add a level");
@@ -114,7 +114,7 @@ fn needs_kubernetes(found: &mut Problems, spec: &impl Serialize, honoured: &str)
                     if honoured.split(' ').any(|field| field == name) {
                         walk(found, &place, value, honoured);
                     } else {
-                        let message = format!("`{name}` needs Fluid's controllers, and this cluster is built without");
+                        let message = format!("`{name}` needs Fluid's controllers, and this cluster runs without them");
                         found.add(place, message, "leave it out");
                     }
                 }
@@ -133,7 +133,7 @@ fn needs_kubernetes(found: &mut Problems, spec: &impl Serialize, honoured: &str)
 fn level(found: &mut Problems, place: &str, level: &Level) {
     let paths: Vec<&str> = level.path.split(',').map(str::trim).collect();
     let fine = paths.iter().all(|path| path.starts_with('/') && path.len() > 1);
-    found.unless(fine, &format!("{place}.path"), "this is no absolute path", "write one such as /mnt/disk1");
+    found.unless(fine, &format!("{place}.path"), "not an absolute path", "write one such as /mnt/disk1");
     match (&level.quota, &level.quota_list) {
         (Some(_), Some(_)) => {
             found.add(format!("{place}.quotaList"), "both `quota` and `quotaList`", "keep one of them");
@@ -141,7 +141,7 @@ fn level(found: &mut Problems, place: &str, level: &Level) {
         (None, None) => found.add(place, "no quota", "add `quota`, such as 2G"),
         (Some(quota), None) => {
             let fine = quota.get() >= paths.len() as u64;
-            found.unless(fine, &format!("{place}.quota"), "no room for a byte", "write one such as 2G");
+            found.unless(fine, &format!("{place}.quota"), "the quota must be positive", "write one such as 2G");
         }
         (None, Some(list)) => {
             let quotas: Vec<&str> = list.split(',').map(str::trim).collect();

@@ -24,11 +24,7 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
             let changing =
                 |t: &&Target| matches!(t, Target::Leader | Target::Follower | Target::Followers | Target::Victim);
             if let Some(target) = targets.0.iter().find(changing) {
-                found.add(
-                    &place,
-                    format!("`{target}` changes while the run goes on"),
-                    "write masters, master/0 or a name",
-                );
+                found.add(&place, format!("`{target}` changes during the run"), "write masters, master/0 or a name");
             }
         }
         if let Some(latency) = &link.latency {
@@ -38,12 +34,12 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
             found.burst(&format!("links.{i}.burst"), burst);
         }
         let fine = link.bandwidth.as_ref().is_none_or(|b| b.get() > 0);
-        found.unless(fine, &format!("links.{i}.bandwidth"), "a link without bandwidth", "write one such as 1Gi");
+        found.unless(fine, &format!("links.{i}.bandwidth"), "the bandwidth must be positive", "write one such as 1Gi");
     }
     for (i, name) in scenario.spec.storm.iter().flat_map(|storm| &storm.faults).enumerate() {
         let fine = storm::names().all(|known| known != name) || storm::can_bring(scenario, name);
-        let help = "leave it out, or add what it hits: `kubernetes`, its `storage_classes`, `under_stores`";
-        found.unless(fine, &format!("storm.faults.{i}"), &format!("there is nothing here that `{name}` hits"), help);
+        let help = "leave it out, or add its target: `kubernetes`, its `storage_classes`, `under_stores`";
+        found.unless(fine, &format!("storm.faults.{i}"), &format!("the scenario has no target for `{name}`"), help);
     }
     let (mut hit, mut typed) = (false, false);
     for (i, step) in scenario.spec.steps.iter().enumerate() {
@@ -52,7 +48,7 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
             Step::Wait(_) => {}
             Step::Moment(moment) => {
                 let help = "write a part of a line of the trace, such as `disk sync /journal`";
-                found.unless(!moment.says.is_empty(), &format!("{place}.says"), "every line holds that", help);
+                found.unless(!moment.says.is_empty(), &format!("{place}.says"), "`says` is empty", help);
                 if let Some(on) = &moment.on {
                     hosts.check(&mut found, &format!("{place}.on"), on);
                 }
@@ -74,7 +70,7 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
                 let help = "write present, or put a fault before it";
                 found.unless(hit || !compares, &format!("{place}.leader"), "no fault happened yet", help);
                 let lasts = expect.service.is_none() || expect.within.is_some();
-                let message = "one moment says nothing about the service";
+                let message = "`service` needs a time window";
                 found.unless(lasts, &format!("{place}.service"), message, "add `within`: by when, or for how long");
                 let workers = expect.live_workers.unwrap_or(0);
                 let there = scenario.runtime.workers();
@@ -99,7 +95,7 @@ fn check_fault(found: &mut Problems, hosts: &Hosts, place: &str, fault: &Fault, 
     found.unless(
         hit || !victim,
         &format!("{place}.{key}"),
-        "nothing was hit yet",
+        "`victim` needs an earlier fault",
         "put a fault before it, or name a host",
     );
     if let Some((to, _)) = fault.peers() {
@@ -128,7 +124,7 @@ impl FaultCheck<'_> {
 
     /// Odds of nothing.
     pub fn odds(&mut self, field: &str, odds: Odds) {
-        self.field(field, odds.num > 0, "this never happens", "write one such as 1/2");
+        self.field(field, odds.num > 0, "the probability must be positive", "write one such as 1/2");
     }
 
     /// A latency that cannot be.

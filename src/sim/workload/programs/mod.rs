@@ -38,7 +38,7 @@ trait Work {
 /// Lists the programs.
 macro_rules! registry {
     ($($(#[$doc:meta])* $program:ident = $name:literal in $file:ident,)+) => {
-        /// What a client does all the time.
+        /// A workload that one client runs in a loop.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(rename_all = "snake_case")]
         pub enum Program {
@@ -80,17 +80,17 @@ macro_rules! registry {
 }
 
 registry! {
-    /// All operations in turn, by the weights of `mix`, on few paths that all such clients share.
+    /// Random operations, weighted by `mix`, on a small set of shared paths.
     Mix = "mix" in mix,
-    /// One entry goes from name to name in a circle: at each moment it has exactly one.
+    /// Renames one entry around a ring of names; exactly one of the names must exist.
     Ring = "ring" in ring,
-    /// Copies whole files of the under-store, each twice in a row: the second time they should come from the cache.
+    /// Reads whole under-store files twice in a row; the second read should hit the cache.
     Copies = "copies" in copies,
-    /// Writes the same few files anew, longer and shorter, and reads what others wrote.
+    /// Rewrites a few shared files with varying lengths, and reads other clients' writes.
     Rewrites = "rewrites" in rewrites,
-    /// Works in one directory with many entries, and lists it.
+    /// Changes and lists one directory with many entries.
     Crowd = "crowd" in crowd,
-    /// Makes files of others, and has the masters remember how.
+    /// Derives files from other files and records their lineage with the masters.
     Jobs = "jobs" in jobs,
 }
 
