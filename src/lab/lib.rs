@@ -1,4 +1,5 @@
-//! A laboratory for services that are written for tokio: many hosts in one test, with a network, disks and clocks that break by seed.
+//! Deterministic simulation testing for tokio services: many hosts in one test, with seeded network, disk and clock
+//! faults. Dependencies that use the real tokio runtime cannot run in it; see [Setup](#setup).
 //!
 //! ```no_run
 //! use std::io;
@@ -15,7 +16,7 @@
 //!         let (mut stream, _) = listener.accept().await?;
 //!         let number = stream.read_u8().await?;
 //!         fs::write("/last", [number]).await?;
-//!         stream.write_u8(number).await?; // A promise that the disk has not made.
+//!         stream.write_u8(number).await?; // Bug: acknowledged before the file is synced.
 //!     }
 //! }
 //!
@@ -42,13 +43,14 @@
 //! }
 //! ```
 //!
-//! Each seed is a process of its own, and another order of tasks, other latencies, other sectors that a power loss leaves. The test
-//! ends with the first seed that fails, the last lines of its log, and the command that shows it again:
-//! `STORMGLASS_SEED=3 cargo test no_number_is_lost`. The same seed is the same run, event by event; some are run twice to make sure.
+//! Each seed runs in its own process and determines the task schedule, the latencies, and the sectors that survive a
+//! power loss. A failing test prints the end of the failing seed's log and the command that reproduces it:
+//! `STORMGLASS_SEED=3 cargo test no_number_is_lost`. The same seed gives the same run, event by event; one seed in 50
+//! runs twice to check this.
 //!
-//! # Into a project
+//! # Setup
 //!
-//! The service itself may stay as it is. Cargo gives it this package by the name of tokio:
+//! Rename this package to `tokio` in `Cargo.toml`, and the service keeps its imports:
 //!
 //! ```toml
 //! [dependencies]
@@ -58,60 +60,87 @@
 //! tokio = { package = "stormglass-lab", git = "…", features = ["sim"] }
 //! ```
 //!
-//! Outside of a world each of these names is tokio's own function, so that the same binary goes to production. The world, and what
-//! replaces the C library's clock and chance in it, is behind the feature `sim`, and in tests only. `examples/replicated-kv` is such a
-//! project. Whoever prefers to see the difference depends on `stormglass-lab` and changes the imports.
+//! Outside a simulation each function calls the real tokio, so the same code runs in production. The simulator,
+//! including its replacements for the C library's clock and RNG, is behind the `sim` feature; enable it only for tests.
+//! `examples/replicated-kv` is set up this way. You can also depend on `stormglass-lab` by name and change the imports.
 //!
-//! The name reaches the crate that declares it, and not its dependencies. They work in a world if they take streams and futures, as
-//! `tokio-util`'s codecs and hyper's connections do, and not if they spawn tasks, sleep or connect by tokio themselves. Such a call
-//! panics in a test, for there is no tokio runtime.
+//! **The rename does not apply to your dependencies.** A dependency that spawns tasks, sleeps or opens sockets through
+//! the real tokio panics in a simulation, because there is no tokio runtime. Dependencies that only take streams and
+//! futures work, such as `tokio-util`'s codecs and hyper's connections.
 //!
 //! # What a test can do
 //!
 //! | | |
 //! |---|---|
-//! | [`Sim::host`], [`Sim::may_crash`] | a machine with a program, a disk and a name; what crashes may come back |
-//! | [`Sim::client`], [`Sim::run`], [`Sim::run_on`], [`Sim::start_client`] | programs that end, beside all else or waited for |
-//! | [`Sim::run_for`], [`Sim::after`] | lets time pass; plans something |
-//! | [`Sim::kill`], [`Sim::terminate`], [`Sim::power_loss`], [`Sim::freeze`] | ends and stops programs |
-//! | [`Sim::partition`], [`Sim::partition_one_way`], [`Sim::isolate`], [`Sim::slow_link`], [`Sim::lossy_link`], [`Sim::reset_connections`] | breaks the network |
-//! | [`Sim::disk_full`], [`Sim::disk_stall`], [`Sim::disk_sync_error`], [`Sim::disk_fault`], [`Sim::wrong_clock`] | breaks disks and clocks |
-//! | [`Sim::storm`], [`Sim::storm_of`], [`Sim::heal`] | many faults, which the seed chooses; none |
-//! | [`Sim::chance`] | chance for the test |
-//! | [`Seeds::catch`] | plants a bug, and wants it found |
-//! | [`history`] | whether the answers to all clients are those of one register, map or queue |
-//! | [`Sim::lab`] | the engine, disks and servers below: [`world`] |
+//! | [`Sim::host`], [`Sim::may_crash`] | add a host with a process, a disk and a DNS name; allow it to crash and restart |
+//! | [`Sim::client`], [`Sim::run`], [`Sim::run_on`], [`Sim::start_client`] | run a client in the background, or wait for it |
+//! | [`Sim::run_for`], [`Sim::after`] | advance simulated time; schedule an action |
+//! | [`Sim::kill`], [`Sim::terminate`], [`Sim::power_loss`], [`Sim::freeze`] | kill or pause processes |
+//! | [`Sim::partition`], [`Sim::partition_one_way`], [`Sim::isolate`], [`Sim::slow_link`], [`Sim::lossy_link`], [`Sim::reset_connections`] | inject network faults |
+//! | [`Sim::disk_full`], [`Sim::disk_stall`], [`Sim::disk_sync_error`], [`Sim::disk_fault`], [`Sim::wrong_clock`] | inject disk and clock faults |
+//! | [`Sim::storm`], [`Sim::storm_of`], [`Sim::heal`] | start a storm (random faults chosen by the seed); end all faults |
+//! | [`Sim::chance`] | get a seeded RNG |
+//! | [`Seeds::catch`] | check that the test detects a planted bug |
+//! | [`history`] | check linearizability against a register, map or queue |
+//! | [`Sim::lab`] | access the underlying engine, disks and servers: [`world`] |
 //!
-//! A fault lasts until [`sim::Fault::lasts`], [`sim::Fault::end`] or [`Sim::heal`]. One that never had an effect, in any seed, fails
-//! the test: it proves nothing. So does a panic or an error on a host that may not crash, a client that never ends, and a run that
-//! differs from itself. The log is that of `tracing`, and shows faults where they came.
+//! A fault lasts until [`sim::Fault::lasts`], [`sim::Fault::end`] or [`Sim::heal`] ends it. A test fails on a panic or
+//! an error on a host that may not crash, a client that never finishes, a nondeterministic run, or a kind of fault that
+//! it injected and that had no effect in any seed. The log shows `tracing` events and faults in order.
 //!
-//! Futures own what they use, as with `spawn`: give them a `String`, or an `async move` block.
+//! Futures must be `'static`, as with `spawn`: use owned values or an `async move` block.
 //!
-//! | variable | |
+//! # Assertions and coverage markers
+//!
+//! [`always!`] asserts an invariant: a violation fails the simulation, and only logs an error in production.
+//! [`reachable!`] and [`sometimes!`] are coverage markers. A test lists those that no seed reached, and fails for those
+//! named in [`Seeds::must_reach`].
+//!
+//! # Failure folders
+//!
+//! Each failure signature gets a folder under `target/stormglass/PACKAGE/TEST/`, and the test prints the command that
+//! replays its plan. Only the faults of storms are shrunk.
+//!
+//! | file | content |
 //! |---|---|
-//! | `STORMGLASS_SEED=17` | one seed, in the test's own process, with its whole log; a debugger sees it all |
-//! | `STORMGLASS_SEEDS=1000..2000` | other seeds than the test says, for the night |
-//! | `STORMGLASS_LOG=info,my_crate=debug` | which logs are heard; else warnings, and more of the package and the test |
-//! | `STORMGLASS_TRACE=FILE` | every event of one seed: turns of tasks, messages, writes to disks |
+//! | `SIGNATURE.yaml` | the plan: the seed and the faults of its storms |
+//! | `SIGNATURE-small.yaml` | the shrunk plan |
+//! | `index.html` | a timeline of the shrunk run |
+//! | `report.txt` | the log, the faults that the failure needs, and the replay command |
+//!
+//! # Environment variables
+//!
+//! | variable | effect |
+//! |---|---|
+//! | `STORMGLASS_SEED=17` | run one seed in the test's own process, with its full log; works with a debugger |
+//! | `STORMGLASS_PLAN=FILE` | replay a plan file in the test's own process |
+//! | `STORMGLASS_TRACE=FILE` | write every event of that single run: task polls, messages, disk writes |
+//! | `STORMGLASS_REPORT=FILE` | write the HTML timeline of that single run |
+//! | `STORMGLASS_SEEDS=1000..2000` | override the test's range of seeds |
+//! | `STORMGLASS_FOR=10m` | hunt: run new seeds for this wall-clock time, and continue after failures |
+//! | `STORMGLASS_SHARD=3/16` | run one shard of the seeds |
+//! | `STORMGLASS_FAILURES=DIR` | write failure folders here instead of `target/stormglass` |
+//! | `STORMGLASS_JUNIT=DIR` | write JUnit XML into this folder |
+//! | `STORMGLASS_LOG=info,my_crate=debug` | log filter; by default warnings, and more for the package and the test |
 //!
 //! # What is simulated
 //!
-//! TCP with handshake, backpressure, half close, resets and retransmission; names; files, of which a power loss keeps what was synced
-//! and a legal part of the rest; clocks with drift; SIGTERM. A new file, or a new name of one, is synced with its directory:
-//! `File::open(dir)` and `sync_all`. Tasks take turns as the seed decides, and time jumps to the next event.
+//! TCP with handshake, backpressure, half close, resets and retransmission; DNS; files; clocks with drift; SIGTERM. A
+//! power loss keeps synced data and a valid subset of the rest. A new or renamed file is durable only once its
+//! directory is synced: `File::open(dir)` and `sync_all`. The seed decides the task schedule, and time jumps to the
+//! next event.
 //!
 //! | of tokio | |
 //! |---|---|
-//! | [`sync`], [`io`], [`join`], [`try_join`], [`pin`], [`task_local`] | tokio's own, and at home in a world |
-//! | [`select`], [`task`], [`time`], [`net`], [`fs`], [`signal`] | the world's; what is not here is missing, and does not compile |
+//! | [`sync`], [`io`], [`join`], [`try_join`], [`pin`], [`task_local`] | tokio's own; they work in a simulation |
+//! | [`select`], [`task`], [`time`], [`net`], [`fs`], [`signal`] | simulated; code that uses a missing item does not compile |
 //! | `time::pause`, `time::advance` | missing: time is simulated already |
 //! | `TcpStream::readable`, `try_read`, `peek` and their like, `reunite`; links and permissions of files | missing |
-//! | what a task panicked with | as text |
-//! | `UdpSocket`, `UnixStream`, `TcpSocket`, [`process`], [`runtime`], `io::stdin` | tokio's own, for production: a world has none |
+//! | a task's panic payload | available as text only |
+//! | `UdpSocket`, `UnixStream`, `TcpSocket`, [`process`], [`runtime`], `io::stdin` | tokio's own, for production only: not simulated |
 //!
-//! Threads, and files and sockets of `std`, are outside of the world: a test must not wait for them. Chance and clocks of `std` are
-//! answered by the world. Hash maps have the order that the seed gives them.
+//! Threads, and the files and sockets of `std`, are not simulated: a test must not wait for them. The clocks and the
+//! RNG of `std` are simulated, so the seed also determines the iteration order of hash maps.
 
 pub mod base;
 

@@ -112,7 +112,7 @@ impl<C, A> Open<C, A> {
 
 impl<C: Clone, A: Clone> History<C, A> {
     /// Notes that `client` makes a call, right before it does.
-    #[must_use = "give it the answer, or keep it until nobody waits for one"]
+    #[must_use = "record the answer, or keep this until the caller gives up"]
     pub fn call(&self, client: u64, call: C) -> Open<C, A> {
         let mut notes = lock(&self.0);
         let called = notes.moment();
@@ -205,7 +205,8 @@ impl<C: Debug, A: Debug> fmt::Display for NoOrder<C, A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { key, order, stuck, undecided } = self;
         let of = if key.is_empty() { String::new() } else { format!(" of {key}") };
-        let what = if *undecided { "nobody knows in time whether an order explains" } else { "no order explains" };
+        let what =
+            if *undecided { "the search hit its limit before linearizing" } else { "no linearization exists for" };
         write!(f, "{what} the calls{of}")?;
         let line = |f: &mut fmt::Formatter<'_>, o: &Operation<C, A>| match &o.answer {
             Some(answer) => write!(f, "\n  {:.6} client {}: {:?} gave {answer:?}", o.at, o.client, o.call),
@@ -215,7 +216,7 @@ impl<C: Debug, A: Debug> fmt::Display for NoOrder<C, A> {
             write!(f, "\n  ... {} calls before", order.len() - SHOWN)?;
         }
         order.iter().skip(order.len().saturating_sub(SHOWN)).try_for_each(|o| line(f, o))?;
-        f.write_str("\nand next comes none of")?;
+        f.write_str("\nnone of these calls can come next:")?;
         stuck.iter().take(SHOWN).try_for_each(|o| line(f, o))
     }
 }
@@ -250,8 +251,8 @@ mod tests {
         history.call(1, Change::Put("y", 6)).returned(None);
         history.call(2, Change::Get("x")).returned(None);
         let said = history.check(&Map::default()).unwrap_err().to_string();
-        let want = "no order explains the calls of \"x\"\n  0.000000 client 1: Put(\"x\", 5) gave None\n\
-                    and next comes none of\n  0.000000 client 2: Get(\"x\") gave None";
+        let want = "no linearization exists for the calls of \"x\"\n  0.000000 client 1: Put(\"x\", 5) gave None\n\
+                    none of these calls can come next:\n  0.000000 client 2: Get(\"x\") gave None";
         assert_eq!(said, want);
     }
 }

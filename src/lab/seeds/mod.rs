@@ -105,7 +105,7 @@ impl Seeds {
         self
     }
 
-    /// Runs the test. Put all of it in the closure, which is called once for each seed, in another process.
+    /// Runs the test. The closure must contain the whole test: it is called for each seed in a child process.
     ///
     /// # Panics
     /// If a seed fails.

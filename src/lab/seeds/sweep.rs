@@ -70,7 +70,9 @@ impl Totals {
     fn vacuous(&self, must_reach: &[&str]) -> Option<String> {
         let idle = self.acted.iter().find(|(_, (_, effects))| *effects == 0);
         let idle = idle.map(|(kind, (injected, _))| {
-            format!("`{kind}` was injected {injected} times and never had an effect; inject it while something happens there")
+            format!(
+                "`{kind}` was injected {injected} times and never had an effect; inject it while the target is in use"
+            )
         });
         let missed = must_reach.iter().find(|name| !self.reached.contains(**name));
         let missed = missed.map(|name| format!("none of {} seeds reached the marker \"{name}\"", self.runs));

@@ -72,7 +72,7 @@ impl Test<'_> {
         let difference = env::difference(&traces);
         traces.iter().for_each(|path| files::remove(path));
         Some(format!(
-            "is not the same run each time, so no seed can be trusted:\n\n{difference}\n\nSomething takes time or randomness from \
+            "is nondeterministic, so seeds do not reproduce runs:\n\n{difference}\n\nSomething takes time or randomness from \
              outside the simulation. Look for threads, files and sockets of std, for the real `tokio` in a dependency (its `select!`, \
              `StreamMap`), and for memory addresses that are hashed or compared"
         ))

@@ -1,5 +1,5 @@
-//! Faults as functions. Each lasts until [`Fault::end`], [`Fault::lasts`] or [`Sim::heal`], and counts whether it had an effect:
-//! one that never had any, in all seeds of a test, proves nothing, and fails it.
+//! Fault injection. A fault lasts until [`Fault::end`], [`Fault::lasts`] or [`Sim::heal`] ends it. A kind of fault that
+//! has no effect in any seed fails the test.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use crate::rt::signal::listens;
 use crate::world::disk::{DiskFault, Odds, Pages};
 use crate::world::engine::{Clock, Latency, LinkCounters, Ratio};
 
-/// A fault that stands.
+/// A handle to an active fault.
 pub struct Fault<'s> {
     sim: &'s Sim,
     id: u64,
@@ -34,13 +34,13 @@ pub(super) struct Standing {
 }
 
 impl Fault<'_> {
-    /// Ends it after so much time.
+    /// Ends the fault after `time`.
     pub fn lasts(self, time: Duration) {
         let id = self.id;
         self.sim.after(time, move |sim| sim.end(id));
     }
 
-    /// Ends it now.
+    /// Ends the fault now.
     pub fn end(self) {
         self.sim.end(self.id);
     }
@@ -74,22 +74,22 @@ impl Sim {
         }
     }
 
-    /// Ends all faults: hosts that are down come back, and links and disks are as they were.
+    /// Ends all faults: restarts stopped hosts, and restores links and disks.
     pub fn heal(&self) {
         let standing: Vec<u64> = self.standing.borrow().keys().copied().collect();
         standing.into_iter().for_each(|id| self.end(id));
     }
 
-    /// Kills what runs on a host, as `kill -9`. Its connections are reset, and what it wrote to files is there. At the end of the fault
-    /// the host's program is started again; clients are not.
+    /// Kills a host's processes, as `kill -9` does. Connections are reset; written file data is kept. When the fault
+    /// ends, the host's program restarts; clients do not.
     pub fn kill(&self, name: &str) -> Fault<'_> {
         let killed = self.all_running(name);
         killed.iter().for_each(|process| self.lab.world.kill(*process));
         self.keeps_down("kill", name, killed)
     }
 
-    /// Asks what runs on a host to end (SIGTERM), which ends a program at once that does not listen. At the end of the fault what
-    /// still runs is killed, and the host's program is started again.
+    /// Sends SIGTERM to a host's processes; one without a handler exits at once. When the fault ends, remaining
+    /// processes are killed and the host's program restarts.
     pub fn terminate(&self, name: &str) -> Fault<'_> {
         let asked = self.all_running(name);
         for process in &asked {
@@ -98,8 +98,8 @@ impl Sim {
         self.keeps_down("terminate", name, asked)
     }
 
-    /// Cuts the power of a host. Others hear nothing, and what was not synced may be lost, names of files without a sync of their
-    /// directory too. At the end of the fault the host comes back and starts its program.
+    /// Cuts a host's power. Peers get no reset, and unsynced data and directory entries may be lost. When the fault
+    /// ends, the host boots and restarts its program.
     pub fn power_loss(&self, name: &str) -> Fault<'_> {
         let ran = self.all_running(name);
         self.lab.power_loss(self.with(name, |host| host.id));
@@ -129,7 +129,7 @@ impl Sim {
         self.standing.borrow().values().any(|standing| standing.said == said)
     }
 
-    /// Stops what runs on a host without telling it, as a long garbage collection does.
+    /// Pauses a host's processes, like a long garbage collection.
     pub fn freeze(&self, name: &str) -> Fault<'_> {
         let frozen = self.all_running(name);
         frozen.iter().for_each(|process| self.lab.world.freeze(*process));
@@ -139,12 +139,12 @@ impl Sim {
         })
     }
 
-    /// Nothing passes between two hosts, and nobody is told.
+    /// Silently drops all traffic between two hosts.
     pub fn partition(&self, a: &str, b: &str) -> Fault<'_> {
         self.cut("partition", &[a, b], Links::new(RefCell::new(self.both_ways(&[a], &[b]))))
     }
 
-    /// Nothing passes between a host and all others, those that come later included.
+    /// Drops all traffic between a host and all others, including hosts added later.
     pub fn isolate(&self, name: &str) -> Fault<'_> {
         let others: Vec<String> = self.hosts.borrow().keys().filter(|other| *other != name).cloned().collect();
         let others: Vec<&str> = others.iter().map(String::as_str).collect();
@@ -153,7 +153,7 @@ impl Sim {
         self.cut("isolate", &[name], links)
     }
 
-    /// Nothing passes from one host to another; the other way all does.
+    /// Drops the traffic from `from` to `to` only.
     pub fn partition_one_way(&self, from: &str, to: &str) -> Fault<'_> {
         let link = (self.with(from, |host| host.id), self.with(to, |host| host.id));
         self.cut("partition_one_way", &[from, to], Links::new(RefCell::new(vec![link])))
@@ -179,12 +179,12 @@ impl Sim {
         links.iter().map(|(from, to)| what(self.lab.world.link_counters(*from, *to))).sum()
     }
 
-    /// Messages between two hosts take so long, each way.
+    /// Sets the one-way latency between two hosts, in both directions.
     pub fn slow_link(&self, a: &str, b: &str, latency: Duration) -> Fault<'_> {
         self.ruled("slow_link", a, b, Patch { latency: Some(Latency::Const(latency)), ..Patch::default() })
     }
 
-    /// Of a hundred messages between two hosts so many are lost, and sent again.
+    /// Drops `percent` percent of the segments between two hosts; TCP retransmits them.
     pub fn lossy_link(&self, a: &str, b: &str, percent: u32) -> Fault<'_> {
         self.ruled(
             "lossy_link",
@@ -205,14 +205,14 @@ impl Sim {
         })
     }
 
-    /// Resets all connections between two hosts, as a firewall that forgot them.
+    /// Resets all connections between two hosts.
     pub fn reset_connections(&self, a: &str, b: &str) {
         let links = self.both_ways(&[a], &[b]);
         let reset = self.lab.world.reset_connections(links[0].0, links[0].1);
         self.fault("reset_connections", &[a, b], move |_| reset).end();
     }
 
-    /// Breaks the disk of a host.
+    /// Injects a fault into a host's disk.
     pub fn disk_fault(&self, name: &str, fault: DiskFault) -> Fault<'_> {
         let kind = match &fault {
             DiskFault::ReadError { .. } => "disk_read_error",
@@ -233,22 +233,22 @@ impl Sim {
         }
     }
 
-    /// The disk of a host has no room left.
+    /// Fills a host's disk.
     pub fn disk_full(&self, name: &str) -> Fault<'_> {
         self.disk_fault(name, DiskFault::Full { free: 0 })
     }
 
-    /// The disk of a host answers nothing.
+    /// Stalls all calls to a host's disk.
     pub fn disk_stall(&self, name: &str) -> Fault<'_> {
         self.disk_fault(name, DiskFault::Stall)
     }
 
-    /// Syncs of a host's files fail, and what was not synced is lost, as on Linux.
+    /// Fails the syncs of a host's files; unsynced data is lost, as on Linux.
     pub fn disk_sync_error(&self, name: &str) -> Fault<'_> {
         self.disk_fault(name, DiskFault::SyncError { under: String::new(), odds: Odds::ALWAYS, pages: Pages::Lost })
     }
 
-    /// The wall clock of a host is wrong by so many seconds. Nothing counts who looks at it.
+    /// Offsets a host's wall clock by `seconds`. Reads of the clock are not tracked.
     pub fn wrong_clock(&self, name: &str, seconds: i64) -> Fault<'_> {
         let id = self.with(name, |host| host.id);
         let by = seconds.saturating_mul(1_000_000_000);

@@ -1,7 +1,7 @@
-//! A simulation for a test: hosts by name, programs on them, clients, time, and what a promise is checked with.
+//! The simulation of one test run: named hosts, their programs, clients and simulated time.
 //!
-//! Everything that runs in it lives in one [`Lab`]: nothing happens but while [`Sim::run`] or [`Sim::run_for`] let time pass.
-//! What goes wrong on a host (a panic, an error that ends a program) fails the test at once, unless the host may crash.
+//! Everything runs in one [`Lab`], and only while a call such as [`Sim::run`] or [`Sim::run_for`] advances time. A
+//! panic or an error that ends a program fails the test at once, unless the host may crash.
 
 mod faults;
 mod here;
@@ -42,7 +42,7 @@ const LATENCY: Duration = Duration::from_micros(100);
 /// The host of [`Sim::run`].
 pub(crate) const TEST: &str = "test";
 
-/// How a program ends: with nothing, or with a result.
+/// The return type of a program: `()` or a `Result`.
 pub trait Ending {
     /// What went wrong.
     fn error(self) -> Option<String>;
@@ -54,7 +54,7 @@ impl Ending for () {
     }
 }
 
-/// What a function gives; for [`Ending`] only.
+/// The return type of a function; for [`Ending`] only.
 #[doc(hidden)]
 pub trait Gives {
     #[expect(missing_docs, reason = "nobody uses it")]
@@ -100,7 +100,7 @@ struct Host {
     may_crash: bool,
 }
 
-/// A client whose output is wanted; see [`Sim::wait`].
+/// A handle to a client's output; see [`Sim::wait`].
 #[derive(Debug)]
 #[must_use = "wait for it, or start it with `client`"]
 pub struct Client<T> {
@@ -139,7 +139,7 @@ pub struct Sim {
 }
 
 impl Sim {
-    /// An empty world on this thread. Tests have theirs from [`crate::seeds`].
+    /// Creates an empty simulation on this thread. Tests get theirs from [`crate::seeds()`].
     ///
     /// # Errors
     /// When this build does not have the engine.
@@ -174,17 +174,17 @@ impl Sim {
         })
     }
 
-    /// The world below, for what has no short name here.
+    /// The underlying engine, disks and servers.
     pub const fn lab(&self) -> &Lab {
         &self.lab
     }
 
-    /// Simulated time since the beginning.
+    /// Simulated time since the start.
     pub fn now(&self) -> Duration {
         self.lab.now().elapsed()
     }
 
-    /// Chance for the test itself. Each name is a stream of its own, which the seed decides.
+    /// A seeded RNG for the test. Each name gives an independent stream.
     pub fn chance(&self, name: &str) -> Stream {
         self.seed.fork("test", 0).stream(name, 0)
     }
@@ -194,8 +194,8 @@ impl Sim {
         self.names.clone()
     }
 
-    /// Adds a host that runs `program`, and runs it again whenever the host comes back. Others find it by its name. It has a disk,
-    /// which is mounted at `/`.
+    /// Adds a host that runs `program`, and reruns it after each restart. `name` is its DNS name. Its disk is mounted
+    /// at `/`.
     pub fn host<P, F>(&self, name: &str, program: P)
     where
         P: Fn() -> F + 'static,
@@ -203,7 +203,7 @@ impl Sim {
         F::Output: Ending,
     {
         if self.hosts.borrow().contains_key(name) {
-            mistake(&format!("there is a host `{name}` already"));
+            mistake(&format!("host `{name}` already exists"));
         }
         let program: Program = {
             let (program, errors, name) = (Rc::new(program), self.errors.clone(), name.to_owned());
@@ -221,13 +221,13 @@ impl Sim {
         self.start(name);
     }
 
-    /// The program of `name` may end with an error or panic: it is started again a second later, as by a supervisor.
+    /// Allows the program of `name` to panic or return an error; it restarts one second later.
     pub fn may_crash(&self, name: &str) {
         self.with(name, |host| host.may_crash = true);
     }
 
-    /// Runs `future` on the host `name` beside all else; the host is added if it is not there. The test does not end before its
-    /// clients have, and fails with the error of one.
+    /// Runs `future` in the background on the host `name`, which is added if needed. The test waits for all its
+    /// clients, and fails if one returns an error.
     pub fn client<F>(&self, name: &str, future: F)
     where
         F: Future + 'static,
@@ -242,7 +242,7 @@ impl Sim {
         self.clients.borrow_mut().insert(client.process);
     }
 
-    /// As [`Self::client`], with an output to wait for.
+    /// Like [`Self::client`], but returns a handle to the output.
     pub fn start_client<F>(&self, name: &str, future: F) -> Client<F::Output>
     where
         F: Future + 'static,
@@ -263,18 +263,18 @@ impl Sim {
                 self.with(name, |host| host.clients.push(process));
                 Client { name: name.to_owned(), process, output }
             }
-            Err(error) => mistake(&format!("`{name}` can run nothing now: {error}")),
+            Err(error) => mistake(&format!("`{name}` cannot start a process now: {error}")),
         }
     }
 
-    /// Lets time pass until a client has ended, and gives its output.
+    /// Advances time until the client finishes, and returns its output.
     pub fn wait<T>(&self, client: Client<T>) -> T {
         self.go(self.lab.now() + PATIENCE, Some((&client.name, client.process)));
         let output = client.output.take();
         output.unwrap_or_else(|| fail(&format!("`{}` was killed before it had ended", client.name)))
     }
 
-    /// Runs `future` on a host of its own, the test's, and gives its output.
+    /// Runs `future` on the test's own host, and returns its output.
     pub fn run<F>(&self, future: F) -> F::Output
     where
         F: Future + 'static,
@@ -283,7 +283,7 @@ impl Sim {
         self.run_on(TEST, future)
     }
 
-    /// Runs `future` on the host `name`, beside its program, and gives its output.
+    /// Runs `future` on the host `name`, alongside its program, and returns its output.
     pub fn run_on<F>(&self, name: &str, future: F) -> F::Output
     where
         F: Future + 'static,
@@ -292,12 +292,12 @@ impl Sim {
         self.wait(self.start_client(name, future))
     }
 
-    /// Lets time pass.
+    /// Advances simulated time by `time`.
     pub fn run_for(&self, time: Duration) {
         self.go(self.lab.now() + time, None);
     }
 
-    /// Plans `act` for when so much more time has passed.
+    /// Schedules `act` to run after `time`.
     pub fn after(&self, time: Duration, act: impl FnOnce(&Self) + 'static) {
         self.plan.borrow_mut().insert((self.lab.now() + time, self.number()), Box::new(act));
     }
@@ -393,7 +393,7 @@ impl Sim {
             let stop = world.run_until(due.unwrap_or(until).min(until));
             match stop {
                 Stop::Came(_) | Stop::Reached | Stop::Idle => {}
-                stop => fail(&format!("the world stopped: {stop:?}{}", self.waiting())),
+                stop => fail(&format!("the simulation stopped: {stop:?}{}", self.waiting())),
             }
             self.look_after();
             if due.is_some_and(|due| due <= world.world_now()) {
@@ -403,7 +403,11 @@ impl Sim {
                 && !over()
                 && (stop == Stop::Idle || world.world_now() >= until)
             {
-                let why = if stop == Stop::Idle { "nothing will ever happen again" } else { "an hour has passed" };
+                let why = if stop == Stop::Idle {
+                    "deadlock, no event is scheduled"
+                } else {
+                    "timed out after one simulated hour"
+                };
                 fail(&format!("`{name}` does not end: {why}{}", self.waiting()));
             }
         }

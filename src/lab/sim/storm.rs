@@ -11,7 +11,7 @@ use crate::harness::link::{self, Direction, Latency};
 use crate::harness::storm::{Generator, with_waits};
 use crate::harness::value::{Odds, Span};
 
-/// A kind of fault that storms know.
+/// A kind of fault that a storm can inject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the functions of the same names tell what they do")]
 pub enum Kind {
@@ -28,7 +28,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All of them. What is beyond (a disk that fails, a wrong clock) is for tests that know what to expect of it.
+    /// All kinds. Storms inject no other faults, such as disk errors or clock offsets; tests inject those explicitly.
     pub const ALL: [Self; 10] = [
         Self::Kill,
         Self::PowerLoss,
@@ -96,8 +96,8 @@ pub(crate) struct Storms {
 }
 
 impl Sim {
-    /// Starts a storm of all kinds of faults on the hosts that run a program. Its last fault has ended after `lasts`. Time passes only
-    /// while the test lets it.
+    /// Starts a storm: random faults of all kinds on the hosts that run a program. All of them end within `lasts`. This
+    /// call does not advance time.
     pub fn storm(&self, lasts: Duration) {
         self.storm_of(&Kind::ALL, lasts);
     }

@@ -226,7 +226,7 @@ const draw = () => {
   drawHead();
   pin(view.cursor, colours.text);
   run.violations.forEach(({ at: t, name }) => t !== null && pin(t, colours.bad, name));
-  const left = run.left_out ? `; ${run.left_out} events on network and disks, far from the failure, were left out` : "";
+  const left = run.left_out ? `; ${run.left_out} network and disk events far from the failure are omitted` : "";
   const told = drawn ? `${count} messages` : at("show-net").checked ? `${count} messages: zoom in to see them` : "messages are hidden";
   const broken = run.violations.filter(({ at: t }) => t !== null && t >= view.from && t <= view.to).map(({ name }) => name);
   const shown = broken.length ? `, ${[...new Set(broken)].join(", ")}` : "";

@@ -134,7 +134,7 @@ impl Log {
         let lock = files::alone(&path);
         if matches!(lock, Ok(None)) {
             return Err(format!(
-                "another hunt writes to {} now; wait for its end, or name another folder",
+                "another hunt is writing to {}; wait for it to finish, or choose another folder",
                 path.display()
             ));
         }

@@ -42,7 +42,7 @@ impl Shard {
     /// many there are.
     fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
         let (place, of) = text.split_once('/').map_or((text, None), |(place, of)| (place, Some(of)));
-        let refuse = || format!("`{text}` is no part; write one such as 3/16, or auto");
+        let refuse = || format!("`{text}` is not a shard; write one such as 3/16, or auto");
         let number = |text: &str| text.parse::<u64>().map_err(|_| refuse());
         let known = |name: &str| variable(name).and_then(|text| text.parse::<u64>().ok());
         let mut of = of.map(number).transpose()?;
@@ -55,20 +55,20 @@ impl Shard {
                 }
                 (None, Some(index)) => index,
                 (None, None) => {
-                    return Err("there is no SLURM_ARRAY_TASK_ID and no JOB_COMPLETION_INDEX: this is no job of an \
-                                array; write a part such as 3/16"
+                    return Err("neither SLURM_ARRAY_TASK_ID nor JOB_COMPLETION_INDEX is set, so this is not a job \
+                                array; write a shard such as 3/16"
                         .into());
                 }
             }
         } else {
             number(place)?.checked_sub(1).ok_or_else(refuse)?
         };
-        let of = of.ok_or("nobody says how many parts there are; write auto/16")?;
+        let of = of.ok_or("the number of shards is unknown; write auto/16")?;
         if of > MOST {
-            return Err(format!("{of} parts are more than {MOST}"));
+            return Err(format!("{of} shards exceed the limit of {MOST}"));
         }
         if place >= of {
-            return Err(format!("there is no part {} of {of}", place + 1));
+            return Err(format!("there is no shard {} of {of}", place + 1));
         }
         Ok(Self { place, of })
     }

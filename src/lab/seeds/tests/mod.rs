@@ -97,10 +97,7 @@ fn a_run_that_differs_is_found_with_its_first_difference() {
     }) else {
         return;
     };
-    assert!(
-        said.contains("seed 3 is not the same run each time") && said.contains("first difference at event"),
-        "{said}"
-    );
+    assert!(said.contains("seed 3 is nondeterministic") && said.contains("first difference at event"), "{said}");
 }
 
 #[test]
@@ -224,5 +221,5 @@ fn a_program_that_may_crash_comes_back() {
 #[test]
 fn a_deadlock_is_told_at_once() {
     let Some(said) = said(|sim| sim.run(std::future::pending())) else { return };
-    assert!(said.contains("`test` does not end: nothing will ever happen again"), "{said}");
+    assert!(said.contains("`test` does not end: deadlock, no event is scheduled"), "{said}");
 }
