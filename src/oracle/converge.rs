@@ -59,7 +59,7 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         if aim.since.is_none() && !late {
             finding.skip(Reason::NotDue);
             finding.notes.push(format!(
-                "{} is `{}` and not `{}` when the run ends, {waited:?} after the heal: not due yet",
+                "{} is `{}` instead of `{}` at the end, {waited:?} after the heal; its deadline had not passed",
                 aim.what, aim.seen, aim.wanted
             ));
             continue;

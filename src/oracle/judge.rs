@@ -96,7 +96,7 @@ pub(crate) fn assess(run: Run<'_>) -> (Judgement, Coverage) {
         .extend(record.over_budget.iter().map(|what| Violation::BudgetExhausted { what: what.clone() }));
     let incarnations = incarnations::split(run);
     let mut idle = Vec::new();
-    let began = |at: &SimTime| format!("at {at:.3} s the masters started over, empty or from a backup or snapshot");
+    let began = |at: &SimTime| format!("at {at:.3} s the cluster re-bootstrapped: empty, or from a backup or snapshot");
     judgement.notes.extend(record.lives.iter().map(began));
     for entry in REGISTRY {
         let oracle = &entry.oracle;
@@ -124,7 +124,7 @@ pub(crate) fn assess(run: Run<'_>) -> (Judgement, Coverage) {
     }
     // Whatever else was found tells more: often it is why.
     if !idle.is_empty() && judgement.violations.is_empty() {
-        let asked = if record.history.is_empty() { ": no client asked for anything" } else { "" };
+        let asked = if record.history.is_empty() { ": no client sent a request" } else { "" };
         let what = format!("{} had nothing to check{asked}", idle.join(" and "));
         // A drawn storm can keep every client away. A hunt counts such runs against the storm's minimum coverage.
         if record.by_budget && (record.taken_down || record.core != Core::Kept) {

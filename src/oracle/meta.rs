@@ -75,7 +75,7 @@ pub(super) fn tally_expectations(run: Run<'_>) -> Tally {
         };
         if let Some(outage) = outages.iter().find(without).filter(|_| due.needs_core) {
             finding.skip(Reason::NoQuorum);
-            finding.notes.push(format!("{step} was not met, and need not be: {}", outage.why));
+            finding.notes.push(format!("{step} was not met, which the faults excuse: {}", outage.why));
             continue;
         }
         finding.check(Some(Violation::ExpectNotMet {

@@ -1,26 +1,27 @@
-//! What must be true: pure functions over client history and observations. They do no I/O and use no randomness. Each fact is
-//! checked, violated, or skipped for a [`Reason`]; only the injector's ledger excuses a loss or a delay.
+//! The invariants, checked over the client history and observations of a run. Oracles do no I/O and use no randomness.
+//! Each fact is checked, violated, or skipped for a [`Reason`]; only the ledger of injected faults excuses a loss or a
+//! delay.
 //!
 //! | property | source | module |
 //! |---|---|---|
 //! | S1 metadata operations are linearizable, unknown outcomes included | Herlihy and Wing 1990; Wing and Gong 1993; Lowe 2017; Alluxio's operation ids | [`linearizable`] |
-//! | S2 what was acknowledged is there after any tolerated failure | Raft's state machine safety; Alluxio acknowledges after the journal's flush | [`durability`] |
+//! | S2 acknowledged writes survive any tolerated failure | Raft's state machine safety; Alluxio acknowledges after the journal's flush | [`durability`] |
 //! | S3 nothing is resurrected or applied twice | Alluxio's `operationId` and retry cache | [`once`] |
 //! | S4 one leader acknowledges in a term, terms grow, deposed leaders are fenced | Raft figure 3.2; RATIS-2154 | [`leadership`] |
 //! | S5 logs agree, equal state at equal index, committed stays | Raft figure 3.2; Alluxio PR 8310, RATIS-2245 | [`agreement`] |
-//! | S6 what is restored equals a prefix of the log, no epoch moves back unnoticed | etcd issue 10166; Fluid issue 3283 | [`restore`] |
-//! | S7 a read gives the bytes of one legal version, in time | Alluxio issue 9151; JuiceFS PR 6192 | [`bytes`] |
-//! | S9 what has no other copy is not evicted | Alluxio PR 9174 | [`evicted`] |
+//! | S6 restored state equals a prefix of the log, no epoch moves back unnoticed | etcd issue 10166; Fluid issue 3283 | [`restore`] |
+//! | S7 reads return one valid version, in time | Alluxio issue 9151; JuiceFS PR 6192 | [`bytes`] |
+//! | S9 the last copy is never evicted | Alluxio PR 9174 | [`evicted`] |
 //! | S10 corruption is detected or repaired, never served | JuiceFS issue 5981 | [`corruption`] |
-//! | S11 one pod identity one process, one writer a disk, placement by the rules | Kubernetes issues 59848, 91299, 120328; its documentation of scheduling | [`identity`], [`placed`] |
-//! | S12 rows tell the truth within the reconcile interval | Fluid issues 2389, 1322; Kubernetes issue 141473 | [`rows`] |
-//! | S13 secrets stay where they belong | Fluid's `encryptOptions` | [`secrets`] |
-//! | S14 programs of the load leave what they must | FoundationDB's Cycle workload | [`programs`] |
-//! | S15 what an under-store has is seen through the cache | Alluxio loads metadata once | [`stored`] |
+//! | S11 one process per pod, one writer per disk, placement by the rules | Kubernetes issues 59848, 91299, 120328; its documentation of scheduling | [`identity`], [`placed`] |
+//! | S12 status fields are accurate within the reconcile interval | Fluid issues 2389, 1322; Kubernetes issue 141473 | [`rows`] |
+//! | S13 secrets are not exposed | Fluid's `encryptOptions` | [`secrets`] |
+//! | S14 workload invariants hold | FoundationDB's Cycle workload | [`programs`] |
+//! | S15 under-store files are visible through the cache | Alluxio loads metadata once | [`stored`] |
 //! | S16 API objects keep their invariants | the Kubernetes API reference | `api_objects` |
 //! | L1 a leader within the bound, L2 operations end, L4 no exit without a cause, L5 no deadlock | Alluxio issue 16725, PR 16042 | [`liveness`] |
 //! | L3 everything converges, L6 resources return to their baseline | Fluid issues 3283, 3399; Kubernetes issues 45191, 81097 | [`converge`] |
-//! | M1 the same seed, the same trace; M2 every fault acts; M3 what a step expects comes | FoundationDB's and TigerBeetle's simulators | [`meta`] |
+//! | M1 the same seed, the same trace; M2 every fault has an effect; M3 `expect` steps are met | FoundationDB's and TigerBeetle's simulators | [`meta`] |
 
 #[doc(hidden)]
 pub mod agreement;

@@ -36,7 +36,7 @@ pub fn check(record: &RunRecord) -> Finding {
             path: path.clone(),
             seen: seen.to_string(),
             removed_by: Box::new(removed_by.clone()),
-            evidence: "the final scan shows it, and nothing made it again".into(),
+            evidence: "the final scan shows it, and no operation recreated it".into(),
         }));
     }
     let mut places: BTreeMap<InodeId, &str> = BTreeMap::new();
@@ -68,7 +68,7 @@ fn carried_out_once(record: &RunRecord, finding: &mut Finding) {
         let again = first.and_then(|first| times.range(first + 1..).next().map(|(again, _)| (first, *again)));
         finding.check(again.map(|(first, again)| Violation::AppliedTwice {
             operation: Box::new(sent[&op].clone()),
-            evidence: format!("it took effect at index {first} of the journal, and was carried out again at {again}"),
+            evidence: format!("it took effect at index {first} of the journal, and was applied again at {again}"),
         }));
     }
 }

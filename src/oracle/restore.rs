@@ -95,7 +95,10 @@ fn epochs(journals: &[JournalSeen], run: Run<'_>, finding: &mut Tally) {
         let back = now.term < held.term || now.last < held.kept;
         match &now.noticed {
             Some(said) if back => {
-                finding.notes.push(format!("{} on {} went back, and it was said: {said}", now.member, now.home));
+                finding.notes.push(format!(
+                    "{} on {} was rolled back, and the rollback was detected: {said}",
+                    now.member, now.home
+                ));
                 *held = Held { term: now.term, kept: now.kept };
                 continue;
             }

@@ -45,7 +45,7 @@ fn object(rows: &[&RowSeen], ledger: &FaultLedger, finding: &mut Tally) {
     let mut blind: Option<&str> = None;
     for (i, row) in rows.iter().enumerate() {
         if let Some(why) = row.blind.as_deref().filter(|why| blind != Some(*why)) {
-            finding.notes.push(format!("{} cannot be kept true from {:.3} s on: {why}", row.object, row.at));
+            finding.notes.push(format!("the status of {} may be stale from {:.3} s: {why}", row.object, row.at));
         }
         blind = row.blind.as_deref();
         let impossible = impossible(row);

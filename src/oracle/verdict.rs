@@ -1,37 +1,37 @@
-//! How a run ended, in one word, with a stable exit code.
+//! The verdict of a run, and its stable exit code.
 //!
 //! | code | verdict |
 //! |---|---|
 //! | 0 | pass |
 //! | 10 | safety violation |
-//! | 11 | liveness violation: something did not happen in time, such as what a step expects, or the recovery after the heal |
-//! | 12 | expected unavailability: beyond the fault budget, and nothing lost |
-//! | 13 | vacuous: a fault without effect, a story that could not go on, or nothing to judge |
+//! | 11 | liveness violation: a deadline was missed, such as that of an `expect` step or of recovery |
+//! | 12 | expected unavailability: the faults exceeded the cluster's fault tolerance, and no data loss was found |
+//! | 13 | vacuous: a fault without effect, a scenario that could not continue, or nothing to check |
 //! | 14 | nondeterministic: two runs of one seed differ |
 //! | 15 | crash: a process or the harness panicked |
-//! | 16 | over budget: the run or an oracle's search was cut short, so nobody knows |
-//! | 17 | skipped: the engine cannot do a fault of the scenario, and nothing else went wrong |
+//! | 16 | over budget: the run or an oracle's search hit a timeout or a resource limit |
+//! | 17 | skipped: the engine does not support one of the faults, and nothing else failed |
 //! | 20 | data loss: the faults destroyed every copy that the configuration keeps |
 //!
-//! Code 1 stays with the operating system's ways to die, 2 with bad input.
+//! Code 1 is left to the operating system's failures; code 2 means bad input.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The one word. Where several apply the first of safety, crash, nondeterministic, over budget, liveness, vacuous, data loss wins:
-/// a broken promise stays broken whatever else happened, and a run cut short says nothing about liveness. A run that is
-/// vacuous for want of a skipped fault is skipped.
+/// The verdict of a run. If several apply, the first of safety, crash, nondeterministic, over budget, liveness, vacuous
+/// and data loss wins: a safety violation stands whatever else happened, and a truncated run says nothing about
+/// liveness. A run that is vacuous because the engine skipped a fault counts as skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Every promise was kept.
+    /// Every invariant held.
     Pass,
-    /// Something happened that must never happen.
+    /// A safety invariant was violated.
     Safety,
     /// Something did not happen in time.
     Liveness,
-    /// Unavailable as it should be, and nothing lost.
+    /// The faults exceeded the cluster's fault tolerance, and no data loss was found.
     ExpectedUnavailability,
     /// The run proves nothing.
     Vacuous,
@@ -39,9 +39,9 @@ pub enum Verdict {
     Nondeterministic,
     /// A panic.
     Crash,
-    /// Cut short.
+    /// The run hit a timeout or a resource limit.
     OverBudget,
-    /// Kept every promise without a fault that the engine cannot do.
+    /// No invariant was violated, but the engine skipped a fault that it does not support.
     Skipped,
     /// The faults destroyed every copy of some acknowledged data.
     DataLoss,

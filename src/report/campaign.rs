@@ -54,22 +54,24 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
         let _ = writeln!(out, "\n{}", paint.bad(&crate::base::visible_line(why)));
     }
     for kind in campaign.inert() {
-        let _ = writeln!(out, "\n{}", paint.bad(&format!("`{kind}` never acted: nobody knows what it would do")));
+        let _ =
+            writeln!(out, "\n{}", paint.bad(&format!("`{kind}` never had an effect, so this hunt did not test it")));
     }
     let (planted, caught) = campaign.canaries;
     if campaign.blind() {
         let text = format!("none of {planted} planted bugs was caught: this hunt proves nothing");
         let _ = writeln!(out, "\n{}", paint.bad(&text));
     } else if planted > 0 {
-        let _ =
-            writeln!(out, "\n{caught} of {planted} bugs that were planted to see whether the hunt bites were caught");
+        let _ = writeln!(out, "\nself-test: a planted bug was detected in {caught} of {planted} runs (one is enough)");
     }
     let (runs, failed, kinds) = (campaign.runs, campaign.failed(), campaign.failures.len());
     let word = match failed {
         0 if !shortfalls.is_empty() => paint.bad("vacuous"),
         0 if totals.refused_losses > 0 => paint.bad("failed on data loss"),
         0 => paint.good("no failure"),
-        _ => paint.bad(&format!("{failed} failed, in {kinds} way{}", if kinds == 1 { "" } else { "s" })),
+        _ => {
+            paint.bad(&format!("{failed} failed, with {kinds} failure signature{}", if kinds == 1 { "" } else { "s" }))
+        }
     };
     let lost = campaign
         .verdicts

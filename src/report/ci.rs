@@ -59,13 +59,13 @@ impl Case {
     pub fn all_of(campaign: &Campaign, folder: &str, program: &str) -> Vec<Self> {
         let case = |name: String, failure| Self { group: "hunt".into(), name, failure };
         let failed = campaign.failures.iter().map(|(name, (count, scenario, seed))| {
-            let text = format!("{count} storms ended so, the first of them {scenario} with seed {seed}");
+            let text = format!("{count} storms failed with this signature, first {scenario} with seed {seed}");
             let again = format!("{program} run {folder}/{name}/{name}.yaml");
             case(name.clone(), Some(Failure { kind: name.clone(), text, again }))
         });
         let well = campaign.runs - campaign.failed();
         let blind = format!("none of {} planted bugs was caught", campaign.canaries.0);
-        let inert = campaign.inert().into_iter().map(|kind| format!("`{kind}` never acted"));
+        let inert = campaign.inert().into_iter().map(|kind| format!("`{kind}` never had an effect"));
         let doubts: Vec<String> = campaign.blind().then_some(blind).into_iter().chain(inert).collect();
         let hollow = (!doubts.is_empty()).then(|| Failure {
             kind: "proves nothing".into(),

@@ -105,7 +105,7 @@ fn plot(times: &[Distribution]) -> String {
         let quantile = |percent| distribution.quantile(percent).map_or("-".into(), seconds);
         let _ = writeln!(
             out,
-            "  {:<8}|{bar}| {} failovers, half within {}, 90 % within {}",
+            "  {:<8}|{bar}| {} failovers, median {}, p90 {}",
             distribution.engine,
             distribution.failovers_ms.len(),
             quantile(50),
@@ -134,7 +134,7 @@ mod tests {
     fn agreement_and_disagreement_are_told_with_the_oracle_and_the_commands() {
         let good = text([Verdict::Pass, Verdict::Pass], &[]);
         assert!(good.ends_with("story: engines agree on 1 of 1 seeds compared\n"), "{good}");
-        assert!(good.contains("13.50") && good.contains("1 failovers, half within 13.5 s"), "{good}");
+        assert!(good.contains("13.50") && good.contains("1 failovers, median 13.5 s"), "{good}");
         let bad = text([Verdict::Pass, Verdict::Safety], &["S2"]);
         assert!(bad.contains("seed 3: S2 is broken on turmoil only"), "{bad}");
         assert!(bad.ends_with("story: engines disagree on 1 of 1 seeds\n"), "{bad}");

@@ -48,7 +48,7 @@ fn inside(path: &str) -> String {
 }
 
 fn readme(name: &str, outcome: &Outcome, program: &str) -> String {
-    let mut out = format!("```sh\n{program} run {name}.yaml\n```\n\nshows it again, in this folder. ");
+    let mut out = format!("```sh\n{program} run {name}.yaml\n```\n\nreproduces the failure when run in this folder. ");
     let _ = write!(
         out,
         "It came from `{}`, seed {}, and ended as: {}.\n\n",
@@ -61,7 +61,7 @@ fn readme(name: &str, outcome: &Outcome, program: &str) -> String {
     let _ = writeln!(
         out,
         "\n`index.html` shows the run in a browser, unless it did not end. `report.txt` is the whole report, `outcome.json` the same as data, and \
-         `seen.jsonl` lists all runs that failed so. stormglass {}",
+         `seen.jsonl` lists all runs with this failure signature. stormglass {}",
         env!("CARGO_PKG_VERSION")
     );
     out

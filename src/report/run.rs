@@ -169,7 +169,7 @@ pub fn failover_line(failover: &Failover) -> String {
     let mut line = format!("{} hit {} at {}", failover.fault, failover.old_leader, seconds(failover.killed_at));
     let _ = match (&failover.new_leader, failover.new_leader_at) {
         (Some(leader), Some(at)) => write!(line, "; {leader} leads after {}", after(at)),
-        _ => write!(line, "; nobody leads"),
+        _ => write!(line, "; no leader was elected"),
     };
     if let Some(at) = failover.serving_at {
         let _ = write!(line, ", acknowledges a change after {}", after(at));

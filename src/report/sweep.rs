@@ -56,7 +56,7 @@ fn failover_times(out: &mut String, outcomes: &[Outcome]) {
     if let (Some(least), Some(most), Some(middle)) = (times.first(), times.last(), times.get(times.len() / 2)) {
         let _ = writeln!(
             out,
-            "\n{} failovers: new leader after {:.1} s at least, {:.1} s in the middle, {:.1} s at most",
+            "\n{} failovers: new leader after {:.1} s (min), {:.1} s (median), {:.1} s (max)",
             times.len(),
             least.as_secs_f64(),
             middle.as_secs_f64(),

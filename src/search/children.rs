@@ -80,7 +80,7 @@ fn outcome(trial: &Trial<'_>, ended: &Ended, limit: Duration) -> Outcome {
         Ok(status) => status,
         Err(why) => {
             let took = match why {
-                Killed::Time => format!("longer than {} s of real time", limit.as_secs()),
+                Killed::Time => format!("longer than {} s of wall-clock time", limit.as_secs()),
                 Killed::Memory => format!("more than {} of memory", ByteSize(MEMORY_LIMIT)),
             };
             return died(trial, Verdict::OverBudget, format!("the run took {took} and was killed"));

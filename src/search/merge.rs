@@ -30,7 +30,7 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
     let (mut records, mut took) = (Vec::<Logged>::new(), Duration::ZERO);
     let (mut results, mut shards) = (Results::default(), BTreeSet::new());
     for hunt in &hunts {
-        let part = logged(hunt).ok_or_else(|| format!("{}: there is no hunt in it", hunt.join(LOG).display()))?;
+        let part = logged(hunt).ok_or_else(|| format!("{}: not a hunt log", hunt.join(LOG).display()))?;
         if part.missing > 0 {
             let (hunt, missing) = (hunt.display(), part.missing);
             results
@@ -100,5 +100,5 @@ fn parts(folder: &Path) -> Result<Vec<PathBuf>, String> {
     }
     let mut parts = files::folders(folder).map_err(|error| error.to_string())?;
     parts.retain(|part| has_log(part));
-    if parts.is_empty() { Err(format!("there is no {LOG}, so it is no folder of a hunt")) } else { Ok(parts) }
+    if parts.is_empty() { Err(format!("there is no {LOG}, so this is not a hunt's output folder")) } else { Ok(parts) }
 }

@@ -49,16 +49,16 @@ use crate::world::lab::Lab;
 /// How to run a scenario.
 #[derive(Default)]
 pub struct Options {
-    /// From which everything random follows.
+    /// Random seed.
     pub seed: Seed,
-    /// What the world runs on.
+    /// Simulation engine.
     pub engine: EngineKind,
-    /// Where the whole trace goes, one event per line.
+    /// Destination of the full trace, one event per line.
     pub trace: Option<Box<dyn Write>>,
 }
 
-/// Runs a scenario once in this process. Another run may follow, but statics of libraries are warm by then: repeatable
-/// runs are the first of their process.
+/// Runs a scenario once in this process. Only the first run of a process is guaranteed to be reproducible, because
+/// libraries keep state in statics.
 pub fn run(scenario: &Scenario, options: Options, progress: &mut dyn Progress) -> Outcome {
     go(scenario, options, progress, None)
 }
@@ -78,7 +78,7 @@ fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, prompt
     let plan = match storm::plan(scenario, options.seed) {
         Ok(plan) => plan,
         Err(why) => {
-            let why = format!("the storm's plan is no scenario: {why}");
+            let why = format!("the storm's plan is not a valid scenario: {why}");
             return unrun(scenario, options.seed, options.engine, why);
         }
     };

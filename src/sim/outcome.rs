@@ -1,7 +1,7 @@
-//! What one run left behind, as data: everything that reports, snapshots and sweeps are made of.
+//! The result of one run, from which reports, snapshots and sweeps are built.
 //!
-//! It survives a trip through JSON, which is how a child process hands it to its parent. Nothing in it depends on the
-//! machine that ran it: same scenario and same seed, same outcome, byte for byte.
+//! A child process passes it to its parent as JSON. It does not depend on the machine: the same scenario and seed give
+//! the same outcome, byte for byte.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,47 +24,47 @@ pub struct Outcome {
     pub path: String,
     /// Seed.
     pub seed: Seed,
-    /// What the world ran on.
+    /// Simulation engine.
     #[serde(default)]
     pub engine: EngineKind,
-    /// The bug that the command planted.
+    /// The planted bug that the command line enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plant: Option<String>,
-    /// How it ended.
+    /// The actual verdict.
     pub verdict: Verdict,
-    /// How the scenario says it must end.
+    /// The verdict that the scenario declares.
     pub expected: ExpectedVerdict,
-    /// What was found, the gravest first; of several with one cause, the first.
+    /// Violations, most severe first, deduplicated by cause.
     pub violations: Vec<Violation>,
-    /// How often each of them was found; once where nothing stands.
+    /// Occurrences of each violation; a missing entry means one.
     #[serde(default)]
     pub violation_counts: Vec<u64>,
-    /// When each of them first showed. Empty if the run did not end.
+    /// Time of each violation's first occurrence. Empty if the run did not finish.
     #[serde(default)]
     pub violation_times: Vec<SimTime>,
     /// What each oracle checked.
     pub oracles: Vec<OracleReport>,
-    /// What they skipped and why, and what was lost by design.
+    /// Skipped checks with their reasons, and data lost by design.
     #[serde(default)]
     pub coverage: Coverage,
-    /// What a reader should know besides.
+    /// Additional remarks for the report.
     pub notes: Vec<String>,
     /// Phases that were reached, in order.
     pub phases: Vec<PhaseTime>,
     /// Changes of leader that faults caused.
     pub failovers: Vec<Failover>,
-    /// Screens of `run` steps, in order.
+    /// Output of the `run` steps, in order.
     pub screens: Vec<Screen>,
-    /// What became of each fault.
+    /// The effect of each fault.
     pub faults: Vec<FaultEffect>,
     /// Named counts, such as `operations.acked` or `blocks.read`.
     pub counters: BTreeMap<String, u64>,
-    /// Points that the code has passed, and how often: see [`crate::base::points`].
+    /// Hit counts of coverage markers: see [`crate::base::points`].
     #[serde(default)]
     pub reached: BTreeMap<String, u64>,
     /// The cluster at the end.
     pub tables: Vec<Table>,
-    /// Ambient chance and clocks that some library asked for.
+    /// Intercepted calls to the system's RNG and clocks.
     pub escapes: Escapes,
     /// Events of the trace.
     pub events: u64,
@@ -83,15 +83,15 @@ pub struct Outcome {
 pub enum Phase {
     /// The cluster forms.
     Boot,
-    /// The story: load and faults.
+    /// The workload runs and faults are injected.
     Safety,
     /// All faults are removed, stopped hosts are started.
     Heal,
-    /// The cluster comes back together.
+    /// The cluster recovers.
     Converge,
-    /// It serves again.
+    /// The cluster serves requests again.
     Serve,
-    /// The load ends, and everything is looked at once more.
+    /// The workload stops and the final checks run.
     Settle,
 }
 
@@ -111,11 +111,11 @@ impl fmt::Display for Phase {
 /// When a phase began and ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhaseTime {
-    /// Which.
+    /// The phase.
     pub phase: Phase,
-    /// Its begin.
+    /// Start time.
     pub from: SimTime,
-    /// Its end.
+    /// End time.
     pub until: SimTime,
 }
 
@@ -124,11 +124,11 @@ pub struct PhaseTime {
 pub struct Failover {
     /// The fault that took the leader away, in the scenario's words.
     pub fault: String,
-    /// Who led.
+    /// The previous leader.
     pub old_leader: String,
     /// When the fault hit.
     pub killed_at: SimTime,
-    /// Who leads; none if nobody does to the end of the run.
+    /// The new leader; `None` if none was elected before the run ended.
     pub new_leader: Option<String>,
     /// When the new leader was elected.
     pub new_leader_at: Option<SimTime>,
@@ -136,16 +136,16 @@ pub struct Failover {
     pub serving_at: Option<SimTime>,
 }
 
-/// The screen of one command.
+/// The output of one command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Screen {
     /// Name of the step, or the command.
     pub name: String,
-    /// What was typed.
+    /// The command line.
     pub command: String,
-    /// Host on which it was typed.
+    /// Host on which it ran.
     pub host: String,
-    /// When it was typed.
+    /// Start time.
     pub at: SimTime,
     /// How long it took.
     pub took: std::time::Duration,
@@ -166,7 +166,7 @@ pub struct Table {
     pub rows: Vec<Vec<String>>,
 }
 
-/// Ambient chance and clocks that some library asked for and that the world answered.
+/// Calls to the system's RNG and clocks that the simulator intercepted.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Escapes {
     /// Calls of `getrandom`.
@@ -207,7 +207,7 @@ impl Outcome {
         }
     }
 
-    /// What was found, and how often.
+    /// Each violation with its number of occurrences.
     pub fn found(&self) -> impl Iterator<Item = (&Violation, u64)> {
         self.violations.iter().zip(self.violation_counts.iter().copied().chain(std::iter::repeat(1)))
     }
@@ -228,7 +228,7 @@ impl Outcome {
         }
     }
 
-    /// The command that shows this run again; `program` is how this program was called.
+    /// The command that reproduces this run; `program` is the name this binary was invoked by.
     pub fn reproduce(&self, program: &str) -> String {
         let engine = match self.engine {
             EngineKind::Glass => String::new(),

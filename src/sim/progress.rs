@@ -1,6 +1,6 @@
-//! What a run tells while it goes on.
+//! Progress callbacks of a run.
 //!
-//! Rule: a listener only listens. Nothing that it does reaches the world, so a watched run is the same run.
+//! A listener cannot affect the simulation, so observing a run does not change it.
 
 use super::outcome::{Failover, Phase, Screen};
 use super::scenario::Step;
@@ -18,7 +18,7 @@ pub trait Progress {
         let _ = (at, index, count, step);
     }
 
-    /// A fault, or a remedy, comes to `hosts`, or a fault ends there by itself.
+    /// A fault is injected or healed on `hosts`, or expires there.
     fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
         let _ = (at, fault, hosts, news);
     }
@@ -33,13 +33,13 @@ pub trait Progress {
         let _ = (at, failover);
     }
 
-    /// A command has printed its screen.
+    /// A command has finished and printed its output.
     fn on_screen(&mut self, screen: &Screen) {
         let _ = screen;
     }
 
-    /// Once per simulated second on Kubernetes: `show` gives what `kubectl get` shows, without ages. It costs something, and who does not
-    /// need it does not ask.
+    /// Called once per simulated second on Kubernetes. `show` returns the output of `kubectl get` without ages; it is
+    /// expensive, so call it only if needed.
     fn on_objects(&mut self, at: SimTime, show: &dyn Fn() -> String) {
         let _ = (at, show);
     }
@@ -55,14 +55,14 @@ pub trait Progress {
     }
 }
 
-/// What is new about a fault.
+/// A change in a fault's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FaultNews {
-    /// It hits.
+    /// The fault was injected.
     Begins,
-    /// Its time is over.
+    /// The fault expired.
     Ends,
-    /// It is a remedy: faults on these hosts end.
+    /// A healing step ended the faults on these hosts.
     Remedies,
 }
 
@@ -81,20 +81,20 @@ pub struct HostState {
     pub name: String,
     /// What it is right now: `leader`, `follower`, `candidate`, `worker`, `fuse`, `under-store`.
     pub role: &'static str,
-    /// How its process is.
+    /// State of its process.
     pub process: ProcessState,
     /// Raft term, for masters.
     pub term: Option<u64>,
 }
 
-/// How a host's process is.
+/// The state of a host's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessState {
     /// It runs.
     Up,
     /// It runs and cannot reach all of its peers.
     CutOff,
-    /// It stands still.
+    /// It is paused.
     Frozen,
     /// It does not run.
     Down,
@@ -107,11 +107,11 @@ pub struct Load {
     pub acked: u64,
     /// Operations whose outcome is unknown or not there yet.
     pub open: u64,
-    /// Events of the world.
+    /// Simulation events.
     pub events: u64,
 }
 
-/// Listens to nothing.
+/// A listener that ignores all progress.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Silent;
 

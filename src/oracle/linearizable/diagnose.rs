@@ -68,7 +68,7 @@ fn applied_twice(model: &mut Model, evidence: &Evidence<'_>) -> Option<Violation
         return None;
     }
     let mut evidence =
-        format!("it should have succeeded, and {refusal:?} is what it would meet after itself; it was sent ");
+        format!("it should have succeeded, and {refusal:?} is the error of a second execution; it was sent ");
     evidence +=
         &if p.op.attempts == 0 { "an unknown number of times".into() } else { format!("{} times", p.op.attempts) };
     model

@@ -121,7 +121,7 @@ impl Model {
                 let names: Vec<String> = no.iter().map(|r| format!("{r:?}")).collect();
                 format!("`{call}` should have been refused with {}", names.join(" or "))
             }
-            Wrong::Kind => "the answer is of another kind than the call".into(),
+            Wrong::Kind => "the response type does not match the call".into(),
             Wrong::Unsorted => "the entries are not sorted by name, or one is there twice".into(),
             Wrong::Lacks { name } => format!("`{name}` should be in the listing"),
             Wrong::Shows { name } => format!("`{name}` should not be in the listing"),

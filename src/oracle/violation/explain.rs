@@ -11,19 +11,19 @@ impl Violation {
                 write!(f, "{write} was acknowledged, but its effect on {path} is gone: {evidence}")
             }
             Self::LostAckedBytes { write, path, error } => {
-                write!(f, "{write} was acknowledged, but the bytes of {path} cannot be read any more: {error}")
+                write!(f, "{write} was acknowledged, but the bytes of {path} can no longer be read: {error}")
             }
             Self::CompleteWithoutBytes { write, path, error } => {
-                write!(f, "{write} made a whole file of {path}, whose bytes cannot be read: {error}")
+                write!(f, "{write} completed {path}, but its bytes cannot be read: {error}")
             }
             Self::NotLinearizable { operation, expected, around } => {
-                write!(f, "{operation} cannot be right: {expected}")?;
+                write!(f, "{operation} is not linearizable: {expected}")?;
                 around.iter().try_for_each(|line| write!(f, "\n    {line}"))
             }
             Self::OrderReversed { earlier, later } => {
                 write!(
                     f,
-                    "{earlier} had returned before {later} was invoked, but the journal has them the other way round"
+                    "{earlier} had returned before {later} was invoked, but the journal has them in reverse order"
                 )
             }
             Self::StaleRead { read, missed, late } => {
@@ -58,7 +58,10 @@ impl Violation {
                 write!(f, "the logs of {first} and {second} disagree at index {index}: {detail}")
             }
             Self::StateDiverged { applied, first, second, first_hash, second_hash } => {
-                write!(f, "at applied index {applied} {first} holds state {first_hash}, {second} holds {second_hash}")
+                write!(
+                    f,
+                    "state diverged at applied index {applied}: {first_hash} on {first}, then {second_hash} on {second}"
+                )
             }
             Self::CommittedLost { committed, seen_by, now, at } => write!(
                 f,
@@ -71,7 +74,7 @@ impl Violation {
                 f.write_str(if *zeros { "; all zero from there on" } else { "" })
             }
             Self::WrongVersion { read, got, legal } => {
-                write!(f, "{read} gave version {} of {}; legal were:", got.version, got.key)?;
+                write!(f, "{read} returned version {} of {}; allowed:", got.version, got.key)?;
                 legal.iter().try_for_each(|c| write!(f, " version {} of {}", c.version, c.key))?;
                 f.write_str(if legal.is_empty() { " none" } else { "" })
             }
@@ -80,11 +83,11 @@ impl Violation {
                 "{worker} dropped block {} of {path}, which no other worker and no under-store has (seen at {at:.3} s)",
                 block.sequence()
             ),
-            Self::ProgramBroken { program, seen } => write!(f, "what `{program}` does cannot come to this: {seen}"),
+            Self::ProgramBroken { program, seen } => write!(f, "workload `{program}` violated its invariant: {seen}"),
             Self::StoredFileUnseen { path } => write!(f, "an under-store has {path}, and the cache does not show it"),
             Self::CorruptionServed { worker, block, times, at } => write!(
                 f,
-                "{worker} answered {times} reads from block {} of inode {} while its bytes were bad (seen at {at:.3} s)",
+                "{worker} answered {times} reads from block {} of inode {} while it was corrupt (seen at {at:.3} s)",
                 block.sequence(),
                 block.file().0
             ),
@@ -97,40 +100,40 @@ impl Violation {
         match self {
             Self::EpochWentBack { home, member, was, now, at } => write!(
                 f,
-                "{home} held term {} and entries to {}, at {at:.3} s it holds term {} and entries to {}, and {member} works \
-                 with it as if nothing had happened",
+                "{home} held term {} and entries to {}, at {at:.3} s it holds term {} and entries to {}, and {member} uses \
+                 it without detecting the rollback",
                 was.0, was.1, now.0, now.1
             ),
             Self::RestoredOutsideLog { home, member, index, detail, at } => {
                 write!(
                     f,
-                    "what {member} has on {home} at {at:.3} s is no prefix of the log, at index {index}: {detail}"
+                    "the journal of {member} on {home} at {at:.3} s is not a prefix of the log, at index {index}: {detail}"
                 )
             }
             Self::SplitCluster { group, first, second, at } => {
-                write!(f, "the masters of {group} are two clusters at {at:.3} s: {first} and {second}")
+                write!(f, "the masters of {group} split into two clusters at {at:.3} s: {first} and {second}")
             }
             Self::TwoProcessesOnePod { pod, container, first, second, at } => {
                 write!(f, "container {container} of {pod} runs twice at {at:.3} s: {first}; and {second}")
             }
             Self::TwoWritersOneDisk { disk, first, second, at } => {
-                write!(f, "disk {disk} is for one node, and {first} and {second} both write to it at {at:.3} s")
+                write!(f, "disk {disk} allows one writer, but {first} and {second} both write to it at {at:.3} s")
             }
             Self::DiskTakenFromWriter { disk, node, at } => {
                 write!(f, "disk {disk} was detached from {node} at {at:.3} s while it was mounted there")
             }
             Self::PlacedAgainstRules { pod, node, rule, at } => {
-                write!(f, "{pod} was put on {node} at {at:.3} s, but {rule}")
+                write!(f, "{pod} was scheduled on {node} at {at:.3} s, but {rule}")
             }
             Self::RowUntrue { object, column, shown, truth, since, at } => write!(
                 f,
-                "{object} shows {column} `{shown}` at {at:.3} s and has since {since:.3} s, but it is `{truth}`"
+                "{object} shows {column} `{shown}` from {since:.3} s to {at:.3} s, but the actual value is `{truth}`"
             ),
             Self::RowImpossible { object, column, shown, why, at } => {
-                write!(f, "{object} shows {column} `{shown}` at {at:.3} s, which cannot be: {why}")
+                write!(f, "{object} shows {column} `{shown}` at {at:.3} s, which is impossible: {why}")
             }
             Self::SecretExposed { secret, place, form, around } => {
-                write!(f, "the value of {secret} stands in {place} ({form}): `{around}`")
+                write!(f, "the value of {secret} is exposed in {place} ({form}): `{around}`")
             }
             _ => Ok(()),
         }
@@ -139,29 +142,32 @@ impl Violation {
     pub(super) fn explain_rest(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoLeader { since, waited, bound } => {
-                write!(f, "all was well from {since:.3} s on, yet nobody led for {waited:?} (bound {bound:?})")
+                write!(
+                    f,
+                    "no leader for {waited:?}, although the cluster was healthy from {since:.3} s (bound {bound:?})"
+                )
             }
             Self::OperationStuck { operation, waited, bound } => {
-                write!(f, "{operation}, waited {waited:?} with the system well (bound {bound:?})")
+                write!(f, "{operation}, still pending after {waited:?} in a healthy cluster (bound {bound:?})")
             }
             Self::UndocumentedFailure { operation, error } => {
-                write!(f, "{operation}: `{error}` is no documented error")
+                write!(f, "{operation}: `{error}` is not a documented error")
             }
             Self::NotConverged { what, wanted, seen, waited, bound } => {
                 write!(
                     f,
-                    "{what} is `{seen}` and should be `{wanted}`, {waited:?} after all was well (bound {bound:?})"
+                    "{what} is `{seen}` and should be `{wanted}`, {waited:?} after the faults ended (bound {bound:?})"
                 )
             }
             Self::ResourceLeaked { what, baseline, end } => {
-                write!(f, "{what}: {baseline} before, {end} after everything was taken down")
+                write!(f, "{what}: {baseline} before, {end} after teardown")
             }
             Self::ResourceUnbounded { what, peak, most } => {
-                write!(f, "{what}: {peak} at once, {most} are ever needed")
+                write!(f, "{what}: peak of {peak}, expected at most {most}")
             }
             Self::NotRecovered { wanted, seen, since, at } => write!(
                 f,
-                "{:.3} s after the heal of {since:.3} s it is not so that {wanted}: {seen}",
+                "recovery check `{wanted}` failed {:.3} s after the heal at {since:.3} s: {seen}",
                 (*at - *since).as_secs_f64()
             ),
             Self::ExpectNotMet { step, wanted, seen, since, at } => {
@@ -176,15 +182,15 @@ impl Violation {
                 difference.iter().try_for_each(|text| write!(f, "; {text}"))
             }
             Self::FaultWithoutEffect { fault, counted, at } => {
-                write!(f, "`{fault}`, injected at {at:.3} s, did nothing ({counted}: 0)")
+                write!(f, "`{fault}`, injected at {at:.3} s, had no effect ({counted}: 0)")
             }
-            Self::GoalNotReached { goal } => write!(f, "the story could not go on: {goal}"),
+            Self::GoalNotReached { goal } => write!(f, "the scenario could not continue: {goal}"),
             Self::NothingChecked { what } => f.write_str(what),
             Self::Crashed { message } => f.write_str(message),
             Self::Undecided { steps, unknown, operation } => write!(
                 f,
-                "after {steps} steps no placing of {unknown} unknown outcomes was found that explains {operation}, nor was \
-                 it shown that there is none; raise the bound or shorten the run"
+                "linearizability of {operation} is undecided after {steps} search steps with {unknown} unknown \
+                 outcomes; raise the bound or shorten the run"
             ),
             Self::BudgetExhausted { what } => f.write_str(what),
             _ => Ok(()),

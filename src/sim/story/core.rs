@@ -1,4 +1,4 @@
-//! Whether a majority of masters could work and talk: the fault budget, watched.
+//! Whether a majority of masters were working and connected: the fault budget, watched.
 //!
 //! Within it a correct cluster must serve; beyond it the right behaviour is to refuse and to lose nothing. A master whose
 //! disk takes nothing can talk and vote as far as it has written before, and no further: without a majority of sound disks
@@ -214,8 +214,8 @@ impl CoreWatch {
         }
         let apart = able * 2 <= masters;
         let hampered = !apart && sound * 2 <= masters;
-        let why = || format!("{sound} of {masters} masters could be found, write and talk to each other");
-        let apart = apart.then(|| format!("{able} of {masters} masters could work and talk"));
+        let why = || format!("{sound} of {masters} masters were resolvable, writable and connected");
+        let apart = apart.then(|| format!("{able} of {masters} masters were working and connected"));
         self.hold(apart, hampered.then(why), now)
     }
 

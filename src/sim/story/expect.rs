@@ -157,9 +157,9 @@ impl Story<'_> {
         let name = |member: usize| &self.cluster.members[member].plan.name;
         match (self.watch.leader(), self.watch.last_term()) {
             (Some(leader), Some((_, term))) if self.led() => format!("{} leads in term {term}", name(leader)),
-            (Some(leader), _) => format!("{} takes itself for the leader, and no majority hears it", name(leader)),
-            (None, Some((last, term))) => format!("nobody leads; {} did last, in term {term}", name(last)),
-            (None, None) => "nobody has ever led".into(),
+            (Some(leader), _) => format!("{} claims leadership without a majority", name(leader)),
+            (None, Some((last, term))) => format!("there is no leader; the last was {}, in term {term}", name(last)),
+            (None, None) => "no leader was ever elected".into(),
         }
     }
 
@@ -167,14 +167,14 @@ impl Story<'_> {
     fn last_asked(&self) -> String {
         let last =
             self.workload.recorder().look(|all| all.iter().rfind(|op| op.client == PROBE).map(ToString::to_string));
-        last.unwrap_or_else(|| "no host was well enough to ask from".into())
+        last.unwrap_or_else(|| "no healthy host could send the request".into())
     }
 
     /// The texts that are missing or should be, and the lines of the screen that matter.
     fn screen_instead(&self, expect: &Expect) -> (String, String) {
         let Some(output) = &expect.output else { return Default::default() };
         let Some(screen) = self.outcome.screens.last() else {
-            return ("a screen".into(), "no command was typed before".into());
+            return ("command output".into(), "no command was run before".into());
         };
         let missing: Vec<_> = output.contains.iter().filter(|text| !screen.text.contains(text.as_str())).collect();
         let unwanted: Vec<_> = output.lacks.iter().filter(|text| screen.text.contains(text.as_str())).collect();
@@ -187,7 +187,7 @@ impl Story<'_> {
         if lines.len() > SHOWN {
             seen += &format!("\n    and {} lines more", lines.len() - SHOWN);
         }
-        (format!("{} on the screen", wanted.join(" and ")), seen)
+        (format!("{} in the output", wanted.join(" and ")), seen)
     }
 }
 
@@ -244,7 +244,7 @@ mod tests {
             ("[{expect: {live_workers: 2}}]", &["wanted 2 live workers, but the leader counts 3"]),
             (
                 &format!("[{screen}]"),
-                &["step 2", "wanted `café` and no `leader` on the screen", "\n    current leader master: "],
+                &["step 2", "wanted `café` and no `leader` in the output", "\n    current leader master: "],
             ),
         ] {
             let outcome = outcome("{clients: 1}", steps);
@@ -262,6 +262,10 @@ mod tests {
         let outcome =
             outcome("{clients: 1}", "[{power_loss: [follower, leader]}, {expect: {leader: changed, within: 30s}}]");
         assert_eq!((outcome.verdict, &outcome.violations[..]), (Verdict::ExpectedUnavailability, &[][..]));
-        assert!(outcome.notes.iter().any(|note| note.contains("was not met, and need not be")), "{:?}", outcome.notes);
+        assert!(
+            outcome.notes.iter().any(|note| note.contains("was not met, which the faults excuse")),
+            "{:?}",
+            outcome.notes
+        );
     }
 }

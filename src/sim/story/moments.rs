@@ -94,7 +94,7 @@ impl Story<'_> {
     pub(super) fn end_moments(&mut self) {
         self.give_up_moments(SimTime::NEVER);
         if self.moments.missed > 0 {
-            self.outcome.notes.push(format!("{} moments that were looked out for did not come", self.moments.missed));
+            self.outcome.notes.push(format!("{} `moment` triggers never fired", self.moments.missed));
         }
     }
 

@@ -112,7 +112,7 @@ impl Story<'_> {
 fn why(end: &End) -> String {
     match end {
         End::OverBudget(what) => format!("over budget: {what}"),
-        End::Deadlock(tasks) => format!("nothing will ever happen again: {}", tasks.join("; ")),
+        End::Deadlock(tasks) => format!("deadlock, no event is scheduled: {}", tasks.join("; ")),
         End::Stuck(why) => why.clone(),
         End::Stopped => "stopped".into(),
     }

@@ -160,7 +160,7 @@ impl Story<'_> {
         outcome.final_state = self.final_tree.as_ref().map(hash);
         outcome.trace_hash = self.lab.world.digest();
         if let Err(error) = self.lab.world.finish_trace() {
-            outcome.notes.push(format!("the trace file is not whole: {error}"));
+            outcome.notes.push(format!("the trace file is incomplete: {error}"));
         }
         outcome
     }

@@ -26,7 +26,7 @@ pub(super) fn lack(cluster: &Cluster, faults: &Faults) -> Option<Option<Lack>> {
         return Some(Some(Lack::Journal(format!("no master could reach the journal on {name}"))));
     }
     if faults.spoils(store) {
-        return Some(Some(Lack::Choice(format!("the journal's store, {name}, answered badly"))));
+        return Some(Some(Lack::Choice(format!("the journal's store, {name}, returned injected errors"))));
     }
     let all = cluster.of(Role::ZooKeeper).count();
     let up = cluster.of(Role::ZooKeeper).filter(|&i| cluster.members[i].life == Life::Up);

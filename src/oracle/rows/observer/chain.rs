@@ -60,11 +60,11 @@ impl Chain {
         let misled = std::mem::replace(&mut self.misled, lookups) < lookups;
         unasked(cluster)
             .or_else(|| missing(cluster, &NEEDED))
-            .or_else(|| spoiled.then(|| "the API server answers badly".into()))
+            .or_else(|| spoiled.then(|| "the API server returns injected errors".into()))
             .or_else(|| unwritten(&controller, writer, &silent))
-            .or_else(|| kubernetes.keeps_fluid_waiting().then(|| "nobody answers Fluid".into()))
-            .or_else(|| unmissed.map(|node| format!("{node} is silent and not missed yet")))
-            .or_else(|| misled.then(|| "the controllers' lookups go wrong".into()))
+            .or_else(|| kubernetes.keeps_fluid_waiting().then(|| "the masters do not answer Fluid".into()))
+            .or_else(|| unmissed.map(|node| format!("{node} is unreachable and not yet marked NotReady")))
+            .or_else(|| misled.then(|| "the controllers' DNS lookups are faulty".into()))
     }
 
     /// Whether a node's lease is renewed as often as it should be.
@@ -106,7 +106,7 @@ fn unasked(cluster: &Cluster) -> Option<String> {
     };
     // One that is cut off from the masters holds its blocks all the same.
     let running = cluster.of(Role::Worker).filter(|&worker| cluster.members[worker].life == Life::Up).count();
-    (leader.live_workers < running).then(|| "the leader misses a worker that runs".into())
+    (leader.live_workers < running).then(|| "the leader does not count a running worker as live".into())
 }
 
 /// Which program of the control plane that is needed does not run, if one does not.
@@ -132,7 +132,7 @@ fn writer<'k>(kubernetes: &'k Kubernetes, controller: &str) -> Option<&'k Node> 
 fn unwritten(controller: &str, writer: Option<&Node>, silent: &[&str]) -> Option<String> {
     let Some(node) = writer else { return Some(format!("no {controller} runs")) };
     let name = node.machine.id.node.as_str();
-    silent.contains(&name).then(|| format!("{controller} is on {name}, which is silent"))
+    silent.contains(&name).then(|| format!("{controller} is on {name}, which is unreachable"))
 }
 
 #[cfg(test)]
