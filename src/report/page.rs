@@ -25,6 +25,11 @@ impl Film {
     }
 }
 
+/// A member's lane. The API server has a host of its own, under which the trace shows its traffic.
+fn lane(member: &str) -> &str {
+    if member == "kube-apiserver" { "apiserver" } else { member }
+}
+
 impl Progress for Film {
     fn on_phase(&mut self, at: SimTime, phase: Phase) {
         self.0.phase(at, phase.to_string());
@@ -38,6 +43,7 @@ impl Progress for Film {
     }
 
     fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
+        let hosts: &[String] = &hosts.iter().map(|host| lane(host).to_owned()).collect::<Vec<_>>();
         match news {
             FaultNews::Begins => self.0.fault(at, fault, hosts),
             FaultNews::Ends => self.0.fault_ends(at, fault, hosts),
@@ -47,7 +53,7 @@ impl Progress for Film {
 
     fn on_roles(&mut self, at: SimTime, hosts: &[HostState]) {
         for host in hosts {
-            self.0.state(at, &host.name, host.role, &format!("{:?}", host.process), host.term);
+            self.0.state(at, lane(&host.name), host.role, &format!("{:?}", host.process), host.term);
         }
     }
 

@@ -12,7 +12,7 @@ use crate::harness::search::failures::{self, REPORT, Seen, Store};
 use crate::harness::search::files;
 use crate::report::failure;
 use crate::sim::outcome::Outcome;
-use crate::sim::scenario::{Planted, Scenario, load};
+use crate::sim::scenario::{ExpectedVerdict, Planted, Scenario, load};
 use crate::sim::storm;
 use crate::world::engine::EngineKind;
 
@@ -42,6 +42,13 @@ impl Failures {
         let mut scenario = scenario.clone();
         scenario.spec.planted = plant.map(Planted).or(scenario.spec.planted);
         scenario.spec.seed = Some(seed);
+        // A file with a planted bug loads only if it expects a violation.
+        if plant.is_some()
+            && !matches!(scenario.spec.verdict, ExpectedVerdict::ByBudget | ExpectedVerdict::Violation(_))
+        {
+            let first = outcome.violations.first().map(|found| ExpectedVerdict::Violation(vec![found.name().into()]));
+            scenario.spec.verdict = first.unwrap_or(ExpectedVerdict::ByBudget);
+        }
         let plan = storm::plan(&scenario, seed).ok().flatten().unwrap_or(scenario);
         let seen = Seen { scenario: outcome.path.clone(), seed };
         self.store.keep(signature, seen, plan.spec.steps.len(), |folder| {

@@ -23,9 +23,18 @@ fn a_pending_pod_has_a_lane_and_the_reason() {
     let lane = lanes.iter().position(|lane| lane.as_str().unwrap().starts_with("pod/demo-jindofs-master")).unwrap();
     assert!(page["bands"][lane].to_string().contains("nodes are available"), "{}", page["bands"][lane]);
     assert!(report.split_once("pending pods").unwrap().1.contains("nodes are available"), "{report}");
-    assert!(!lanes.contains(&json!("apiserver")));
+    assert!(!lanes.contains(&json!("kube-apiserver")));
     assert_eq!(page["moment"], page["violations"][0]["at"]);
     assert!(page["moment"].is_u64() && report.contains("seen at "), "{report}");
+}
+
+#[test]
+fn the_folder_of_a_bug_that_the_command_planted_has_its_report() {
+    let folder = tempfile::tempdir().unwrap();
+    let failures = ["--failures", folder.path().to_str().unwrap()];
+    stormglass(&[&["run", "goosefs-leader-crash", "--seed", "7", "--plant", "standby-reads"], &failures[..]].concat());
+    let kept = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).find(|path| path.is_dir());
+    assert!(kept.unwrap().join("index.html").exists());
 }
 
 #[test]
@@ -36,7 +45,7 @@ fn a_step_of_a_users_plan_is_a_step_of_a_scenario() {
         json!({"power_loss": {"target": "a", "restart_after": "1s"}}),
         json!({"freeze": {"target": "a", "for": "1s"}}),
         json!({"partition": {"from": "a", "to": "b", "direction": "out", "for": "1s"}}),
-        json!({"degrade": {"from": "a", "to": "b", "loss": "10%", "for": "1s"}}),
+        json!({"degrade": {"from": "a", "to": "b", "loss": "1/10", "for": "1s"}}),
         json!({"reset_connections": {"from": "a", "to": "b"}}),
         json!({"disk_stall": {"target": "a", "for": "1s"}}),
     ] {

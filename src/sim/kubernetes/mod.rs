@@ -114,7 +114,7 @@ impl Kubernetes {
         mut ground: impl FnMut(usize) -> Ground,
     ) -> Self {
         let plane_ip = Ipv4Addr::new(10, 0, 0, 250);
-        let plane_host = lab.world.add_host("kube-apiserver", plane_ip);
+        let plane_host = lab.world.add_host("apiserver", plane_ip);
         let user = lab.world.add_host("user", Ipv4Addr::new(10, 0, 0, 251));
         let desk = Desk::default();
         let images = Arc::new(Images::new(scenario.spec.parameters.clone()));
