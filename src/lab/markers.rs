@@ -3,9 +3,10 @@
 //! Outside of a simulation a marker does nothing, and a failed assertion is only logged.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 
-use crate::base::{HostId, SimTime};
+use crate::base::{HostId, SimTime, lock};
 use crate::rt::backend::{with_engine, world_now};
 
 /// Asserts a condition without panicking. A simulation fails at once, even if the host may crash; production logs an error and goes on.
@@ -54,9 +55,14 @@ macro_rules! reachable {
 #[macro_export]
 macro_rules! __declare_marker {
     ($name:literal) => {
-        #[allow(unexpected_cfgs, reason = "inventory names targets that this compiler may not know")]
         const _: () = {
-            $crate::markers::submit! { $crate::markers::Declared($name) }
+            extern "C" fn declare() {
+                $crate::markers::declare($name);
+            }
+            // The loader calls it before `main`.
+            #[used]
+            #[unsafe(link_section = ".init_array")]
+            static DECLARE: extern "C" fn() = declare;
         };
     };
 }
@@ -68,15 +74,13 @@ macro_rules! __declare_marker {
     ($name:literal) => {};
 }
 
-#[cfg(feature = "sim")]
-pub use inventory::submit;
+/// The markers that are in the program, reached or not.
+pub(crate) static DECLARED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 
-/// A marker that is in the program, reached or not.
-#[cfg(feature = "sim")]
-pub struct Declared(pub &'static str);
-
-#[cfg(feature = "sim")]
-inventory::collect!(Declared);
+/// For the markers' macros.
+pub fn declare(name: &'static str) {
+    lock(&DECLARED).insert(name);
+}
 
 /// What this thread's simulation has noted.
 #[derive(Default)]

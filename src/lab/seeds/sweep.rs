@@ -19,7 +19,7 @@ use crate::harness::search::hunt::{Hunt, Limits, Log};
 use crate::harness::search::shard::Shard;
 use crate::harness::search::{child, files};
 use crate::harness::value::Span;
-use crate::markers::Declared;
+use crate::markers::DECLARED;
 use crate::sim::tell::say;
 
 /// One seed in so many is run twice, the first among them.
@@ -85,7 +85,7 @@ impl Totals {
 
 /// The markers in this program.
 pub(super) fn markers() -> BTreeSet<&'static str> {
-    inventory::iter::<Declared>.into_iter().map(|declared| declared.0).collect()
+    crate::base::lock(&DECLARED).clone()
 }
 
 /// A failure with its folder.

@@ -9,11 +9,13 @@ use crate::sim::scenario::{Step, Storm};
 const PLAIN: &str = include_str!("../../../scenarios/storms/goosefs-storm.yaml");
 const KUBERNETES: &str = include_str!("../../../scenarios/storms/goosefs-storm-on-kubernetes.yaml");
 
+#[expect(clippy::disallowed_methods, reason = "the storms name many transcripts")]
 fn storm(name: &str, text: &str) -> Scenario {
     let read = |path: &str| match path.rsplit('/').next() {
         Some("dataset-with-two-mounts.yaml") => {
             Ok(include_bytes!("../../../scenarios/manifests/goosefs/dataset-with-two-mounts.yaml").to_vec())
         }
+        Some(file) if file.ends_with(".txt") => std::fs::read(path).map_err(|error| error.to_string()),
         Some("web-1.yaml") => Ok(include_bytes!("../../../scenarios/manifests/web/web-1.yaml").to_vec()),
         Some("web-2.yaml") => Ok(include_bytes!("../../../scenarios/manifests/web/web-2.yaml").to_vec()),
         Some("tachyon-env-three-zookeepers.sh") => {

@@ -15,29 +15,32 @@ const LAYERS: [(&str, usize); 18] = [
     ("base", 0),
     ("trace", 1),
     ("rt", 2),
-    ("stack", 3),
-    ("kube", 3),
-    ("world", 3),
-    ("names", 3),
-    ("history", 3),
     ("markers", 3),
-    ("harness", 4),
-    ("oracle", 5),
-    ("sim", 6),
-    ("seeds", 7),
-    ("hunt", 7),
-    ("report", 8),
-    ("search", 9),
-    ("cli", 10),
-    ("main", 11),
+    ("stack", 4),
+    ("kube", 4),
+    ("world", 4),
+    ("names", 4),
+    ("history", 4),
+    ("harness", 5),
+    ("oracle", 6),
+    ("sim", 7),
+    ("seeds", 8),
+    ("hunt", 8),
+    ("report", 9),
+    ("search", 10),
+    ("cli", 11),
+    ("main", 12),
 ];
+
+/// The lab's macros, which are at its root.
+const MACROS: [&str; 3] = ["always", "sometimes", "reachable"];
 
 /// The simulator's package; its folders are layers too.
 const LAB: &str = "src/lab/";
 
 /// Crates that come in by one door, and where it is. Of tokio its I/O traits are everybody's.
 const DOORS: [(&str, &[&str]); 11] = [
-    ("stormglass_lab::", &["src/lib.rs", "src/base/", "src/kube/lib.rs", "src/stack/lib.rs"]),
+    ("stormglass_lab::", &["src/lib.rs", "src/base/", "src/kube/lib.rs", "src/kube/quantity.rs", "src/stack/lib.rs"]),
     ("tokio::", &["src/lab/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/"]),
     ("openraft::", &["src/lab/rt/raft.rs", "src/stack/master/"]),
     ("opendal::", &["src/stack/ufs/"]),
@@ -130,7 +133,7 @@ pub fn imports(source: &Source) -> Vec<Finding> {
     let root = if own == "main" { "stormglass::" } else { "crate::" };
     for at in source.find(root) {
         // What begins with `__` is for a macro that this file exports.
-        let other = |name: &&str| *name != own && !name.starts_with("__");
+        let other = |name: &&str| *name != own && !name.starts_with("__") && !MACROS.contains(name);
         for name in names(&source.code[at + root.len()..]).into_iter().filter(other) {
             let what = match rank(name) {
                 None => format!("`{root}{name}` names no layer: import by the path of a layer"),

@@ -1,5 +1,5 @@
 //! What a failing test leaves, and assertions and markers in users' code.
-#![expect(clippy::allow_attributes, reason = "in the markers' macro, which is foreign to users")]
+#![expect(unsafe_code, reason = "in the markers' macro, which is foreign to users")]
 
 use std::path::Path;
 use std::time::Duration;
