@@ -59,7 +59,7 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
     }
     let (planted, caught) = campaign.canaries;
     if campaign.blind() {
-        let text = format!("none of {planted} planted bugs was caught: this hunt proves nothing");
+        let text = format!("the planted bug was caught in none of {planted} runs: this hunt proves nothing");
         let _ = writeln!(out, "\n{}", paint.bad(&text));
     } else if planted > 0 {
         let _ = writeln!(out, "\nself-test: a planted bug was detected in {caught} of {planted} runs (one is enough)");

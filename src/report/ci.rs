@@ -64,7 +64,7 @@ impl Case {
             case(name.clone(), Some(Failure { kind: name.clone(), text, again }))
         });
         let well = campaign.runs - campaign.failed();
-        let blind = format!("none of {} planted bugs was caught", campaign.canaries.0);
+        let blind = format!("the planted bug was caught in none of {} runs", campaign.canaries.0);
         let inert = campaign.inert().into_iter().map(|kind| format!("`{kind}` never had an effect"));
         let doubts: Vec<String> = campaign.blind().then_some(blind).into_iter().chain(inert).collect();
         let hollow = (!doubts.is_empty()).then(|| Failure {

@@ -1,7 +1,7 @@
 //! What Fluid's own installation consists of: `helm install fluid` as a pure function.
 //!
 //! Follows `charts/fluid/fluid` of fluid-cloudnative/fluid v1.0.8: one Deployment a controller, of one replica with leader
-//! election, and the CSI plugin as a DaemonSet on every node. Differs: no webhook, no `fluidapp-controller`, no accounts and
+//! election, and the CSI plugin as a DaemonSet on every node. Differs: no `fluidapp-controller`, no accounts and
 //! roles; the controllers of the flavors that are installed run from the beginning, upstream scales them up from zero.
 
 use serde_json::{Value, json};

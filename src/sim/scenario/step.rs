@@ -228,7 +228,7 @@ impl std::fmt::Display for Expect {
         });
         let workers = self.live_workers.map(|n| format!("{n} live workers"));
         let snapshots = self.snapshots_installed.map(|n| format!("{n} snapshots installed"));
-        let output = self.output.as_ref().map(|_| "the screen".to_string());
+        let output = self.output.as_ref().map(|_| "the output".to_string());
         let all: Vec<String> = [leader, service, workers, snapshots, output].into_iter().flatten().collect();
         f.write_str(&all.join(", "))?;
         self.within.map_or(Ok(()), |span| write!(f, " within {span}"))

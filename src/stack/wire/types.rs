@@ -119,7 +119,7 @@ pub struct MountOptions {
 pub enum WriteType {
     /// Not at all: a file is lost with its workers.
     MustCache,
-    /// Before the writer is told that the file is closed.
+    /// Upstream: before `close` returns. Differs: no mount makes its FUSE wait, so this acts as `AsyncThrough`.
     CacheThrough,
     /// As `CacheThrough`, and no worker keeps it.
     Through,

@@ -148,7 +148,7 @@ fn jindos_commands_are_hadoops() {
             (
                 "alluxio fs persist /kept",
                 255,
-                "Found 1 files to persist.\nFailed to persist file /kept: its mount keeps it from the under-store, or it has none",
+                "Found 1 files to persist.\nFailed to persist file /kept: it has no writable under-store, or its write type is MUST_CACHE",
             ),
             ("alluxio fs free /kept", 255, "Cannot free file /kept which is not persisted"),
             ("alluxio fs load /kept", 0, "/kept already in Alluxio fully"),

@@ -117,7 +117,7 @@ pub(super) async fn persist(at: &mut Session) -> FsResult<()> {
             let now = at.describe(file).await?;
             let why = match (now.info.ufs, now.wanted) {
                 (Some(_), _) => break,
-                (None, false) => "its mount keeps it from the under-store, or it has none",
+                (None, false) => "it has no writable under-store, or its write type is MUST_CACHE",
                 (None, true) if Instant::now() >= deadline => "the under-store does not take it",
                 (None, true) => {
                     sleep(POLL).await;
