@@ -18,10 +18,8 @@ use stormglass::world::engine::EngineKind;
 
 /// Where what fails is kept, with a page for the browser.
 const FAILURES: &str = "target/failures";
-/// Seeds of each scenario, if the environment names no others.
-const SEEDS: Range<u64> = 0..3;
-/// Those of a scenario on Kubernetes: one is ten minutes of a whole cluster. The gate runs more.
-const KUBERNETES_SEEDS: Range<u64> = 0..1;
+/// Seeds of each scenario, if the environment names no others. `.ci/nightly sweep` runs more.
+const SEEDS: Range<u64> = 0..1;
 /// A planted bug must be caught by one of so many seeds.
 const CAUGHT_WITHIN: u64 = 20;
 
@@ -57,9 +55,8 @@ fn test(path: &Path) -> Result<(), Failed> {
     let outcomes = if scenario.spec.planted.is_some() && chosen.is_none() {
         caught(&scenario)?
     } else {
-        let usual = if scenario.spec.kubernetes.is_some() { KUBERNETES_SEEDS } else { SEEDS };
         // A scenario that names its seed needs the order of things that it brings.
-        let usual = scenario.spec.seed.map_or(usual, |own| own.0..own.0 + 1);
+        let usual = scenario.spec.seed.map_or(SEEDS, |own| own.0..own.0 + 1);
         let seeds = chosen.clone().unwrap_or(usual);
         seeds
             .map(|seed| run(&scenario, seed).and_then(|outcome| declared(&scenario, outcome)))

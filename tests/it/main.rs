@@ -35,5 +35,6 @@ mod single_faults;
 mod single_master;
 mod tidy;
 mod under_store;
+mod wide;
 mod worker;
 mod zookeeper;

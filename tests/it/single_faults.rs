@@ -148,7 +148,10 @@ fn cases(kubernetes: bool) -> Vec<Case> {
     };
     let needs_pods = |case: &Case| matches!(case.kind, "delete_pod" | "out_of_memory");
     let all = FAULTS.iter().flat_map(of).filter(|case| kubernetes || !needs_pods(case));
-    all.filter(|case| wanted.as_ref().is_none_or(|wanted| case.name().contains(wanted))).collect()
+    match wanted {
+        Some(wanted) => all.filter(|case| case.name().contains(&wanted)).collect(),
+        None => crate::wide::sample(all.collect(), if kubernetes { 13 } else { 5 }),
+    }
 }
 
 #[expect(clippy::disallowed_methods, reason = "a developer names cases by the environment")]

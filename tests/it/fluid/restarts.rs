@@ -91,7 +91,7 @@ fn killed_after<F: Future<Output = ()> + Send + 'static>(
     begun: fn() -> (Stage, ProcessId),
     look: fn(Client) -> F,
 ) {
-    for at in writes {
+    for at in crate::wide::sample(writes, 8) {
         let (stage, controller) = begun();
         stage.run(at - stage.lab.now());
         stage.lab.world.kill(controller);
