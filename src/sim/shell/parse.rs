@@ -139,7 +139,7 @@ impl Parser {
     }
 
     /// Every recursion goes through here, so that no script overflows the stack.
-    fn nested(&mut self, parse: fn(&mut Self) -> Result<Command, LineError>) -> Result<Command, LineError> {
+    fn nested<T>(&mut self, parse: fn(&mut Self) -> Result<T, LineError>) -> Result<T, LineError> {
         if self.depth == MAX_DEPTH {
             return Err(self.error(format!("commands nest more than {MAX_DEPTH} deep"), "use variables"));
         }
@@ -160,7 +160,7 @@ impl Parser {
         while !self.next_is("||") && self.eat("|") {
             self.blank_lines();
             let start = self.at;
-            let words = self.words()?.iter().map(Word::literal).collect::<Option<Vec<_>>>();
+            let words = self.nested(Self::words)?.iter().map(Word::literal).collect::<Option<Vec<_>>>();
             let words = words.ok_or_else(|| self.error_at(start, "a variable in a filter", "write it out"))?;
             let (name, rest) = words.split_first().ok_or_else(|| missing(self.at))?;
             filters.push(Filter::parse(name, rest).map_err(|(wrong, help)| self.error_at(start, wrong, help))?);
@@ -337,7 +337,7 @@ mod tests {
             let error = parse(script).expect_err(script);
             assert!(error.wrong.contains(want), "{script}: {error}");
         }
-        for opening in ["a $(", "! ", "{ ", "if a; then b; el"] {
+        for opening in ["a $(", "a | $(", "! ", "{ ", "if a; then b; el"] {
             assert!(parse(&opening.repeat(10_000)).expect_err(opening).wrong.contains("nest"), "{opening}");
         }
     }

@@ -39,31 +39,40 @@ pub trait Runner: Send + Sync {
 pub fn run<'a>(line: &'a Line, shell: &'a dyn Runner, variables: &'a Variables, output: Output<'a>) -> Later<'a, u8> {
     Box::pin(async move {
         let state = State { variables: lock(variables).clone(), ..State::default() };
-        let mut session = Session { terminal: Terminal { runner: shell, output, state }, variables };
-        u8::try_from(list(&mut session.terminal, &line.list, &None, true).await).unwrap_or(u8::MAX)
+        let mut terminal = Terminal { runner: shell, output, state, kept: Some(variables) };
+        u8::try_from(list(&mut terminal, &line.list, &None, true).await).unwrap_or(u8::MAX)
     })
 }
 
-/// Keeps the variables that a line set, also if it is interrupted.
-struct Session<'a> {
-    terminal: Terminal<'a>,
-    variables: &'a Variables,
-}
-
-impl Drop for Session<'_> {
-    fn drop(&mut self) {
-        lock(self.variables).append(&mut self.terminal.state.variables);
-    }
-}
-
-#[derive(Clone)]
 struct Terminal<'a> {
     runner: &'a dyn Runner,
     output: Output<'a>,
     state: State,
+    /// Where programs and later lines read the variables. A subshell keeps its own to itself.
+    kept: Option<&'a Variables>,
+}
+
+impl Clone for Terminal<'_> {
+    fn clone(&self) -> Self {
+        self.publish();
+        Self { state: self.state.clone(), kept: None, ..*self }
+    }
+}
+
+/// Also when the line is interrupted.
+impl Drop for Terminal<'_> {
+    fn drop(&mut self) {
+        self.publish();
+    }
 }
 
 impl Terminal<'_> {
+    fn publish(&self) {
+        if let Some(kept) = self.kept {
+            lock(kept).extend(self.state.variables.clone());
+        }
+    }
+
     fn write(&self, pipe: Option<&Pipe>, stream: Stream, text: &str) {
         match (pipe, stream) {
             (Some(pipe), Stream::Out) => pipe.write(text.as_bytes()),
@@ -100,6 +109,7 @@ impl Host for Terminal<'_> {
     /// A [`Line`] has no redirections.
     fn program<'a>(&'a mut self, words: &'a [String], _: &'a [Redirect<String>], io: &'a Self::Io) -> Later<'a, i32> {
         Box::pin(async move {
+            self.publish();
             let output = |stream, text: &str| self.write(io.as_ref(), stream, text);
             self.runner.run(words.to_vec(), &output).await.into()
         })
