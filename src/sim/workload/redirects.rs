@@ -8,12 +8,15 @@ use crate::stack::wire::rpc::{Channel, MasterProtocol};
 
 /// What is wrong, unless one master says that it leads and all others redirect to it.
 pub(crate) async fn misdirected(masters: Vec<String>, timeout: Duration) -> Option<String> {
-    let mut named: Option<String> = None;
+    let (mut named, mut leaders) = (None::<String>, 0);
     for master in masters {
         let channel = Channel::<MasterProtocol>::new(master.clone());
         let leader = match channel.call(MasterRequest::WhoLeads { seen: None }, timeout).await.map(|reply| reply.result)
         {
-            Ok(Ok(MasterAnswer::Leader { address, .. })) => address,
+            Ok(Ok(MasterAnswer::Leader { address, .. })) => {
+                leaders += 1;
+                address
+            }
             Ok(Err(FsError::NotLeader { hint: Some(address) })) => address,
             other => return Some(format!("{master} answers {other:?}")),
         };
@@ -21,5 +24,5 @@ pub(crate) async fn misdirected(masters: Vec<String>, timeout: Duration) -> Opti
             return Some(format!("{master} names {leader}, and another master {}", named.unwrap_or_default()));
         }
     }
-    None
+    (leaders == 0).then(|| "no master says that it leads".into())
 }
