@@ -1,10 +1,13 @@
 //! One run in this process: its thread, its log, its report, and the answer to the parent process.
 
 use std::any::{Any, type_name_of_val};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{set_hook, take_hook};
 use std::path::Path;
+use std::sync::Once;
 use std::thread::{Builder, scope};
 use std::time::Duration;
 
@@ -50,6 +53,45 @@ pub(super) struct Answer {
     pub times: Vec<Duration>,
     /// When it failed, and the message.
     pub failure: Option<(SimTime, String)>,
+    /// The user's assertion that failed, as `file:line`.
+    pub location: Option<String>,
+}
+
+impl Answer {
+    /// Adds the answer of a later `run` in the same test.
+    pub fn and(self, later: Self) -> Self {
+        let (mut kept, other) = if later.failure.is_some() { (later, self) } else { (self, later) };
+        kept.trace_hash += &other.trace_hash;
+        kept.reached.extend(other.reached);
+        for (kind, (injected, effects)) in other.acted {
+            let sum = kept.acted.entry(kind).or_default();
+            *sum = (sum.0 + injected, sum.1 + effects);
+        }
+        kept
+    }
+}
+
+thread_local! {
+    static LAST_PANIC: Cell<Option<String>> = const { Cell::new(None) };
+}
+
+/// Whether a location is outside the lab, whose panics only pass failures on.
+fn is_users(location: &str) -> bool {
+    let lab = file!().strip_suffix("seeds/alone.rs").unwrap_or(file!());
+    !location.starts_with(lab)
+}
+
+fn note_panics() {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let print = take_hook();
+        set_hook(Box::new(move |panic| {
+            if let Some(at) = panic.location().filter(|at| is_users(at.file())) {
+                let _ = LAST_PANIC.try_with(|last| last.set(Some(format!("{}:{}", at.file(), at.line()))));
+            }
+            print(panic);
+        }));
+    });
 }
 
 type Panic = Box<dyn Any + Send>;
@@ -57,8 +99,9 @@ type Panic = Box<dyn Any + Send>;
 pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl Fn(&Sim) -> E + Sync)) {
     let is_child = env::text(ANSWER).is_some();
     if is_child {
-        env::exit_after(timeout * 2);
+        env::exit_after(timeout.saturating_mul(2));
     }
+    note_panics();
     // A new thread: its hash keys and other thread-local randomness follow from the seed.
     let thread = Builder::new().name(env::thread_name().unwrap_or_default()).stack_size(STACK);
     let ended = scope(|scope| match thread.spawn_scoped(scope, || simulate(request, test)) {
@@ -114,7 +157,11 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         Ok(acted) => result.acted = acted.iter().map(|(kind, counts)| ((*kind).to_owned(), *counts)).collect(),
         Err(panic) => {
             let at = sim.failed_at.get().or(notes.contradiction).unwrap_or(sim.lab().now());
-            result.failure = Some((at, message(&**panic)));
+            let message = message(&**panic);
+            let asserted = message.split_once("assertion failed: ").and_then(|(_, rest)| rest.split_once("\n  at "));
+            let asserted = asserted.and_then(|(_, rest)| rest.lines().next()).filter(|at| is_users(at));
+            result.location = asserted.map(str::to_owned).or_else(|| LAST_PANIC.take());
+            result.failure = Some((at, message));
         }
     }
     if let Err(error) = world.finish_trace() {

@@ -20,7 +20,7 @@ pub(super) fn replay(test: &str, plan: &Path) -> String {
     let path = plan.to_string_lossy();
     let plain = path.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
     let quoted = if plain { path.into_owned() } else { format!("'{}'", path.replace('\'', r"'\''")) };
-    format!("{}={quoted} cargo test {test}", super::env::PLAN)
+    format!("{}={quoted} cargo test {test} -- --exact", super::env::PLAN)
 }
 
 /// Shrinks and explains the folder's plan for at most `time`, and writes the reports. Returns the text report and the replay command.

@@ -138,8 +138,10 @@ impl Seeds {
         let request = if let Some(path) = env::text(env::PLAN) {
             let plan = Plan::read(Path::new(&path)).unwrap_or_else(|why| mistake(&why));
             if plan.test != name {
-                say(&format!("skipped: {path} is a plan of the test `{}`", plan.test));
-                return None;
+                mistake(&format!(
+                    "{path} is a plan of the test `{}`: run only that, or change `test` in the file",
+                    plan.test
+                ));
             }
             Request {
                 command: folder::replay(&name, Path::new(&path)),

@@ -88,6 +88,9 @@ pub(super) fn markers() -> BTreeSet<&'static str> {
     crate::base::lock(&DECLARED).clone()
 }
 
+/// A seed whose run shows nothing, and why.
+type Void = (u64, String);
+
 /// A failure with its folder.
 struct Found {
     signature: String,
@@ -106,10 +109,10 @@ pub(super) struct Sweep<'a> {
 }
 
 impl<'a> Sweep<'a> {
-    /// With `expects_failure` it ends at the first failure, even in a hunt.
+    /// With `expects_failure` it is not sharded, and ends at the first failure, even in a hunt.
     pub fn new(seeds: &'a Seeds, name: &'a str, expects_failure: bool) -> Self {
         let time = env::parsed::<Span>("STORMGLASS_FOR").map(Span::get).or(seeds.hunt);
-        let shard = env::parsed::<Shard>("STORMGLASS_SHARD");
+        let shard = env::parsed::<Shard>("STORMGLASS_SHARD").filter(|_| !expects_failure);
         let range = super::chosen().or_else(|| time.is_none().then(|| seeds.range.clone()));
         let runs = range.as_ref().map(|range| range.end.saturating_sub(range.start));
         let failures = (expects_failure || time.is_none()).then_some(1);
@@ -131,9 +134,14 @@ impl<'a> Sweep<'a> {
 
     pub fn run(&self) -> Result<(), Failed> {
         let (mut totals, mut found) = (Totals::default(), Vec::new());
-        let result = self.explore(&mut totals).map_err(Failed::Void).and_then(|unsaved| {
+        let result = self.explore(&mut totals).map_err(Failed::Void).and_then(|(unsaved, void)| {
             found = totals.failures.keys().map(|signature| self.describe(signature, &totals, &unsaved)).collect();
-            self.conclude(&totals, &found)
+            let Some((seed, why)) = void else { return self.conclude(&totals, &found) };
+            // The lowest seed decides, so that the result does not depend on the number of cores.
+            let texts = found.iter().map(|found| found.text.as_str()).chain([why.as_str()]);
+            let text = texts.collect::<Vec<_>>().join("\n");
+            let failed_before = totals.failures.values().any(|(_, lowest)| *lowest < seed);
+            Err(if failed_before { Failed::Found(text) } else { Failed::Void(text) })
         });
         match env::text("STORMGLASS_JUNIT") {
             Some(folder) => self.junit(Path::new(&folder), &totals, &found, result.as_ref().err()).and(result),
@@ -141,8 +149,8 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// Runs the seeds. Returns the logs of the failures whose folders could not be written, by signature.
-    fn explore(&self, totals: &mut Totals) -> Result<BTreeMap<String, String>, String> {
+    /// Runs the seeds. Returns the logs of the failures whose folders could not be written, by signature, and the lowest void seed.
+    fn explore(&self, totals: &mut Totals) -> Result<(BTreeMap<String, String>, Option<Void>), String> {
         if let Some(range) = self.range.as_ref().filter(|range| range.is_empty()) {
             return Err(format!("there is no seed in {range:?}"));
         }
@@ -157,7 +165,7 @@ impl<'a> Sweep<'a> {
             (log, base, spent) = (Some(opened), logged.header.base, logged.spent);
         }
         let (hunt, mut store) = (Hunt::new(self.limits, spent), Store::new(&self.folder).replacing());
-        let (mut void, mut unsaved) = (Mutex::new(None::<(u64, String)>), BTreeMap::new());
+        let (mut void, mut unsaved) = (Mutex::new(None::<Void>), BTreeMap::new());
         let numbers = hunt.numbers().take_while(|_| lock(&void).is_none()).filter(|number| !done.contains(number));
         let run = |(count, number): (u64, u64)| {
             (number, self.checked(base.wrapping_add(number), count.is_multiple_of(TWICE)))
@@ -185,7 +193,7 @@ impl<'a> Sweep<'a> {
             }
         });
         log.into_iter().for_each(Log::end);
-        void.get_mut().ok().and_then(Option::take).map_or(Ok(unsaved), |(_, why)| Err(why))
+        Ok((unsaved, void.get_mut().ok().and_then(Option::take)))
     }
 
     fn checked(&self, seed: u64, twice: bool) -> Run {
@@ -229,6 +237,10 @@ impl<'a> Sweep<'a> {
     fn conclude(&self, totals: &Totals, found: &[Found]) -> Result<(), Failed> {
         if !found.is_empty() {
             return Err(Failed::Found(found.iter().map(|found| found.text.as_str()).collect::<Vec<_>>().join("\n")));
+        }
+        if totals.runs == 0 && self.limits.shard.is_some() && self.limits.time.is_none() {
+            say("the other shards have all of this test's seeds");
+            return Ok(());
         }
         say(&format!("{} seeds passed", totals.runs));
         let missed = markers().into_iter().filter(|name| !totals.reached.contains(*name));

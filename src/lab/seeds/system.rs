@@ -38,9 +38,13 @@ impl Run {
     /// The name of its failure folder.
     pub fn signature(&self) -> Option<String> {
         let (_, message) = self.answer.failure.as_ref().filter(|_| self.void.is_none())?;
+        let message = message.split_once("with an error: ").map_or(message.as_str(), |(_, error)| error);
         // Host names stand in back quotes.
         let words = failures::signature(message, |word| word.starts_with('`').then(String::new));
-        Some(if words.is_empty() { "failure".into() } else { words })
+        let words = if words.is_empty() { "failure".into() } else { words };
+        // Two bare assertions have the same words.
+        let place = self.answer.location.as_deref().and_then(|at| at.rsplit('/').next());
+        Some(place.map_or_else(|| words.clone(), |place| format!("{words}-{}", failures::dashed(place))))
     }
 }
 
@@ -89,8 +93,9 @@ impl Test<'_> {
             Err(error) => return Run { void: Some(format!("could not be started: {error}")), ..Run::default() },
         };
         let output = String::from_utf8_lossy(&ended.out);
-        let line = output.rsplit_once(&format!("{ANSWER} ")).and_then(|(_, rest)| rest.lines().next());
-        let answer: Option<Answer> = line.and_then(|line| serde_json::from_str(line).ok());
+        let marker = format!("{ANSWER} ");
+        let answers = output.split(&marker).skip(1).filter_map(|rest| serde_json::from_str(rest.lines().next()?).ok());
+        let answer = answers.reduce(Answer::and);
         let void = match (ended.status, &answer) {
             (Err(Killed::Time), _) => Some(format!("fails by taking longer than {:?}", self.timeout)),
             (Err(Killed::Memory), _) => Some(format!("fails by taking more than {} of memory", ByteSize(MEMORY_LIMIT))),
@@ -139,4 +144,22 @@ fn shortened(log: &str) -> String {
     let left_out = before.len() - shown.len();
     let gap = (left_out > 0).then(|| format!("    ... {left_out} other lines before\n"));
     gap.into_iter().chain(shown.iter().copied().chain(last).map(|line| format!("    {line}\n"))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn different_assertions_and_errors_have_different_signatures() {
+        for (message, location, want) in [
+            ("assertion `left == right` failed", Some("tests/kv.rs:12"), "assertion-right-failed-kv-rs-12"),
+            ("assertion `left == right` failed", Some("tests/kv.rs:40"), "assertion-right-failed-kv-rs-40"),
+            ("`db` ended at 1.000 s with an error: log is torn", None, "log-is-torn"),
+        ] {
+            let failure = Some((SimTime::ZERO, message.into()));
+            let answer = Answer { failure, location: location.map(Into::into), ..Answer::default() };
+            assert_eq!(Run { answer, ..Run::default() }.signature().as_deref(), Some(want));
+        }
+    }
 }

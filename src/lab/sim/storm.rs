@@ -115,11 +115,15 @@ impl Sim {
         };
         let (first, mut at) = (storms.count == 0, Duration::ZERO);
         storms.count += 1;
-        for step in (!first).then_some(Step::NextStorm {}).into_iter().chain(steps) {
+        for mut step in (!first).then_some(Step::NextStorm {}).into_iter().chain(steps) {
+            // A plan that was shrunk or edited must end with the storm too: the test relies on that.
+            let left = Span(lasts.saturating_sub(at));
+            step.lasting_mut().into_iter().for_each(|span| *span = left.min(*span));
             storms.times.push(self.now() + at);
             storms.steps.push(step.clone());
             match step {
                 Step::Wait(span) => at += span.0,
+                _ if at > lasts => {}
                 fault => self.after(at, move |sim| {
                     sim.in_storm.set(true);
                     sim.inject(fault);
@@ -145,7 +149,12 @@ impl Sim {
             let peers: Vec<&String> = all.keys().filter(|peer| *peer != host && *peer != TEST).collect();
             let peer = rng.pick(&peers).map_or(TEST, |peer| peer);
             let (.., draw) = KINDS.iter().find(|(_, known, _)| *known == name)?;
-            Some(draw(host.clone(), peer.to_owned(), rng.range(1..=100), span))
+            let step = draw(host.clone(), peer.to_owned(), rng.range(1..=100), span);
+            let on_link = matches!(
+                step,
+                Step::Partition { to: Some(_), .. } | Step::Degrade { .. } | Step::ResetConnections { .. }
+            );
+            (!on_link || all.contains_key(peer)).then_some(step)
         });
         let calms = generator.calms();
         let mut timed: Vec<(Duration, Step)> = faults.into_iter().map(|drawn| (drawn.at, drawn.fault)).collect();

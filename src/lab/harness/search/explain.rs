@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::shrink::without;
+use super::shrink::{acts, without};
 use crate::harness::value::Span;
 
 /// Tells of each scenario whether it fails in the same way.
@@ -31,7 +31,7 @@ pub struct Part {
 /// The steps without which the scenario passes, each with its room.
 pub fn explain(scenario: &Value, fails: Fails<'_>) -> Vec<Part> {
     let steps = scenario["steps"].as_array().map_or(&[][..], Vec::as_slice);
-    let own: Vec<usize> = (0..steps.len()).filter(|at| steps[*at].get("wait").is_none()).collect();
+    let own: Vec<usize> = (0..steps.len()).filter(|at| acts(&steps[*at])).collect();
     let less: Vec<Value> = own.iter().map(|at| without(scenario, &format!("/steps/{at}"))).collect();
     let needed = own.iter().zip(fails(&less)).filter(|(_, fails)| !fails).map(|(at, _)| *at);
     needed

@@ -28,7 +28,12 @@ pub fn shrink(fails: Value, passes: &[Pass], attempt: Try<'_>) -> Value {
 
 /// How many steps a scenario has that are no waits.
 pub fn length(scenario: &Value) -> usize {
-    scenario["steps"].as_array().map_or(0, |steps| steps.iter().filter(|step| !is(step, "wait")).count())
+    scenario["steps"].as_array().map_or(0, |steps| steps.iter().filter(|step| acts(step)).count())
+}
+
+/// Whether a step does something. The others only place those that do.
+pub(super) fn acts(step: &Value) -> bool {
+    !is(step, "wait") && !is(step, "next_storm")
 }
 
 fn is(step: &Value, key: &str) -> bool {
@@ -68,7 +73,7 @@ fn end(best: &mut Value, attempt: Try<'_>) {
 fn steps(best: &mut Value, attempt: Try<'_>) {
     let units = |scenario: &Value| {
         let all = scenario["steps"].as_array().map_or(&[][..], Vec::as_slice);
-        let begins = |at: usize| !is(&all[at], "wait") && (at == 0 || !leads(&all[at - 1]));
+        let begins = |at: usize| acts(&all[at]) && (at == 0 || !leads(&all[at - 1]));
         (0..all.len()).filter(|at| begins(*at)).collect::<Vec<usize>>()
     };
     let without = |scenario: &Value, gone: &[usize]| {
