@@ -55,7 +55,7 @@ fn a_scenario_to_start_from_is_written_once_and_runs() {
 fn a_mistyped_name_gets_a_suggestion() {
     let folder = folder();
     for (typed, meant) in
-        [("goosefs-leader-crsh", "did you mean `goosefs-leader-crash`?"), ("something", "`stormglass list` shows")]
+        [("goosefs-leader-crsh", "did you mean `goosefs-leader-crash`?"), ("something", "`stormglass list` lists")]
     {
         let output = stormglass(&folder, &["run", typed]);
         assert_eq!(output.status.code(), Some(2));

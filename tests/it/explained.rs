@@ -18,12 +18,17 @@ fn reports(args: &[&str]) -> (String, Value) {
 
 #[test]
 fn a_pending_pod_has_a_lane_and_the_reason() {
-    let (report, page) = reports(&["planted-provisioner-ignores-node", "--seed", "0"]);
+    let (_, page) = reports(&["jindo-no-node-left-in-the-zone", "--seed", "0"]);
     let lanes = page["hosts"].as_array().unwrap();
     let lane = lanes.iter().position(|lane| lane.as_str().unwrap().starts_with("pod/demo-jindofs-master")).unwrap();
     assert!(page["bands"][lane].to_string().contains("nodes are available"), "{}", page["bands"][lane]);
-    assert!(report.split_once("pending pods").unwrap().1.contains("nodes are available"), "{report}");
     assert!(!lanes.contains(&json!("kube-apiserver")));
+}
+
+#[test]
+fn the_reports_name_a_violations_time_and_what_is_still_pending() {
+    let (report, page) = reports(&["planted-provisioner-ignores-node", "--seed", "0"]);
+    assert!(report.split_once("pending pods").unwrap().1.contains("pod/writer  Unable to attach"), "{report}");
     assert_eq!(page["moment"], page["violations"][0]["at"]);
     assert!(page["moment"].is_u64() && report.contains("seen at "), "{report}");
 }
