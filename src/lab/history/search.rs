@@ -59,6 +59,14 @@ fn one<M: Model>(
             if all[at].answer.is_none() && after == state {
                 continue;
             }
+            // The same holds for an unanswered call right before this one, if this one goes the same way without it.
+            let needless = |last: &Step<M>| {
+                let mut without = last.before.clone();
+                without.apply(&all[at].call) == answer && without == after
+            };
+            if steps.last().is_some_and(|last| all[last.chosen].answer.is_none() && needless(last)) {
+                continue;
+            }
             if all[at].answer.as_ref().is_none_or(|seen| *seen == answer) {
                 let mut with = placed.clone();
                 with[at / 64] |= 1 << (at % 64);
@@ -143,6 +151,15 @@ mod tests {
         history.extend((2..200).map(|n| op(n, Value::Read, None, n, u64::MAX)));
         history.push(op(200, Value::Read, Some(0), 200, 201));
         assert_eq!(check(&history, &Register(0)), Ok(()));
+    }
+
+    #[test]
+    fn writes_without_an_answer_are_not_tried_in_every_order() {
+        let mut history: Vec<Op> = (1..60).map(|n| op(n, Value::Write(n as u8), None, n, u64::MAX)).collect();
+        history.extend([op(0, Value::Read, Some(50), 60, 61), op(0, Value::Read, Some(3), 62, 63)]);
+        assert_eq!(check(&history, &Register(0)), Ok(()));
+        history.push(op(0, Value::Read, Some(50), 64, 65));
+        assert!(!check(&history, &Register(0)).unwrap_err().undecided);
     }
 
     #[test]
