@@ -1,7 +1,7 @@
 //! `stormglass shell`: a prompt on the running world.
 //!
 //! Pure, without terminal and world: [`Line`] is one line understood, [`History`] what was done so far and the scenario that
-//! it makes, [`complete`] what a begun line may become. `typist` is a person at a terminal, `session` reads and prints,
+//! it makes, `complete` what a begun line may become. `typist` is a person at a terminal, `session` reads and prints,
 //! `command` is the subcommand.
 
 mod complete;
