@@ -10,7 +10,7 @@ use crate::cli::{stormglass, text};
 fn reports(args: &[&str]) -> (String, Value) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("run.html");
-    let output = stormglass(&[&["run", "--quiet", "--report", path.to_str().unwrap()], args].concat());
+    let output = stormglass(&[&["run", "--report", path.to_str().unwrap()], args].concat());
     let page = std::fs::read_to_string(path).unwrap();
     let data = page.split_once("id=\"run\">").unwrap().1.split_once("</script>").unwrap().0;
     (text(&output.stdout), serde_json::from_str(data).unwrap())
