@@ -81,10 +81,10 @@ impl Rule {
     }
 }
 
-/// The last version of each object, by uid.
+/// The last version of each object, by uid, with its JSON.
 #[derive(Default)]
 pub(crate) struct ApiObjects {
-    seen: BTreeMap<String, Arc<Object>>,
+    seen: BTreeMap<String, (Arc<Object>, Value)>,
     revision: u64,
 }
 
@@ -98,12 +98,13 @@ impl Observer for ApiObjects {
             let everything = Selection::default();
             for (id, kind) in store.kinds().iter().filter(|(_, kind)| !matches!(&*kind.kind, "Event" | "Lease")) {
                 for now in store.list(id, &everything) {
-                    if self.seen.get(now.uid()).is_some_and(|before| Arc::ptr_eq(before, now)) {
+                    if self.seen.get(now.uid()).is_some_and(|(before, _)| Arc::ptr_eq(before, now)) {
                         continue;
                     }
-                    let before = self.seen.insert(now.uid().into(), now.clone()).unwrap_or_else(|| now.clone());
-                    let (before, after) = (before.to_value(), now.to_value());
-                    check(&kind.kind, &now.key.name, [&before, &after], at, finding);
+                    let json = now.to_value();
+                    let before = self.seen.get(now.uid()).map_or(&json, |(_, before)| before);
+                    check(&kind.kind, &now.key.name, [before, &json], at, finding);
+                    self.seen.insert(now.uid().into(), (now.clone(), json));
                 }
             }
         });

@@ -18,7 +18,9 @@ fn reports(args: &[&str]) -> (String, Value) {
 
 #[test]
 fn a_pending_pod_has_a_lane_and_the_reason() {
-    let (_, page) = reports(&["jindo-no-node-left-in-the-zone", "--seed", "0"]);
+    let (report, page) = reports(&["jindo-no-node-left-in-the-zone", "--seed", "0"]);
+    let s16 = report.lines().find_map(|line| line.trim().strip_prefix("S16 ")).unwrap();
+    assert!(!s16.trim().starts_with('0'), "the observer of API objects checked nothing: {s16}");
     let lanes = page["hosts"].as_array().unwrap();
     let lane = lanes.iter().position(|lane| lane.as_str().unwrap().starts_with("pod/demo-jindofs-master")).unwrap();
     assert!(page["bands"][lane].to_string().contains("nodes are available"), "{}", page["bands"][lane]);

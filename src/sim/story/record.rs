@@ -229,6 +229,10 @@ pub(super) mod tests {
 
     /// Three masters on bare hosts.
     pub(in crate::sim::story) fn scenario(workload: &str, steps: &str) -> Scenario {
+        with_replicas(3, workload, steps)
+    }
+
+    fn with_replicas(count: u32, workload: &str, steps: &str) -> Scenario {
         let text = format!(
             "
 name: still
@@ -244,7 +248,9 @@ steps: {steps}
         );
         let read = |path: &str| match path {
             "dataset.yaml" => Ok(include_bytes!("../../../scenarios/manifests/goosefs/dataset.yaml").to_vec()),
-            _ => Ok(include_bytes!("../../../scenarios/manifests/goosefs/runtime.yaml").to_vec()),
+            _ => Ok(include_str!("../../../scenarios/manifests/goosefs/runtime.yaml")
+                .replace("replicas: 3", &format!("replicas: {count}"))
+                .into_bytes()),
         };
         load::parse("still.yaml", text, &read).unwrap_or_else(|error| panic!("{error}"))
     }
@@ -295,6 +301,13 @@ steps: {steps}
         let outcome = story.judged(end);
         assert_eq!(outcome.verdict, Verdict::Pass, "{:?}", outcome.violations);
         assert_eq!(outcome.counters.keys().find(|key| key.ends_with(".pending")), None);
+    }
+
+    #[test]
+    fn a_lone_master_is_allowed_its_safe_mode_and_no_more() {
+        let (scenario, seed, mut progress) = (with_replicas(1, "{}", "[{wait: 1s}]"), Seed(1), Silent);
+        let bounds = Story::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress).bounds();
+        assert_eq!(bounds.leader, Duration::from_secs(19) + scenario.spec.parameters.master.safe_mode.0);
     }
 
     #[test]

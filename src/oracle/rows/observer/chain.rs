@@ -29,8 +29,8 @@ const NEEDED: [Component; 3] = [Component::ApiServer, Component::ControllerManag
 pub(crate) struct Chain {
     /// The version of its lease, and since when it is that.
     leases: BTreeMap<String, (u64, SimTime)>,
-    /// Answers of the API server that had been spoiled at the last look.
-    spoiled: u64,
+    /// Errors injected into the API server up to the last sample.
+    injected: u64,
     /// The same of lookups, where controllers run. A kubelet beside them keeps its connection, and its lease shows nothing.
     misled: u64,
 }
@@ -52,7 +52,7 @@ impl Chain {
             silent.iter().find(|node| is_ready(store, node)).copied()
         });
         let hits = kubernetes.server.troubles.hits_of(|_, _| true);
-        let spoiled = std::mem::replace(&mut self.spoiled, hits) != hits;
+        let injected = std::mem::replace(&mut self.injected, hits) != hits;
         let controller = runtime_controller(flavor);
         let writer = writer(kubernetes, &controller);
         let hosts = writer.map(|node| node.machine.id.host).into_iter();
@@ -60,7 +60,7 @@ impl Chain {
         let misled = std::mem::replace(&mut self.misled, lookups) < lookups;
         unasked(cluster)
             .or_else(|| missing(cluster, &NEEDED))
-            .or_else(|| spoiled.then(|| "the API server returns injected errors".into()))
+            .or_else(|| injected.then(|| "the API server returns injected errors".into()))
             .or_else(|| unwritten(&controller, writer, &silent))
             .or_else(|| kubernetes.keeps_fluid_waiting().then(|| "the masters do not answer Fluid".into()))
             .or_else(|| unmissed.map(|node| format!("{node} is unreachable and not yet marked NotReady")))
