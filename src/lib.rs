@@ -23,6 +23,8 @@ pub mod sim;
 #[doc(hidden)]
 pub mod hunt;
 
+mod assess;
+
 pub mod report;
 
 mod search;

@@ -34,6 +34,7 @@ steps:
   - run: kubectl create -f runtime-with-a-small-cache.yaml
   - run: kubectl create -f dataset.yaml
 storm:
+  vary: {length: true}
   coverage: {runs: 95, files: 95, operations: 95}
   for: 120s
   commands:

@@ -88,4 +88,5 @@ workload:
       draw: 6
 
 storm:
+  vary: {sizes: true, length: true}
   coverage: {runs: 95, files: 95, operations: 95}

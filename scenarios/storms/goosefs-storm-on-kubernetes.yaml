@@ -38,6 +38,7 @@ workload:
       draw: 6
 
 storm:
+  vary: {sizes: true, length: true}
   coverage: {runs: 95, files: 95, operations: 95}
   sessions:
     - [kubectl apply -f web-1.yaml, kubectl apply -f web-2.yaml, kubectl rollout restart daemonset web-agent]

@@ -36,6 +36,7 @@ steps:
   - run: kubectl create -f secret.yaml -f pvc.yaml -f dataset-with-a-small-cache.yaml -f pod.yaml
   - wait: 40s
 storm:
+  vary: {length: true}
   coverage: {runs: 95, files: 95, operations: 95, restores: 15}
   for: 120s
   sessions:

@@ -45,6 +45,7 @@ steps:
   - run: kubectl create -f pvc.yaml
   - run: kubectl create -f dataset-without-volume.yaml
 storm:
+  vary: {length: true}
   coverage: {runs: 95, files: 95, operations: 95}
   for: 120s
   sessions:

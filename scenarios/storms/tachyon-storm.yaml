@@ -18,4 +18,5 @@ workload:
   final_checks: [{files: [../transcripts/tachyon.txt]}]
 
 storm:
+  vary: {sizes: true, length: true}
   coverage: {runs: 95, files: 95, operations: 95}

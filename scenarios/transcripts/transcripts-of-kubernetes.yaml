@@ -20,5 +20,6 @@ workload:
   final_checks:
     - files: [take-down.txt]
     - files: [kubernetes/api.txt, kubernetes/deployments.txt, kubernetes/scheduling.txt, kubernetes/sets.txt, kubernetes/volumes.txt]
+    - files: [kubernetes/policy.txt]
 steps: [{wait: 1s}]
 limits: {time: 3h}

@@ -18,6 +18,7 @@ mod run;
 
 mod sweep;
 
+mod assess;
 mod check;
 
 mod compare;
@@ -73,6 +74,7 @@ Exit codes:
 
 Examples:
   stormglass list
+  stormglass assess dataset.yaml runtime.yaml
   stormglass new my-scenario
   stormglass run goosefs-leader-crash --seed 7
   stormglass run goosefs-leader-crash --seeds 0..100
@@ -94,6 +96,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Command {
     Run(run::Args),
+    Assess(assess::Args),
     Check(check::Args),
     Hunt(hunt::Args),
     Shrink(shrink::Args),
@@ -137,6 +140,7 @@ pub fn main() -> ExitCode {
 fn carry_out(command: Command) -> u8 {
     match command {
         Command::Run(args) => run::run(&args),
+        Command::Assess(args) => assess::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Hunt(args) => hunt::run(&args),
         Command::Shrink(args) => shrink::run(&args),

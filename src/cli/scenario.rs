@@ -22,16 +22,21 @@ pub fn open(named: &str) -> Option<Scenario> {
             }
             _ => Some(scenario),
         },
-        Err(LoadError(mistakes)) => {
-            let colour = os::err_paint().on();
-            for mistake in &mistakes {
-                os::err_painted(&format!("{}\n\n", mistake.render(colour)));
-            }
-            let (count, s) = (mistakes.len(), if mistakes.len() == 1 { "" } else { "s" });
-            os::err(&format!("{count} mistake{s}; nothing was run\n"));
+        Err(error) => {
+            print(&error);
             None
         }
     }
+}
+
+/// Prints every mistake.
+pub fn print(LoadError(mistakes): &LoadError) {
+    let colour = os::err_paint().on();
+    for mistake in mistakes {
+        os::err_painted(&format!("{}\n\n", mistake.render(colour)));
+    }
+    let (count, s) = (mistakes.len(), if mistakes.len() == 1 { "" } else { "s" });
+    os::err(&format!("{count} mistake{s}; nothing was run\n"));
 }
 
 /// Loads all that are named; a folder stands for the scenarios in it. Prints every mistake.

@@ -77,6 +77,14 @@ impl<'a> Files<'a> {
     fn audit(&mut self, audit: &'a Audit) {
         for (file, copies) in &audit.files {
             let Some(write) = self.write(*file, audit.at) else { continue };
+            if copies.owed && self.closed_before(write, audit) {
+                if !matches!(self.fates.insert(*file, (&copies.path, Fate::Violated)), Some((_, Fate::Violated))) {
+                    let error =
+                        format!("at {:.3} s it is not in the under-store, as its write type promises", audit.at);
+                    self.tally.check(Some(lost(write, &copies.path, error)));
+                }
+                continue;
+            }
             let intact = match self.fates.get(file) {
                 _ if copies.intact() => {
                     self.tally.check(None);
@@ -109,6 +117,16 @@ impl<'a> Files<'a> {
             };
             self.fates.insert(*file, (&copies.path, fate));
         }
+    }
+
+    /// Whether the audit's journal must hold all that came before the acknowledgement of this write.
+    fn closed_before(&self, write: &Operation, audit: &Audit) -> bool {
+        // A restored journal may end between the completion and the upload.
+        let restored = self
+            .run
+            .imports()
+            .any(|import| matches!(import.kind, ImportKind::Restore { .. }) && import.at >= write.invoked);
+        write.acked_change() && write.returned().is_some_and(|at| at < audit.at) && !restored
     }
 
     /// The entry that made the file incomplete, if each of `blocks` was destroyed between the two audits.

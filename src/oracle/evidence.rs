@@ -185,6 +185,8 @@ pub(crate) struct Copies {
     pub unattended: Vec<BlockId>,
     /// Whether the object is intact; none if the file is not persisted.
     pub object: Option<bool>,
+    /// Whether it is not persisted, although its write type promises that at `close`.
+    pub owed: bool,
 }
 
 impl Copies {

@@ -95,6 +95,7 @@ mod testing;
 mod reason_tests;
 
 pub use cluster::ClusterRecord;
+pub(crate) use coverage::LossKind;
 pub use coverage::{Coverage, Loss, Reason};
 pub use history::{Answer, BytesSeen, Call, Content, Operation, Outcome, Refusal, Seen};
 pub use judge::{Judgement, OracleReport, judge};

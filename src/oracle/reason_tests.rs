@@ -140,6 +140,13 @@ fn copies_destroyed_covers_that_block_at_that_time() {
 }
 
 #[test]
+fn nothing_excuses_a_write_through_file_that_is_not_in_the_under_store() {
+    let owed = || healthy().copies(|copies| copies.owed = true);
+    owed().caught("LostAckedBytes");
+    owed().block_missing().fault(5_000, destroys(0)).caught("LostAckedBytes");
+}
+
+#[test]
 fn a_removed_pod_excuses_only_blocks_that_no_running_worker_had() {
     let removed = healthy().block_missing().fault(500, destroys(0));
     let removed = removed.with(|case| case.evidence.ledger.entries[0].until = crate::base::SimTime::NEVER);

@@ -94,10 +94,15 @@ pub fn junit(cases: &[Case]) -> String {
 
 /// [`junit`], with what was checked, skipped and lost as the output of a suite without tests.
 pub(crate) fn junit_with(cases: &[Case], totals: &Totals) -> String {
+    junit_with_output(cases, "coverage", &super::coverage::tables(totals))
+}
+
+/// [`junit`], with a text as the output of a suite without tests.
+pub(super) fn junit_with_output(cases: &[Case], name: &str, text: &str) -> String {
     let suite = format!(
-        "  <testsuite name=\"coverage\" tests=\"0\" failures=\"0\" errors=\"0\" skipped=\"0\">\n    \
+        "  <testsuite name=\"{name}\" tests=\"0\" failures=\"0\" errors=\"0\" skipped=\"0\">\n    \
          <system-out>{}</system-out>\n  </testsuite>\n</testsuites>",
-        markup(&super::coverage::tables(totals))
+        markup(text)
     );
     junit(cases).replace("</testsuites>", &suite)
 }

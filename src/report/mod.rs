@@ -15,6 +15,8 @@ pub mod sweep;
 #[doc(hidden)]
 pub mod campaign;
 
+pub(crate) mod assess;
+pub(crate) mod assess_page;
 mod coverage;
 
 #[doc(hidden)]

@@ -10,12 +10,13 @@ use super::Paint;
 use super::table::{render, table};
 use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
+use crate::sim::outage::{Access, Outage, Spread};
 use crate::sim::outcome::Outcome;
 
 /// Failing seeds that are listed one by one.
 const LISTED: usize = 20;
 
-/// Counts by verdict, failover times, and the seeds that did not end as declared.
+/// Counts by verdict, failover times, client outages, and the seeds that did not end as declared.
 pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
     let mut counts: BTreeMap<Verdict, usize> = BTreeMap::new();
     for outcome in outcomes {
@@ -25,6 +26,7 @@ pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
     let mut out = render(&table("verdicts", &["VERDICT", "SEEDS"], rows), 0);
     out += &super::coverage::tables(&Totals::of(outcomes));
     failover_times(&mut out, outcomes);
+    outages(&mut out, outcomes);
     let bad: Vec<&Outcome> = outcomes.iter().filter(|o| !o.as_declared()).collect();
     if !bad.is_empty() {
         let row = |outcome: &&Outcome| {
@@ -47,6 +49,21 @@ pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
     let word = if bad.is_empty() { paint.good(&word) } else { paint.bad(&word) };
     let _ = writeln!(out, "\n{}: {word}", paint.strong(&name));
     out
+}
+
+fn outages(out: &mut String, outcomes: &[Outcome]) {
+    let row = |access: Access| {
+        let spread = Spread::of(outcomes.iter().filter_map(|outcome| Outage::of(outcome, access)))?;
+        let times = [spread.median_ms, spread.p95_ms, spread.max_ms].map(super::assess::seconds);
+        let counts =
+            [spread.runs.to_string(), spread.unrecovered.to_string(), format!("{} of {}", spread.failed, spread.calls)];
+        Some([format!("{}s", access.name())].into_iter().chain(times).chain(counts).collect())
+    };
+    let rows: Vec<_> = Access::ALL.into_iter().filter_map(row).collect();
+    if !rows.is_empty() {
+        let columns = ["CLIENT OUTAGE", "MEDIAN", "P95", "MAX", "RUNS", "NOT RECOVERED", "FAILED CALLS"];
+        let _ = write!(out, "\n{}", render(&table("outages", &columns, rows), 0));
+    }
 }
 
 fn failover_times(out: &mut String, outcomes: &[Outcome]) {

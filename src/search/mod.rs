@@ -4,6 +4,7 @@
 
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the search runs outside of the simulation")]
 
+pub mod assess;
 pub mod children;
 pub mod failures;
 pub mod hunt;

@@ -24,6 +24,14 @@ pub fn saved_as(spec: &Spec, from: &str, to: &Path) -> Spec {
     Spec { name, ..moved(spec, &folder(from), &folder(&to.to_string_lossy())) }
 }
 
+/// A path as seen from the working directory.
+pub fn from_here(path: &str) -> String {
+    if Path::new(path).is_relative() {
+        return path.into();
+    }
+    relative(Path::new(&absolute(".")), Path::new(path)).to_string_lossy().into_owned()
+}
+
 /// The way from the folder `from` to `to`; both are absolute.
 fn relative(from: &Path, to: &Path) -> PathBuf {
     let (from, to) = (plain(from), plain(to));

@@ -26,8 +26,8 @@ pub struct Watch {
     led: Option<(usize, u64)>,
     /// Term of the leader that the last fault on a leader hit.
     hit: Option<u64>,
-    /// Which journal the last leader shared with the other masters, if it did.
-    journal: Option<String>,
+    /// The cluster of the last leader, and the journal that it shared with the other masters, if it did.
+    journal: (Option<u64>, Option<String>),
     roles: Vec<HostState>,
     /// The cluster's changes at which all of them were compared with nobody cut off.
     compared: Option<u64>,
@@ -83,10 +83,11 @@ impl Watch {
         self.leader = cluster.leader();
         let leader = self.leader?;
         let term = cluster.members[leader].observer.look(|facts| facts.serving).unwrap_or_default();
-        // With another journal the terms of masters that share it begin with the first again.
-        let journal = &cluster.members[leader].shared;
-        if *journal != self.journal {
-            (self.journal, self.hit) = (journal.clone(), None);
+        // With another journal, terms begin with the first again.
+        let (id, shared) =
+            (cluster.members[leader].observer.look(|facts| facts.cluster), &cluster.members[leader].shared);
+        if (id, shared) != (self.journal.0, &self.journal.1) {
+            (self.journal, self.hit) = ((id, shared.clone()), None);
         } else if self.led.is_some_and(|(_, led)| term <= led) {
             return None;
         }

@@ -225,14 +225,14 @@ fn a_definite_error_ends_the_call_at_once_with_its_index() {
 }
 
 #[test]
-fn a_black_hole_costs_its_time_out_and_a_refused_connection_nothing() {
+fn a_black_hole_costs_a_second_and_a_refused_connection_nothing() {
     let stage = Stage::new(6, vec![Mood::Leads, Mood::Leads]);
     stage.lab.world.kill(stage.processes[0]);
     let (replied, took) = stage.client(change);
     assert!(replied.reply.is_ok() && took < seconds(1), "{took:?}");
     stage.lab.world.power_loss(stage.masters[0]);
     let (replied, took) = stage.client(change);
-    assert!(replied.reply.is_ok() && took >= seconds(30) && took < seconds(31), "{took:?}");
+    assert!(replied.reply.is_ok() && took >= seconds(1) && took < seconds(2), "{took:?}");
 }
 
 #[test]

@@ -354,7 +354,11 @@ fn kubectl_prints_what_users_know() {
         ),
         ("delete pod a --wait=false", "pod \"a\" deleted from default namespace\n"),
         ("get pod a --no-headers", "a     0/1   Terminating   0     0s\n"),
-        ("delete pod a --force --grace-period=0", "pod \"a\" force deleted from default namespace\n"),
+        (
+            "delete pod a --force --grace-period=0",
+            "Warning: Immediate deletion does not wait for confirmation that the running resource has been terminated. The resource may \
+ continue to run on the cluster indefinitely.\npod \"a\" force deleted from default namespace\n",
+        ),
         ("wait pod/a --for=delete --timeout=5s", "pod/a condition met\n"),
         ("get pod a", "! Error from server (NotFound): pods \"a\" not found"),
         ("get gateways", "! error: the server doesn't have a resource type \"gateways\""),

@@ -1,7 +1,7 @@
 //! Claims and volumes in use are not deleted: the finalizers `kubernetes.io/pvc-protection` and `kubernetes.io/pv-protection`.
 //!
 //! Follows `pvcprotection` and `pvprotection` controllers of Kubernetes 1.3x. Rule: the finalizer is on every live object, and
-//! comes off a deleted one when no pod that may still run names the claim, or the volume is not bound.
+//! comes off a deleted one when no scheduled pod, even a finished one, names the claim, or the volume is not bound.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -31,7 +31,6 @@ pub fn claim(claim: &PersistentVolumeClaim, pods: &[Arc<Pod>]) -> Option<Vec<Str
         let mut claims = volumes.filter_map(|volume| volume.persistent_volume_claim.as_ref());
         pod.metadata.namespace == claim.metadata.namespace
             && node_name(pod).is_some()
-            && !is_finished(pod)
             && claims.any(|source| source.claim_name == name(&claim.metadata))
     };
     protect(&claim.metadata, CLAIM, || pods.iter().any(uses))

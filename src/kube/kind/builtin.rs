@@ -10,6 +10,8 @@ use k8s_openapi::api::core::v1::{
     ConfigMap, Endpoints, Event, Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::api::scheduling::v1::PriorityClass;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, StorageClass, VolumeAttachment};
 
 use super::{Kind, ScalePaths, defaults};
@@ -110,5 +112,7 @@ pub(super) fn table() -> Vec<Kind> {
         Kind::of::<DaemonSet>(defaults::daemon_set).short(&["ds"]).status().generation(),
         Kind::plain::<ControllerRevision>(),
         Kind::of::<Job>(defaults::job).status().generation().selects(&["status.successful"]),
+        Kind::plain::<PodDisruptionBudget>().short(&["pdb"]).status().generation(),
+        Kind::of::<PriorityClass>(defaults::priority_class).short(&["pc"]).cluster(),
     ]
 }

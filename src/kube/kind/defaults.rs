@@ -15,6 +15,7 @@ use k8s_openapi::api::core::v1::{
     Container, Namespace, PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod, PodSpec, Probe,
     ResourceRequirements, Secret, Service, Toleration,
 };
+use k8s_openapi::api::scheduling::v1::PriorityClass;
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
@@ -37,20 +38,9 @@ fn or<T>(field: &mut Option<T>, value: impl Into<T>) {
 pub fn pod(pod: &mut Pod) {
     let Some(spec) = &mut pod.spec else { return };
     pod_spec(spec);
-    or(&mut spec.priority, priority(spec.priority_class_name.as_deref()));
-    or(&mut spec.preemption_policy, "PreemptLowerPriority");
     let tolerations = spec.tolerations.get_or_insert_default();
     for key in ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"] {
         tolerate(tolerations, key);
-    }
-}
-
-/// The system's two classes, which every cluster has; another one is refused.
-fn priority(class: Option<&str>) -> i32 {
-    match class {
-        Some("system-node-critical") => 2_000_001_000,
-        Some("system-cluster-critical") => 2_000_000_000,
-        _ => 0,
     }
 }
 
@@ -169,9 +159,14 @@ pub fn stateful_set(set: &mut StatefulSet) {
     or(&mut spec.pod_management_policy, "OrderedReady");
     or(&mut spec.revision_history_limit, 10);
     let strategy = spec.update_strategy.get_or_insert_with(StatefulSetUpdateStrategy::default);
-    or(&mut strategy.type_, "RollingUpdate");
-    if strategy.type_.as_deref() == Some("RollingUpdate") {
-        let rolling = strategy.rolling_update.get_or_insert_with(RollingUpdateStatefulSetStrategy::default);
+    // A type that is written out gets no partition.
+    if strategy.type_.is_none() {
+        strategy.type_ = Some("RollingUpdate".into());
+        strategy.rolling_update.get_or_insert_with(RollingUpdateStatefulSetStrategy::default);
+    }
+    if let Some(rolling) =
+        strategy.rolling_update.as_mut().filter(|_| strategy.type_.as_deref() == Some("RollingUpdate"))
+    {
         or(&mut rolling.partition, 0);
     }
     let retention = spec
@@ -254,6 +249,11 @@ pub fn persistent_volume_claim(claim: &mut PersistentVolumeClaim) {
 pub fn storage_class(class: &mut StorageClass) {
     or(&mut class.reclaim_policy, "Delete");
     or(&mut class.volume_binding_mode, "Immediate");
+}
+
+/// A PriorityClass.
+pub(super) fn priority_class(class: &mut PriorityClass) {
+    or(&mut class.preemption_policy, "PreemptLowerPriority");
 }
 
 /// A Namespace: active, and labelled with its name.

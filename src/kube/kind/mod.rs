@@ -306,6 +306,31 @@ impl Kinds {
         self
     }
 
+    /// Adds a namespaced custom kind whose objects are stored as they are written.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_untyped(mut self, api_version: &str, kind: &str, plural: &str) -> Self {
+        let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
+        let decode = |value: &Value| {
+            let mut body = value.as_object().cloned().ok_or_else(|| misfit(&"is no object"))?;
+            let (meta, unknown) = strict::decode::<ObjectMeta>(&body.remove("metadata").unwrap_or_default())?;
+            Ok(((meta, body.into()), unknown))
+        };
+        self.add(Kind {
+            group: group.into(),
+            version: version.into(),
+            kind: kind.into(),
+            plural: plural.into(),
+            custom: true,
+            has_generation: true,
+            decode: Box::new(decode),
+            decode_own: Box::new(|_| None),
+            wrote: |_| false,
+            ..Kind::plain::<k8s_openapi::api::core::v1::ConfigMap>()
+        });
+        self
+    }
+
     /// An entry.
     pub fn get(&self, id: KindId) -> &Kind {
         &self.all[id.0]

@@ -1,4 +1,4 @@
-//! `create` and `apply`: what files say is made, with upstream's messages.
+//! `create`, `apply` and `patch`: what files say is made, with upstream's messages.
 //!
 //! `apply` keeps the manifest in an annotation, so that the next one takes away what is no longer named. Differs: it says nothing of
 //! objects that were made without.
@@ -6,8 +6,8 @@
 use ::http::Method;
 use serde_json::{Value, json};
 
-use super::args::File;
-use super::change::all_done;
+use super::args::{File, Patch};
+use super::change::{all_done, usage};
 use super::target::{name_of, title};
 use super::{Files, Kubectl, KubectlError, Print};
 use crate::kube::client::ApiError;
@@ -15,6 +15,46 @@ use crate::kube::kind::KindId;
 use crate::kube::store::strategic;
 
 impl Kubectl {
+    /// Refuses files that name another namespace than the command does.
+    pub(super) fn same_namespace(&self, file: &File, asked: &str, files: Files<'_>) -> Result<(), KubectlError> {
+        for (_, kind, object) in self.manifests(&file.filename, files)? {
+            let own = self.own_namespace(&object, asked);
+            if own != asked && self.kinds.get(kind).namespaced {
+                return Err(usage(format!(
+                    "the namespace from the provided object \"{own}\" does not match the namespace \"{asked}\". You must pass '--namespace={own}' to perform this operation."
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// `kubectl patch`.
+    pub(super) async fn patch_object(
+        &self,
+        patch: &Patch,
+        namespace: &str,
+        print: Print<'_>,
+    ) -> Result<(), KubectlError> {
+        let body: Value = serde_saphyr::from_str(&patch.patch)
+            .map_err(|error| usage(format!("unable to parse the patch: {}", error.without_snippet())))?;
+        let media = match patch.format.as_str() {
+            "json" => "application/json-patch+json",
+            "merge" => "application/merge-patch+json",
+            _ => "application/strategic-merge-patch+json",
+        };
+        for (kind, name) in self.named(&patch.words)? {
+            let path = self.path(kind, namespace, &name);
+            let before = self.send(Method::GET, path.clone(), None).await?;
+            let same = self.patch(path, media, &body).await? == before;
+            print(&format!(
+                "{} patched{}\n",
+                title(self.kinds.get(kind), &name),
+                if same { " (no change)" } else { "" }
+            ));
+        }
+        Ok(())
+    }
+
     pub(super) async fn create(
         &self,
         file: &File,
@@ -26,7 +66,7 @@ impl Kubectl {
         for (source, kind, object) in self.manifests(&file.filename, files)? {
             let entry = self.kinds.get(kind);
             let path = entry.path(self.scope(kind, self.own_namespace(&object, namespace)));
-            match self.send(Method::POST, path, Some(&object)).await {
+            match self.send(Method::POST, path, Some(&unversioned(object))).await {
                 Ok(made) => print(&format!("{} created\n", title(entry, name_of(&made)))),
                 Err(error) => failed.push(refused("creating", source, error)?),
             }
@@ -72,7 +112,8 @@ impl Kubectl {
                 Ok(if version(&live) == version(&next) { "unchanged" } else { "configured" })
             }
             Err(error) if error.is_not_found() => {
-                let made = self.send(Method::POST, entry.path(self.scope(kind, &namespace)), Some(&object)).await;
+                let made =
+                    self.send(Method::POST, entry.path(self.scope(kind, &namespace)), Some(&unversioned(object))).await;
                 made.map(|_| "created").map_err(|error| ("creating", error))
             }
             Err(error) => Err(("retrieving", error)),
@@ -80,14 +121,17 @@ impl Kubectl {
     }
 }
 
+/// An exported object can be created again.
+fn unversioned(mut object: Value) -> Value {
+    object.get_mut("metadata").and_then(Value::as_object_mut).map(|meta| meta.remove("resourceVersion"));
+    object
+}
+
 /// What the server said of one object of a file. As upstream, the others are gone through all the same; without a server
 /// there is nothing to go on with.
 fn refused(doing: &str, source: &str, error: ApiError) -> Result<ApiError, ApiError> {
     let ApiError::Status(mut status) = error else { return Err(error) };
-    // Upstream makes its own words of what is invalid.
-    if status.reason != "Invalid" {
-        status.message = format!("error when {doing} \"{source}\": {}", status.message);
-    }
+    status.message = format!("error when {doing} \"{source}\": {}", status.message);
     Ok(ApiError::Status(status))
 }
 

@@ -21,6 +21,8 @@ pub(super) enum Verb {
     Create(File),
     /// Apply a file.
     Apply(File),
+    /// Update fields of a resource.
+    Patch(Patch),
     /// Delete resources.
     Delete(Delete),
     /// Update the taints on nodes.
@@ -135,6 +137,21 @@ pub(super) struct Drain {
     pub force: bool,
     #[arg(long)]
     pub grace_period: Option<i64>,
+    /// Such as `30s`, `2m`; 0s waits without end.
+    #[arg(long, default_value = "0s")]
+    pub timeout: String,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Patch {
+    /// `TYPE NAME` or `TYPE/NAME`.
+    #[arg(required = true)]
+    pub words: Vec<String>,
+    /// JSON or YAML.
+    #[arg(short, long)]
+    pub patch: String,
+    #[arg(long = "type", default_value = "strategic", value_parser = ["strategic", "merge", "json"])]
+    pub format: String,
 }
 
 #[derive(Debug, Args)]
@@ -168,7 +185,9 @@ pub(super) enum Rollout {
 pub(super) struct Wait {
     #[command(flatten)]
     pub which: Which,
-    /// `condition=…`, `delete`, `jsonpath={…}=value`.
+    #[arg(long)]
+    pub all: bool,
+    /// `condition=…`, `create`, `delete`, `jsonpath={…}=value`.
     #[arg(long = "for")]
     pub condition: String,
     /// Such as `30s`, `2m`.

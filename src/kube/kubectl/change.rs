@@ -4,7 +4,7 @@ use ::http::Method;
 use serde_json::{Value, json};
 
 use super::args::{Delete, Marks, Scale, Which};
-use super::target::{name_of, namespace_of, singular, title};
+use super::target::{NO_NAME, name_of, namespace_of, singular, title};
 use super::{Files, Kubectl, KubectlError, Print};
 use crate::kube::client::ApiError;
 use crate::kube::kind::KindId;
@@ -30,7 +30,11 @@ impl Kubectl {
             let text = files(name).ok_or_else(|| usage(format!("the path \"{name}\" does not exist")))?;
             let documents: Vec<Value> = serde_saphyr::from_multiple(&text)
                 .map_err(|error| usage(format!("error parsing {name}: {}", error.without_snippet())))?;
-            for document in documents.into_iter().filter(|document| !document.is_null()) {
+            let items = |mut document: Value| match document.get_mut("items").map(Value::take) {
+                Some(Value::Array(items)) => items,
+                _ => vec![document],
+            };
+            for document in documents.into_iter().filter(|document| !document.is_null()).flat_map(items) {
                 let word = |field: &str| document.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
                 let (version, kind) = (word("apiVersion"), word("kind"));
                 let known = self.kinds.by_kind(&version, &kind).ok_or_else(|| {
@@ -73,6 +77,12 @@ impl Kubectl {
         } else if let Some(grace) = grace {
             options["gracePeriodSeconds"] = json!(grace);
         }
+        if grace == Some(0) && delete.force {
+            print(
+                "Warning: Immediate deletion does not wait for confirmation that the running resource has been terminated. \
+                 The resource may continue to run on the cluster indefinitely.\n",
+            );
+        }
         // As upstream: all are deleted, whatever becomes of one, and then all are waited for.
         let (mut going, mut failed) = (Vec::new(), Vec::new());
         for (kind, name, namespace) in self.doomed(delete, namespace, files).await? {
@@ -93,7 +103,7 @@ impl Kubectl {
                 Err(error) => return Err(error.into()),
             }
         }
-        if delete.wait && !delete.force {
+        if delete.wait {
             for (path, uid) in going {
                 while let Some(object) = self.look(path.clone()).await? {
                     if object.pointer("/metadata/uid") != uid.as_ref() {
@@ -127,7 +137,7 @@ impl Kubectl {
                 continue;
             }
             if !delete.all && delete.which.selector.is_none() && delete.which.field_selector.is_none() {
-                return Err(usage("resource(s) were provided, but no name was specified"));
+                return Err(usage(NO_NAME));
             }
             let (objects, _) = self.fetch(&target, namespace, &delete.which).await?;
             doomed.extend(objects.iter().map(|o| (target.kind, name_of(o).to_owned(), namespace_of(o).to_owned())));
@@ -170,7 +180,16 @@ impl Kubectl {
             let (taints, added) = taints(name, old, &wanted, marks.overwrite)?;
             let body = json!({"spec": {"taints": taints}});
             self.patch(self.path(kind, "", name), "application/strategic-merge-patch+json", &body).await?;
-            print(&format!("node/{name} {}\n", if added { "tainted" } else { "untainted" }));
+            print(&format!(
+                "node/{name} {}\n",
+                if marks.overwrite {
+                    "modified"
+                } else if added {
+                    "tainted"
+                } else {
+                    "untainted"
+                }
+            ));
         }
         Ok(())
     }
@@ -225,12 +244,10 @@ impl Kubectl {
 
     pub(super) async fn scale(&self, scale: &Scale, namespace: &str, print: Print<'_>) -> Result<(), KubectlError> {
         let body = json!({"spec": {"replicas": scale.replicas}});
-        for target in self.targets(&scale.words)? {
-            for name in &target.names {
-                let path = format!("{}/scale", self.path(target.kind, namespace, name));
-                self.patch(path, "application/merge-patch+json", &body).await?;
-                print(&format!("{} scaled\n", title(self.kinds.get(target.kind), name)));
-            }
+        for (kind, name) in self.named(&scale.words)? {
+            let path = format!("{}/scale", self.path(kind, namespace, &name));
+            self.patch(path, "application/merge-patch+json", &body).await?;
+            print(&format!("{} scaled\n", title(self.kinds.get(kind), &name)));
         }
         Ok(())
     }

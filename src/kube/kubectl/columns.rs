@@ -141,6 +141,18 @@ fn of(kind: &Kind) -> &'static [Column] {
             ("ATTACHED", false, |o, _| at(o, "/status/attached").map_or("false".into(), |v| text(Some(v)))),
             AGE,
         ],
+        "PodDisruptionBudget" => &[
+            ("MIN AVAILABLE", false, |o, _| at(o, "/spec/minAvailable").map_or("N/A".into(), |v| text(Some(v)))),
+            ("MAX UNAVAILABLE", false, |o, _| at(o, "/spec/maxUnavailable").map_or("N/A".into(), |v| text(Some(v)))),
+            ("ALLOWED DISRUPTIONS", false, |o, _| number(o, "/status/disruptionsAllowed").to_string()),
+            AGE,
+        ],
+        "PriorityClass" => &[
+            ("VALUE", false, |o, _| number(o, "/value").to_string()),
+            ("GLOBAL-DEFAULT", false, |o, _| (o["globalDefault"] == true).to_string()),
+            AGE,
+            ("PREEMPTIONPOLICY", false, |o, _| get(o, "/preemptionPolicy")),
+        ],
         "CSINode" => &[("DRIVERS", false, |o, _| list(o, "/spec/drivers").len().to_string()), AGE],
         "Lease" => &[("HOLDER", false, |o, _| get(o, "/spec/holderIdentity")), AGE],
         "ConfigMap" => &[("DATA", false, |o, _| count(o, "/data")), AGE],

@@ -2,11 +2,13 @@
 //!
 //! Differs: a Secret's data are never printed, in whatever form; a watch polls once a second of the world's time.
 
+use ::http::Method;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::apply::LAST_APPLIED;
 use super::args::Get;
+use super::change::all_done;
 use super::table::Table;
 use super::target::{Target, name_of, namespace_of, title};
 use super::{Kubectl, KubectlError, Print, columns, jsonpath};
@@ -61,15 +63,24 @@ impl Kubectl {
         let form = form(get.output.as_deref())?;
         let targets = self.targets(&get.which.words)?;
         let mut found: Vec<(Target, Vec<Value>)> = Vec::new();
+        let mut missing = Vec::new();
         for target in targets {
-            match self.fetch(&target, namespace, &get.which).await {
-                Ok((mut objects, _)) => {
-                    objects.iter_mut().for_each(hide);
-                    found.push((target, objects));
+            let mut objects =
+                if target.names.is_empty() { self.fetch(&target, namespace, &get.which).await?.0 } else { Vec::new() };
+            for name in &target.names {
+                match self.send(Method::GET, self.path(target.kind, namespace, name), None).await {
+                    Ok(object) => objects.push(object),
+                    Err(error) if error.is_not_found() => missing.extend((!get.ignore_not_found).then_some(error)),
+                    Err(error) => return Err(error.into()),
                 }
-                Err(error) if get.ignore_not_found && error.is_not_found() => {}
-                Err(error) => return Err(error.into()),
             }
+            objects.iter_mut().for_each(hide);
+            if target.names.is_empty() || !objects.is_empty() {
+                found.push((target, objects));
+            }
+        }
+        if found.is_empty() {
+            return all_done(missing);
         }
         match form {
             Form::Table { wide } => {
@@ -98,6 +109,7 @@ impl Kubectl {
                 print(&text.map_err(|why| KubectlError::Usage(format!("error parsing jsonpath {template}, {why}")))?);
             }
         }
+        all_done(missing)?;
         if get.watch { self.watch(get, namespace, print).await } else { Ok(()) }
     }
 

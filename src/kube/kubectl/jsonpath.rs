@@ -31,7 +31,7 @@ pub fn render(template: &str, document: &Value) -> Result<String, String> {
     let mut rest = template;
     let parts = parse(&mut rest, false)?;
     let mut out = String::new();
-    print(&parts, document, &mut out);
+    print(&parts, document, &mut out)?;
     Ok(out)
 }
 
@@ -198,21 +198,38 @@ fn one<'v>(step: &Step, value: &'v Value) -> Vec<&'v Value> {
     }
 }
 
-fn print(parts: &[Part], here: &Value, out: &mut String) {
+/// An index beyond the end of a list is an error, unlike a missing field.
+fn in_bounds(path: &[Step], from: &Value) -> Result<(), String> {
+    for (at, step) in path.iter().enumerate() {
+        let Step::Index(index) = step else { continue };
+        let short = |list: &&Value| list.is_array() && one(step, list).is_empty();
+        if let Some(list) = walk(&path[..at], from).into_iter().find(short) {
+            return Err(format!(
+                "array index out of bounds: index {index}, length {}",
+                list.as_array().map_or(0, Vec::len)
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn print(parts: &[Part], here: &Value, out: &mut String) -> Result<(), String> {
     for part in parts {
         match part {
             Part::Text(text) => out.push_str(text),
             Part::Path(path) => {
+                in_bounds(path, here)?;
                 let texts: Vec<String> = walk(path, here).into_iter().map(text).collect();
                 out.push_str(&texts.join(" "));
             }
             Part::Range(path, inner) => {
                 for item in walk(path, here) {
-                    print(inner, item, out);
+                    print(inner, item, out)?;
                 }
             }
         }
     }
+    Ok(())
 }
 
 fn text(value: &Value) -> String {

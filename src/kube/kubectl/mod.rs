@@ -37,10 +37,10 @@ pub enum KubectlError {
     #[error("error: {0}")]
     Usage(String),
     /// The server refused, or did not answer.
-    #[error("{}", from_server(.0))]
+    #[error("{}", several(std::slice::from_ref(.0)))]
     Server(#[from] ApiError),
     /// The server refused some of what was asked.
-    #[error("{}", .0.iter().map(from_server).collect::<Vec<_>>().join("\n"))]
+    #[error("{}", several(.0))]
     Several(Vec<ApiError>),
     /// The request itself is refused.
     #[error("Error from server (BadRequest): {0}")]
@@ -73,10 +73,22 @@ impl KubectlError {
     }
 }
 
+/// A single invalid object gets kubectl's own wording.
+fn several(errors: &[ApiError]) -> String {
+    if let [ApiError::Status(status)] = errors
+        && let Some(details) = status.details.as_ref().filter(|_| status.reason == "Invalid")
+    {
+        let causes: Vec<String> =
+            details.causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)).collect();
+        let list = if causes.len() == 1 { causes.concat() } else { format!("\n* {}", causes.join("\n* ")) };
+        return format!("The {} \"{}\" is invalid: {list}", details.kind, details.name);
+    }
+    errors.iter().map(from_server).collect::<Vec<_>>().join("\n")
+}
+
 fn from_server(error: &ApiError) -> String {
     match error {
         ApiError::Status(status) if status.reason.is_empty() => format!("Error from server: {}", status.message),
-        ApiError::Status(status) if status.reason == "Invalid" => status.message.clone(),
         ApiError::Status(status) => format!("Error from server ({}): {}", status.reason, status.message),
         other => format!("Unable to connect to the server: {other}"),
     }
@@ -142,7 +154,11 @@ impl Kubectl {
     pub async fn run(&self, words: &[String], files: Files<'_>, print: Print<'_>) -> Result<(), KubectlError> {
         let command = parse(words)?;
         let namespace = command.namespace.as_deref().unwrap_or("default");
+        if let (Some(asked), Verb::Create(file) | Verb::Apply(file)) = (&command.namespace, &command.verb) {
+            self.same_namespace(file, asked, files)?;
+        }
         match &command.verb {
+            Verb::Patch(patch) => self.patch_object(patch, namespace, print).await,
             Verb::Get(get) => self.get(get, namespace, print).await,
             Verb::Create(file) => self.create(file, namespace, files, print).await,
             Verb::Apply(file) => self.apply(file, namespace, files, print).await,

@@ -10,6 +10,8 @@ use crate::kube::client::{ApiError, JSON};
 use crate::kube::kind::{Kind, KindId};
 use crate::kube::query;
 
+pub(super) const NO_NAME: &str = "resource(s) were provided, but no name was specified";
+
 /// One kind, and names of it; none for all.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Target {
@@ -60,6 +62,13 @@ impl Kubectl {
         }
         let names = words[1..].to_vec();
         first.split(',').map(|word| Ok(Target { kind: self.kind(word)?, names: names.clone() })).collect()
+    }
+
+    /// The objects of a command that needs their names.
+    pub(super) fn named(&self, words: &[String]) -> Result<Vec<(KindId, String)>, KubectlError> {
+        let of = |Target { kind, names }| names.into_iter().map(move |name| (kind, name));
+        let all: Vec<_> = self.targets(words)?.into_iter().flat_map(of).collect();
+        if all.is_empty() { Err(KubectlError::Usage(NO_NAME.into())) } else { Ok(all) }
     }
 
     pub(super) fn kind(&self, word: &str) -> Result<KindId, KubectlError> {

@@ -73,8 +73,9 @@ impl Cache {
             return None;
         }
         let fresh = Arc::new(PodInfo::new(pod.clone()));
-        self.assumed.remove(&key);
-        let before = self.placed.get(&key);
+        // An assumed pod has woken nobody yet.
+        let assumed = self.assumed.remove(&key).is_some();
+        let before = self.placed.get(&key).filter(|_| !assumed);
         let same = before.is_some_and(|(old, before)| *old == node && before.labels() == fresh.labels());
         self.put(&node, fresh);
         (!same).then_some(ClusterEvent::PodPlaced)

@@ -1,14 +1,17 @@
 //! What a new object gets from the cluster that it enters.
 //!
-//! Of kube-apiserver's admission plugins: DefaultStorageClass; of its registries: a Service's address, a Job's selector,
-//! a Pod's first status. Differs: no priority classes, service accounts, limit ranges or quotas; the finalizers of
-//! StorageObjectInUseProtection are not added, because nobody would take them away.
+//! Of kube-apiserver's admission plugins: DefaultStorageClass, Priority and PersistentVolumeClaimResize; of its registries: a
+//! Service's address, a Job's selector, a Pod's first status. Differs: no service accounts, limit ranges or quotas; the
+//! protection controller adds the finalizers of StorageObjectInUseProtection.
 
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
+use super::failure::{Refusal, forbidden};
 use super::meta::Meta;
-use super::{Selection, Store};
+use super::{Object, Selection, Store};
 use crate::kube::kind::{Body, Kind};
+use crate::kube::matching::amount::whole;
 
 /// The annotation of the class that claims without one get.
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
@@ -18,14 +21,78 @@ const SERVICE_NETWORK: u32 = u32::from_be_bytes([10, 96, 0, 0]);
 /// The first address that is given.
 const SERVICE_FIRST: u32 = 16;
 
-pub(super) fn on_create(store: &mut Store, kind: &Kind, meta: &mut Meta, body: &mut Body) {
+pub(super) fn on_create(store: &mut Store, kind: &Kind, meta: &mut Meta, body: &mut Body) -> Result<(), Refusal> {
     match kind.kind.as_str() {
-        "Pod" => pod_status(body),
+        "Pod" => {
+            priority(store, body).map_err(|why| forbidden(kind, meta.name.as_deref().unwrap_or_default(), &why))?;
+            pod_status(body);
+        }
         "PersistentVolumeClaim" => default_class(store, body),
         "Service" => address(store, body),
         "Job" => job_selector(meta, body),
         _ => {}
     }
+    Ok(())
+}
+
+/// A pod gets the priority of its class, or of the default class, and may not name another.
+fn priority(store: &Store, body: &mut Body) -> Result<(), String> {
+    const PREEMPTS: &str = "PreemptLowerPriority";
+    let Some(spec) = body.get("spec").filter(|spec| spec.is_object()) else { return Ok(()) };
+    let (named, all) = (spec["priorityClassName"].as_str().unwrap_or_default(), Selection::default());
+    let classes = store.kinds.by_word("priorityclasses").into_iter().flat_map(|kind| store.list(kind, &all));
+    let value = |class: &Object| class.at("value").and_then(Value::as_i64).unwrap_or(0);
+    let fits = |class: &Object| {
+        if named.is_empty() { class.at("globalDefault") == Some(&json!(true)) } else { class.key.name == named }
+    };
+    let class = classes.filter(|class| fits(class)).min_by_key(|class| value(class));
+    let number = match (named, class) {
+        (_, Some(class)) => value(class),
+        ("", _) => 0,
+        ("system-node-critical", _) => 2_000_001_000,
+        ("system-cluster-critical", _) => 2_000_000_000,
+        _ => return Err(format!("no PriorityClass with name {named} was found")),
+    };
+    let policy = class.and_then(|class| class.at("preemptionPolicy")).cloned().unwrap_or_else(|| PREEMPTS.into());
+    let fields = [
+        ("priority", "integer value of priority", json!(number)),
+        ("preemptionPolicy", "string value of PreemptionPolicy", policy),
+    ];
+    for (field, what, computed) in &fields {
+        // Without a class, upstream leaves a pod's own policy alone.
+        if let Some(own) = spec.get(field).filter(|own| *own != computed && (class.is_some() || *field == "priority")) {
+            return Err(format!(
+                "the {what} ({own}) must not be provided in pod spec; priority admission controller computed {computed} from the given PriorityClass name"
+            ));
+        }
+    }
+    body.change("spec", |spec| {
+        if let Some(class) = class {
+            spec["priorityClassName"] = class.key.name.clone().into();
+        }
+        for (field, _, computed) in fields {
+            if spec[field].is_null() {
+                spec[field] = computed;
+            }
+        }
+    });
+    Ok(())
+}
+
+/// A bound claim may ask for more only if its class allows that.
+pub(super) fn resize(store: &Store, kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusal> {
+    let size =
+        |body: &Body| whole(&Quantity(body.get("spec")?.pointer("/resources/requests/storage")?.as_str()?.to_owned()));
+    let class = old
+        .at("spec.storageClassName")
+        .and_then(Value::as_str)
+        .and_then(|name| store.find_word("storageclasses", "", name));
+    if size(new) <= size(&old.body) || class.is_some_and(|class| class.at("allowVolumeExpansion") == Some(&json!(true)))
+    {
+        return Ok(());
+    }
+    let why = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize";
+    Err(forbidden(kind, &old.key.name, why))
 }
 
 fn pod_status(body: &mut Body) {

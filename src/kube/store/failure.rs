@@ -126,6 +126,11 @@ pub fn forbidden(kind: &Kind, name: &str, why: &str) -> Refusal {
     status(403, "Forbidden", &message).with_details(details(kind, name)).boxed()
 }
 
+/// 429.
+pub(super) fn too_many_requests(why: &str) -> Refusal {
+    status(429, "TooManyRequests", why).boxed()
+}
+
 /// 410: a watch from a version that is forgotten.
 pub fn too_old(asked: u64, oldest: u64) -> Refusal {
     status(410, "Expired", &format!("too old resource version: {asked} ({oldest})")).boxed()

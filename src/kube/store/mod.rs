@@ -6,6 +6,7 @@
 //! calls make the same objects.
 
 mod admission;
+mod budget;
 pub mod delete;
 pub mod failure;
 mod history;
@@ -32,7 +33,7 @@ pub use failure::Refusal;
 pub use object::{Change, Event, Object};
 pub use patch::Patch;
 pub use selector::Selection;
-pub use write::{Part, Validation};
+pub use write::{Part, Validation, vet};
 
 use super::kind::{Body, KindId, Kinds, ObjectKey};
 use crate::base::Stream;
@@ -83,6 +84,8 @@ pub struct Store {
     decisive: u64,
     chance: Stream,
     addresses: u32,
+    /// The kind PodDisruptionBudget, which every write looks for.
+    budgets: Option<KindId>,
     fresh: Vec<(KindId, Event)>,
     /// The revision at the end of each of the last periods.
     periods: VecDeque<u64>,
@@ -93,6 +96,7 @@ impl Store {
     pub fn new(kinds: Arc<Kinds>, config: StoreConfig, chance: Stream, now: Timestamp) -> Self {
         let tables = kinds.iter().map(|_| Table::default()).collect();
         let mut store = Self {
+            budgets: kinds.by_kind("policy/v1", "PodDisruptionBudget"),
             kinds,
             config,
             tables,
@@ -184,8 +188,9 @@ impl Store {
         self.tables.iter_mut().for_each(|table| table.history.compact(revision));
     }
 
-    /// Facts that always hold.
-    fn check(&self) {
+    /// Ends a write: updates the disruption budgets, and checks the facts that always hold.
+    fn settle(&mut self) {
+        self.count_budgets();
         if cfg!(debug_assertions) {
             for table in &self.tables {
                 if let Some(object) = table.objects.values().find(|object| object.version > self.revision) {

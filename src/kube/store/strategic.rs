@@ -108,6 +108,18 @@ fn remove_missing(field: &str, before: &Value, patch: &mut Value, lists: bool) {
                     patch.insert(format!("$deleteFromPrimitiveList/{key}"), gone.into());
                 }
             }
+            // A variable can name only those before it, so the order of the manifest counts.
+            let order = |(field, list): (&String, &Value)| {
+                let items = list.as_array().filter(|items| lists && items.len() > 1)?;
+                let Identity::Key(key) = identity(field, [items, &[]]) else { return None };
+                let kept = items.iter().filter(|item| item.get("$patch").is_none());
+                Some((
+                    format!("$setElementOrder/{field}"),
+                    kept.map(|item| serde_json::json!({key: item[key]})).collect(),
+                ))
+            };
+            let orders: Vec<(String, Value)> = patch.iter().filter_map(order).collect();
+            patch.extend(orders);
             // The API knows one of these types at a time: what a default added for the one before goes too.
             if lists && matches!(field, "strategy" | "volumes") {
                 let kept: Vec<Value> = patch.keys().map(|key| key.as_str().into()).collect();

@@ -1,7 +1,6 @@
 //! Subresources other than status: a pod's binding and eviction, and scale.
 //!
-//! Follows kubernetes `registry/core/pod/storage` and `registry/apps/statefulset/storage`. Differs: no disruption budgets,
-//! so an eviction is a deletion.
+//! Follows kubernetes `registry/core/pod/storage` and `registry/apps/statefulset/storage`.
 
 use std::sync::Arc;
 
@@ -56,7 +55,7 @@ impl Store {
     /// Evicts a pod: `pods/eviction`.
     ///
     /// # Errors
-    /// As [`Store::delete`].
+    /// As [`Store::delete`]; 429 if a PodDisruptionBudget cannot spare the pod.
     pub fn evict(
         &mut self,
         pods: KindId,
@@ -65,7 +64,23 @@ impl Store {
         now: Timestamp,
     ) -> Result<Deleted, Refusal> {
         let options = eviction.get("deleteOptions").map(DeleteOptions::of).unwrap_or_default();
-        self.delete(pods, key, &options, now)
+        let pod = self.get(pods, key)?;
+        precondition(self.kinds.get(pods), &pod, options.uid.as_deref(), None)?;
+        self.may_evict(&pod)?;
+        if !pod.is_true("DisruptionTarget") {
+            let condition = json!({
+                "type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI",
+                "message": "Eviction API: evicting", "lastTransitionTime": meta::time(now),
+            });
+            self.patch(
+                pods,
+                key,
+                &Patch::Strategic(json!({"status": {"conditions": [condition]}})),
+                Part::Status,
+                Validation::Warn,
+            )?;
+        }
+        self.delete(pods, key, &DeleteOptions { resource_version: None, ..options }, now)
     }
 
     /// An object's scale, as `autoscaling/v1 Scale`.

@@ -101,10 +101,11 @@ impl Store {
             let admitted = webhook::admit(self, &key.namespace, meta.labels.as_ref(), &mut body);
             admitted.map_err(|why| denied(&why))?;
         }
-        admission::on_create(self, kind, &mut meta, &mut body);
+        admission::on_create(self, kind, &mut meta, &mut body)?;
+        validate::labels(kind, &key.name, &meta)?;
         validate::object(kind, &key.name, &body)?;
         let object = self.put(kind_id, meta, body);
-        self.check();
+        self.settle();
         Ok(object)
     }
 
@@ -207,6 +208,12 @@ impl Store {
         }
         place(kind, &key.namespace, &mut meta)?;
         meta::carry_over(kind, old, &mut meta)?;
+        if meta.labels != old.meta.labels {
+            validate::labels(kind, &key.name, &meta)?;
+        }
+        if part == Part::Whole && kind.kind == "PersistentVolumeClaim" {
+            admission::resize(self, kind, old, &body)?;
+        }
         let (meta, body) = match part {
             Part::Whole => whole(kind, old, meta, body)?,
             Part::Status => status(kind, old, meta, &body),
@@ -228,7 +235,7 @@ impl Store {
         if over {
             self.finish_namespace(&object.key.namespace);
         }
-        self.check();
+        self.settle();
         object
     }
 
@@ -259,11 +266,35 @@ impl Store {
         }
         // Of a built-in kind, controllers may have written what no user may.
         let parts = decode(kind, &patched, Validation::Warn)?;
-        if let Patch::Merge(body) | Patch::Strategic(body) = patch {
-            refuse(kind, &key.name, &fields::judge(&kind.kind, body))?;
-        }
+        let judged = match patch {
+            Patch::Merge(body) | Patch::Strategic(body) => fields::judge(&kind.kind, body),
+            Patch::Json(_) => {
+                let (before, mut after) =
+                    (fields::judge(&kind.kind, &old.to_value()), fields::judge(&kind.kind, &patched));
+                after.refused.retain(|field| !before.refused.contains(field));
+                after
+            }
+        };
+        refuse(kind, &key.name, &judged)?;
         self.update_decoded(id, key, parts, part)
     }
+}
+
+/// Whether the API server would take an object, as far as that does not depend on other objects.
+///
+/// # Errors
+/// The refusal that `kubectl create` would get.
+#[doc(hidden)]
+pub fn vet(kind: &Kind, object: &Value) -> Result<(), Refusal> {
+    let mut object = object.clone();
+    object.as_object_mut().map(|object| object.remove("status"));
+    let (meta, body) = decode(kind, &object, Validation::Strict)?;
+    let name = meta.name.as_deref().unwrap_or_default();
+    if meta.generate_name.is_none() {
+        validate::name(kind, name)?;
+    }
+    validate::labels(kind, name, &meta)?;
+    validate::object(kind, name, &body)
 }
 
 /// What a main update makes of an object.

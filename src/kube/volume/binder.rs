@@ -88,6 +88,24 @@ fn find(known: &Known, claim: &PersistentVolumeClaim) -> Vec<Step> {
     if let Some(volume) = matching::best(known.volumes.values(), claim, None, &BTreeSet::new(), wait) {
         return bind(volume, claim).into_iter().collect();
     }
+    let is_default = |class: &&Arc<StorageClass>| {
+        class
+            .metadata
+            .annotations
+            .as_ref()
+            .and_then(|notes| notes.get("storageclass.kubernetes.io/is-default-class"))
+            .is_some_and(|is| is == "true")
+    };
+    // A default class that was made after the claim.
+    if class_of(claim).is_empty()
+        && claim.spec.as_ref().is_some_and(|spec| spec.storage_class_name.is_none())
+        && let Some(class) =
+            known.classes.values().filter(is_default).rev().max_by_key(|class| &class.metadata.creation_timestamp)
+    {
+        let mut next = claim.clone();
+        next.spec.get_or_insert_default().storage_class_name.clone_from(&class.metadata.name);
+        return vec![Step::Claim(Box::new(next))];
+    }
     let mut steps: Vec<Step> = phase(claim, "Pending").into_iter().collect();
     let class = class_of(claim);
     steps.push(match known.classes.get(class) {

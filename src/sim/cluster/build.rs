@@ -44,7 +44,11 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
     let first = |role: Role| members.partition_point(|member| member.plan.role < role);
     let past = |role: Role| members.partition_point(|member| member.plan.role <= role);
     let roles = Role::ALL.map(|role| first(role)..past(role));
-    Cluster { members, roles, programs, kubernetes, changes: 0, served: false, ended: None }
+    let zones = roles[Role::Node as usize]
+        .clone()
+        .filter_map(|node| Some((node, scenario.zone_of(&members[node].plan.name)?.into())));
+    let zones = zones.collect();
+    Cluster { members, roles, zones, programs, kubernetes, changes: 0, served: false, ended: None }
 }
 
 /// The address of a member after `moves` changes of address.
@@ -106,7 +110,10 @@ fn link(lab: &Lab, scenario: &Scenario, members: &[Member]) {
     };
     lab.world.set_default_link(default);
     let matches = |targets: &Option<scenario::Targets>, member: &Member| {
-        targets.as_ref().is_none_or(|targets| targets.0.iter().any(|t| super::target::names(t, member)))
+        let in_zone = |target: &scenario::Target| {
+            target.zone().is_some_and(|zone| scenario.zone_of(&member.plan.name) == Some(zone))
+        };
+        targets.as_ref().is_none_or(|targets| targets.0.iter().any(|t| super::target::names(t, member) || in_zone(t)))
     };
     for rule in &scenario.spec.links {
         let own = LinkRule {

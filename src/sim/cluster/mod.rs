@@ -42,6 +42,8 @@ pub struct Cluster {
     pub kubernetes: Option<Kubernetes>,
     /// Where the members of each role are. Asked for after every slice of time.
     roles: [Range<usize>; Role::ALL.len()],
+    /// The members that are nodes in a zone, each with its zone.
+    zones: Vec<(usize, String)>,
     programs: Programs,
     changes: u64,
     /// Whether the pods were looked at before.

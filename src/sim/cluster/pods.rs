@@ -32,7 +32,8 @@ impl Kubernetes {
             Role::Worker => self.worker(name, member.plan.index as usize),
             Role::Fuse => {
                 let node = self.nodes.get(member.plan.index as usize)?;
-                node.running(|_| true, |part| matches!(part, Part::Fuse)).map(|seen| (node, seen))
+                let set = name.trim_end_matches(|c: char| c.is_ascii_digit());
+                node.running(|pod| pod.starts_with(set), |part| matches!(part, Part::Fuse)).map(|seen| (node, seen))
             }
             Role::UnderStore | Role::ZooKeeper | Role::Node | Role::Control => None,
         }

@@ -62,8 +62,11 @@ impl Programs {
             rpc: format!("{}:{port}", member.plan.name).into(),
             journal: format!("{}:{JOURNAL_PORT}", member.plan.name).into(),
         };
-        let stores = &scenario.spec.under_stores;
-        let servers = servers(stores, &|pair| scenario.key_pair(pair));
+        let mut stores = scenario.spec.under_stores.clone();
+        for store in stores.iter_mut().filter(|store| store.credentials.is_none()) {
+            store.credentials = scenario.mount_keys(store);
+        }
+        let servers = servers(&stores, &|pair| scenario.key_pair(pair));
         let shared = scenario.runtime.tachyon().map(|tachyon| shared(tachyon, &scenario.spec.parameters, &servers));
         Self {
             parameters: scenario.spec.parameters.clone(),

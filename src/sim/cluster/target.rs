@@ -48,6 +48,15 @@ impl Cluster {
             Target::Worker => pick(self.of(Role::Worker).filter(running).collect()),
             Target::Fuse => pick(self.of(Role::Fuse).filter(running).collect()),
             Target::Victim => victim.to_vec(),
+            Target::Host(_) if target.zone().is_some() => {
+                let of_leader = || {
+                    self.zones
+                        .iter()
+                        .find(|(node, _)| Some(self.members[*node].host) == leader.map(|i| self.members[i].host))
+                };
+                let zone = target.zone().filter(|zone| *zone != "leader").or_else(|| Some(&of_leader()?.1));
+                self.zones.iter().filter(|(_, own)| Some(own.as_str()) == zone).map(|(node, _)| *node).collect()
+            }
             fixed => (0..self.members.len()).filter(|&i| names(fixed, &self.members[i])).collect(),
         }
     }

@@ -90,6 +90,32 @@ impl Faults {
         members
     }
 
+    /// How many faults there were: the number of the next.
+    pub(crate) fn count(&self) -> usize {
+        self.all.len()
+    }
+
+    /// Makes what is left of a fault due now.
+    pub(crate) fn end(&mut self, number: usize, now: SimTime) {
+        self.all[number].begun.parts.iter_mut().for_each(|part| part.until = Some(now));
+    }
+
+    /// Adds to a fault something that is undone at `until`, or by a heal.
+    pub(crate) fn undo_with(
+        &mut self,
+        number: usize,
+        member: usize,
+        until: Option<SimTime>,
+        undo: impl FnOnce(&mut Site<'_>) + 'static,
+    ) {
+        let mut part = Part::new(member, |site| {
+            undo(site);
+            0
+        });
+        part.until = until;
+        self.all[number].begun.parts.push(part);
+    }
+
     fn parts(&self) -> impl Iterator<Item = &Part> {
         self.all.iter().flat_map(|active| &active.begun.parts)
     }

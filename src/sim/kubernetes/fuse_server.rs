@@ -105,7 +105,7 @@ pub async fn serve(
 ) -> Result<(), String> {
     // As the image's entry point does: the mount of a fuse that was killed is no use to anybody.
     launch.machine.clear_dead_fuses(target);
-    let (number, recorder) = images.history().ok_or("the run keeps no history yet")?;
+    let (number, recorder) = images.history(launch).ok_or("the run keeps no history yet")?;
     let client = Arc::new(FileSystemClient::audited(client, recorder.audit(number)));
     let store = Arc::new(Stores::new(crate::sim::cluster::web_options()));
     let mounted = Arc::new(Mounted { fuse: Fuse::new(client, store, options), recorder, client: number });

@@ -1,13 +1,15 @@
 //! What people do to nodes: they keep pods away from them, and send away those that are there.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::Kubernetes;
+use crate::base::SimTime;
 use crate::kube::clock;
 use crate::kube::kind::ObjectKey;
-use crate::kube::store::{DeleteOptions, Object, Part, Patch, Selection, Validation};
+use crate::kube::store::{Object, Part, Patch, Selection, Validation};
 
 /// Key of the taint that [`Barrier::Taint`] sets.
 const MAINTENANCE: &str = "maintenance";
@@ -24,6 +26,9 @@ pub enum Barrier {
 /// The barriers that stand, by node, and how many want each: the first of them to go leaves it to the others.
 #[derive(Debug, Default)]
 pub(super) struct Barriers(BTreeMap<(usize, Barrier), u32>);
+
+/// How long `kubectl drain` waits before it retries an eviction that a budget refused.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 impl Kubernetes {
     /// Puts a barrier up. Gives whether it was not there.
@@ -70,9 +75,28 @@ impl Kubernetes {
             let everything = Selection::default();
             let leaving = store.list(pods, &everything).filter(|pod| leaves(pod)).map(|pod| pod.key.clone());
             let leaving: Vec<ObjectKey> = leaving.collect();
-            let options = DeleteOptions::default();
-            leaving.iter().filter(|key| store.delete(pods, key, &options, clock::now()).is_ok()).count() as u64
+            leaving.iter().filter(|key| store.evict(pods, key, &Value::Null, clock::now()).is_ok()).count() as u64
         })
+    }
+
+    /// Evicts now, and again while the node is cordoned if there is a disruption budget. Gives how many go now.
+    pub(crate) fn drain(&mut self, node: usize, now: SimTime) -> u64 {
+        if !self.objects("poddisruptionbudgets").is_empty() {
+            self.drains.insert(node, now + RETRY_AFTER);
+        }
+        self.evict(node)
+    }
+
+    /// Retries the drains that are due. Gives whether a pod was evicted.
+    pub(crate) fn retry_drains(&mut self, now: SimTime) -> bool {
+        self.drains.retain(|node, _| self.barriers.0.contains_key(&(*node, Barrier::Cordon)));
+        let due: Vec<usize> = self.drains.iter().filter(|(_, at)| **at <= now).map(|(node, _)| *node).collect();
+        due.into_iter().map(|node| self.drain(node, now)).sum::<u64>() > 0
+    }
+
+    /// Keeps the containers of a pod from starting, or lets them start again.
+    pub(crate) fn hold_pod(&self, uid: &str, held: bool) {
+        self.nodes.iter().for_each(|node| node.machine.hold(uid, held));
     }
 }
 

@@ -45,8 +45,8 @@ use crate::kube::kubelet::config::KubeletConfig;
 use crate::kube::store::{DeleteOptions, Object, Selection};
 use crate::kube::volume::cloud::{CloudTimes, MemoryCloud};
 use crate::rt::chan::watch;
-use crate::sim::scenario::Scenario;
 use crate::sim::scenario::kubernetes::KubernetesSpec;
+use crate::sim::scenario::{Scenario, chaos};
 use crate::sim::workload::Recorder;
 use crate::world::disk::{DiskConfig, DiskError, DiskId, Timing};
 use crate::world::engine::Clock;
@@ -65,6 +65,12 @@ const SHOWN: [&str; 8] = [
     "jindoruntimes",
     "dataloads",
 ];
+
+/// The kinds that a cluster knows: Kubernetes' own, Fluid's and Chaos Mesh's.
+pub(crate) fn kinds() -> Kinds {
+    let add = |kinds: Kinds, (kind, plural)| kinds.with_untyped(chaos::API_VERSION, kind, plural);
+    chaos::KINDS.into_iter().fold(fluid::kinds(Kinds::builtin()), add)
+}
 
 /// Nodes and control plane.
 pub struct Kubernetes {
@@ -94,6 +100,8 @@ pub struct Kubernetes {
     /// Whether a round of Fluid's asked the masters in vain.
     unanswered: Arc<AtomicBool>,
     barriers: Barriers,
+    /// When each drain that a budget may hold up is retried, by node.
+    drains: BTreeMap<usize, SimTime>,
 }
 
 /// What a node of the scenario gets: its host's disks and clock.
@@ -117,7 +125,7 @@ impl Kubernetes {
         let plane_host = lab.world.add_host("apiserver", plane_ip);
         let user = lab.world.add_host("user", Ipv4Addr::new(10, 0, 0, 251));
         let desk = Desk::default();
-        let images = Arc::new(Images::new(scenario.spec.parameters.clone()));
+        let images = Arc::new(Images::new(scenario));
         let cloud = Arc::new(MemoryCloud::new(CloudTimes::default()));
         let (mut nodes, mut machines) = (Vec::new(), BTreeMap::new());
         for (number, name) in scenario.spec.nodes.iter().enumerate() {
@@ -146,7 +154,7 @@ impl Kubernetes {
             });
         }
         let machines = Arc::new(Mutex::new(machines));
-        let kinds = fluid::kinds(Kinds::builtin());
+        let kinds = kinds();
         let server = ApiServer::new(kinds, ApiServerConfig::default(), seed.fork("apiserver", 0));
         let profile = spec.fluid.profile();
         let probe = Arc::new(ExecProbe::new(desk.clone(), images.clone(), machines.clone()));
@@ -182,6 +190,7 @@ impl Kubernetes {
             ended: None,
             unanswered,
             barriers: Barriers::default(),
+            drains: BTreeMap::new(),
         }
     }
 
@@ -194,6 +203,11 @@ impl Kubernetes {
     /// Whether a round of Fluid's asked the masters last in vain, for whatever reason, or still waits for the answer.
     pub fn keeps_fluid_waiting(&self) -> bool {
         self.unanswered.load(Ordering::Relaxed)
+    }
+
+    /// Whether a pod belongs to the cache that the oracles follow.
+    pub(crate) fn is_subject(&self, namespace: &str, pod: &str) -> bool {
+        self.images.is_subject(namespace, pod)
     }
 
     /// Mounts write into this history.

@@ -19,6 +19,7 @@ use crate::rt::chan::oneshot;
 use crate::rt::fs;
 use crate::rt::time::{Duration, timeout};
 use crate::rt::{Either, select2};
+use crate::sim::scenario::mounts::on_file_server;
 use crate::stack::client::FileSystemClient;
 use crate::stack::ufs::bucket::Scheme;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterRequest};
@@ -190,12 +191,16 @@ impl CacheProbe for ExecProbe {
     }
 
     fn mount<'a>(&'a self, master: &'a PodRef, mount: &'a UnderStoreMount) -> Answer<'a, ()> {
-        let UnderStoreMount { path, location, read_only, options, secrets, .. } = mount.clone();
+        let UnderStoreMount { path, mut location, read_only, mut options, secrets, .. } = mount.clone();
+        if let Some((bucket, access)) = on_file_server(&location) {
+            location = bucket;
+            options.extend(access);
+        }
         let secrets = secrets.into_iter().map(|(name, value)| (name, Secret::new(value))).collect();
         let options = MountOptions { options, secrets };
         // A web under-store cannot be written, whatever the dataset says.
         let read_only = read_only || Scheme::of(&location).is_none();
-        let recorder = self.images.recorder();
+        let recorder = self.images.recorder().filter(|_| self.images.is_subject(&master.namespace, &master.name));
         self.asked(self.run(master, "mount", COMMAND_MAX, move |client| async move {
             let mounted =
                 change(&client, Change::Mount { path: path.clone(), url: location, read_only, options }).await;

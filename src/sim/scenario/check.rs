@@ -18,15 +18,19 @@ use super::step::Step;
 use super::value::Span;
 use super::workload::SizeRange;
 use super::world::{Burst, Latency, SpanRange, StoreKind, UnderStore};
-use super::{ExpectedVerdict, Spec, url_host};
+use super::{ExpectedVerdict, Parameters, Spec, url_host};
 use crate::oracle::Violation;
 use crate::sim::workload::Program;
 use crate::stack::ufs::bucket::BucketUrl;
 use crate::stack::ufs::hdfs::HdfsUrl;
 
 pub use bounds::{pods, size};
+pub(super) use manifests::credentials;
 pub use manifests::{dataset, runtime};
 pub use names::{FaultCheck, names};
+
+/// What to do about something that needs Kubernetes.
+pub(super) const ADD_KUBERNETES: &str = "add `kubernetes: {}` to the scenario";
 
 /// One mistake of sense.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -137,7 +141,7 @@ pub fn spec(path: &str, spec: &Spec) -> Vec<Problem> {
     commands(&mut found, spec);
 
     under_stores(&mut found, spec);
-    parameters(&mut found, spec);
+    found.0.extend(parameters(&spec.parameters));
     workload(&mut found, spec);
     limits(&mut found, spec);
     verdict(&mut found, spec);
@@ -148,7 +152,7 @@ fn commands(found: &mut Problems, spec: &Spec) {
     for (i, step) in spec.steps.iter().enumerate() {
         if let Some(fault) = step.fault().filter(|fault| spec.kubernetes.is_none() && fault.needs_kubernetes()) {
             let message = format!("`{}` without Kubernetes", fault.name());
-            found.add(format!("steps.{i}.{}", step.name()), message, "add `kubernetes: {}` to the scenario");
+            found.add(format!("steps.{i}.{}", step.name()), message, ADD_KUBERNETES);
         }
         let Step::Run(run) = step else { continue };
         if !run.command.uses_kubectl() {
@@ -161,7 +165,7 @@ fn commands(found: &mut Problems, spec: &Spec) {
 }
 
 fn kubectl(found: &mut Problems, spec: &Spec, place: &str) {
-    let help = "add `kubernetes: {}` to the scenario";
+    let help = ADD_KUBERNETES;
     found.unless(spec.kubernetes.is_some(), place, "kubectl without Kubernetes", help);
 }
 
@@ -217,9 +221,17 @@ fn under_stores(found: &mut Problems, spec: &Spec) {
         for (j, file) in store.files.iter().enumerate() {
             let place = format!("{place}.files.{j}.path");
             let parts = || file.path.split('/');
-            let fine = parts().all(|part| !matches!(part, "" | "." | ".."))
-                && !file.path.chars().any(|c| c.is_control() || matches!(c, '"' | '<' | '>' | '?' | '#' | '%'));
+            let fine = parts().all(|part| !matches!(part, "" | "." | ".."));
             found.unless(fine, &place, "not a relative path", "write one such as docs/index.html");
+            if let Some(odd) =
+                file.path.chars().find(|c| c.is_control() || matches!(c, '"' | '<' | '>' | '?' | '#' | '%'))
+            {
+                found.add(
+                    &place,
+                    format!("the simulated under-stores take no {odd:?} in a name"),
+                    "choose another name",
+                );
+            }
             let below = format!("{}/", file.path);
             let above = file.path.match_indices('/').any(|(end, _)| seen.contains(&file.path[..end]));
             let clash = above
@@ -277,12 +289,11 @@ fn bucket(found: &mut Problems, place: &str, store: &UnderStore) {
             found.unless(fine, &format!("{place}.endpoint"), "invalid host name", help);
         }
     }
-    let help = "write `credentials: {keys: {id: ..., secret: ...}}`, or `{secret: {name: ..., id: ..., secret: ...}}`";
-    found.unless(store.credentials.is_some(), place, "bucket has no `credentials`", help);
 }
 
-fn parameters(found: &mut Problems, spec: &Spec) {
-    let all = &spec.parameters;
+/// Problems of the parameters.
+pub(crate) fn parameters(all: &Parameters) -> Vec<Problem> {
+    let found = &mut Problems::default();
     let nonzero = |found: &mut Problems, place: &str, span: Span| {
         let place = format!("parameters.{place}");
         found.unless(!span.0.is_zero(), &place, "the duration must be positive", "write a duration such as 1s");
@@ -333,6 +344,7 @@ fn parameters(found: &mut Problems, spec: &Spec) {
     );
     let fine = all.clock.drift_ppm <= 100_000;
     found.unless(fine, "parameters.clock.drift_ppm", "more than 10 percent", "write at most 100000");
+    std::mem::take(&mut found.0)
 }
 
 fn workload(found: &mut Problems, spec: &Spec) {

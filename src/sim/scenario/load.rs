@@ -6,12 +6,14 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
+
 use super::check::{self, Problem};
 use super::diagnostic::Diagnostic;
 use super::manifest::ManifestSource;
 use super::objects::Objects;
 use super::yaml::{Document, text_of};
-use super::{Scenario, Spec, tachyon};
+use super::{ExpectedVerdict, Scenario, Spec, mounts, properties, tachyon};
 
 /// Gives the bytes of a file, or why there are none.
 pub type Reader<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
@@ -29,9 +31,9 @@ impl From<Diagnostic> for LoadError {
 
 /// A manifest and where it was written.
 #[derive(Clone)]
-pub(super) struct Found<T> {
-    pub(super) document: Document,
-    pub(super) object: T,
+pub(crate) struct Found<T> {
+    pub document: Document,
+    pub object: T,
 }
 
 /// Reads the scenario at `path` and its manifests.
@@ -50,34 +52,78 @@ pub fn load(path: &str, read: Reader<'_>) -> Result<Scenario, LoadError> {
 /// As [`load`].
 pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, LoadError> {
     let document = Document::whole(path, text);
-    let spec: Spec = document.parse()?;
+    let mut spec: Spec = document.parse()?;
     none(tell(&document, check::size(&spec)))?;
     let (objects, files) = read_all(path, &document, &spec, read)?;
     transcripts(&spec, &files).map_err(|mistake| Diagnostic { path: beside(path, &mistake.path), ..mistake })?;
-    let mut problems = check::spec(path, &spec);
     let mut notes = objects.notes();
-    let (dataset, runtime) = match &spec.tachyon {
-        None => objects.pair(&document).map(|(dataset, runtime)| (dataset.clone(), runtime.clone()))?,
+    let mut pairs = match &spec.tachyon {
+        None => objects.pairs(&document)?,
         Some(tachyon) => {
             let env = files.get(&tachyon.env).cloned().unwrap_or_default();
             let env = Document::whole(&beside(path, &tachyon.env), env);
             let (dataset, runtime, idle) = tachyon::read(tachyon, &spec, &env)?;
             notes.extend(idle);
             // What is wrong beyond the file's form is the scenario's to mend.
-            (
+            vec![(
                 Found { document: document.clone(), object: dataset },
                 Found { document: document.clone(), object: runtime },
-            )
+            )]
         }
     };
-    none(tell(&runtime.document, check::pods(&runtime.object)))?;
-    let (dataset_object, runtime_object) = (dataset.object.clone(), runtime.object.clone());
-    let scenario = Scenario { path: path.into(), spec, dataset: dataset_object, runtime: runtime_object, files, notes };
+    for (dataset, runtime) in &mut pairs {
+        none(tell(&runtime.document, check::pods(&runtime.object)))?;
+        mounts::use_file_server(&mut spec.under_stores, &mut dataset.object.spec);
+    }
+    let mut problems = check::spec(path, &spec);
+    let (dataset, runtime) = &pairs[0];
+    let mut written = Vec::new();
+    leaves(&document.parse::<Value>().unwrap_or_default(), "", &mut written);
+    let is_written = |pointer: &str| written.iter().any(|own| own == pointer);
+    // Plans of earlier releases leave out a root of /work.
+    let is_plan = spec.verdict == ExpectedVerdict::ByBudget && spec.seed.is_some();
+    notes.extend(mounts::fit_workload(
+        &mut spec.workload,
+        &dataset.object.spec,
+        is_plan || is_written("/workload/root"),
+    ));
+    let set = properties::adopt(&runtime.object, &mut spec.parameters, |own| is_written(&format!("/parameters{own}")));
+    let set = set.map_err(|problems| LoadError(tell(&runtime.document, problems)))?;
+    if let Some(storm) = &mut spec.storm {
+        written.extend(set.iter().map(|own| format!("/parameters{own}")));
+        storm.vary.written = written;
+    }
+    if pairs.len() > 1 {
+        notes.push(format!(
+            "clients, targets and the cache's oracles follow the first dataset, {}",
+            dataset.object.metadata.name
+        ));
+    }
+    let scenario = Scenario {
+        path: path.into(),
+        spec,
+        dataset: dataset.object.clone(),
+        runtime: runtime.object.clone(),
+        files,
+        notes,
+    };
     problems.extend(check::names(&scenario));
+    problems.extend(check::credentials(&scenario));
     let mut mistakes = tell(&document, problems);
-    mistakes.extend(tell(&dataset.document, check::dataset(&scenario)));
-    mistakes.extend(tell(&runtime.document, check::runtime(&scenario)));
+    for (dataset, runtime) in pairs {
+        let own = Scenario { dataset: dataset.object, runtime: runtime.object, ..scenario.clone() };
+        mistakes.extend(tell(&dataset.document, check::dataset(&own)));
+        mistakes.extend(tell(&runtime.document, check::runtime(&own)));
+    }
     none(mistakes).map(|()| scenario)
+}
+
+/// Adds the JSON pointers of everything in `value` that is not a mapping.
+fn leaves(value: &Value, at: &str, found: &mut Vec<String>) {
+    match value.as_object() {
+        Some(fields) => fields.iter().for_each(|(name, value)| leaves(value, &format!("{at}/{name}"), found)),
+        None => found.push(at.into()),
+    }
 }
 
 /// The commands of scripts that a storm may draw are checked when its plan is read.
@@ -91,17 +137,20 @@ fn transcripts(spec: &Spec, files: &BTreeMap<String, String>) -> Result<(), Diag
 }
 
 /// Nothing, if there are no mistakes.
-pub(super) fn none(mistakes: Vec<Diagnostic>) -> Result<(), LoadError> {
+pub(crate) fn none(mistakes: Vec<Diagnostic>) -> Result<(), LoadError> {
     if mistakes.is_empty() { Ok(()) } else { Err(LoadError(mistakes)) }
 }
 
-fn tell(document: &Document, problems: Vec<Problem>) -> Vec<Diagnostic> {
+pub(crate) fn tell(document: &Document, problems: Vec<Problem>) -> Vec<Diagnostic> {
     if problems.is_empty() {
         return Vec::new();
     }
     let places = document.places();
     let place = |problem: Problem| {
-        let (line, column) = places.value(problem.place.split('.'));
+        // The name of a property has dots of its own.
+        let (way, name) =
+            problem.place.split_once("properties.").map_or((&*problem.place, None), |(way, name)| (way, Some(name)));
+        let (line, column) = places.value(way.split('.').chain(name.into_iter().flat_map(|name| ["properties", name])));
         document.mistake(line, column, problem.message, problem.help)
     };
     let mut mistakes: Vec<Diagnostic> = problems.into_iter().map(place).collect();
@@ -117,6 +166,7 @@ fn read_all(
     read: Reader<'_>,
 ) -> Result<(Objects, BTreeMap<String, String>), LoadError> {
     let mut objects = Objects::new(spec.kubernetes.is_some());
+    objects.by_hand = spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand);
     let mut files = BTreeMap::new();
     let mut file = |place: String, name: &String, what: &str| {
         let file = beside(path, name);
@@ -132,7 +182,7 @@ fn read_all(
     let extra = spec.kubernetes.iter().flat_map(|kubernetes| &kubernetes.files);
     for (i, name) in extra.enumerate() {
         let whole = file(format!("kubernetes.files.{i}"), name, "file")?;
-        whole.split().iter().try_for_each(|part| objects.look(part))?;
+        whole.objects().iter().try_for_each(|part| objects.look(part))?;
     }
     for (i, check) in spec.workload.final_checks.iter().enumerate() {
         for (j, name) in check.files.iter().enumerate() {
@@ -147,7 +197,7 @@ fn read_all(
             ManifestSource::File(name) => file(format!("manifests.{i}"), name, "manifest")?,
             ManifestSource::Inline(text) => inline(document, &format!("manifests.{i}.inline"), text),
         };
-        whole.split().into_iter().try_for_each(|part| objects.add(part))?;
+        whole.objects().into_iter().try_for_each(|part| objects.add(part))?;
     }
     Ok((objects, files))
 }

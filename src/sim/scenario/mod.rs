@@ -14,6 +14,8 @@ pub mod target;
 
 pub mod world;
 
+pub(crate) mod chaos;
+
 pub mod command;
 
 pub mod step;
@@ -38,7 +40,10 @@ pub mod check;
 
 pub mod load;
 
-mod objects;
+pub(crate) mod documents;
+pub(crate) mod mounts;
+pub(crate) mod objects;
+pub(crate) mod properties;
 
 pub mod schema;
 
@@ -62,7 +67,7 @@ pub use params::Parameters;
 pub use planted::Planted;
 pub use runtime::RuntimeManifest;
 pub use step::{Expect, LeaderExpect, Moment, Run, ServiceExpect, Step};
-pub use storm::{MinimumCoverage, Storm};
+pub use storm::{MinimumCoverage, Storm, Vary};
 pub use tachyon::TachyonSpec;
 pub use target::{Role, Target, Targets};
 pub use threshold::LowThreshold;
@@ -251,23 +256,6 @@ impl Scenario {
         let values = self.secrets().remove(&pair.name)?;
         let value = |key: &str| values.get(key).cloned();
         Some(KeyPair { id: value(&pair.id)?, secret: crate::base::Secret::new(value(&pair.secret)?) })
-    }
-
-    /// What the Secrets of the manifests hold in the clear, by name and key.
-    pub fn secrets(&self) -> BTreeMap<String, BTreeMap<String, String>> {
-        let mut all: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
-        for text in self.files.values() {
-            let documents: Vec<serde_json::Value> = serde_saphyr::from_multiple(text).unwrap_or_default();
-            for secret in documents.iter().filter(|document| document["kind"] == "Secret") {
-                let Some(name) = secret.pointer("/metadata/name").and_then(serde_json::Value::as_str) else { continue };
-                let values = secret.get("stringData").and_then(serde_json::Value::as_object);
-                let own = all.entry(name.to_owned()).or_default();
-                let text =
-                    |(key, value): (&String, &serde_json::Value)| Some((key.clone(), value.as_str()?.to_owned()));
-                own.extend(values.into_iter().flatten().filter_map(text));
-            }
-        }
-        all
     }
 
     /// The nodes' kubelets and the programs of the control plane.

@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::chaos::{self, Experiment};
+use super::check::ADD_KUBERNETES;
 use super::diagnostic::{Diagnostic, closest};
 use super::load::{Found, LoadError, none};
 use super::runtime::RuntimeManifest;
@@ -17,17 +19,21 @@ use crate::kube::fluid::api::{
 };
 use crate::kube::kind::fields::{self, Judged};
 use crate::kube::kind::{ApiObject, strict};
+use crate::kube::store;
+use crate::sim::kubernetes;
 
 type FoundDataset = Found<Manifest<DatasetSpec>>;
 type FoundRuntime = Found<RuntimeManifest>;
 
 /// What the manifests of a scenario hold.
 #[derive(Default)]
-pub(super) struct Objects {
+pub(crate) struct Objects {
     datasets: Vec<FoundDataset>,
     runtimes: Vec<FoundRuntime>,
     /// Whether a simulated Kubernetes takes them, which knows more kinds than the two.
     kubernetes: bool,
+    /// Whether steps apply the manifests, which may then expect a refusal.
+    pub(super) by_hand: bool,
     /// Fields without effect, by kind.
     idle: BTreeMap<String, BTreeSet<String>>,
 }
@@ -42,21 +48,24 @@ struct Head {
 
 impl Objects {
     /// None yet, for a scenario with or without Kubernetes.
-    pub(super) fn new(kubernetes: bool) -> Self {
+    pub(crate) fn new(kubernetes: bool) -> Self {
         Self { kubernetes, ..Self::default() }
     }
 
     /// Takes a document of the scenario's manifests.
-    pub(super) fn add(&mut self, document: Document) -> Result<(), LoadError> {
-        const KINDS: [&str; 2] = ["Dataset", "GooseFSRuntime"];
-        let head: Head = document.parse()?;
+    pub(crate) fn add(&mut self, document: Document) -> Result<(), LoadError> {
+        const KINDS: [&str; 4] = ["Dataset", "AlluxioRuntime", "GooseFSRuntime", "JindoRuntime"];
+        let head: Head = document.parse_manifest()?;
         let at = |key: &str, message: String, help: String| {
             let (line, column) = document.locate(key);
             document.mistake(line, column, message, help)
         };
         if head.api_version != API_VERSION {
             if self.kubernetes {
-                return self.look(&document);
+                return self.other(&document);
+            }
+            if !KINDS.contains(&head.kind.as_str()) {
+                return Err(at("kind", format!("a {} needs Kubernetes", head.kind), ADD_KUBERNETES.into()).into());
             }
             let message = format!("`{}` is not an API that is simulated", head.api_version);
             return Err(at("apiVersion", message, format!("write {API_VERSION}")).into());
@@ -70,13 +79,16 @@ impl Objects {
             "GooseFSRuntime" => {
                 RuntimeManifest::GooseFs(self.read(&head.kind, &document, |runtime: GooseFsRuntime| runtime.spec)?)
             }
-            "AlluxioRuntime" if self.kubernetes => {
+            "AlluxioRuntime" => {
                 RuntimeManifest::Alluxio(self.read(&head.kind, &document, |runtime: AlluxioRuntime| runtime.spec)?)
             }
             "JindoRuntime" if self.kubernetes => {
                 RuntimeManifest::Jindo(self.read(&head.kind, &document, |runtime: JindoRuntime| runtime.spec)?)
             }
-            _ if self.kubernetes => return self.look(&document),
+            _ if self.kubernetes => return self.other(&document),
+            kind @ ("JindoRuntime" | "DataLoad" | "DataBackup") => {
+                return Err(at("kind", format!("a {kind} needs Kubernetes"), ADD_KUBERNETES.into()).into());
+            }
             other => {
                 let help = match closest(other, KINDS) {
                     Some(kind) => format!("did you mean `{kind}`?"),
@@ -89,10 +101,47 @@ impl Objects {
         Ok(())
     }
 
+    /// Takes a manifest of another kind, and refuses what the API server would.
+    fn other(&mut self, document: &Document) -> Result<(), LoadError> {
+        self.look(document)?;
+        if self.by_hand {
+            return Ok(());
+        }
+        let (Head { api_version, kind }, object) = (document.parse_manifest()?, document.parse_manifest::<Value>()?);
+        let at = |path: &str, message: String, help: &str| {
+            let (line, column) = document.locate(&dotted(path));
+            document.mistake(line, column, message, help.into())
+        };
+        if chaos::is_chaos(&object) {
+            let help =
+                "put it in a file of its own; a scenario lists that in `kubernetes.files`, and applies it in a step";
+            return Err(at("kind", "this experiment would start before the cache does".into(), help).into());
+        }
+        let kinds = kubernetes::kinds();
+        let Some(known) = kinds.by_kind(&api_version, &kind) else {
+            let help = match kinds.by_word(&kind).map(|known| kinds.get(known)) {
+                Some(known) => format!("write {} of {}", known.kind, known.api_version()),
+                None => "leave it out; `stormglass schema all` lists the kinds that are simulated".into(),
+            };
+            return Err(at("kind", format!("`{kind}` of {api_version} is not simulated"), &help).into());
+        };
+        let Err(refusal) = store::vet(kinds.get(known), &object) else { return Ok(()) };
+        let help = "Kubernetes refuses this; correct it";
+        let causes = refusal.details.iter().flat_map(|details| &details.causes);
+        none(causes.map(|cause| at(&cause.field, format!("{}: {}", cause.field, cause.message), help)).collect())?;
+        Err(at("kind", refusal.message, help).into())
+    }
+
     /// Looks for fields that are refused in a document that a step may create. What cannot be read is for kubectl to say.
-    pub(super) fn look(&mut self, document: &Document) -> Result<(), LoadError> {
-        let Ok(object) = document.parse::<Value>() else { return Ok(()) };
+    pub(crate) fn look(&mut self, document: &Document) -> Result<(), LoadError> {
+        let Ok(object) = document.parse_manifest::<Value>() else { return Ok(()) };
         let kind = object.get("kind").and_then(Value::as_str).unwrap_or_default();
+        if chaos::is_chaos(&object)
+            && let Err((path, message, help)) = Experiment::of(&object)
+        {
+            let (line, column) = document.locate(&dotted(&path));
+            return Err(document.mistake(line, column, message, help.into()).into());
+        }
         let judged = fields::judge(kind, &object);
         self.note(kind, &judged);
         none(refused(document, &judged))
@@ -120,7 +169,7 @@ impl Objects {
         document: &Document,
         spec: fn(K) -> S,
     ) -> Result<Manifest<S>, LoadError> {
-        let mut value: Value = document.parse()?;
+        let mut value: Value = document.parse_manifest()?;
         let mut judged = fields::judge(kind, &value);
         judged.idle.iter().for_each(|field| field.take_from(&mut value));
         if !self.kubernetes {
@@ -154,28 +203,46 @@ impl Objects {
         Ok(Manifest { api_version: ApiVersion::V1Alpha1, kind: kind.into(), metadata, spec: spec(object) })
     }
 
-    /// The one dataset and the one runtime.
-    pub(super) fn pair(&self, scenario: &Document) -> Result<(&FoundDataset, &FoundRuntime), Diagnostic> {
-        let at = |message: String, help: &str| {
-            let (line, column) = scenario.locate("manifests");
-            scenario.mistake(line, column, message, help.into())
+    /// Each dataset with the runtime of its name; at least one pair.
+    pub(crate) fn pairs(&self, scenario: &Document) -> Result<Vec<(FoundDataset, FoundRuntime)>, Diagnostic> {
+        let at = |document: &Document, place: &str, message: String, help: &str| {
+            let (line, column) = document.locate(place);
+            document.mistake(line, column, message, help.into())
         };
-        let (Some(dataset), Some(runtime)) = (self.datasets.first(), self.runtimes.first()) else {
-            let lacking = if self.datasets.is_empty() { "Dataset" } else { "GooseFSRuntime" };
-            return Err(at(
-                format!("the manifests hold no {lacking}"),
-                "add one: a cluster is formed from a Dataset and a GooseFSRuntime",
-            ));
-        };
-        if let Some(second) = self.datasets.get(1) {
-            let (line, column) = second.document.locate("metadata.name");
-            return Err(second.document.mistake(line, column, "a second Dataset".into(), "keep one".into()));
+        match (&self.datasets[..], &self.runtimes[..]) {
+            ([], _) | (_, []) => {
+                let lacking = if self.datasets.is_empty() { "Dataset" } else { "runtime" };
+                let help = "add one: a cluster needs a Dataset and an AlluxioRuntime, GooseFSRuntime or JindoRuntime";
+                return Err(at(scenario, "manifests", format!("the manifests hold no {lacking}"), help));
+            }
+            // If their names differ, the runtime's checks say so.
+            ([dataset], [runtime]) => return Ok(vec![(dataset.clone(), runtime.clone())]),
+            _ => {}
         }
-        if let Some(second) = self.runtimes.get(1) {
-            let (line, column) = second.document.locate("metadata.name");
-            return Err(second.document.mistake(line, column, "a second runtime".into(), "keep one".into()));
+        let mut runtimes: Vec<&FoundRuntime> = self.runtimes.iter().collect();
+        let mut pairs: Vec<(FoundDataset, FoundRuntime)> = Vec::new();
+        for dataset in &self.datasets {
+            let wrong = |message: &str, help| Err(at(&dataset.document, "metadata.name", message.into(), help));
+            if pairs.iter().any(|(other, _)| other.object.metadata == dataset.object.metadata) {
+                return wrong("a second Dataset of this name", "keep one");
+            }
+            if !self.kubernetes && !pairs.is_empty() {
+                return wrong("a second Dataset needs Kubernetes", ADD_KUBERNETES);
+            }
+            match runtimes.iter().position(|runtime| *runtime.object.metadata() == dataset.object.metadata) {
+                Some(own) => pairs.push((dataset.clone(), runtimes.remove(own).clone())),
+                None => return wrong("no runtime has this Dataset's name", "add one: Fluid pairs them by name"),
+            }
         }
-        Ok((dataset, runtime))
+        match runtimes.first() {
+            Some(left) => Err(at(
+                &left.document,
+                "metadata.name",
+                "a second runtime".into(),
+                "remove it, or add a Dataset of its name",
+            )),
+            None => Ok(pairs),
+        }
     }
 }
 
@@ -214,6 +281,12 @@ fn dotted(path: &str) -> String {
 fn explain(what: &str) -> (String, String) {
     if let Some(field) = what.strip_prefix("missing field `").and_then(|rest| rest.strip_suffix('`')) {
         return (format!("`{field}` is missing"), format!("add `{field}:` beside this"));
+    }
+    if matches!(
+        what.strip_suffix(", found a text"),
+        Some("expected u32" | "expected i32" | "expected u64" | "expected i64")
+    ) {
+        return ("this is text, and a number belongs here".into(), "write a whole number without quotes".into());
     }
     what.split_once("; ").map_or_else(|| (what.into(), String::new()), |(message, help)| (message.into(), help.into()))
 }

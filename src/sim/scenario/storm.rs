@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::command::CommandLine;
 use super::value::Span;
 
-/// Faults generated from the seed, injected after the steps. Sizes, parameters and workload settings left at their
-/// defaults are randomized too.
+/// Faults generated from the seed, injected after the steps. Parameters and workload settings that neither the scenario
+/// nor its manifests set are randomized too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Storm {
@@ -25,6 +25,29 @@ pub struct Storm {
     pub sessions: Vec<Vec<CommandLine>>,
     /// Minimum coverage for a hunt of 100 or more runs of this storm. Below it, the hunt is vacuous.
     pub coverage: MinimumCoverage,
+    /// Written values that the storm may replace.
+    pub vary: Vary,
+}
+
+/// Written values that a storm may replace.
+#[derive(Debug, Default, Clone, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Vary {
+    /// Draw the numbers of masters and workers, and the quotas.
+    pub sizes: bool,
+    /// Stretch one storm in twelve to five times its `for`, `think_time` and `limits.time`, even if they are written.
+    pub length: bool,
+    /// JSON pointers of the values that the scenario and its manifests set.
+    #[serde(skip)]
+    pub(crate) written: Vec<String>,
+}
+
+/// Equal if they say the same, whichever files they came from.
+impl PartialEq for Vary {
+    fn eq(&self, other: &Self) -> bool {
+        (self.sizes, self.length) == (other.sizes, other.length)
+    }
 }
 
 /// Minimum coverage, each in percent.
@@ -64,6 +87,7 @@ impl Default for Storm {
             commands: Vec::new(),
             sessions: Vec::new(),
             coverage: MinimumCoverage::default(),
+            vary: Vary::default(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! A cluster of Tachyon 0.5, formed from its `tachyon-env.sh`.
 //!
-//! The file is read as what it is, a shell script that sets variables: the last value counts, as on Linux, and `+=` adds. Its
+//! The simulated shell runs the file, as on a Linux host. Its
 //! `-D` options are looked at like the fields of a manifest: known and acting, or noted as without effect, or a mistake with its
 //! place.
 
@@ -18,6 +18,7 @@ use crate::kube::fluid::api::{
     ApiVersion, DatasetSpec, Level, Manifest, MediumType, Mount, ObjectMeta, TieredStore, VolumeType,
 };
 use crate::kube::quantity::Quantity;
+use crate::sim::shell::{LineError, variables_of};
 use crate::stack::zookeeper::is_path;
 
 /// What the cluster, its dataset and its hosts are called.
@@ -81,73 +82,16 @@ const ACTING: [&str; 7] = [
 /// A value, and the line where it was set.
 type Set = (String, usize);
 
-/// Cuts a script into its assignments. What else it does is passed over.
-fn assignments(script: &str) -> Vec<(String, bool, Set)> {
-    let mut found = Vec::new();
-    let mut lines = script.lines().enumerate();
-    while let Some((at, line)) = lines.next() {
-        let line = line.trim_start();
-        let line = line.strip_prefix("export ").unwrap_or(line);
-        let Some((name, value)) = line.split_once('=') else { continue };
-        let (name, adds) = name.strip_suffix('+').map_or((name, false), |name| (name, true));
-        if name.is_empty() || !name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_') {
-            continue;
-        }
-        let value = match value.strip_prefix('"') {
-            // Up to the closing quote, however many lines later that is.
-            Some(rest) => {
-                let mut all = rest.to_owned();
-                while !all.contains('"')
-                    && let Some((_, more)) = lines.next()
-                {
-                    all = format!("{all}\n{more}");
-                }
-                all.split('"').next().unwrap_or_default().to_owned()
-            }
-            None => value.split_whitespace().next().unwrap_or_default().trim_matches('\'').to_owned(),
-        };
-        found.push((name.to_owned(), adds, (value, at + 1)));
-    }
-    found
-}
-
-/// Puts in the values of variables that were set before. Others are empty, as in a shell.
-fn expanded(text: &str, known: &BTreeMap<String, String>) -> String {
-    let (mut out, mut rest) = (String::new(), text);
-    while let Some(at) = rest.find('$') {
-        out.push_str(&rest[..at]);
-        rest = &rest[at + 1..];
-        let braced = rest.strip_prefix('{');
-        let inner = braced.unwrap_or(rest);
-        let end = inner.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(inner.len());
-        out.push_str(known.get(&inner[..end]).map_or("", String::as_str));
-        rest = &inner[end..];
-        if braced.is_some() {
-            rest = rest.strip_prefix('}').unwrap_or(rest);
-        }
-    }
-    out + rest
-}
-
 /// The `-D` options of a script, as Tachyon's programs get them.
-fn options(script: &str) -> BTreeMap<String, Set> {
-    let mut variables: BTreeMap<String, String> = BTreeMap::new();
-    let mut options = BTreeMap::new();
-    for (name, adds, (value, first)) in assignments(script) {
-        if name == "TACHYON_JAVA_OPTS" {
-            if !adds {
-                options.clear();
-            }
-            for (line, text) in (first..).zip(value.split('\n')) {
-                let words = text.split_whitespace().filter_map(|word| word.strip_prefix("-D")?.split_once('='));
-                options.extend(words.map(|(key, value)| (key.to_owned(), (expanded(value, &variables), line))));
-            }
-        }
-        let value = expanded(&value, &variables);
-        let old = variables.entry(name).or_default();
-        *old = if adds { format!("{old}{value}") } else { value };
-    }
-    options
+fn options(script: &str) -> Result<BTreeMap<String, Set>, LineError> {
+    let all = variables_of(script)?.remove("TACHYON_JAVA_OPTS").unwrap_or_default();
+    let line = |key: &str| {
+        let sets =
+            |(_, line): &(usize, &str)| !line.trim_start().starts_with('#') && line.contains(&format!("-D{key}="));
+        (1..).zip(script.lines()).filter(sets).last().map_or(1, |(number, _)| number)
+    };
+    let options = all.split_whitespace().filter_map(|word| word.strip_prefix("-D")?.split_once('='));
+    Ok(options.map(|(key, value)| (key.to_owned(), (value.to_owned(), line(key)))).collect())
 }
 
 /// Reads the file: dataset, runtime, and what has no effect.
@@ -156,7 +100,11 @@ pub(super) fn read(
     around: &Spec,
     file: &Document,
 ) -> Result<(Manifest<DatasetSpec>, RuntimeManifest, Vec<String>), Diagnostic> {
-    let options = options(&file.text);
+    let options = options(&file.text).map_err(|error| {
+        let before: String = file.text.chars().take(error.column - 1).collect();
+        let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+        file.mistake(before.matches('\n').count() + 1, column, error.wrong, error.help)
+    })?;
     let lacks = |key: &str, help: &str| {
         let known = options.keys().map(String::as_str).filter(|known| !ACTING.contains(known));
         let help = match closest(key, known) {
@@ -272,9 +220,27 @@ mod tests {
     fn a_script_is_read_as_a_shell_would() {
         let script = "A=1\nexport B=\"$A/${A}x\"\nexport TACHYON_JAVA_OPTS=\"-Dgone=1\"\nTACHYON_JAVA_OPTS=\"\n  -Dk=$B \
                       -Dl=$NONE\n\"\nexport TACHYON_JAVA_OPTS+=\" -Dm=2\"\n# -Dn=3\n";
-        let found: Vec<(String, Set)> = options(script).into_iter().collect();
+        let found: Vec<(String, Set)> = options(script).unwrap().into_iter().collect();
         let want = [("k", "1/1x", 5), ("l", "", 5), ("m", "2", 7)];
         assert_eq!(found, want.map(|(key, value, line)| (key.to_owned(), (value.to_owned(), line))));
+    }
+
+    #[test]
+    fn branches_and_defaults_have_the_values_that_bash_gives() {
+        for (script, want) in [
+            ("if [[ `uname -a` == Darwin* ]]; then V=mac; else V=linux; fi", "linux"),
+            ("if [[ $(uname) == Lin* ]]; then V=linux; else V=mac; fi", "linux"),
+            ("V=a; if [ -z \"$V\" ]; then export V=b; fi", "a"),
+            ("E=; V=${E:-${NONE:-\"x\"}y}${E-z}", "xy"),
+            ("V='$A'; V+=\\\nb # c", "$Ab"),
+            ("V=a; unset V; [ -n \"$V\" ] || V=b", "b"),
+        ] {
+            let found = options(&format!("{script}\nTACHYON_JAVA_OPTS=-Dk=$V")).unwrap();
+            assert_eq!(found["k"].0, want, "{script}");
+        }
+        for script in [". other.sh", "while true; do A=1; done", "A=$(cat size)"] {
+            assert_eq!(options(script).unwrap_err().help, "write the values out", "{script}");
+        }
     }
 
     #[test]

@@ -81,9 +81,12 @@ pub enum Target {
     All,
     /// The `n`-th of a role, from 0.
     Member(Role, u32),
-    /// A host by name.
+    /// A host by name, or the nodes of a zone: `zone/NAME`, `zone/leader`.
     Host(String),
 }
+
+/// What the name of a zone begins with, as a target.
+const ZONE: &str = "zone/";
 
 /// Roles that are one word.
 const WORDS: [(&str, Target); 12] = [
@@ -109,6 +112,11 @@ const WORDS: [(&str, Target); 12] = [
 pub struct TargetError(String);
 
 impl Target {
+    /// The zone that it names, if it names one; `leader` stands for the leader's.
+    pub(crate) fn zone(&self) -> Option<&str> {
+        if let Self::Host(name) = self { name.strip_prefix(ZONE) } else { None }
+    }
+
     /// The words for roles, for suggestions.
     pub fn words() -> impl Iterator<Item = &'static str> {
         WORDS.iter().map(|(word, _)| *word)
@@ -123,7 +131,8 @@ impl FromStr for Target {
             return Ok(target.clone());
         }
         let refuse = || TargetError(text.into());
-        if let Some((role, index)) = text.split_once('/') {
+        let zone = text.strip_prefix(ZONE);
+        if let Some((role, index)) = text.split_once('/').filter(|_| zone.is_none()) {
             let role = match role {
                 "master" => Role::Master,
                 "worker" => Role::Worker,
@@ -136,7 +145,8 @@ impl FromStr for Target {
             return index.parse().map(|index| Self::Member(role, index)).map_err(|_| refuse());
         }
         let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_');
-        if text.is_empty() || !text.chars().all(legal) {
+        let name = zone.unwrap_or(text);
+        if name.is_empty() || !name.chars().all(legal) {
             return Err(refuse());
         }
         Ok(Self::Host(text.into()))
@@ -160,8 +170,8 @@ text_value!(
     Target,
     "Target",
     "a role, role/index or a host's name",
-    r"^[A-Za-z0-9._-]+(/[0-9]+)?$",
-    "A role (leader, follower, followers, masters, worker, workers, fuse, fuses, under_stores, nodes, victim, all), a member (master/0, worker/0, fuse/0, node/0, zookeeper/0) or a name (hbase-master-0, kube-scheduler)."
+    r"^(zone/)?[A-Za-z0-9._-]+(/[0-9]+)?$",
+    "A role (leader, follower, followers, masters, worker, workers, fuse, fuses, under_stores, nodes, victim, all), a member (master/0, worker/0, fuse/0, node/0, zookeeper/0), a zone (zone/NAME, zone/leader) or a name (hbase-master-0, kube-scheduler)."
 );
 
 /// One target or a list of them.

@@ -39,6 +39,10 @@ pub fn value(spec: &Spec) -> Value {
             &["parameters", "workload", "limits", "raft", "zookeeper", "master", "worker", "client", "disk", "clock"],
         );
     }
+    // The default depends on the dataset.
+    if !spec.manifests.is_empty() && spec.workload.has_clients() {
+        value["workload"]["root"] = json!(spec.workload.root);
+    }
     value
 }
 

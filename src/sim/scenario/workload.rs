@@ -29,7 +29,8 @@ pub struct Workload {
     pub mix: Mix,
     /// Number of paths that all clients share; fewer paths mean more contention.
     pub paths: u32,
-    /// Directory where the clients make their files.
+    /// Directory where the clients make their files. If the dataset's `accessModes` allow writes, the default lies in its first
+    /// writable mount.
     pub root: String,
     /// Sizes of the files that clients write.
     pub file_size: SizeRange,
@@ -44,6 +45,14 @@ impl Workload {
     /// Whether anybody does anything.
     pub const fn has_clients(&self) -> bool {
         self.clients > 0 || !self.programs.is_empty()
+    }
+
+    /// Whether any client changes something.
+    pub(crate) fn writes(&self) -> bool {
+        self.all().any(|program| match program {
+            Program::Mix => self.mix.writes(),
+            other => !matches!(other, Program::Copies | Program::Reads),
+        })
     }
 
     /// What each client does, by its number.
@@ -118,6 +127,11 @@ impl Mix {
             ("stat", self.stat),
             ("read", self.read),
         ]
+    }
+
+    /// Whether any operation changes something.
+    pub(crate) const fn writes(&self) -> bool {
+        self.mkdir > 0 || self.create > 0 || self.rename > 0 || self.delete > 0
     }
 
     /// Sum of all weights.

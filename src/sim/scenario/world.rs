@@ -18,14 +18,14 @@ use crate::stack::ufs::hdfs::HdfsUrl;
 pub struct UnderStore {
     /// Where it is: scheme, host and base path, such as `https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/`.
     /// Or a bucket and a directory in it: `oss://bucket/dir/`, `cosn://bucket/dir/`, `s3://bucket/dir/`. Or a directory in HDFS:
-    /// `hdfs://namenode:9000/dir/`.
+    /// `hdfs://namenode:9000/dir/`. Or a volume: `pvc://claim/`, `local:///mnt/data/`.
     /// Every `mountPoint` of the manifests lies under one of them.
     pub url: String,
     /// The host that serves a bucket, such as `oss-cn-beijing.aliyuncs.com`, with a port if it is not 80. The same host may
     /// serve several. Not for web locations, whose url names the host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
-    /// Credentials that a bucket accepts. A host accepts the credentials of all its entries.
+    /// Credentials that a bucket accepts. A host accepts the credentials of all its entries. Default: the keys of the dataset's mount.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials: Option<Credentials>,
     /// The files. Their content is generated from path, version and offset.
@@ -36,6 +36,11 @@ impl UnderStore {
     /// The host that serves it.
     pub fn host(&self) -> &str {
         url_host(self.endpoint.as_deref().unwrap_or(&self.url))
+    }
+
+    /// Whether a mount point lies in it.
+    pub(crate) fn serves(&self, mount_point: &str) -> bool {
+        format!("{}/", mount_point.trim_end_matches('/')).starts_with(&self.url)
     }
 
     /// Whether it is a bucket of an object store.

@@ -1,7 +1,7 @@
 //! YAML text to types, with every mistake at its place.
 //!
 //! Rule: the file is not trusted. Size, depth, nodes and aliases are bounded before anything is built, aliases may not
-//! multiply, unknown tags and merge keys are refused.
+//! multiply, unknown tags are refused, and so are merge keys outside of manifests.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -39,7 +39,7 @@ pub fn text_of(path: &str, bytes: Vec<u8>) -> Result<String, Diagnostic> {
         let message = format!("the file has {} bytes, and at most {MAX_BYTES} are read", bytes.len());
         return Err(refuse(message, "keep scenarios small; the data of under-stores is made up from paths and sizes"));
     }
-    let text = String::from_utf8(bytes).map_err(|error| {
+    let text = String::from_utf8(from_utf16(&bytes).unwrap_or(bytes)).map_err(|error| {
         let offset = error.utf8_error().valid_up_to();
         refuse(format!("byte {offset} is not UTF-8 text"), "give the path of a YAML file")
     })?;
@@ -49,7 +49,18 @@ pub fn text_of(path: &str, bytes: Vec<u8>) -> Result<String, Diagnostic> {
     if text.trim().is_empty() {
         return Err(refuse("the file is empty".into(), "`stormglass show goosefs-leader-crash` prints one"));
     }
-    Ok(text)
+    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// As UTF-8, a file with a byte order mark of UTF-16: PowerShell's `>` writes those, and kubectl reads them.
+fn from_utf16(bytes: &[u8]) -> Option<Vec<u8>> {
+    let (unit, rest): (fn([u8; 2]) -> u16, _) = match bytes {
+        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
+        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
+        _ => return None,
+    };
+    let (pairs, []) = rest.as_chunks() else { return None };
+    String::from_utf16(&pairs.iter().copied().map(unit).collect::<Vec<_>>()).ok().map(String::into_bytes)
 }
 
 impl Document {
@@ -83,6 +94,38 @@ impl Document {
         serde_saphyr::from_str_with_options(&self.text, options()).map_err(|error| self.explain(&error))
     }
 
+    /// As [`Self::parse`], and with the merge keys and the booleans of YAML 1.1, which kubectl takes.
+    pub(crate) fn parse_manifest<T: DeserializeOwned>(&self) -> Result<T, Diagnostic> {
+        serde_saphyr::from_str_with_options(&self.text, manifest_options()).map_err(|error| self.explain(&error))
+    }
+
+    /// Its documents, with the items of a `List` in its place.
+    pub(crate) fn objects(&self) -> Vec<Self> {
+        self.split().into_iter().flat_map(|document| document.items().unwrap_or_else(|| vec![document])).collect()
+    }
+
+    /// The items, if it is a `List`. Those of a block sequence keep their lines.
+    fn items(&self) -> Option<Vec<Self>> {
+        let list: serde_json::Value = self.parse_manifest().ok()?;
+        let items = list["items"].as_array().filter(|_| list["kind"] == "List")?;
+        let places = self.places();
+        let item = |(number, item): (usize, &serde_json::Value)| {
+            let first = places.value(["items", &number.to_string()].into_iter()).0.saturating_sub(1);
+            let mut lines = self.text.lines().skip(first);
+            let head = lines.next().unwrap_or_default();
+            let indent = |line: &str| line.len() - line.trim_start().len();
+            let rest = lines.take_while(|line| line.trim().is_empty() || indent(line) > indent(head));
+            let text =
+                "\n".repeat(first) + &head.replacen("- ", "  ", 1) + "\n" + &rest.collect::<Vec<_>>().join("\n") + "\n";
+            let block = Self { text, ..self.clone() };
+            if block.parse_manifest::<serde_json::Value>().is_ok_and(|own| own == *item) {
+                return block;
+            }
+            Self { text: "\n".repeat(first) + &item.to_string(), ..self.clone() }
+        };
+        Some(items.iter().enumerate().map(item).collect())
+    }
+
     /// A mistake at a place that [`Document::locate`] found, or about the whole file.
     pub fn mistake(&self, line: usize, column: usize, message: String, help: String) -> Diagnostic {
         let place = (line > 0).then(|| Place::of(&self.source, line + self.lines, column + self.columns));
@@ -96,7 +139,7 @@ impl Document {
 
     /// Where everything is in the document.
     pub fn places(&self) -> Places {
-        Places(serde_saphyr::from_str_with_options::<Node>(&self.text, options()).ok())
+        Places(serde_saphyr::from_str_with_options::<Node>(&self.text, manifest_options()).ok())
     }
 
     fn explain(&self, error: &Error) -> Diagnostic {
@@ -124,6 +167,12 @@ fn options() -> Options {
         reject_unsupported_tags: true,
         with_snippet: false,
     }
+}
+
+fn manifest_options() -> Options {
+    let mut options = options();
+    (options.merge_keys, options.strict_booleans) = (MergeKeyPolicy::default(), false);
+    options
 }
 
 fn alias_limits() -> AliasLimits {

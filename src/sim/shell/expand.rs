@@ -1,6 +1,6 @@
 //! Word expansion: variables, `$(…)`, field splitting and patterns.
 
-use super::interpreter::{Host, capture, list};
+use super::interpreter::{Host, Later, capture, list};
 use super::syntax::{Piece, Word};
 
 /// Characters, each with whether it is quoted.
@@ -11,6 +11,12 @@ async fn values<H: Host>(host: &H, piece: &Piece, io: &H::Io, status: &mut i32) 
     match piece {
         Piece::Plain(text) | Piece::Quoted(text) => vec![text.clone()],
         Piece::Variable { name, .. } => host.state().value(name),
+        Piece::Default { name, colon, word, .. } => match host.state().value(name) {
+            own if own.is_empty() || *colon && own.concat().is_empty() => {
+                vec![boxed_text(host, word, io, status).await]
+            }
+            own => own,
+        },
         Piece::Output { list: commands, .. } => {
             let (mut subshell, (piped, pipe)) = (host.clone(), H::pipe(io));
             *status = list(&mut subshell, commands, &piped, true).await;
@@ -28,6 +34,10 @@ pub async fn text<H: Host>(host: &H, word: &Word, io: &H::Io, status: &mut i32) 
     text
 }
 
+fn boxed_text<'a, H: Host>(host: &'a H, word: &'a Word, io: &'a H::Io, status: &'a mut i32) -> Later<'a, String> {
+    Box::pin(text(host, word, io, status))
+}
+
 async fn fields<H: Host>(host: &H, word: &Word, io: &H::Io) -> Vec<Field> {
     let (mut all, mut current) = (Vec::new(), None::<Field>);
     for piece in &word.pieces {
@@ -36,7 +46,9 @@ async fn fields<H: Host>(host: &H, word: &Word, io: &H::Io) -> Vec<Field> {
             Piece::Plain(_) => (values, false),
             Piece::Quoted(_) => (values, true),
             Piece::Variable { name, quoted: true } if name == "@" => (values, true),
-            Piece::Variable { quoted, .. } | Piece::Output { quoted, .. } => (vec![values.join(" ")], *quoted),
+            Piece::Variable { quoted, .. } | Piece::Default { quoted, .. } | Piece::Output { quoted, .. } => {
+                (vec![values.join(" ")], *quoted)
+            }
         };
         for (i, value) in values.iter().enumerate() {
             if i > 0 {

@@ -23,6 +23,9 @@ pub trait Host: Clone + Send + Sync {
     /// Standard output and standard error.
     type Io: Send + Sync;
 
+    /// Whether it runs in a simulation. Outside of one, nothing waits: `while` is an error, and `timeout` is ignored.
+    const HAS_TIME: bool = true;
+
     fn state(&self) -> &State;
 
     fn state_mut(&mut self) -> &mut State;
@@ -151,6 +154,7 @@ fn command<'a, H: Host>(host: &'a mut H, next: &'a Command, io: &'a H::Io) -> La
                     status = list(host, branch, io, true).await;
                 }
             }
+            Command::While(..) if !H::HAS_TIME => host.print(io, Stream::Err, "`while` is not supported here").await,
             Command::While(until, condition, body) => {
                 while !host.state().exited {
                     let holds = list(host, condition, io, false).await == 0;
@@ -204,7 +208,7 @@ async fn simple<H: Host>(host: &mut H, simple: &Simple, io: &H::Io) -> i32 {
     }
     if !words.is_empty() || !redirects.is_empty() {
         let running = host.program(&words, &redirects, io);
-        status = match simple.timeout {
+        status = match simple.timeout.filter(|_| H::HAS_TIME) {
             Some(span) => timeout(span, running).await.unwrap_or(TIMED_OUT.into()),
             None => running.await,
         };

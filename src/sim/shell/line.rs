@@ -172,7 +172,7 @@ mod tests {
             ("a $1", 3, "a step has no arguments"),
             ("a ${b", 6, "`}` is expected here"),
             ("a > b", 3, "files cannot be written or read here"),
-            ("a `b`", 3, "back quotes are not supported"),
+            ("a `b", 3, "this back quote is not closed"),
             ("a | b c", 5, "b: not a known filter"),
             ("a | grep $x", 5, "a variable in a filter"),
             ("a | wc", 5, "wc only counts lines"),

@@ -6,6 +6,7 @@
 //! A scenario's [`Line`] is checked when the file loads, and a [`Runner`] runs its programs. Containers add files and
 //! coreutils: see `kubernetes::app`.
 
+mod environment;
 mod expand;
 mod filter;
 mod interpreter;
@@ -19,6 +20,7 @@ mod words;
 pub use line::{Call, Line};
 pub use run::{INTERRUPTED, Output, Runner, Stream, TIMED_OUT, Variables, run};
 
+pub(crate) use environment::variables_of;
 pub(crate) use expand::Field;
 pub(crate) use interpreter::{Host, Later, Pipe, State, script};
 pub(crate) use syntax::{Redirect, RedirectTo};

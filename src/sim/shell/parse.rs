@@ -139,7 +139,7 @@ impl Parser {
     }
 
     /// Every recursion goes through here, so that no script overflows the stack.
-    fn nested<T>(&mut self, parse: fn(&mut Self) -> Result<T, LineError>) -> Result<T, LineError> {
+    pub fn nested<T>(&mut self, parse: fn(&mut Self) -> Result<T, LineError>) -> Result<T, LineError> {
         if self.depth == MAX_DEPTH {
             return Err(self.error(format!("commands nest more than {MAX_DEPTH} deep"), "use variables"));
         }
@@ -228,6 +228,14 @@ impl Parser {
         }
         if let Some(c @ ('<' | '(')) = self.peek() {
             return Err(self.unsupported(&c.to_string()));
+        }
+        // Every variable is exported, so `export A=1` only assigns.
+        if let Some((first, rest)) = simple.words.split_first()
+            && first.literal().as_deref() == Some("export")
+            && rest.iter().any(|word| word.assignment().is_some())
+        {
+            simple.assigns.extend(rest.iter().filter_map(Word::assignment));
+            simple.words.clear();
         }
         while let Some(span) = timeout(&simple.words) {
             simple.timeout = Some(simple.timeout.map_or(span, |outer| outer.min(span)));
@@ -324,7 +332,7 @@ mod tests {
             ("a &", "background"),
             ("(a)", "`(`"),
             ("echo $((1))", "`$((`"),
-            ("echo ${a:-b}", "`}` is expected"),
+            ("echo ${a:+b}", "`}` is expected"),
             ("cat <<EOF", "`<`"),
             ("case a in", "`case`"),
             (";;", "a command is missing"),

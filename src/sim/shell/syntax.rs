@@ -75,6 +75,13 @@ pub enum Piece {
         name: String,
         quoted: bool,
     },
+    /// `${name:-word}`; without the `colon`, an empty value stays.
+    Default {
+        name: String,
+        colon: bool,
+        word: Word,
+        quoted: bool,
+    },
     /// `$(…)`.
     Output {
         list: List,
@@ -92,13 +99,17 @@ impl Word {
         self.pieces.iter().map(text).collect()
     }
 
-    /// Splits `name=value`.
+    /// Splits `name=value`. `name+=value` becomes `name=$name value`, without the space.
     pub fn assignment(&self) -> Option<(String, Self)> {
         let Piece::Plain(first) = self.pieces.first()? else { return None };
         let (name, value) = first.split_once('=')?;
+        let (name, adds) = name.strip_suffix('+').map_or((name, false), |name| (name, true));
         (name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(is_name)).then(|| {
             let mut word = self.clone();
             word.pieces[0] = Piece::Plain(value.to_owned());
+            if adds {
+                word.pieces.insert(0, Piece::Variable { name: name.to_owned(), quoted: true });
+            }
             (name.to_owned(), word)
         })
     }

@@ -1,7 +1,7 @@
 //! Parses words: quotes, escapes and `$`.
 
 use super::LineError;
-use super::parse::Parser;
+use super::parse::{Parser, parse};
 use super::syntax::{Piece, Word, is_name};
 
 /// Ends an unquoted word.
@@ -73,7 +73,15 @@ impl Parser {
     /// What reads the same inside and outside double quotes.
     fn character(&mut self, c: char, pieces: &mut Vec<Piece>, quoted: bool) -> Result<(), LineError> {
         if c == '`' {
-            return Err(self.error("back quotes are not supported", "write `$(…)`"));
+            let open = self.at;
+            self.at += 1;
+            let inner = self.take_while(|c| c != '`');
+            if !self.eat("`") {
+                return Err(self.error_at(open, "this back quote is not closed", "write `$(…)`"));
+            }
+            let list = parse(&inner).map_err(|error| LineError { column: error.column + open + 1, ..error })?;
+            pieces.push(Piece::Output { list, quoted });
+            return Ok(());
         }
         self.at += 1;
         match if c == '$' { self.expansion(quoted)? } else { None } {
@@ -81,6 +89,18 @@ impl Parser {
             None => push(pieces, c, quoted),
         }
         Ok(())
+    }
+
+    /// After `${name:-`, up to and with the `}`.
+    fn default_word(&mut self) -> Result<Word, LineError> {
+        let mut word = Word { pieces: Vec::new(), column: self.at + 1 };
+        while !self.eat("}") {
+            match self.peek().ok_or_else(|| self.error("`}` is expected here", "add it"))? {
+                '"' => self.double_quoted(&mut word.pieces)?,
+                c => self.character(c, &mut word.pieces, true)?,
+            }
+        }
+        Ok(word)
     }
 
     /// After a `$`. None if it is a plain character.
@@ -104,8 +124,12 @@ impl Parser {
             }
             _ => self.take_while(is_name),
         };
+        let colon = self.next_is(":-");
+        if braced && !name.is_empty() && (self.eat(":-") || self.eat("-")) {
+            return Ok(Some(Piece::Default { name, colon, word: self.nested(Self::default_word)?, quoted }));
+        }
         if braced && (name.is_empty() || !self.eat("}")) {
-            return Err(self.error("`}` is expected here", "only `${name}` is supported"));
+            return Err(self.error("`}` is expected here", "only `${name}` and `${name:-default}` are supported"));
         }
         Ok((!name.is_empty()).then_some(Piece::Variable { name, quoted }))
     }

@@ -2,6 +2,8 @@
 //!
 //! What the file sets stays as it is. Each knob is turned in one of two storms, each by itself.
 
+use serde_json::json;
+
 use super::chance;
 use crate::base::thresholds::Threshold;
 use crate::base::{Seed, Stream};
@@ -10,7 +12,7 @@ use crate::sim::scenario::params::{
     ClientParameters, MasterParameters, Parameters, RaftParameters, WorkerParameters, ZooKeeperParameters,
 };
 use crate::sim::scenario::workload::{Mix, SizeRange, Workload};
-use crate::sim::scenario::{LowThreshold, Span, SpanRange, Spec};
+use crate::sim::scenario::{LowThreshold, Span, SpanRange, Spec, check};
 use crate::sim::workload::Program;
 
 /// One knob: its place, and what turns it if the file has not.
@@ -78,7 +80,9 @@ const KNOBS: &[Knob] = &[
         // Without clients there may be no mounts either.
         let load = &mut spec.workload;
         if load.has_clients() && load.programs.is_empty() {
-            let others = Program::ALL.into_iter().filter(|program| !matches!(program, Program::Mix | Program::Jobs));
+            let others = Program::ALL
+                .into_iter()
+                .filter(|program| !matches!(program, Program::Mix | Program::Jobs | Program::Reads | Program::Writes));
             load.programs = others.filter(|_| dice.ratio(1, 3)).collect();
         }
     }),
@@ -104,7 +108,7 @@ pub fn draw(spec: &mut Spec, seed: Seed) {
     for (place, turn) in KNOBS {
         let mut dice = chance(seed, place, 0);
         if dice.ratio(1, 2) {
-            turn(spec, &mut dice);
+            unless_written(spec, |spec| turn(spec, &mut dice));
         }
     }
     // A drawn mix may delete every file that it writes.
@@ -112,13 +116,27 @@ pub fn draw(spec: &mut Spec, seed: Seed) {
         && spec.workload.clients > 0
         && spec.workload.mix.create > 0;
     if must_keep_files && !spec.workload.programs.contains(&Program::Rewrites) {
-        spec.workload.programs.push(Program::Rewrites);
+        unless_written(spec, |spec| spec.workload.programs.push(Program::Rewrites));
     }
     // Files of a hundred tiny blocks take half of a hunt's time, and find no more than files of a few.
     let most = spec.parameters.master.block_size.get() * BLOCKS;
-    let largest = &mut spec.workload.file_size.max;
-    if largest.get() > most && spec.workload.file_size.min.get() <= most {
-        *largest = Quantity::bytes(most);
+    let sizes = &spec.workload.file_size;
+    if sizes.max.get() > most && sizes.min.get() <= most {
+        unless_written(spec, |spec| spec.workload.file_size.max = Quantity::bytes(most));
+    }
+}
+
+/// Makes a change, unless it replaces a value that the user wrote, or does not fit one.
+fn unless_written(spec: &mut Spec, change: impl FnOnce(&mut Spec)) {
+    let knobs =
+        |spec: &Spec| json!({"parameters": spec.parameters, "workload": spec.workload, "kubernetes": spec.kubernetes});
+    let mut changed = spec.clone();
+    change(&mut changed);
+    let (before, after) = (knobs(spec), knobs(&changed));
+    let mut written = spec.storm.iter().flat_map(|storm| &storm.vary.written);
+    if written.all(|own| before.pointer(own) == after.pointer(own)) && check::parameters(&changed.parameters).is_empty()
+    {
+        *spec = changed;
     }
 }
 

@@ -42,7 +42,9 @@ const LONG: (u64, u32) = (12, 5);
 /// When the plan is no legal scenario: a mistake of ours.
 pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadError> {
     let Some(mut storm) = scenario.spec.storm.clone() else { return Ok(None) };
-    let long = chance(seed, "long", 0).ratio(1, LONG.0);
+    let written = |pointer: &str| storm.vary.written.iter().any(|own| own.starts_with(pointer));
+    let fixed = !storm.vary.length && ["/storm/for", "/limits/time", "/workload/think_time"].into_iter().any(written);
+    let (long, limited) = (!fixed && chance(seed, "long", 0).ratio(1, LONG.0), written("/limits/time"));
     let mut spec = Spec { seed: Some(seed), ..scenario.spec.clone() };
     if long {
         storm.lasting.0 *= LONG.1;
@@ -52,11 +54,13 @@ pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadErr
     if spec.verdict == ExpectedVerdict::Pass {
         spec.verdict = ExpectedVerdict::ByBudget;
     }
-    if scenario.spec.limits.time == Limits::default().time && !long {
+    if scenario.spec.limits.time == Limits::default().time && !long && !limited {
         // The recovery may have to wait out a controller's back-off of 1,000 s.
         spec.limits.time.0 *= 2;
     }
-    sizes::draw(&mut spec, scenario, seed);
+    if storm.vary.sizes {
+        sizes::draw(&mut spec, scenario, seed);
+    }
     knobs::draw(&mut spec, seed);
     draw_scripts(&mut spec, scenario, seed)?;
     if long {

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::chance;
 use crate::base::Seed;
 use crate::kube::fluid::flavor::Flavor;
+use crate::sim::scenario::documents::objects_in;
 use crate::sim::scenario::{ManifestSource, RuntimeManifest, Scenario, Spec};
 
 /// Caches that are too small for what is read and written, so that blocks are evicted and read again.
@@ -33,11 +34,7 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
         tachyon.workers = Some(workers as u32);
     }
     for source in &mut spec.manifests {
-        let text = match source {
-            ManifestSource::File(name) => scenario.files.get(name).cloned().unwrap_or_default(),
-            ManifestSource::Inline(text) => text.clone(),
-        };
-        let mut documents: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap_or_default();
+        let mut documents = objects_in(scenario.text_of(source));
         let is_runtime = |document: &&mut Value| {
             document["kind"].as_str().is_some_and(|kind| RuntimeManifest::KINDS.contains(&kind))
         };

@@ -87,7 +87,7 @@ fn storms_bring_every_fault_and_no_storm_all_of_them() {
 fn a_kind_that_is_left_out_changes_none_of_the_others() {
     let [whole, _] = both();
     let mut fewer = whole.clone();
-    fewer.spec.storm = Some(Storm { faults: vec!["kill".into()], ..Storm::default() });
+    fewer.spec.storm.as_mut().unwrap().faults = vec!["kill".into()];
     let seeds: Vec<u64> = (0..60).filter(|seed| !strikes(&planned(&whole, *seed), "kill").is_empty()).collect();
     assert!(seeds.len() > 5);
     for seed in seeds {

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::shell::{Files, UserShell};
 use super::{End, Story};
 use crate::kube::csi::disk::DISK_DRIVER;
+use crate::kube::fluid::flavor::Flavor;
 use crate::kube::fluid::install::{NAMESPACE, install};
 use crate::kube::fluid::profile::FuseNodes;
 use crate::kube::release::Release;
@@ -38,7 +39,11 @@ impl Story<'_> {
         if !ready {
             return Err(End::Stuck(format!("{} of {nodes} nodes were ready", self.ready_nodes())));
         }
-        let flavors = [scenario.runtime.flavor()];
+        let objects = scenario.objects();
+        let flavors: Vec<_> = Flavor::ALL
+            .into_iter()
+            .filter(|flavor| objects.iter().any(|object| object["kind"] == flavor.kind()))
+            .collect();
         let objects: Vec<String> = install(&spec.fluid.profile(), &flavors).iter().map(ToString::to_string).collect();
         self.create(objects.join("\n---\n"))?;
         let installed = self.wait_for(NODES_WITHIN, |story| story.fluid_runs())?;
@@ -56,13 +61,10 @@ impl Story<'_> {
             return Ok(());
         }
         for source in &scenario.spec.manifests {
-            let text = match source {
-                ManifestSource::File(name) => scenario.files.get(name),
-                ManifestSource::Inline(text) => Some(text),
-            };
-            if let Some(text) = text {
-                self.create(text.clone())?;
-            }
+            self.create(scenario.text_of(source).into()).map_err(|end| match (end, source) {
+                (End::Stuck(why), ManifestSource::File(name)) => End::Stuck(why.replace("manifest.yaml", name)),
+                (end, _) => end,
+            })?;
         }
         self.wait_for(BOUND_WITHIN, |story| story.lacks().is_none())?;
         let Some(lack) = self.lacks() else { return Ok(()) };
@@ -135,9 +137,16 @@ impl Story<'_> {
             .is_some_and(|spec| matches!(spec.fluid.profile().fuse, FuseNodes::OnDemand))
     }
 
+    /// Whether each node has a FUSE process from the start, which the workload's clients live and die with.
+    fn clients_use_fuse_pods(&self) -> bool {
+        let spec = &self.scenario.spec;
+        spec.kubernetes.is_none()
+            || !self.fuses_on_demand() && self.scenario.runtime.workers() as usize >= spec.nodes.len()
+    }
+
     /// Starts the clients that do not run. Without FUSE pods they follow the dataset: from when it is bound until it is deleted.
     pub(super) fn keep_clients_up(&mut self) {
-        if self.workload.over() || !self.fuses_on_demand() {
+        if self.workload.over() || self.clients_use_fuse_pods() {
             return self.workload.keep_up(&self.lab, &mut self.cluster);
         }
         if self.now().since(self.told) < Duration::from_secs(1) {
@@ -206,6 +215,10 @@ impl Story<'_> {
         if !self.is_bound() {
             return Some(Lack::Dataset);
         }
+        let unbound = |dataset: &Arc<Object>| dataset.at("status.phase").is_none_or(|phase| phase != "Bound");
+        if let Some(other) = self.objects("datasets").into_iter().find(unbound) {
+            return Some(Lack::Other(other.key.name.clone()));
+        }
         let workers = self.cluster.of(Role::Worker).count();
         let leader = self.watch.leader().and_then(|leader| self.cluster.facts(leader));
         if !leader.is_some_and(|facts| facts.live_workers == workers && !facts.safe_mode) {
@@ -215,20 +228,18 @@ impl Story<'_> {
         let mut needed = self
             .cluster
             .of(Role::Fuse)
-            .filter(|_| self.scenario.spec.workload.has_clients() && !self.fuses_on_demand());
+            .filter(|_| self.scenario.spec.workload.has_clients() && self.clients_use_fuse_pods());
         needed.find(missing).map(Lack::Fuse)
     }
 
     fn describe(&self, lack: &Lack) -> String {
         match lack {
             Lack::Dataset => format!("the dataset is not bound: {}", self.dataset()),
+            Lack::Other(name) => format!("dataset {name} is not bound"),
             Lack::Workers(all) => format!("no master serves with all {all} workers"),
             Lack::Fuse(index) => {
                 let name = &self.cluster.members[*index].plan.name;
-                format!(
-                    "{name} does not run, and the workload's clients need it: a fuse runs beside each worker. Write as many \
-                     `replicas` in the runtime as there are nodes"
-                )
+                format!("{name} does not run, and the workload's clients need it")
             }
         }
     }
@@ -237,6 +248,8 @@ impl Story<'_> {
 /// What a cache cannot serve without.
 enum Lack {
     Dataset,
+    /// Another dataset of the manifests.
+    Other(String),
     /// So many.
     Workers(usize),
     /// This member.

@@ -13,6 +13,7 @@ use crate::oracle::{FinalTree, Operation, UfsVersion};
 use crate::rt::backend::world_now;
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::scenario::Scenario;
+use crate::sim::scenario::mounts::is_writable;
 use crate::sim::scenario::target::Role;
 use crate::sim::workload::probe::probe;
 use crate::sim::workload::redirects::misdirected;
@@ -21,9 +22,8 @@ use crate::sim::workload::{Load, LoadSpec, Program, Recorder, made_of, run};
 use crate::stack::client::FileSystemClient;
 use crate::stack::fuse::{DataTimes, Fuse, FuseOptions};
 use crate::stack::ufs::Stores;
-use crate::stack::ufs::bucket::Scheme;
+use crate::stack::wire::InodeId;
 use crate::stack::wire::master::Change;
-use crate::stack::wire::{InodeId, MountOptions};
 use crate::world::lab::Lab;
 
 /// What a program on a host of the world will give.
@@ -116,16 +116,15 @@ impl Workload {
     }
 
     /// Mounts the dataset, as Fluid's controller does once the masters are ready.
-    pub fn mount(&self, lab: &Lab, cluster: &Cluster) -> Answer<Result<(), String>> {
+    pub fn mount(&self, lab: &Lab, cluster: &Cluster, scenario: &Scenario) -> Answer<Result<(), String>> {
         let options = cluster.programs().client_options();
-        let mounts = self.mounts.clone();
+        let mounts: Vec<_> = self.mounts.iter().map(|mount| (mount.clone(), scenario.options_of(mount))).collect();
         let operator = Self::fuse_hosts(cluster).first().copied().unwrap_or_default();
         Answer::of(lab, cluster, operator, "fluid", async move {
             let client = FileSystemClient::new(options);
-            for mount in mounts {
+            for (mount, options) in mounts {
                 // A web under-store cannot be written.
-                let read_only = mount.read_only || Scheme::of(&mount.mount_point).is_none();
-                let options = MountOptions { options: mount.options.clone(), ..MountOptions::default() };
+                let read_only = !is_writable(&mount);
                 let change = Change::Mount { path: mount.path(), url: mount.mount_point, read_only, options };
                 client.change(change, client.deadline()).await.answer().map_err(|error| error.to_string())?;
             }

@@ -5,6 +5,8 @@
 #[cfg(test)]
 mod app_tests;
 mod audit;
+mod chaos;
+
 mod core;
 mod disks;
 mod expect;
@@ -27,14 +29,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::cluster::{Cluster, Life, build};
+use super::faults::kinds::Pause;
 use super::faults::{Aim, Faults, lacking, left_out};
 use super::outcome::{Outcome, Phase, PhaseTime};
 use super::progress::{FaultNews, Load, Progress};
 use super::prompt::Prompt;
-use super::scenario::{Fault, Scenario};
+use super::scenario::{Fault, Scenario, Target};
 use super::shell::Variables;
 use super::watch::Watch;
 use crate::base::{Seed, SimTime, Stream};
+use crate::oracle::fault_ledger::Cause;
 use crate::oracle::observer::Registered;
 use crate::oracle::{Due, FinalTree, Goal};
 use crate::trace::Kind;
@@ -99,6 +103,7 @@ pub struct Story<'a> {
     goals: Vec<Goal>,
     /// What the story looks out for.
     moments: Moments,
+    experiments: chaos::Experiments,
     /// The step of the scenario that is done now.
     at_step: Option<usize>,
     final_tree: Option<FinalTree>,
@@ -151,6 +156,7 @@ impl<'a> Story<'a> {
             due: Vec::new(),
             goals: Vec::new(),
             moments: Moments::default(),
+            experiments: chaos::Experiments::of(scenario),
             at_step: None,
             final_tree: None,
             healed: None,
@@ -291,6 +297,12 @@ impl<'a> Story<'a> {
         if self.recorded {
             return;
         }
+        if self.cluster.kubernetes.as_mut().is_some_and(|kubernetes| kubernetes.retry_drains(now)) {
+            self.follow_pods(Some(&Cause::fault(&Fault::Drain(Pause { target: Target::Nodes.into(), lasting: None }))));
+        }
+        if self.healed.is_none() {
+            self.follow_experiments();
+        }
         self.gather_evidence();
         self.keep_clients_up();
         self.observe();
@@ -308,7 +320,9 @@ impl<'a> Story<'a> {
             self.progress.on_failover(now, &failover);
         }
         self.follow_tolerance();
-        for failover in self.watch.note_service(self.workload.recorder().last_ack()) {
+        // Without writers, the first change after the heal is the harness's own, and says nothing about a failover.
+        let asked = self.healed.is_none() || self.scenario.spec.workload.writes();
+        for failover in self.watch.note_service(self.workload.recorder().last_ack().filter(|_| asked)) {
             self.progress.on_failover(now, &failover);
         }
         let cut_off = self.faults.cut_anyone().then_some(|index| self.faults.cut_off(index));

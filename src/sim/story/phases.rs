@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use super::{End, Story};
 use crate::base::{SimTime, sometimes};
+use crate::kube::fluid::api::Mount;
 use crate::oracle::cluster::{BACK_OFF_MAX, PODS_CONVERGE, PODS_GO};
 use crate::oracle::fault_ledger::Effect;
-use crate::oracle::{Call, Due, Operation, Reason};
+use crate::oracle::{Answer, Call, Due, Operation, Reason, Refusal};
 use crate::sim::outcome::Phase;
 use crate::sim::scenario::ExpectedVerdict;
+use crate::sim::scenario::mounts::is_writable;
 use crate::sim::scenario::target::Role;
 use crate::sim::workload::Program;
 use crate::stack::observe::Role as Raft;
@@ -68,7 +70,7 @@ impl Story<'_> {
             let leads = if self.watch.leader().is_some() { "a leader" } else { "no leader" };
             return Err(End::Stuck(format!("the cluster did not form within {FORMS_WITHIN:?}: {leads}")));
         }
-        let mounted = self.workload.mount(&self.lab, &self.cluster);
+        let mounted = self.workload.mount(&self.lab, &self.cluster, self.scenario);
         self.wait_for(FORMS_WITHIN, |_| mounted.is_done())?;
         let mounted = mounted.take().unwrap_or(Err("no answer".into()));
         mounted.map_err(|error| End::Stuck(format!("the dataset was not mounted: {error}")))
@@ -196,17 +198,34 @@ impl Story<'_> {
         self.enter(Phase::Serve);
         let acked = |story: &Self| story.workload.recorder().acked();
         let (since, enough) = (self.now(), acked(self) + SERVED);
-        self.wait_for(SERVES_WITHIN, |story| story.workload.over() || acked(story) >= enough)?;
+        let workload = &self.scenario.spec.workload;
+        self.wait_for(SERVES_WITHIN, |story| story.workload.over() || !workload.writes() || acked(story) >= enough)?;
         let mut served = acked(self) >= enough;
         if !served {
             // A load that is over, or thinks for long, says nothing about the service: a change of our own does.
             let (probe, one_more) = (self.probe(), acked(self) + 1);
-            served = self.wait_for(SERVES_WITHIN, |story| acked(story) >= one_more)?;
+            // Below a read-only mount no change can succeed, but the refusal goes through the journal too.
+            let below = |mount: &Mount| {
+                format!("{}/", workload.root).starts_with(&format!("{}/", mount.path().trim_end_matches('/')))
+            };
+            let read_only = self.scenario.dataset.spec.mounts.iter().any(|mount| below(mount) && !is_writable(mount));
+            let refusal =
+                |op: &Operation| op.call.changes() && op.answer() == Some(&Answer::Refused(Refusal::ReadOnly));
+            let refused = |story: &Self| {
+                story.workload.recorder().look(|all| all.iter().rev().take_while(|op| op.invoked >= since).any(refusal))
+            };
+            served = self.wait_for(SERVES_WITHIN, |story| acked(story) >= one_more || read_only && refused(story))?;
             probe.into_iter().for_each(|probe| self.lab.world.kill(probe));
         }
         let instead = (!served).then(|| self.who_leads());
         self.recovered("changes are acknowledged again", since, instead);
-        if served && self.scenario.spec.workload.programs.contains(&Program::Rewrites) {
+        if workload.programs.iter().any(|program| matches!(program, Program::Reads | Program::Writes)) {
+            // Lets each stall end with a call that is served.
+            let failing =
+                |story: &mut Self| story.workload.recorder().stalls.stalled(since, |name| name.starts_with("client-"));
+            self.wait_for(SERVES_WITHIN, |story| !failing(story))?;
+        }
+        if served && workload.programs.contains(&Program::Rewrites) {
             // Leaves the audit a file even if faults kept the clients away until now.
             let completes = |op: &Operation| op.acked_change() && matches!(op.call, Call::Complete { .. });
             self.wait_for(SERVES_WITHIN, |story| {

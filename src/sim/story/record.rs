@@ -150,6 +150,7 @@ impl Story<'_> {
         outcome.failovers = self.watch.failovers.clone();
         outcome.faults = record.faults.clone();
         outcome.counters = self.workload.counters();
+        outcome.counters.extend(self.workload.recorder().stalls.counters(self.now()));
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
         outcome.counters.insert("raft.snapshots_installed".into(), self.watch.installed.values().sum());
         outcome.tables.extend(missing::table(record));

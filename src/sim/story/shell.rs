@@ -8,13 +8,11 @@ use std::sync::{Arc, Mutex};
 
 use crate::base::lock;
 use crate::kube::client::Client;
-use crate::kube::fluid;
-use crate::kube::kind::Kinds;
 use crate::kube::kubectl::Kubectl;
 use crate::kube::release::Release;
 use crate::rt::net::{TcpListener, lookup_host};
 use crate::sim::cluster::{MASTER_PORT, WORKER_PORT};
-use crate::sim::kubernetes::API;
+use crate::sim::kubernetes::{API, kinds};
 use crate::sim::scenario::command::START;
 use crate::sim::scenario::target::Role;
 use crate::sim::shell::{Output, Runner, Stream, Variables};
@@ -52,13 +50,16 @@ pub(super) struct UserShell {
 
 impl UserShell {
     pub(super) fn new(files: Files, release: Release) -> Self {
-        let kubectl = Kubectl::new(Client::new(API), Arc::new(fluid::kinds(Kinds::builtin()))).of(release);
+        let kubectl = Kubectl::new(Client::new(API), Arc::new(kinds())).of(release);
         Self { kubectl, files }
     }
 
     async fn kubectl(&self, words: &[String], output: Output<'_>) -> u8 {
         let files = |path: &str| self.files.text(path);
-        match self.kubectl.run(words, &files, &|text| output(Stream::Out, text)).await {
+        let stream = |text: &str| {
+            if text.starts_with("Warning: ") || text.starts_with("error when ") { Stream::Err } else { Stream::Out }
+        };
+        match self.kubectl.run(words, &files, &|text| output(stream(text), text)).await {
             Ok(()) => 0,
             Err(error) => {
                 output(Stream::Err, &format!("{error}\n"));

@@ -97,6 +97,7 @@ impl Drop for Running<'_> {
     fn drop(&mut self) {
         self.0.running.fetch_sub(1, Ordering::Relaxed);
         self.0.recorder.abandon(self.1);
+        self.0.recorder.stalls.exit(&format!("client-{}", self.1), self.0.over());
     }
 }
 

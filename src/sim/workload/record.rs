@@ -13,6 +13,7 @@ use crate::base::{SimTime, lock};
 use crate::oracle::history::{Answer, Asker, BytesSeen, Call, Content, Operation, Outcome};
 use crate::oracle::observation::UfsVersion;
 use crate::rt::backend::tell;
+use crate::sim::outage::Stalls;
 use crate::stack::client::Audit;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest};
 use crate::stack::wire::{FsError, FsResult, InodeId, OpId};
@@ -31,6 +32,8 @@ const RECENT_MAX: usize = 32;
 pub struct Recorder {
     clock: Clock,
     state: Mutex<State>,
+    /// How long clients waited.
+    pub(crate) stalls: Stalls,
 }
 
 #[derive(Default)]
@@ -61,7 +64,11 @@ struct State {
 impl Recorder {
     /// An empty history. `under_store`: what the under-stores serve at the start.
     pub fn new(clock: Clock, under_store: Vec<UfsVersion>) -> Arc<Self> {
-        Arc::new(Self { clock, state: Mutex::new(State { under_store, ..State::default() }) })
+        Arc::new(Self {
+            clock,
+            state: Mutex::new(State { under_store, ..State::default() }),
+            stalls: Stalls::default(),
+        })
     }
 
     /// World time.

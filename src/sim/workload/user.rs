@@ -5,10 +5,13 @@
 use super::check::CheckedFile;
 use super::client::Load;
 use super::plan::LoadSpec;
+use super::programs::Program;
 use super::record::Recorder;
 use crate::base::{self, Stream};
 use crate::oracle::history::Content;
 use crate::rt::time::{Duration, sleep};
+use crate::sim::outage::Access::{Read, Write};
+use crate::sim::outage::{Access, is_answer};
 use crate::stack::fuse::{Errno, Fuse, HandleId, NodeId};
 use crate::stack::wire::master::Change;
 
@@ -72,9 +75,26 @@ impl<'a> User<'a> {
         self.load.recorder()
     }
 
+    /// Makes a call whose wait counts as an outage. With `must_exist`, so does a missing path.
+    async fn call<T>(
+        &self,
+        access: Access,
+        must_exist: bool,
+        call: impl Future<Output = Result<T, Errno>>,
+    ) -> Result<T, Errno> {
+        let recorder = self.recorder();
+        let is_answer = |errno| is_answer(errno) && !(must_exist && errno == Errno::ENOENT);
+        recorder.stalls.measure((format!("client-{}", self.number), access), &|| recorder.now(), is_answer, call).await
+    }
+
+    /// Whether the under-store has this file, which no client removes.
+    fn is_seeded(&self, path: &str) -> bool {
+        self.outside.binary_search_by(|own| own.as_str().cmp(path)).is_ok()
+    }
+
     pub(super) async fn mkdir(&self, path: &str) -> Result<(), Errno> {
         let (parent, name) = self.split(path)?;
-        self.fuse.mkdir(parent, name).await.map(drop)
+        self.call(Write, false, self.fuse.mkdir(parent, name)).await.map(drop)
     }
 
     /// Waits for the mount that the work stands in.
@@ -88,7 +108,11 @@ impl<'a> User<'a> {
     /// somebody has made a file by then it can mount nothing: upstream too.
     async fn at_mount(&self) -> Result<(), Errno> {
         match self.spec().root().rsplit_once('/') {
-            Some((mount, _)) if !mount.is_empty() => self.stat(mount).await,
+            Some((mount, _)) if !mount.is_empty() => {
+                // A missing mount keeps the client from its work, which is an outage.
+                let access = if self.spec().program(self.number) == Program::Writes { Write } else { Read };
+                self.call(access, true, self.fuse.getattr(self.fuse.node(mount)?)).await.map(drop)
+            }
             _ => Ok(()),
         }
     }
@@ -100,14 +124,14 @@ impl<'a> User<'a> {
     }
 
     pub(super) async fn rename(&self, from: &str, to: &str) -> Result<(), Errno> {
-        self.fuse.rename(self.split(from)?, self.split(to)?).await
+        self.call(Write, false, self.fuse.rename(self.split(from)?, self.split(to)?)).await
     }
 
     /// A file or an empty directory.
     pub(super) async fn remove(&self, path: &str) -> Result<(), Errno> {
         let (parent, name) = self.split(path)?;
-        match self.fuse.unlink(parent, name).await {
-            Err(Errno::EISDIR) => self.fuse.rmdir(parent, name).await,
+        match self.call(Write, false, self.fuse.unlink(parent, name)).await {
+            Err(Errno::EISDIR) => self.call(Write, false, self.fuse.rmdir(parent, name)).await,
             other => other,
         }
     }
@@ -119,16 +143,21 @@ impl<'a> User<'a> {
 
     /// The names in a directory.
     pub(super) async fn list(&self, path: &str) -> Result<Vec<String>, Errno> {
-        let entries = self.fuse.readdir(self.fuse.node(path)?).await?;
+        let entries = self.call(Read, false, self.fuse.readdir(self.fuse.node(path)?)).await?;
         Ok(entries.into_iter().map(|entry| entry.name).collect())
     }
 
     pub(super) async fn stat(&self, path: &str) -> Result<(), Errno> {
-        self.fuse.getattr(self.fuse.node(path)?).await.map(drop)
+        self.call(Read, false, self.fuse.getattr(self.fuse.node(path)?)).await.map(drop)
     }
 
     /// `open(O_CREAT | O_EXCL)`, or with `anew` `O_TRUNC` where there is a file; writes of random lengths; `close`.
     pub(super) async fn write(&self, path: &str, size: u64, anew: bool, dice: &mut Stream) -> Result<(), Errno> {
+        let own_directory = self.spec().program(self.number) == Program::Writes;
+        self.call(Write, own_directory, self.write_file(path, size, anew, dice)).await
+    }
+
+    async fn write_file(&self, path: &str, size: u64, anew: bool, dice: &mut Stream) -> Result<(), Errno> {
         let (parent, name) = self.split(path)?;
         let open = match self.fuse.create(parent, name).await {
             Ok((_, open)) => open,
@@ -164,19 +193,23 @@ impl<'a> User<'a> {
 
     /// One piece of a file: `at` is where, as a fraction of 2^64.
     pub(super) async fn read(&self, path: &str, at: u64, size: u64) -> Result<(), Errno> {
-        let file = CheckedFile::open(&self.fuse, self.recorder(), self.number, path).await?;
-        let offset = (u128::from(file.file.info.length) * u128::from(at)) >> 64;
-        let read = file.read(offset as u64, size).await;
-        file.close().await;
-        read.map(drop)
+        let read = async {
+            let file = CheckedFile::open(&self.fuse, self.recorder(), self.number, path).await?;
+            let offset = (u128::from(file.file.info.length) * u128::from(at)) >> 64;
+            let read = file.read(offset as u64, size).await;
+            file.close().await;
+            read.map(drop)
+        };
+        self.call(Read, self.is_seeded(path), read).await
     }
 
     /// A file from its beginning to its end.
     pub(super) async fn read_all(&self, path: &str) -> Result<(), Errno> {
-        let file = CheckedFile::open(&self.fuse, self.recorder(), self.number, path).await?;
+        let open = CheckedFile::open(&self.fuse, self.recorder(), self.number, path);
+        let file = self.call(Read, self.is_seeded(path), open).await?;
         let (length, mut at, mut read) = (file.file.info.length, 0, Ok(()));
         while at < length && read.is_ok() && !self.over() {
-            read = file.read(at, READ).await.map(drop);
+            read = self.call(Read, false, file.read(at, READ)).await.map(drop);
             at += READ;
         }
         file.close().await;
@@ -221,8 +254,7 @@ impl<'a> User<'a> {
     /// What POSIX has no call for.
     async fn change(&self, change: Change) -> Result<(), Errno> {
         let client = self.fuse.client();
-        client.change(change, client.deadline()).await.answer()?;
-        Ok(())
+        self.call(Write, false, async { Ok(client.change(change, client.deadline()).await.answer().map(drop)?) }).await
     }
 
     /// The node of the directory, and the name in it.

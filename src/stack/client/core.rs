@@ -16,7 +16,8 @@ use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::stack::master::SharedJournal;
 use crate::stack::ufs::{MountSource, UfsError, UfsFuture, WebOptions};
 use crate::stack::wire::master::{
-    Change, ClusterReport, Described, MasterAnswer, MasterReply, MasterRequest, QuorumInfo, WorkerSummary,
+    Admin, BLOCK_LOST, Change, ClusterReport, Described, MasterAnswer, MasterReply, MasterRequest, QuorumInfo,
+    WorkerSummary,
 };
 use crate::stack::wire::rpc::RpcError;
 use crate::stack::wire::{BlockInfo, FileInfo, FsError, FsResult, InodeId, MountInfo, OpId};
@@ -198,6 +199,7 @@ impl FileSystemClient {
                         self.finder.believe(reply.term);
                     }
                     match reply.result {
+                        Err(FsError::Unavailable(why)) if why == BLOCK_LOST => return Err(FsError::Unavailable(why)),
                         Err(FsError::Unavailable(why)) => {
                             let since = *unavailable_since.get_or_insert_with(Instant::now);
                             if since.elapsed() >= UNAVAILABLE_PATIENCE {
@@ -271,6 +273,11 @@ impl FileSystemClient {
     /// Lets the workers drop the blocks of a file that its under-store has.
     pub async fn free(&self, path: &str, deadline: Instant) -> FsResult<()> {
         self.call(MasterRequest::Free { path: path.into() }, deadline).await.answer().map(drop)
+    }
+
+    /// Asks the leader to begin an operator's request.
+    pub async fn admin(&self, request: Admin, deadline: Instant) -> FsResult<()> {
+        self.call(MasterRequest::Admin(request), deadline).await.answer().map(drop)
     }
 
     /// Live workers, by address.

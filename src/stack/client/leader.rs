@@ -2,18 +2,25 @@
 //!
 //! Rule: never a step back. A master that claims to lead in an older term than one already seen is not believed; a
 //! restarted node may call itself leader of its old term for a moment.
-//! Differs: a hint from a standby is asked next; the leader that was just given up is asked last, so that a black-holed one
-//! costs its time-out only when nobody else leads.
+//! Differs: a hint from a standby is asked next; the leader that was just given up is asked last; and a silent master does not
+//! hold up the others, as with `alluxio.user.master.polling.concurrent`.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 
 use crate::base::{Stream, lock};
 use crate::rt::chan;
 use crate::rt::chance;
-use crate::rt::time::{Duration, Instant, sleep, timeout_at};
+use crate::rt::time::{Duration, Instant, sleep_until, timeout_at};
 use crate::stack::wire::master::{MasterAnswer, MasterRequest};
 use crate::stack::wire::rpc::{Channel, MasterProtocol};
 use crate::stack::wire::{FsError, FsResult, Mark};
+
+/// How long a master may be silent before the next one is asked too.
+const PATIENCE: Duration = Duration::from_secs(1);
 
 /// How long to ask and to wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -172,37 +179,50 @@ impl LeaderFinder {
 
     async fn search(&self) -> FsResult<Leader> {
         let _turn = self.asking.lock().await;
-        let mut wait = self.times.wait_base;
+        let (mut asking, mut silent) = (FuturesUnordered::new(), BTreeSet::new());
+        let (mut to_ask, mut wait) = (self.round(), self.times.wait_base);
         loop {
             if let Some(leader) = self.current() {
                 return Ok(leader);
             }
-            if let Some(leader) = self.round().await {
-                let mut state = lock(&self.state);
-                (state.leader, state.last) = (Some(leader.clone()), None);
-                return Ok(leader);
+            to_ask.retain(|i| !silent.contains(i));
+            let next = (!to_ask.is_empty()).then(|| to_ask.remove(0));
+            let until =
+                Instant::now() + next.map_or_else(|| lock(&self.state).chance.duration(wait / 2, wait), |_| PATIENCE);
+            if let Some(i) = next {
+                silent.insert(i);
+                asking.push(async move { (i, self.ask(&self.masters[i]).await) });
             }
-            let pause = lock(&self.state).chance.duration(wait / 2, wait);
-            sleep(pause).await;
-            wait = self.times.wait_cap.min(wait * 2);
+            // Late answers of earlier questions come in here too.
+            while let Ok(Some((i, asked))) = timeout_at(until, asking.next()).await {
+                silent.remove(&i);
+                match asked {
+                    Asked::Leads(leader) => {
+                        let mut state = lock(&self.state);
+                        (state.leader, state.last) = (Some(leader.clone()), None);
+                        return Ok(leader);
+                    }
+                    Asked::Hint(hint) => self.ask_next(&mut to_ask, &hint),
+                    Asked::Nothing => {}
+                }
+                if next == Some(i) {
+                    break;
+                }
+            }
+            if next.is_none() {
+                sleep_until(until).await;
+                (to_ask, wait) = (self.round(), self.times.wait_cap.min(wait * 2));
+            }
         }
     }
 
-    /// Asks each master once.
-    async fn round(&self) -> Option<Leader> {
+    /// The masters in the order in which the next round asks them.
+    fn round(&self) -> Vec<usize> {
         let mut to_ask = order(self.masters.len(), |i| self.is_last(i));
         if let Some(first) = lock(&self.state).first.take() {
             self.ask_next(&mut to_ask, &first);
         }
-        while let Some(i) = to_ask.first().copied() {
-            to_ask.remove(0);
-            match self.ask(&self.masters[i]).await {
-                Asked::Leads(leader) => return Some(leader),
-                Asked::Hint(hint) => self.ask_next(&mut to_ask, &hint),
-                Asked::Nothing => {}
-            }
-        }
-        None
+        to_ask
     }
 
     /// Moves a master to the front, unless it has been asked already.

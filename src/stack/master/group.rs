@@ -14,7 +14,7 @@ use super::server::MasterError;
 use super::state::{Command, Reply};
 use crate::rt::chan::oneshot;
 use crate::rt::task::Scope;
-use crate::stack::wire::FsResult;
+use crate::stack::wire::{FsError, FsResult};
 
 /// A command, and who waits for its reply.
 pub(super) type Waiting = (Command, oneshot::Sender<FsResult<Reply>>);
@@ -64,6 +64,20 @@ pub(super) trait Group: Send + Sync {
 
     /// Ends its part in good order: somebody else leads before this one goes, if that takes no time.
     fn hand_over(&self) -> BoxFuture<'_, ()>;
+
+    /// Begins to transfer the leadership to another member.
+    fn elect(&self, _: NodeId) -> BoxFuture<'_, FsResult<()>> {
+        needs_raft()
+    }
+
+    /// Begins a snapshot.
+    fn checkpoint(&self) -> BoxFuture<'_, FsResult<()>> {
+        needs_raft()
+    }
+}
+
+fn needs_raft() -> BoxFuture<'static, FsResult<()>> {
+    Box::pin(std::future::ready(Err(FsError::Invalid("this needs the embedded journal".into()))))
 }
 
 /// Whether this master leads in `term`, as far as it knows.

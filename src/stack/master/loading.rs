@@ -22,6 +22,16 @@ const LISTING_MAX: usize = FRAME_MAX / 2;
 const REVALIDATE_WITHIN: Duration = Duration::from_secs(1);
 
 impl Service {
+    /// Metadata sync: revalidates a file once its mount's interval has passed. Differs: directories are not listed again.
+    pub(super) async fn sync(&self, term: &Term, path: &str) -> FsResult<()> {
+        match self.replica.read(|state, _| Some((state.sync_interval(path)?, state.stat(path).ok()?))) {
+            Some((interval, file)) if !file.dir && term.sync_is_due(file.id, interval) => {
+                self.revalidate(term, path, &file).await
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Gives `file` a new inode if its object was replaced from outside: uncached blocks of the old version can never be read
     /// again. An under-store that does not answer changes nothing.
     pub(super) async fn revalidate(&self, term: &Term, path: &str, file: &FileInfo) -> FsResult<()> {

@@ -19,6 +19,7 @@
 //! | `workers` | the registry with clock, chance and state |
 //! | `report`, `screen` | operators' facts, and their screens |
 
+mod admin;
 pub mod backup;
 pub mod config;
 mod group;

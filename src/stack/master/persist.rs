@@ -15,9 +15,11 @@ use futures_util::future::join_all;
 use super::service::Service;
 use super::state::{Command, Effect, Wanted};
 use super::term::Term;
+use crate::base::lock;
 use crate::base::thresholds::Threshold;
-use crate::rt::time::{Duration, Instant, timeout};
+use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::ufs::{UfsError, UfsResult};
+use crate::stack::wire::master::BLOCK_LOST;
 use crate::stack::wire::master::Change;
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
 use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
@@ -36,6 +38,9 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// For one piece of a file on its way up, and for each later step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long one request to close a file waits for its under-store; less than a client waits for an attempt.
+const CLOSE_WITHIN: Duration = Duration::from_secs(2);
+
 /// When a file that failed is tried again.
 struct Later {
     at: Instant,
@@ -47,6 +52,9 @@ pub(super) async fn run(service: &Service, term: &Term) {
     let mut later: BTreeMap<InodeId, Later> = BTreeMap::new();
     loop {
         let now = Instant::now();
+        for file in std::mem::take(&mut *lock(&term.urgent)) {
+            later.remove(&file);
+        }
         let mut due: Vec<InodeId> = service.replica.read(|state, _| {
             later.retain(|file, _| state.wanted().any(|wanted| wanted == *file));
             let ready = |file: &InodeId| later.get(file).is_none_or(|later| later.at <= now);
@@ -74,6 +82,34 @@ pub(super) async fn run(service: &Service, term: &Term) {
 }
 
 impl Service {
+    /// Waits until a completed file is in its under-store, if its write type promises that at `close`.
+    ///
+    /// # Errors
+    /// `Unavailable`, so that the client asks again; with [`BLOCK_LOST`] it gives up.
+    pub(super) async fn written_through(&self, term: &Term, file: InodeId) -> FsResult<()> {
+        let owed = || self.replica.read(|state, _| state.wanted_file(file)).is_some_and(|wanted| wanted.write.waits());
+        let since = Instant::now();
+        if owed() {
+            term.hurry(file);
+        }
+        while owed() {
+            if since.elapsed() >= CLOSE_WITHIN {
+                let blocks = self
+                    .replica
+                    .read(|state, _| state.wanted_file(file))
+                    .map(|wanted| wanted.blocks)
+                    .unwrap_or_default();
+                let places = term.workers.locations(blocks.iter().map(|(block, _)| *block));
+                let lost = !term.safe_mode() && places.iter().any(Vec::is_empty);
+                return Err(FsError::Unavailable(
+                    if lost { BLOCK_LOST } else { "the file is not in its under-store yet" }.into(),
+                ));
+            }
+            sleep(Duration::from_millis(5).max(since.elapsed() / 4)).await;
+        }
+        Ok(())
+    }
+
     /// Does in the under-store what a change needs there before it is journaled, and gives what that is. The caller has the turn.
     ///
     /// A renaming leaves the old name until the journal has the new one ([`Self::renamed`]): whether an under-store that does not

@@ -74,16 +74,25 @@ impl Service {
                 self.heard(term, seen).await?;
                 Ok((0, self.who_leads()))
             }
+            MasterRequest::Change { op, change: close @ Change::Complete { file, .. } } => {
+                let done = self.change(term, op, close).await?;
+                self.written_through(term, file).await?;
+                Ok(done)
+            }
             MasterRequest::Change { op, change } => self.change(term, op, change).await,
             MasterRequest::Stat { path } => {
                 self.loaded(term, &path, false).await?;
+                self.sync(term, &path).await?;
                 self.read(|state| state.stat(&path).map(MasterAnswer::Info))
             }
             MasterRequest::List { path } => {
                 self.loaded(term, &path, true).await?;
                 self.read(|state| state.list(&path).map(MasterAnswer::Entries))
             }
-            MasterRequest::Blocks { path } => self.blocks(term, &path).await,
+            MasterRequest::Blocks { path } => {
+                self.sync(term, &path).await?;
+                self.blocks(term, &path).await
+            }
             MasterRequest::Workers => {
                 term.past_safe_mode()?;
                 Ok((0, MasterAnswer::Workers(term.workers.summaries().0)))
@@ -120,8 +129,12 @@ impl Service {
             }
             MasterRequest::QuorumInfo => Ok((0, MasterAnswer::Quorum(self.quorum_info()))),
             MasterRequest::Report => Ok((0, MasterAnswer::Report(self.report(term)))),
-            MasterRequest::Describe { path, entries } => Ok((0, self.describe(term, &path, entries).await?)),
+            MasterRequest::Describe { path, entries } => {
+                self.sync(term, &path).await?;
+                Ok((0, self.describe(term, &path, entries).await?))
+            }
             MasterRequest::Free { path } => Ok((0, self.free(term, &path).await?)),
+            MasterRequest::Admin(request) => Ok(self.admin(term, request).await.map(|()| (0, MasterAnswer::Done))?),
         }
     }
 
@@ -254,6 +267,7 @@ impl Service {
     async fn blocks(&self, term: &Term, path: &str) -> Result<(u64, MasterAnswer), Refusal> {
         term.past_safe_mode()?;
         self.loaded(term, path, false).await?;
+        self.sync(term, path).await?;
         if let Ok((info, blocks)) = self.replica.read(|state, _| state.blocks(path))
             && term.workers.locations(blocks.iter().map(|(id, _)| *id)).iter().any(Vec::is_empty)
         {

@@ -3,7 +3,7 @@
 //! Nothing in it survives the term. Workers have to register anew, and until they had time to, what depends on them is
 //! refused (Alluxio's safe mode).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use super::config::MasterConfig;
@@ -15,10 +15,13 @@ use super::writes::Writes;
 use crate::base::lock;
 use crate::rt::chan::{self, Notify};
 use crate::rt::task::Scope;
-use crate::rt::time::{Instant, sleep_until};
+use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::stack::observe::{Observer, Role};
 use crate::stack::wire::master::MasterRequest;
-use crate::stack::wire::{FsError, FsResult};
+use crate::stack::wire::{FsError, FsResult, InodeId};
+
+/// How many files' sync times are kept: `alluxio.master.ufs.path.cache.capacity`.
+const SYNCED_MAX: usize = 100_000;
 
 /// A leader's own.
 pub(super) struct Term {
@@ -38,6 +41,10 @@ pub(super) struct Term {
     pub(super) mounting: chan::Mutex<()>,
     /// Another file may be wanted in an under-store.
     pub(super) wanted: Notify,
+    /// Wanted files that somebody waits for: they are tried without their back-off.
+    pub(super) urgent: Mutex<BTreeSet<InodeId>>,
+    /// When files were last compared with their under-store.
+    synced: Mutex<BTreeMap<InodeId, Instant>>,
     /// Another file can be made again.
     pub(super) derived: Notify,
     safe_until: Instant,
@@ -101,6 +108,8 @@ impl Term {
             through: chan::Mutex::new(()),
             mounting: chan::Mutex::new(()),
             wanted: Notify::new(),
+            urgent: Mutex::default(),
+            synced: Mutex::default(),
             derived: Notify::new(),
             safe_until,
             alone_until,
@@ -152,6 +161,25 @@ impl Term {
     /// The refusal, if so.
     pub(super) fn past_safe_mode(&self) -> FsResult<()> {
         if self.safe_mode() { Err(FsError::Unavailable("master in safe mode".into())) } else { Ok(()) }
+    }
+
+    /// Has a wanted file written at once.
+    pub(super) fn hurry(&self, file: InodeId) {
+        lock(&self.urgent).insert(file);
+        self.wanted.notify_one();
+    }
+
+    /// Whether a file was last synced `interval` ago or more. If so, it counts as synced now.
+    pub(super) fn sync_is_due(&self, file: InodeId, interval: Duration) -> bool {
+        let mut synced = lock(&self.synced);
+        let due = synced.get(&file).is_none_or(|at| at.elapsed() >= interval);
+        if due {
+            if synced.len() >= SYNCED_MAX {
+                synced.clear();
+            }
+            synced.insert(file, Instant::now());
+        }
+        due
     }
 
     /// The lock under which `dir` is loaded from its under-store.

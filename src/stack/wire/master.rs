@@ -47,6 +47,23 @@ pub enum MasterRequest {
     Describe { path: String, entries: bool },
     /// `fs free`: workers drop the blocks of a file that its under-store has too.
     Free { path: String },
+    /// An operator's request.
+    Admin(Admin),
+}
+
+/// Why a write-through `close` is unavailable and not worth a retry. The file is complete, so this is not a refusal.
+pub(crate) const BLOCK_LOST: &str = "no worker has a block of the file, so it cannot reach its under-store";
+
+/// What an operator asks the leader to do. The answer is `Done` once the work has begun.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Admin {
+    /// `fs persist`: write a file to its under-store, whatever its write type.
+    Persist { path: String },
+    /// `journal quorum elect`: hand the leadership to the master at this journal address.
+    Elect { address: String },
+    /// `journal checkpoint`: take a snapshot.
+    Checkpoint,
 }
 
 /// A change that goes through the journal.

@@ -2,6 +2,7 @@
 
 pub mod error;
 pub mod master;
+pub mod property;
 pub mod raw;
 pub mod rpc;
 pub mod types;

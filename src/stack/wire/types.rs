@@ -119,7 +119,7 @@ pub struct MountOptions {
 pub enum WriteType {
     /// Not at all: a file is lost with its workers.
     MustCache,
-    /// Upstream: before `close` returns. Differs: no mount makes its FUSE wait, so this acts as `AsyncThrough`.
+    /// Before `close` returns.
     CacheThrough,
     /// As `CacheThrough`, and no worker keeps it.
     Through,
@@ -150,10 +150,24 @@ impl MountOptions {
     /// Names of the option that holds the write type.
     pub const WRITE_TYPE: [&str; 2] = ["alluxio.user.file.writetype.default", "goosefs.user.file.writetype.default"];
 
+    /// JindoFS's option for the same: `WRITE_AROUND`, `WRITE_THROUGH` or `CACHE_ONLY`.
+    pub const WRITE_POLICY: &str = "writePolicy";
+
     /// The write type of files below; the default if the options name none.
     pub fn write_type(&self) -> WriteType {
         let named = Self::WRITE_TYPE.iter().find_map(|name| self.options.get(*name));
-        named.and_then(|name| WriteType::of(name)).unwrap_or_default()
+        let policy = || match self.options.get(Self::WRITE_POLICY)?.as_str() {
+            "WRITE_THROUGH" => Some(WriteType::CacheThrough),
+            "CACHE_ONLY" => Some(WriteType::MustCache),
+            _ => Some(WriteType::Through),
+        };
+        named.and_then(|name| WriteType::of(name)).or_else(policy).unwrap_or_default()
+    }
+
+    /// How old the metadata of a file from the under-store may be; none if it is never synced.
+    pub fn sync_interval(&self) -> Option<std::time::Duration> {
+        let mut named = self.options.iter().filter(|(name, _)| name.ends_with(".user.file.metadata.sync.interval"));
+        super::property::duration(named.next()?.1)
     }
 }
 

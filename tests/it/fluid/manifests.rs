@@ -64,8 +64,8 @@ fn what_is_not_known_or_does_not_fit_is_named() {
         (load("policy: Cron"), "spec.policy: Forbidden: an operation is done once".into()),
         (but(DATASET, "https://mirrors.example/", "dataset://default/"), "spec.mounts[0].mountPoint: Forbidden".into()),
         (
-            runtime("properties: {alluxio.master.worker.timeout: 20s}"),
-            "spec.properties[alluxio.master.worker.timeout]: Forbidden: the scenario's `parameters.master".into(),
+            runtime("properties: {alluxio.master.other.timeout: 20s}"),
+            "spec.properties[alluxio.master.other.timeout]: Forbidden: it is not simulated".into(),
         ),
         (
             but(DEPLOYMENT, "containers", "hostAliases: [{ip: 1.1.1.1}], containers"),

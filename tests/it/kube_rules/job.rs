@@ -89,7 +89,7 @@ fn pods_are_made_and_counted_as_upstream_does() {
             "-1",
             "Failed/BackoffLimitExceeded",
         ),
-        ("suspend", json!({ "suspend": true }), "R", "-0", ""),
+        ("suspend", json!({ "suspend": true }), "R", "-0", "Suspended/JobSuspended"),
     ];
     for (rule, spec, states, want, ended) in rows {
         let plan = decide(&job(spec), &pods(states), NOW);

@@ -112,7 +112,7 @@ impl Naive {
 }
 
 #[test]
-fn a_silent_node_is_unknown_after_the_grace_and_tainted_one_pass_later() {
+fn a_silent_node_is_unknown_after_the_grace_and_tainted_at_once() {
     let mut cluster = Naive::new(["a", "b", "c"].map(|name| node(name, "True")));
     cluster.run_until(20, &["a", "b", "c"]);
     cluster.run_until(60, &["a", "b"]);
@@ -122,8 +122,7 @@ fn a_silent_node_is_unknown_after_the_grace_and_tainted_one_pass_later() {
     assert_eq!(cluster.ready("c").reason.as_deref(), Some("NodeStatusUnknown"));
     assert_eq!(cluster.ready("c").message.as_deref(), Some("Kubelet stopped posting node status."));
     assert_eq!(cluster.marked, [(65, "c".to_string())], "MarkPodsNotReady at once");
-    assert_eq!(cluster.tainted, BTreeMap::new());
-    cluster.run_until(70, &["a", "b"]);
+    assert_eq!(cluster.tainted, [("c".to_string(), 65)].into());
     assert_eq!(written(cluster.nodes["c"].spec.as_ref().unwrap().taints.as_ref().unwrap()), [UNREACHABLE]);
     assert_eq!((cluster.ready("a").status.as_str(), cluster.marked.len()), ("True", 1));
     cluster.run_until(90, &["a", "b", "c"]);
@@ -250,11 +249,11 @@ fn evictions_keep_the_zones_rate() {
     // Upstream rule, nodes, of those alive, another zone that is well, until; the seconds of the taints.
     type Seconds = &'static [u64];
     let rows: [(&str, usize, usize, bool, u64, Seconds); 6] = [
-        ("--node-eviction-rate: one each ten seconds", 9, 6, false, 120, &[70, 80, 90]),
+        ("--node-eviction-rate: one each ten seconds", 9, 6, false, 120, &[65, 75, 85]),
         ("--unhealthy-zone-threshold, small zone: none", 5, 2, true, 400, &[]),
-        ("below the threshold of three nodes: as usual", 3, 1, false, 120, &[70, 80]),
-        ("--secondary-node-eviction-rate, more than 50 nodes", 60, 10, false, 280, &[70, 170, 270]),
-        ("FullDisruption of one zone of two: the normal rate", 4, 0, true, 120, &[70, 80, 90, 100]),
+        ("below the threshold of three nodes: as usual", 3, 1, false, 120, &[65, 75]),
+        ("--secondary-node-eviction-rate, more than 50 nodes", 60, 10, false, 280, &[65, 165, 265]),
+        ("FullDisruption of one zone of two: the normal rate", 4, 0, true, 120, &[65, 75, 85, 95]),
         ("FullDisruption of all zones: none", 4, 0, false, 400, &[]),
     ];
     for (rule, total, alive, other, until, want) in rows {

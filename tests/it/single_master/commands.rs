@@ -145,13 +145,10 @@ fn jindos_commands_are_hadoops() {
     session(
         &jindo,
         &[
-            (
-                "alluxio fs persist /kept",
-                255,
-                "Found 1 files to persist.\nFailed to persist file /kept: it has no writable under-store, or its write type is MUST_CACHE",
-            ),
             ("alluxio fs free /kept", 255, "Cannot free file /kept which is not persisted"),
             ("alluxio fs load /kept", 0, "/kept already in Alluxio fully"),
+            ("alluxio fs persist /kept", 0, "Found 1 files to persist.\n(1/1) Successfully persisted file: /kept"),
+            ("alluxio fs free /kept", 0, "/kept was successfully freed from Alluxio space."),
         ],
     );
     jindo.run_for(Duration::from_secs(5));

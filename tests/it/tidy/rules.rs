@@ -11,7 +11,7 @@ const TOO_LONG: usize = 600;
 const MAIN: usize = 60;
 
 /// The layers with their ranks: a module imports from lower ranks only, so equals do not see each other.
-const LAYERS: [(&str, usize); 18] = [
+const LAYERS: [(&str, usize); 19] = [
     ("base", 0),
     ("trace", 1),
     ("rt", 2),
@@ -26,6 +26,7 @@ const LAYERS: [(&str, usize); 18] = [
     ("sim", 7),
     ("seeds", 8),
     ("hunt", 8),
+    ("assess", 8),
     ("report", 9),
     ("search", 10),
     ("cli", 11),

@@ -105,6 +105,7 @@ pub fn plan(view: &View<'_>) -> Plan {
         return plan;
     }
     let suspended = spec.suspend == Some(true);
+    suspend(&mut plan.status, view.now, suspended);
     if plan.status.start_time.is_none() && !suspended {
         plan.status.start_time = Some(Time(view.now));
     }
@@ -201,6 +202,28 @@ fn verdict(
         Some(wanted) => succeeded >= usize::try_from(wanted).unwrap_or_default(),
     };
     complete.then_some(("Complete", "CompletionsReached", "Reached expected number of succeeded pods"))
+}
+
+/// Keeps the condition `Suspended`. A resumed job starts anew, and so does its deadline.
+fn suspend(status: &mut JobStatus, now: Timestamp, suspended: bool) {
+    if suspended == status.conditions.iter().flatten().any(|own| own.type_ == "Suspended" && own.status == "True") {
+        return;
+    }
+    let (truth, reason, message) =
+        if suspended { ("True", "JobSuspended", "Job suspended") } else { ("False", "JobResumed", "Job resumed") };
+    let conditions = status.conditions.get_or_insert_default();
+    conditions.retain(|own| own.type_ != "Suspended");
+    conditions.push(JobCondition {
+        type_: "Suspended".into(),
+        status: truth.into(),
+        reason: Some(reason.into()),
+        message: Some(message.into()),
+        last_probe_time: Some(Time(now)),
+        last_transition_time: Some(Time(now)),
+    });
+    if !suspended {
+        status.start_time = Some(Time(now));
+    }
 }
 
 fn conclude(status: &mut JobStatus, now: Timestamp, kind: &str, reason: &str, message: &str) {

@@ -101,11 +101,16 @@ impl Controller {
         let (nodes, leases) = (self.shared.nodes.list(), self.shared.leases.clone());
         let clock = Clock { now: Instant::now(), wall: clock::now() };
         let steps = self.monitor.pass(&nodes, |node| leases.get(LEASES, node), clock);
+        let fell = steps.iter().any(|step| matches!(step, Step::Conditions(..)));
         for step in steps {
             self.carry_out(step).await;
         }
         for node in &nodes {
             self.keep_away(node).await;
+        }
+        if fell {
+            // Upstream's NodeEvictionPeriod, in which the informer learns of the new condition.
+            sleep_until(Instant::now() + Duration::from_millis(100)).await;
         }
     }
 

@@ -119,7 +119,7 @@ impl Monitor {
             steps.push(Step::Conditions(id.clone(), conditions));
         }
         let Some(current) = verdict.current else { return false };
-        match verdict.observed.as_str() {
+        match current.as_str() {
             "True" => steps.extend(self.reachable(node)),
             "False" => steps.extend(self.unwell(node, NOT_READY, UNREACHABLE, clock.wall)),
             _ => steps.extend(self.unwell(node, UNREACHABLE, NOT_READY, clock.wall)),

@@ -220,10 +220,15 @@ impl<'a> Round<'a> {
     }
 }
 
-/// A member to be made, at the revision that its ordinal is due: below the partition the current one.
+/// A member to be made, at the revision that its ordinal is due: the current one below the partition or,
+/// without a partition, below the number of members that are not updated yet.
 fn fresh(view: &View<'_>, ordinal: i32) -> Pod {
     let (start, _) = identity::ordinals(view.set);
-    let old = partition(view.set).is_some_and(|partition| ordinal < start.saturating_add(partition));
+    let strategy = view.set.spec.update_strategy.as_ref();
+    let bare =
+        strategy.is_some_and(|own| own.type_.as_deref() == Some("RollingUpdate") && own.rolling_update.is_none());
+    let not_updated = || view.set.status.as_ref()?.current_replicas.filter(|_| bare);
+    let old = partition(view.set).or_else(not_updated).is_some_and(|below| ordinal < start.saturating_add(below));
     let revision = if old { view.current } else { view.update };
     identity::pod(view.set, &revision.template, &revision.name, ordinal)
 }

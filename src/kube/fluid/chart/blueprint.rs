@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{NodeSelector, ResourceRequirements, Toleration, Volume, VolumeMount};
 
 use crate::kube::fluid::api::{
-    AlluxioRuntimeSpec, Dataset, Fuse, GooseFsRuntimeSpec, JindoPart, JindoRuntimeSpec, Master, NetworkMode, Placement,
-    TieredStore, Worker,
+    AlluxioRuntimeSpec, Dataset, Fuse, GooseFsRuntimeSpec, JindoPart, JindoRuntimeSpec, Master, Placement, TieredStore,
+    Worker,
 };
 use crate::kube::fluid::backup::{BackupLocation, Place};
 use crate::kube::fluid::flavor::Flavor;
@@ -73,7 +73,7 @@ pub struct Part {
     pub node_selector: BTreeMap<String, String>,
     /// Taints that it puts up with.
     pub tolerations: Vec<Toleration>,
-    /// Whether it uses the node's network.
+    /// Whether it uses the node's network. Differs: always, because pod addresses are not routed.
     pub host_network: bool,
     /// Processor and memory.
     pub resources: ResourceRequirements,
@@ -158,12 +158,11 @@ impl Blueprint {
 
     /// For a JindoRuntime.
     pub fn jindo(dataset: &Dataset, spec: &JindoRuntimeSpec, profile: Profile, ports: PortSet) -> Self {
-        let host_network = spec.network_mode == NetworkMode::HostNetwork;
         let master = Part {
             properties: spec.master.properties.clone(),
             node_selector: spec.master.node_selector.clone(),
             tolerations: spec.master.tolerations.clone(),
-            host_network,
+            host_network: true,
             resources: spec.master.resources.clone(),
             volume_mounts: spec.master.volume_mounts.clone(),
         };
@@ -171,7 +170,7 @@ impl Blueprint {
             properties: part.properties.clone(),
             node_selector: part.node_selector.clone(),
             tolerations: part.tolerations.clone(),
-            host_network,
+            host_network: true,
             resources: part.resources.clone(),
             volume_mounts: part.volume_mounts.clone(),
         };
@@ -227,7 +226,6 @@ impl Blueprint {
         properties: &BTreeMap<String, String>,
         volumes: &[Volume],
     ) -> Self {
-        let host = |mode: NetworkMode| mode == NetworkMode::HostNetwork;
         Self {
             masters: master.replicas,
             workers,
@@ -237,7 +235,7 @@ impl Blueprint {
                 properties: master.properties.clone(),
                 node_selector: master.node_selector.clone(),
                 tolerations: self.master.tolerations,
-                host_network: host(master.network_mode),
+                host_network: true,
                 resources: master.resources.clone(),
                 volume_mounts: master.volume_mounts.clone(),
             },
@@ -245,7 +243,7 @@ impl Blueprint {
                 properties: worker.properties.clone(),
                 node_selector: worker.node_selector.clone(),
                 tolerations: self.worker.tolerations,
-                host_network: host(worker.network_mode),
+                host_network: true,
                 resources: worker.resources.clone(),
                 volume_mounts: worker.volume_mounts.clone(),
             },
@@ -253,7 +251,7 @@ impl Blueprint {
                 properties: fuse.properties.clone(),
                 node_selector: fuse.node_selector.clone(),
                 tolerations: self.fuse.tolerations,
-                host_network: host(fuse.network_mode),
+                host_network: true,
                 resources: fuse.resources.clone(),
                 volume_mounts: fuse.volume_mounts.clone(),
             },

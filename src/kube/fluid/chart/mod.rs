@@ -16,6 +16,7 @@ mod workers;
 pub use blueprint::{Blueprint, PortSet, Restore};
 pub use masters::JOURNAL_BACKUP;
 pub use pods::jindo_config;
+pub use properties::mount_options;
 pub use volume::DRIVER;
 
 use serde_json::Value;

@@ -51,6 +51,20 @@ pub fn config(b: &Blueprint) -> Value {
     })
 }
 
+/// A mount's options with the runtime's client `properties`, later ones winning, that our masters keep for each mount.
+pub fn mount_options(flavor: Flavor, properties: [&Properties; 2], own: &Properties) -> Properties {
+    let per_mount = |name: &str| {
+        matches!(
+            name.strip_prefix(flavor.prefix()),
+            Some("user.file.writetype.default" | "user.file.metadata.sync.interval")
+        )
+    };
+    // Fluid's default, in `handleWritePolicy`.
+    let policy = (flavor == Flavor::Jindo).then(|| ("writePolicy".to_owned(), "WRITE_AROUND".to_owned()));
+    let inherited = properties.into_iter().flatten().filter(|(name, _)| per_mount(name));
+    policy.into_iter().chain(inherited.chain(own).map(|(name, value)| (name.clone(), value.clone()))).collect()
+}
+
 fn java_options(b: &Blueprint, word: &str) -> Value {
     let line = |properties: &Properties| {
         properties.iter().map(|(name, value)| format!("-D{name}={value}")).collect::<Vec<_>>().join(" ")

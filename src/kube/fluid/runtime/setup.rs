@@ -14,7 +14,7 @@ use super::{Controller, RoundError, RuntimeKind};
 use crate::kube::client::EventType;
 use crate::kube::fluid::api::{CALCULATING, Dataset, DatasetPhase, Hcfs, RuntimePhase, RuntimeRef};
 use crate::kube::fluid::backup::BackupLocation;
-use crate::kube::fluid::chart::Blueprint;
+use crate::kube::fluid::chart::{Blueprint, mount_options};
 use crate::kube::fluid::conditions;
 use crate::kube::fluid::operation::lock::duration;
 use crate::kube::fluid::profile::WorkerSet;
@@ -49,7 +49,7 @@ impl<K: RuntimeKind> Controller<K> {
         if !self.masters_ready(key, b).await? {
             return Ok(false);
         }
-        self.mount_all(key, dataset).await?;
+        self.mount_all(key, dataset, b).await?;
         self.begin_count(key, dataset).await?;
         self.scale_workers(key, b).await?;
         if !self.workers_ready(b).await? {
@@ -87,14 +87,22 @@ impl<K: RuntimeKind> Controller<K> {
     }
 
     /// Makes the mounts that master 0 lacks, and removes those that nobody asks for. Gives whether it did anything.
-    pub(super) async fn mount_all(&self, key: &ObjectKey, dataset: &Dataset) -> Result<bool, RoundError> {
+    pub(super) async fn mount_all(
+        &self,
+        key: &ObjectKey,
+        dataset: &Dataset,
+        b: &Blueprint,
+    ) -> Result<bool, RoundError> {
         let mut secrets = BTreeMap::new();
         for name in mounts::secrets(&dataset.spec) {
             if let Some(secret) = self.client.find::<Secret>(&key.namespace, &name).await? {
                 secrets.insert(name, secret);
             }
         }
-        let wanted = mounts::wanted(&dataset.spec, &secrets)?;
+        let mut wanted = mounts::wanted(&dataset.spec, &secrets)?;
+        for mount in &mut wanted {
+            mount.options = mount_options(b.flavor, [&b.properties, &b.fuse.properties], &mount.options);
+        }
         let master = Self::master(key);
         self.probe.ready(&master).await?;
         let there = self.probe.mounts(&master).await?;

@@ -29,7 +29,7 @@ impl<K: RuntimeKind> Controller<K> {
             self.update_phases(key, b).await?;
         }
         self.update_cache(key).await?;
-        self.remount(key, dataset).await?;
+        self.remount(key, dataset, b).await?;
         if permitted {
             if !counted {
                 // One that failed begins anew.
@@ -127,7 +127,7 @@ impl<K: RuntimeKind> Controller<K> {
     }
 
     /// Makes the mounts again if master 0 began anew since they were made, or if the dataset asks for others.
-    async fn remount(&self, key: &ObjectKey, dataset: &Dataset) -> Result<(), RoundError> {
+    async fn remount(&self, key: &ObjectKey, dataset: &Dataset, b: &Blueprint) -> Result<(), RoundError> {
         let began_anew = self.began_anew(key).await? && !planted(Bug::MountsOnlyInSetup);
         // A round that ended on its way has left the phase, and nobody else takes it away.
         let unfinished = dataset.status.as_ref().is_some_and(|status| status.phase == DatasetPhase::Updating);
@@ -141,7 +141,7 @@ impl<K: RuntimeKind> Controller<K> {
         })
         .await?;
         reachable!(MountsRenewed);
-        self.mount_all(key, dataset).await?;
+        self.mount_all(key, dataset, b).await?;
         let now = crate::kube::clock::time_now();
         self.update_status(key, |status| status.mount_time = Some(now.clone())).await?;
         self.update_dataset(key, |status| {

@@ -30,14 +30,14 @@ const DATASET: &Fields = &[
     ("owner", Idle),
 ];
 
-const STORES: &str = "http://* https://* oss://* cosn://* s3://*";
-const NO_STORE: &str = "only web locations and buckets are simulated, no other datasets, claims or directories";
+const STORES: &str = "http://* https://* oss://* cosn://* s3://* pvc://* local://*";
+const NO_STORE: &str = "only web locations, buckets, pvc:// and local:// are simulated";
 
 const ALLUXIO: &Fields = &[
     ("replicas volumes", Acts),
-    ("master", In(&[("replicas", Acts), ASKS, ALLUXIO_OWN, ENV, PORTS, IMAGE])),
-    ("worker", In(&[("replicas", Idle), ASKS, ALLUXIO_OWN, ENV, PORTS, IMAGE])),
-    ("fuse", In(&[("cleanPolicy", Acts), ("global", Only("false", GLOBAL)), ASKS, ALLUXIO_OWN, ENV, IMAGE])),
+    ("master", In(&[("replicas", Acts), ASKS, NETWORK, ALLUXIO_OWN, ENV, PORTS, IMAGE])),
+    ("worker", In(&[("replicas", Idle), ASKS, NETWORK, ALLUXIO_OWN, ENV, PORTS, IMAGE])),
+    ("fuse", In(&[("cleanPolicy", Acts), ("global", Only("false", GLOBAL)), ASKS, NETWORK, ALLUXIO_OWN, ENV, IMAGE])),
     ("properties", In(ALLUXIO_PROPERTIES)),
     ("tieredstore", In(TIERS)),
     ("apiGateway", In(&[("enabled", Only("false", "no API gateway is simulated")), ("*", Idle)])),
@@ -65,7 +65,9 @@ const COPIES: &str = "blocks are copied when they are read; a DataLoad takes `re
 const GLOBAL: &str = "fuses run where this version of Fluid puts them; see `kubernetes.fluid`";
 
 /// What a role of Alluxio or GooseFS asks of its nodes.
-const ASKS: (&str, Rule) = ("networkMode nodeSelector resources volumeMounts", Acts);
+const ASKS: (&str, Rule) = ("nodeSelector resources volumeMounts", Acts);
+/// Pod addresses are not routed, so the cache always uses the node's network.
+const NETWORK: (&str, Rule) = ("networkMode", Idle);
 const ALLUXIO_OWN: (&str, Rule) = ("properties", In(ALLUXIO_PROPERTIES));
 /// The cache's programs are told properties by variables, too.
 const ENV: (&str, Rule) = ("env", In(&[("*_JAVA_OPTS", Only("", "write `properties` instead")), ("*", Idle)]));
@@ -76,27 +78,39 @@ const IMAGE: (&str, Rule) = (
     Idle,
 );
 
-/// What the charts set may be set otherwise. What the scenario's own knobs are for is refused; what is left tunes pools,
-/// buffers, logs and the like.
+/// What the charts set may be set otherwise. `sim::scenario::properties` reads the times and sizes. Other times are refused; what is
+/// left tunes pools, buffers, logs and the like.
 const ALLUXIO_PROPERTIES: &Fields = &[
     (
         "*.master.embedded.journal.addresses *.master.embedded.journal.port *.master.hostname *.master.journal.folder \
          *.master.journal.type *.master.rpc.addresses *.master.rpc.port *.worker.rpc.port *.worker.tieredstore.*",
         Acts,
     ),
+    (
+        "*.master.embedded.journal.election.timeout *.master.embedded.journal.election.timeout.min \
+         *.master.embedded.journal.election.timeout.max *.master.embedded.journal.heartbeat.interval \
+         *.master.journal.checkpoint.period.entries *.master.journal.log.size.bytes.max *.master.worker.timeout \
+         *.master.worker.connect.wait.time *.master.lost.worker.detection.interval *.worker.block.heartbeat.interval \
+         *.worker.master.connect.retry.timeout *.user.rpc.retry.base.sleep *.user.rpc.retry.max.sleep \
+         *.user.rpc.retry.max.duration *.user.master.polling.timeout *.user.block.size.bytes.default \
+         *.user.metadata.cache.enabled *.user.metadata.cache.expiration.time *.user.file.metadata.sync.interval",
+        Acts,
+    ),
+    (
+        "*.writetype.default",
+        Only(
+            "MUST_CACHE CACHE_THROUGH THROUGH ASYNC_THROUGH",
+            "write MUST_CACHE, CACHE_THROUGH, THROUGH or ASYNC_THROUGH",
+        ),
+    ),
     ("*.user.streaming.data.timeout", Idle),
-    ("*.master.worker.timeout", Only("", "the scenario's `parameters.master.worker_timeout` says that")),
-    ("*.master.worker.connect.wait.time", Only("", "the scenario's `parameters.master.safe_mode` says that")),
-    ("*.embedded.journal.*", Only("", "the scenario's `parameters.raft` says that")),
-    ("*.journal.checkpoint.*", Only("", "the scenario's `parameters.raft` says that")),
-    ("*.user.metadata.cache.*", Only("false", "the scenario's `parameters.client.attribute_cache` says that")),
-    ("*.user.rpc.retry.*", Only("", "the scenario's `parameters.client` says that")),
-    ("*.heartbeat.* *.timeout", Only("", "the scenario's `parameters` say such times")),
-    ("*.writetype.default", Only("", "it acts as an option of the dataset's mount")),
+    ("*.embedded.journal.* *.journal.checkpoint.* *.user.rpc.retry.* *.heartbeat.* *.timeout", Only("", OTHER_TIME)),
     ("*.replication.*", Only("", COPIES)),
-    ("*.metadata.sync.interval", Only("", "the under-store is looked at when Fluid asks")),
     ("*", Idle),
 ];
+
+const OTHER_TIME: &str =
+    "it is not simulated; remove it. `stormglass schema AlluxioRuntime` lists the properties that act";
 
 const TIERS: &Fields = &[(
     "levels",
@@ -107,7 +121,8 @@ const TIERS: &Fields = &[(
 )];
 
 const JINDO: &Fields = &[
-    ("networkmode replicas secret volumes", Acts),
+    ("replicas secret volumes", Acts),
+    ("networkmode", Idle),
     ("master", In(&[("replicas", Acts), JINDO_ASKS, JINDO_OWN, ENV, PORTS, IMAGE])),
     ("worker", In(&[("replicas", Idle), JINDO_ASKS, JINDO_OWN, ENV, PORTS, IMAGE])),
     ("fuse", In(&[("cleanPolicy", Acts), JINDO_ASKS, JINDO_OWN, ENV, IMAGE])),

@@ -17,6 +17,11 @@ pub(super) const KINDS: &[(&str, &Fields)] = &[
     ("StorageClass", STORAGE_CLASS),
     ("ConfigMap", &[OBJECT, METADATA, ("binaryData data immutable", Acts)]),
     ("Secret", &[OBJECT, METADATA, ("data immutable stringData type", Acts)]),
+    (
+        "PodDisruptionBudget",
+        &[OBJECT, METADATA, ("spec", In(&[("maxUnavailable minAvailable selector unhealthyPodEvictionPolicy", Acts)]))],
+    ),
+    ("PriorityClass", &[OBJECT, METADATA, ("description globalDefault preemptionPolicy value", Acts)]),
     ("Namespace", &[OBJECT, METADATA, ("spec", Acts)]),
 ];
 
@@ -43,7 +48,7 @@ const TEMPLATE: &Fields = &[("metadata", In(POD_METADATA)), ("spec", In(POD))];
 const POD: &Fields = &[
     (
         "activeDeadlineSeconds affinity hostNetwork hostname nodeName nodeSelector overhead preemptionPolicy priority \
-         readinessGates restartPolicy schedulerName schedulingGates subdomain terminationGracePeriodSeconds tolerations \
+         priorityClassName readinessGates restartPolicy schedulerName schedulingGates subdomain terminationGracePeriodSeconds tolerations \
          topologySpreadConstraints",
         Acts,
     ),
@@ -55,10 +60,6 @@ const POD: &Fields = &[
         In(&[("nameservers searches", Only("", "every name is resolved by the cluster")), ("options", Idle)]),
     ),
     ("hostAliases", Only("", "names are resolved by the cluster alone; a Service can have that name")),
-    (
-        "priorityClassName",
-        Only("system-cluster-critical system-node-critical", "there are no priority classes but the system's two"),
-    ),
     (
         "securityContext",
         In(&[

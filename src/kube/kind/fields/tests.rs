@@ -43,11 +43,11 @@ fn a_field_that_would_change_the_outcome_is_refused_with_its_place_and_the_reaso
         ),
         (
             ("Dataset", json!({"spec": {"mounts": [{"mountPoint": "dataset://default/demo"}]}})),
-            "spec.mounts[0].mountPoint: only web locations and buckets are simulated",
+            "spec.mounts[0].mountPoint: only web locations, buckets, pvc:// and local://",
         ),
         (
-            runtime(json!({"properties": {"alluxio.master.worker.timeout": "20s"}})),
-            "spec.properties[alluxio.master.worker.timeout]: the scenario's `parameters.master.worker_timeout` says that",
+            runtime(json!({"properties": {"alluxio.master.ufs.timeout": "20s"}})),
+            "spec.properties[alluxio.master.ufs.timeout]: it is not simulated",
         ),
         (runtime(json!({"master": {"jvmOptions": ["-Xmx4G"], "properties": {"alluxio.web.ui.enabled": "false"}}})), ""),
         // Its programs write it.

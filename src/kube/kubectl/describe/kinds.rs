@@ -149,7 +149,7 @@ pub(super) fn volume(page: &mut Page, volume: &Value) {
     }
 }
 
-pub(super) fn stateful_set(page: &mut Page, set: &Value) {
+pub(super) fn stateful_set(page: &mut Page, set: &Value, pods: &[Value]) {
     head(page, set);
     page.row(0, "CreationTimestamp:", get(set, "/metadata/creationTimestamp"));
     page.row(0, "Selector:", pairs(set, "/spec/selector/matchLabels", "=").join(","));
@@ -157,6 +157,16 @@ pub(super) fn stateful_set(page: &mut Page, set: &Value) {
     let number = |pointer: &str| at(set, pointer).and_then(Value::as_i64).unwrap_or(0);
     page.row(0, "Replicas:", format!("{} desired | {} total", number("/spec/replicas"), number("/status/replicas")));
     page.row(0, "Update Strategy:", get(set, "/spec/updateStrategy/type"));
+    let own = |pod: &&Value| {
+        list(pod, "/metadata/ownerReferences").iter().any(|owner| owner["uid"] == set["metadata"]["uid"])
+    };
+    let count = |phase: &str| pods.iter().filter(own).filter(|pod| pod["status"]["phase"] == phase).count();
+    let [running, waiting, succeeded, failed] = ["Running", "Pending", "Succeeded", "Failed"].map(count);
+    page.row(
+        0,
+        "Pods Status:",
+        format!("{running} Running / {waiting} Waiting / {succeeded} Succeeded / {failed} Failed"),
+    );
     page.row(0, "Pod Template:", "");
     page.rows(1, "Labels:", &pairs(set, "/spec/template/metadata/labels", "="));
     page.row(1, "Containers:", "");

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::args::Which;
 use super::columns::{at, list, text};
-use super::target::{name_of, namespace_of};
+use super::target::{Target, name_of, namespace_of};
 use super::{Kubectl, KubectlError, Print, event};
 use crate::kube::clock;
 
@@ -84,7 +84,16 @@ impl Kubectl {
     pub(super) async fn describe(&self, which: &Which, namespace: &str, print: Print<'_>) -> Result<(), KubectlError> {
         let mut first = true;
         for target in self.targets(&which.words)? {
-            let (objects, _) = self.fetch(&target, namespace, which).await?;
+            let objects = match (self.fetch(&target, namespace, which).await, &target.names[..]) {
+                // A name that is not found is taken as the start of names.
+                (Err(error), [prefix]) if error.is_not_found() => {
+                    let (mut all, _) =
+                        self.fetch(&Target { kind: target.kind, names: Vec::new() }, namespace, which).await?;
+                    all.retain(|object| name_of(object).starts_with(prefix));
+                    Some(all).filter(|all| !all.is_empty()).ok_or(error)?
+                }
+                (fetched, _) => fetched?.0,
+            };
             let kind = self.kinds.get(target.kind);
             for object in &objects {
                 let events = self.events_about(object, &kind.kind).await?;
@@ -97,7 +106,7 @@ impl Kubectl {
                         kinds::claim(&mut page, object, &users);
                     }
                     "PersistentVolume" => kinds::volume(&mut page, object),
-                    "StatefulSet" => kinds::stateful_set(&mut page, object),
+                    "StatefulSet" => kinds::stateful_set(&mut page, object, &self.pods(namespace_of(object)).await?),
                     "Secret" => kinds::secret(&mut page, object),
                     _ => kinds::any(&mut page, object),
                 }

@@ -105,7 +105,7 @@ fn what_is_immutable_and_bound_stays() {
     let spec = json!({"accessModes": ["ReadWriteOnce"], "volumeName": "v", "resources": storage("1Gi")});
     make(&mut store, "pvc", json!({"metadata": {"name": "o"}, "spec": spec})).unwrap();
     let error = change(&mut store, "pvc", json!({"spec": {"resources": storage("2Gi")}})).unwrap_err();
-    assert!(error.ends_with("spec.resources.requests.storage: Forbidden: volumes do not grow here"), "{error}");
+    assert!(error.ends_with("the storageclass that provisions the pvc must support resize"), "{error}");
 }
 
 #[test]

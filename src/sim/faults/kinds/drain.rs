@@ -6,7 +6,6 @@ use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::kubernetes::Barrier;
-use crate::sim::scenario::Role;
 use crate::sim::scenario::check::FaultCheck;
 
 /// The registry entry of this fault.
@@ -22,14 +21,20 @@ impl FaultKind for Kind {
         Some(|scene, dice, lasting| Some(Pause { target: scene.node(dice)?, lasting: Some(lasting) }));
 
     fn check(drain: &Pause, check: &mut FaultCheck<'_>) {
-        let fine = check.only(&drain.target, Role::Node);
-        check.field("target", fine, "only nodes are drained", "write nodes, node/0 or a node's name");
+        let fine = check.on_nodes(&drain.target);
+        check.field(
+            "target",
+            fine,
+            "only nodes are drained",
+            "write node/0, a node's name, zone/NAME, or a master or worker for its node",
+        );
     }
 
     fn begin(_: &Pause, strike: &mut Strike<'_>) -> Begun {
         let parts = strike.on_nodes(Barrier::Cordon);
-        let kubernetes = strike.site.cluster.kubernetes.iter();
-        let evicted = kubernetes.flat_map(|k| strike.nodes().into_iter().map(|(_, node)| k.evict(node))).sum();
+        let (nodes, now) = (strike.nodes(), strike.site.lab.now());
+        let kubernetes = strike.site.cluster.kubernetes.as_mut();
+        let evicted = kubernetes.map_or(0, |own| nodes.iter().map(|(_, node)| own.drain(*node, now)).sum());
         Begun::at_once("pods evicted", evicted).with(parts)
     }
 }

@@ -10,7 +10,7 @@ use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
 use crate::sim::kubernetes::Barrier;
 use crate::sim::scenario::check::FaultCheck;
-use crate::sim::scenario::{Role, Span, Targets};
+use crate::sim::scenario::{Span, Targets};
 
 /// What a taint does to pods that do not tolerate it.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -57,8 +57,13 @@ impl FaultKind for Kind {
     });
 
     fn check(taint: &Taint, check: &mut FaultCheck<'_>) {
-        let fine = check.only(&taint.target, Role::Node);
-        check.field("target", fine, "only nodes have taints", "write nodes, node/0 or a node's name");
+        let fine = check.on_nodes(&taint.target);
+        check.field(
+            "target",
+            fine,
+            "only nodes have taints",
+            "write node/0, a node's name, zone/NAME, or a master or worker for its node",
+        );
     }
 
     fn begin(taint: &Taint, strike: &mut Strike<'_>) -> Begun {

@@ -15,6 +15,7 @@ mod disk_tree;
 mod errors;
 mod fuse_tree;
 mod glob;
+mod meter;
 mod node_tree;
 mod output;
 mod shell;

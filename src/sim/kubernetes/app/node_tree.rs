@@ -4,11 +4,13 @@
 //! are those of the container's start: what a node mounts over them later is not seen.
 
 use super::fuse_tree::FuseTree;
+use super::meter::Meter;
 use super::tree::{Done, FileTree, Reading, Stat, Writing};
 use super::{disk_tree, tree};
 use crate::rt::fs;
 use crate::sim::kubernetes::images::Launch;
 use crate::sim::kubernetes::machine::Spot;
+use crate::sim::outage::Access;
 use crate::stack::fuse::Errno;
 
 /// The files of one container.
@@ -36,6 +38,13 @@ impl NodeTree {
         Ok(Self { launch })
     }
 
+    /// On a FUSE mount, dead or alive, waits count as an outage.
+    fn meter(&self, path: &str) -> Meter {
+        let on_fuse = matches!(self.launch.find(path), Ok((Spot::Fuse(..), _)) | Err(Errno(libc::ENOTCONN)));
+        let recorder = self.launch.machine.images.recorder().filter(|_| on_fuse);
+        Meter(recorder.map(|recorder| (recorder, format!("pod-{}-{}", self.launch.spec.pod.name, self.launch.id.0))))
+    }
+
     fn find(&self, path: &str, write: bool) -> Result<At, Errno> {
         let (spot, read_only) = self.launch.find(path)?;
         if write && read_only {
@@ -50,7 +59,7 @@ impl NodeTree {
 
 impl FileTree for NodeTree {
     fn stat<'a>(&'a self, path: &'a str) -> Done<'a, Stat> {
-        Box::pin(async move {
+        self.meter(path).call(Access::Read, async move {
             match self.find(path, false)? {
                 At::Disk(path) => disk_tree::stat(&path).await,
                 At::Fuse(fuse, path) => fuse.stat(path).await,
@@ -59,7 +68,7 @@ impl FileTree for NodeTree {
     }
 
     fn list<'a>(&'a self, path: &'a str) -> Done<'a, Vec<(String, bool)>> {
-        Box::pin(async move {
+        self.meter(path).call(Access::Read, async move {
             match self.find(path, false)? {
                 At::Disk(path) => disk_tree::list(&path).await,
                 At::Fuse(fuse, path) => fuse.list(path).await,
@@ -68,25 +77,27 @@ impl FileTree for NodeTree {
     }
 
     fn open<'a>(&'a self, path: &'a str) -> Done<'a, Box<dyn Reading>> {
-        Box::pin(async move {
+        let meter = self.meter(path);
+        meter.clone().call(Access::Read, async move {
             match self.find(path, false)? {
                 At::Disk(path) => disk_tree::open(&path).await,
-                At::Fuse(fuse, path) => fuse.open(path).await,
+                At::Fuse(fuse, path) => Ok(Box::new((fuse.open(path).await?, meter)) as Box<dyn Reading>),
             }
         })
     }
 
     fn create<'a>(&'a self, path: &'a str, append: bool) -> Done<'a, Box<dyn Writing>> {
-        Box::pin(async move {
+        let meter = self.meter(path);
+        meter.clone().call(Access::Write, async move {
             match self.find(path, true)? {
                 At::Disk(path) => disk_tree::create(&path, append).await,
-                At::Fuse(fuse, path) => fuse.create(path, append).await,
+                At::Fuse(fuse, path) => Ok(Box::new((fuse.create(path, append).await?, meter)) as Box<dyn Writing>),
             }
         })
     }
 
     fn mkdir<'a>(&'a self, path: &'a str) -> Done<'a, ()> {
-        Box::pin(async move {
+        self.meter(path).call(Access::Write, async move {
             match self.find(path, true)? {
                 At::Disk(path) => disk_tree::mkdir(&path).await,
                 At::Fuse(fuse, path) => fuse.mkdir(path).await,
@@ -95,7 +106,7 @@ impl FileTree for NodeTree {
     }
 
     fn unlink<'a>(&'a self, path: &'a str) -> Done<'a, ()> {
-        Box::pin(async move {
+        self.meter(path).call(Access::Write, async move {
             match self.find(path, true)? {
                 At::Disk(path) => disk_tree::unlink(&path).await,
                 At::Fuse(fuse, path) => fuse.remove(path, false).await,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Images, Launch, Launched, cache, until_terminated};
-use crate::kube::runtime::ExecOutput;
+use crate::kube::runtime::{ContainerSpec, ExecOutput};
 use crate::rt::{Either, select2, signal};
 use crate::sim::kubernetes::app::{Captured, Io, NodeTree, Out, Shell};
 use crate::sim::kubernetes::machine::Part;
@@ -33,6 +33,11 @@ fn waits(image: &str, words: &[String]) -> bool {
         Some(program) => matches!(short(program), "nginx" | "pause"),
         None => matches!(short(image), "nginx" | "pause"),
     }
+}
+
+/// Whether the container is nginx, which listens on port 80.
+pub fn is_nginx(spec: &ContainerSpec) -> bool {
+    short(spec.command.iter().chain(&spec.args).next().unwrap_or(&spec.image)) == "nginx"
 }
 
 /// Starts a container of an application.
@@ -85,7 +90,10 @@ pub async fn exec(images: Arc<Images>, launch: Launch, mut command: Vec<String>)
     match cache::client_of(&images, flavor, &launch).await {
         Ok(options) => {
             command[0] = program;
-            let printed = match images.recorder() {
+            let printed = match images
+                .recorder()
+                .filter(|_| images.is_subject(&launch.spec.pod.namespace, &launch.spec.pod.name))
+            {
                 Some(recorder) => Operator::new(options, recorder).run(&command).await,
                 None => run_words(&command, &Arc::new(FileSystemClient::new(options))).await,
             };

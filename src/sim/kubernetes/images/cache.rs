@@ -19,6 +19,8 @@ use crate::rt::{Either, select2, signal};
 use crate::sim::cluster::{client_options, master_config, web_options, worker_tuning};
 use crate::sim::kubernetes::fuse_server;
 use crate::sim::kubernetes::machine::{Home, Part, Spot};
+use crate::sim::scenario::Parameters;
+use crate::sim::scenario::properties::{applied, settings};
 use crate::stack::client::ClientOptions;
 use crate::stack::fuse::FuseOptions;
 use crate::stack::master::raft::{NodeId, Peer};
@@ -120,6 +122,17 @@ impl Launch {
         Properties::from_jindo(&String::from_utf8_lossy(&bytes), section)
     }
 
+    /// The image's parameters, with those that the properties of a role set.
+    async fn parameters(&self, images: &Images, flavor: Flavor, role: &str) -> Result<Parameters, String> {
+        if flavor == Flavor::Jindo {
+            return Ok(images.parameters.clone());
+        }
+        let properties = self.properties(flavor, role, "").await?;
+        let own =
+            settings(|name| properties.get(name)).map_err(|(name, help)| format!("invalid property {name}: {help}"))?;
+        Ok(applied(&images.parameters, &own))
+    }
+
     /// The path of the node's disk behind a path of the container.
     pub(in crate::sim::kubernetes) fn real(&self, path: &str) -> Result<String, String> {
         match self.machine.find(&self.on_node(path)) {
@@ -216,9 +229,11 @@ async fn master(
     let seat = seat_of(&launch, flavor).await?;
     let dir = launch.real(&seat.dir)?;
     let _ = home.set(launch.home(&seat.dir, &dir));
+    let mut parameters = launch.parameters(&images, flavor, "master").await?;
+    parameters.master.block_size = launch.parameters(&images, flavor, "fuse").await?.master.block_size;
     let alone = seat.members.len() == 1;
     let bind = (launch.listen(seat.rpc), launch.listen(seat.journal));
-    let mut config = master_config(&images.parameters, MasterConfig::new(seat.id, seat.members, bind, dir));
+    let mut config = master_config(&parameters, MasterConfig::new(seat.id, seat.members, bind, dir));
     if alone {
         config.raft.heartbeat = ALONE.0 / 4;
         (config.raft.election_min, config.raft.election_max) = ALONE;
@@ -298,7 +313,7 @@ async fn worker(
         listen,
         masters: launch.masters(flavor).await?,
         levels: config_levels,
-        tuning: worker_tuning(&images.parameters),
+        tuning: worker_tuning(&launch.parameters(&images, flavor, "worker").await?),
         web: web_options(),
     };
     launch.log.write(&format!("{} worker starts on {listen}\n", flavor.word()));
@@ -314,14 +329,14 @@ async fn worker(
 /// # Errors
 /// The container does not know them.
 pub async fn client_of(images: &Images, flavor: Flavor, launch: &Launch) -> Result<ClientOptions, String> {
-    Ok(client_options(&images.parameters, launch.masters(flavor).await?))
+    Ok(client_options(&launch.parameters(images, flavor, "fuse").await?, launch.masters(flavor).await?))
 }
 
 async fn fuse(images: Arc<Images>, flavor: Flavor, launch: Launch) -> Result<(), String> {
     let client = client_of(&images, flavor, &launch).await?;
     let words = launch.words();
     let point = words.get(1).ok_or("no mount point is given")?;
-    let parameters = &images.parameters;
+    let parameters = launch.parameters(&images, flavor, "fuse").await?;
     let options = FuseOptions {
         block_size: parameters.master.block_size.get(),
         local_host: Some(launch.machine.id.ip.to_string()),

@@ -8,7 +8,7 @@
 //!
 //! An image that is in none of them is in no registry either: pulling it fails, as for a slip in its name.
 
-mod app;
+pub(super) mod app;
 pub mod cache;
 pub mod fluid;
 pub mod properties;
@@ -25,9 +25,10 @@ use crate::kube::fluid::images::{self as names, Program as Kind};
 use crate::kube::fluid::probe::Reads;
 use crate::kube::runtime::{ContainerId, ContainerSpec, ExecOutput, Propagation};
 use crate::oracle::history::FIRST_MOUNT;
-use crate::rt::backend::search;
+use crate::rt::backend::{search, world_now};
 use crate::rt::signal;
-use crate::sim::scenario::Parameters;
+use crate::sim::scenario::properties::image_defaults;
+use crate::sim::scenario::{Parameters, Scenario};
 use crate::sim::workload::Recorder;
 use crate::stack::fuse::Errno;
 
@@ -116,6 +117,8 @@ pub async fn until_terminated() -> i32 {
 pub struct Images {
     /// Defaults of the cache's images.
     pub parameters: Parameters,
+    /// The namespace and the names of the sets of the cache whose history is kept.
+    subject: (String, [String; 3]),
     recorder: OnceLock<Arc<Recorder>>,
     fluid: OnceLock<Arc<FluidSetup>>,
     mounts: AtomicU32,
@@ -123,8 +126,17 @@ pub struct Images {
 
 impl Images {
     /// The images, with the scenario's parameters as their defaults.
-    pub fn new(parameters: Parameters) -> Self {
-        Self { parameters, recorder: OnceLock::new(), fluid: OnceLock::new(), mounts: AtomicU32::new(0) }
+    pub fn new(scenario: &Scenario) -> Self {
+        let parameters = image_defaults(&scenario.spec.parameters, &scenario.runtime);
+        let (flavor, meta) = (scenario.runtime.flavor(), scenario.runtime.metadata());
+        let sets = [flavor.master(&meta.name), flavor.worker(&meta.name), flavor.fuse(&meta.name)];
+        Self {
+            parameters,
+            subject: (meta.namespace.clone(), sets),
+            recorder: OnceLock::new(),
+            fluid: OnceLock::new(),
+            mounts: AtomicU32::new(0),
+        }
     }
 
     /// Fluid's programs are given this.
@@ -146,9 +158,16 @@ impl Images {
         self.recorder.get().cloned()
     }
 
-    /// The history, and the number of a new mount in it.
-    pub fn history(&self) -> Option<(u32, Arc<Recorder>)> {
-        let recorder = self.recorder.get()?.clone();
+    /// Whether a pod belongs to the cache that the oracles follow.
+    pub fn is_subject(&self, namespace: &str, pod: &str) -> bool {
+        self.subject.0 == namespace
+            && self.subject.1.iter().any(|set| pod.rsplit_once('-').is_some_and(|(own, _)| own == set))
+    }
+
+    /// The history of a FUSE pod's cache, and the number of a new mount in it. Nobody reads that of another cache.
+    pub fn history(&self, launch: &Launch) -> Option<(u32, Arc<Recorder>)> {
+        let own = self.is_subject(&launch.spec.pod.namespace, &launch.spec.pod.name);
+        let recorder = if own { self.recorder()? } else { Recorder::new(Arc::new(world_now), Vec::new()) };
         Some((FIRST_MOUNT + self.mounts.fetch_add(1, Ordering::Relaxed), recorder))
     }
 

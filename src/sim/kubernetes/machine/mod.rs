@@ -67,6 +67,8 @@ pub struct Identity {
 /// What is on the machine.
 #[derive(Default)]
 pub struct State {
+    /// Uids of the pods whose containers wait to start: Chaos Mesh's pod-failure.
+    held: Vec<String>,
     sandboxes: Vec<SandboxStatus>,
     containers: Vec<Container>,
     images: BTreeSet<String>,
@@ -96,7 +98,7 @@ pub struct Machine {
     /// CSI plugins that are registered with its kubelet.
     pub drivers: CsiDrivers,
     pub(super) desk: Desk,
-    images: Arc<Images>,
+    pub(super) images: Arc<Images>,
     cloud: Arc<MemoryCloud>,
     times: MachineTimes,
     state: Arc<Mutex<State>>,

@@ -16,7 +16,7 @@ use crate::rt::net::TcpStream;
 use crate::rt::time::{sleep, wall};
 use crate::rt::{Either, select2};
 use crate::sim::kubernetes::desk::{KillOnDrop, Order};
-use crate::sim::kubernetes::images::Launch;
+use crate::sim::kubernetes::images::{Launch, app};
 
 /// Bytes that every image is said to have.
 const IMAGE_BYTES: u64 = 256 << 20;
@@ -36,6 +36,34 @@ impl Machine {
     fn pod_ip(&self, n: u32) -> IpAddr {
         let [_, _, high, low] = n.to_be_bytes();
         Ipv4Addr::new(172, 16 + (high % 16), self.id.number, low).into()
+    }
+
+    /// Adds a hold on a pod, or takes one away.
+    pub(crate) fn hold(&self, uid: &str, on: bool) {
+        let mut state = lock(&self.state);
+        match state.held.iter().position(|own| own == uid) {
+            _ if on => state.held.push(uid.into()),
+            Some(at) => drop(state.held.remove(at)),
+            None => {}
+        }
+        drop(state);
+        self.bump();
+    }
+
+    /// How a probe of an application's pod ends, which is answered here: pods have no addresses in the world. None for a
+    /// listener on the node.
+    fn probe_app(&self, ip: IpAddr, port: u16) -> Option<Result<(), RuntimeError>> {
+        let state = lock(&self.state);
+        let there = |container: &&Container| {
+            state.sandboxes.iter().any(|own| own.sandbox.ip == ip && own.sandbox.id == container.spec.sandbox)
+        };
+        if port == 80
+            && state.containers.iter().filter(there).any(|container| container.runs() && app::is_nginx(&container.spec))
+        {
+            return Some(Ok(()));
+        }
+        let own_network = ip != self.id.ip && state.sandboxes.iter().any(|own| own.sandbox.ip == ip);
+        own_network.then(|| Err(RuntimeError::Connect(format!("dial tcp {ip}:{port}: connect: connection refused"))))
     }
 
     /// What a program in the container sees, for a container that is there.
@@ -205,6 +233,10 @@ impl ContainerRuntime for Machine {
     fn start_container(&self, spec: ContainerSpec) -> Answer<'_, ContainerId> {
         Box::pin(async move {
             sleep(self.times.start).await;
+            let mut changes = self.changes();
+            while lock(&self.state).held.contains(&spec.pod.uid) {
+                let _ = changes.changed().await;
+            }
             let (id, told) = self.enlist(spec)?;
             match told.await {
                 Ok(true) => Ok(id),
@@ -273,11 +305,21 @@ impl ContainerRuntime for Machine {
     }
 
     fn http_get(&self, request: HttpGet) -> Answer<'_, u16> {
-        Box::pin(async move { http::get(&request).await.map_err(RuntimeError::Connect) })
+        Box::pin(async move {
+            match self.probe_app(request.ip, request.port) {
+                Some(listens) => {
+                    listens.map(|()| if matches!(&*request.path, "/" | "/index.html") { 200 } else { 404 })
+                }
+                None => http::get(&request).await.map_err(RuntimeError::Connect),
+            }
+        })
     }
 
     fn tcp_connect(&self, ip: IpAddr, port: u16) -> Answer<'_, ()> {
         Box::pin(async move {
+            if let Some(listens) = self.probe_app(ip, port) {
+                return listens;
+            }
             let connected = TcpStream::connect(SocketAddr::new(ip, port)).await;
             connected.map(drop).map_err(|error| RuntimeError::Connect(format!("connect: {error}")))
         })

@@ -7,8 +7,11 @@ use super::{Problem, Problems};
 use crate::sim::scenario::Spec;
 use crate::sim::scenario::runtime::RuntimeManifest;
 
-/// Nodes, and pods of one role.
+/// Nodes, and workers.
 const NODES_MAX: u64 = 1000;
+
+/// Each master connects to every other.
+const MASTERS_MAX: u64 = 99;
 /// Programs that work on the cache at once: each takes about a megabyte, and more with every minute.
 const CLIENTS_MAX: u64 = 2000;
 /// Bytes of a file that a client writes, or of a piece that it reads.
@@ -36,7 +39,7 @@ pub fn size(spec: &Spec) -> Vec<Problem> {
 pub fn pods(runtime: &RuntimeManifest) -> Vec<Problem> {
     check(&[
         ("spec.replicas", "workers", runtime.workers().into(), NODES_MAX),
-        ("spec.master.replicas", "masters", runtime.masters().into(), NODES_MAX),
+        ("spec.master.replicas", "masters", runtime.masters().into(), MASTERS_MAX),
     ])
 }
 

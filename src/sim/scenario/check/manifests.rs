@@ -5,13 +5,14 @@
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Problem, Problems};
+use super::{ADD_KUBERNETES, Problem, Problems};
 use crate::kube::fluid::api::{self, Level};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::kind::fields;
 use crate::kube::quantity::Quantity;
-use crate::sim::scenario::{Scenario, UnderStore};
-use crate::stack::ufs::bucket::Scheme;
+use crate::sim::scenario::Scenario;
+use crate::sim::scenario::mounts::is_writable;
+use crate::stack::wire::{MountOptions, WriteType};
 
 /// Problems of the dataset.
 pub fn dataset(scenario: &Scenario) -> Vec<Problem> {
@@ -31,18 +32,50 @@ pub fn dataset(scenario: &Scenario) -> Vec<Problem> {
         let fine = root || path.starts_with('/') && !path.contains("..") && path.len() > 1;
         found.unless(fine, &format!("{place}.path"), "not an absolute path below /", "write one such as /hbase");
         let load = &scenario.spec.workload;
-        let writable = Scheme::of(&mount.mount_point).is_some() && !mount.read_only;
-        let inside = load.clients > 0 && !writable && format!("{}/", load.root).starts_with(&format!("{path}/"));
+        let inside = load.clients > 0
+            && load.mix.writes()
+            && !is_writable(mount)
+            && format!("{}/", load.root).starts_with(&format!("{path}/"));
         let message = format!("the workload writes below {}, and this under-store is read-only", load.root);
         found.unless(!inside, &format!("{place}.path"), &message, "choose another workload.root");
-        let dir = format!("{}/", mount.mount_point.trim_end_matches('/'));
-        let served = |store: &UnderStore| mount.mount_point.starts_with(&store.url) || dir.starts_with(&store.url);
-        let served = scenario.spec.under_stores.iter().any(served);
+        let served = scenario.spec.under_stores.iter().any(|store| store.serves(&mount.mount_point));
         let help = "add an entry with this url to `under_stores` of the scenario";
         found.unless(served, &format!("{place}.mountPoint"), "the scenario has no such under-store", help);
+        let named = MountOptions::WRITE_TYPE
+            .iter()
+            .filter_map(|name| mount.options.get(*name).or(dataset.spec.shared_options.get(*name)));
+        for unknown in named.filter(|text| WriteType::of(text).is_none()) {
+            let help = "write MUST_CACHE, CACHE_THROUGH, THROUGH or ASYNC_THROUGH";
+            found.add(format!("{place}.options"), format!("`{unknown}` is not a write type"), help);
+        }
+    }
+    let namespace = &dataset.metadata.namespace;
+    let made = |object: &Value| object["kind"] == "Namespace" && object["metadata"]["name"] == **namespace;
+    let applied = scenario.spec.kubernetes.as_ref().is_some_and(|kubernetes| !kubernetes.by_hand);
+    if applied
+        && !matches!(&**namespace, "default" | "kube-system" | "fluid-system")
+        && !scenario.objects().iter().any(made)
+    {
+        found.add(
+            "metadata.namespace",
+            format!("no manifest creates the namespace `{namespace}`"),
+            "add a Namespace before this object",
+        );
     }
     if scenario.spec.kubernetes.is_none() {
         needs_kubernetes(&mut found, &dataset.spec, fields::DATASET_ALONE);
+    }
+    found.0
+}
+
+/// Buckets that nobody has keys for.
+pub(in crate::sim::scenario) fn credentials(scenario: &Scenario) -> Vec<Problem> {
+    let mut found = Problems::default();
+    for (i, store) in scenario.spec.under_stores.iter().enumerate().filter(|(_, store)| store.is_bucket()) {
+        let fine = store.credentials.is_some() || scenario.mount_keys(store).is_some();
+        let help =
+            "write `credentials: {keys: {id: ..., secret: ...}}`, or give the dataset's mount an endpoint and keys";
+        found.unless(fine, &format!("under_stores.{i}"), "bucket has no `credentials`", help);
     }
     found.0
 }
@@ -111,11 +144,10 @@ fn needs_kubernetes(found: &mut Problems, spec: &impl Serialize, honoured: &str)
             Value::Object(fields) => {
                 for (name, value) in fields {
                     let place = format!("{place}.{name}");
-                    if honoured.split(' ').any(|field| field == name) {
+                    if !honoured.split(' ').any(|field| field == name) {
+                        found.add(place, format!("`{name}` needs Fluid's controllers"), ADD_KUBERNETES);
+                    } else if name != "options" {
                         walk(found, &place, value, honoured);
-                    } else {
-                        let message = format!("`{name}` needs Fluid's controllers, and this cluster runs without them");
-                        found.add(place, message, "leave it out");
                     }
                 }
             }

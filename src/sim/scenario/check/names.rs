@@ -2,7 +2,7 @@
 //!
 //! Roles such as `leader` are resolved in the run; here only what can never be is refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Problem, Problems};
 use crate::sim::scenario::diagnostic::closest;
@@ -21,8 +21,10 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
             let place = format!("links.{i}.{side}");
             let Some(targets) = targets else { continue };
             hosts.check(&mut found, &place, targets);
-            let changing =
-                |t: &&Target| matches!(t, Target::Leader | Target::Follower | Target::Followers | Target::Victim);
+            let changing = |t: &&Target| {
+                matches!(t, Target::Leader | Target::Follower | Target::Followers | Target::Victim)
+                    || t.zone() == Some("leader")
+            };
             if let Some(target) = targets.0.iter().find(changing) {
                 found.add(&place, format!("`{target}` changes during the run"), "write masters, master/0 or a name");
             }
@@ -146,19 +148,28 @@ impl FaultCheck<'_> {
         targets.0.iter().all(|target| self.hosts.only(target, role))
     }
 
+    /// Whether all targets are nodes, or pods of the cache that stand for their nodes.
+    pub(crate) fn on_nodes(&self, targets: &Targets) -> bool {
+        targets.0.iter().all(|target| {
+            matches!(target, Target::Leader | Target::Follower | Target::Followers | Target::Masters)
+                || [Role::Node, Role::Master, Role::Worker].into_iter().any(|role| self.hosts.only(target, role))
+        })
+    }
+
     /// The kinds of the under-stores among the targets.
     pub fn stores(&self, targets: &Targets) -> Vec<StoreKind> {
         self.hosts.stores(targets)
     }
 }
 
-/// The hosts of a cluster, by name and role.
-struct Hosts(Vec<PlannedHost>, BTreeMap<String, StoreKind>);
+/// The hosts of a cluster, the kinds of its under-stores, and its zones.
+struct Hosts(Vec<PlannedHost>, BTreeMap<String, StoreKind>, BTreeSet<String>);
 
 impl Hosts {
     fn of(scenario: &Scenario) -> Self {
         let stores = &scenario.spec.under_stores;
-        Self(scenario.hosts(), stores.iter().map(|store| (store.host().to_owned(), store.kind())).collect())
+        let zones = scenario.spec.nodes.iter().filter_map(|node| scenario.zone_of(node)).map(str::to_owned).collect();
+        Self(scenario.hosts(), stores.iter().map(|store| (store.host().to_owned(), store.kind())).collect(), zones)
     }
 
     /// The kinds of the under-stores among the targets.
@@ -185,6 +196,7 @@ impl Hosts {
             Target::Worker | Target::Workers => role == Role::Worker,
             Target::UnderStores => role == Role::UnderStore,
             Target::Nodes => role == Role::Node,
+            Target::Host(_) if target.zone().is_some() => role == Role::Node,
             Target::Victim => true,
             Target::Member(own, _) => *own == role,
             Target::Host(name) => self.0.iter().any(|host| host.name == *name && host.role == role),
@@ -202,6 +214,13 @@ impl Hosts {
                     let message = format!("there is no {target}: there are {count} of them");
                     let help = format!("write {role}/0 to {role}/{}", count.saturating_sub(1), role = role.as_str());
                     found.unless((*index as usize) < count, &place, &message, &help);
+                }
+                Target::Host(_) if target.zone().is_some() => {
+                    let zone = target.zone().unwrap_or_default();
+                    let fine = self.2.contains(zone) || zone == "leader" && !self.2.is_empty();
+                    let help =
+                        "give nodes a zone, as in `kubernetes: {nodes: {n1: {zone: a}}}`, and write one of those";
+                    found.unless(fine, &place, &format!("no node is in {target}"), help);
                 }
                 Target::Host(name) if !self.0.iter().any(|host| host.name == *name) => {
                     let mut known: Vec<&str> = Target::words().collect();

@@ -16,7 +16,7 @@ use crate::sim::scenario::target::Role;
 use crate::sim::story::Story;
 
 /// The kubectl verbs that can make a pod go.
-const REMOVING: [&str; 7] = ["delete", "scale", "restart", "drain", "taint", "label", "apply"];
+const REMOVING: [&str; 8] = ["patch", "delete", "scale", "restart", "drain", "taint", "label", "apply"];
 /// How long after a fault a controller may act on what it saw: an informer lists again within a minute, and a request times out.
 const REACTS_WITHIN: Duration = Duration::from_secs(120);
 /// Pods tolerate an unreachable node for so long (`DefaultTolerationSeconds`).
@@ -111,7 +111,7 @@ impl Story<'_> {
             names.drain(flag..names.len().min(flag + 2));
         }
         for text in words.iter().filter_map(|word| files.text(word.rsplit('=').next()?)) {
-            let documents: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap_or_default();
+            let documents = crate::sim::scenario::documents::objects_in(&text);
             names.extend(
                 documents.iter().filter_map(|document| document["metadata"]["name"].as_str()).map(str::to_owned),
             );
@@ -127,7 +127,7 @@ impl Story<'_> {
     }
 
     /// Notes the pods that were removed since the last look: by `fault`, if one has just struck.
-    pub(super) fn follow_pods(&mut self, fault: Option<&Cause>) {
+    pub(in crate::sim::story) fn follow_pods(&mut self, fault: Option<&Cause>) {
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
         if !self.auditor.causes.commands.is_empty() && !self.cache_goes() {
             self.auditor.causes.cache_stood = self.now();

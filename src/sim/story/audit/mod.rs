@@ -259,9 +259,10 @@ impl Story<'_> {
                         && recorder.object_holds(etag, bytes, file)
                 })
             });
+            let owed = state.wanted_file(file).is_some_and(|wanted| wanted.write.waits());
             all.insert(
                 file,
-                Copies { path: path.clone(), missing: those(None), unattended: those(Some(false)), object },
+                Copies { path: path.clone(), missing: those(None), unattended: those(Some(false)), object, owed },
             );
         }
         all

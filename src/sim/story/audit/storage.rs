@@ -136,7 +136,9 @@ impl Storage {
                             let file = container.spec.env.iter().find(|env| env.name == JOURNAL_BACKUP);
                             backup = Some(file.map(|file| container.mounted_at(&file.value)));
                         }
-                        Part::Worker(dirs) => {
+                        Part::Worker(dirs)
+                            if kubernetes.is_subject(&container.spec.pod.namespace, &container.spec.pod.name) =>
+                        {
                             let Some(dirs) = dirs.get() else { continue };
                             for new in dirs.iter().filter_map(|dir| place(dir)) {
                                 self.stores.retain(|old| !old.is(&new));

@@ -13,7 +13,7 @@ pub struct Program;
 impl Work for Program {
     /// Makes the shared directories; the first clients all try, so that they contend from the start.
     async fn set_up(user: &User<'_>) -> Result<(), Errno> {
-        for dir in user.spec().dirs.iter().filter(|_| user.number() < PIONEERS) {
+        for dir in user.spec().dirs.iter().filter(|_| user.number() < PIONEERS && user.spec().mix.writes()) {
             if user.over() {
                 break;
             }

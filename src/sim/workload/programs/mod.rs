@@ -7,8 +7,10 @@ mod copies;
 mod crowd;
 mod jobs;
 mod mix;
+mod reads;
 mod rewrites;
 mod ring;
+mod writes;
 
 pub use jobs::made_of;
 use schemars::JsonSchema;
@@ -92,6 +94,10 @@ registry! {
     Crowd = "crowd" in crowd,
     /// Derives files from other files and records their lineage with the masters.
     Jobs = "jobs" in jobs,
+    /// Only reads pieces of under-store files.
+    Reads = "reads" in reads,
+    /// Only writes new files, into a directory of its own.
+    Writes = "writes" in writes,
 }
 
 /// The names directly in the directory `dir`, from a tree of everything.

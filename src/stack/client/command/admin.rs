@@ -1,11 +1,12 @@
-//! Commands about the cluster: `masterInfo`, `fsadmin journal quorum info`, `fsadmin report`, the mount table.
+//! Commands about the cluster: `masterInfo`, `fsadmin journal`, `fsadmin report`, the mount table.
 
 use super::CommandError;
 use super::args::Args;
 use super::session::Session;
+use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::master::screen::{self, Workers};
-use crate::stack::wire::FsResult;
-use crate::stack::wire::master::{MasterAnswer, MasterRequest};
+use crate::stack::wire::master::{Admin, MasterAnswer, MasterRequest};
+use crate::stack::wire::{FsError, FsResult};
 
 /// Refuses values that could never do.
 pub(super) fn check(args: &Args) -> Result<(), CommandError> {
@@ -35,6 +36,32 @@ pub(super) async fn master_info(at: &mut Session) -> FsResult<()> {
 pub(super) async fn quorum_info(at: &mut Session) -> FsResult<()> {
     let info = at.client.quorum_info(at.deadline()).await?;
     at.screen(&screen::quorum_info(&info));
+    Ok(())
+}
+
+/// `fsadmin journal quorum elect`: ends when the new leader answers.
+pub(super) async fn elect(at: &mut Session) -> FsResult<()> {
+    let Some(address) = at.args.values("-address").last().map(str::to_owned) else {
+        return Err(FsError::Invalid("Missing required option: address".into()));
+    };
+    at.line(&format!("Initiating transfer of leadership to {address}"));
+    let deadline = at.deadline();
+    at.client.admin(Admin::Elect { address: address.clone() }, deadline).await?;
+    while at.client.quorum_info(deadline).await?.leader.as_ref() != Some(&address) {
+        if Instant::now() >= deadline {
+            return Err(FsError::Invalid(format!("Failed to elect {address} as the new leader")));
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+    at.line(&format!("Successfully elected {address} as the new leader"));
+    Ok(())
+}
+
+/// `fsadmin journal checkpoint`.
+pub(super) async fn checkpoint(at: &mut Session) -> FsResult<()> {
+    at.client.admin(Admin::Checkpoint, at.deadline()).await?;
+    let leader = at.client.leader(at.deadline()).await?.address;
+    at.line(&format!("Successfully took a checkpoint on master {}", leader.split(':').next().unwrap_or_default()));
     Ok(())
 }
 

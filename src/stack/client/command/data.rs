@@ -1,7 +1,4 @@
 //! Commands for the bytes of files: `cat`, `load`, `free`, `persist`.
-//!
-//! `persist` waits for what the masters write to the under-store by themselves. What the mount of a file keeps from it cannot
-//! be had by command.
 
 use std::sync::Arc;
 
@@ -11,6 +8,7 @@ use crate::base::ByteSize;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::fuse::{Errno, Fuse, FuseOptions};
 use crate::stack::ufs::Stores;
+use crate::stack::wire::master::Admin;
 use crate::stack::wire::{FsError, FsResult};
 
 /// Bytes asked for at once.
@@ -112,12 +110,18 @@ pub(super) async fn persist(at: &mut Session) -> FsResult<()> {
     }
     at.line(&format!("Found {} files to persist.", files.len()));
     let deadline = at.deadline();
+    for (file, _) in files.iter().filter(|(_, entry)| !entry.wanted) {
+        at.client.admin(Admin::Persist { path: file.clone() }, deadline).await.map_err(|error| match error {
+            FsError::Invalid(why) => FsError::Invalid(format!("Failed to persist file {file}: {why}")),
+            other => other,
+        })?;
+    }
     for (n, (file, _)) in (1..).zip(&files) {
         loop {
             let now = at.describe(file).await?;
             let why = match (now.info.ufs, now.wanted) {
                 (Some(_), _) => break,
-                (None, false) => "it has no writable under-store, or its write type is MUST_CACHE",
+                (None, false) => "it was replaced meanwhile",
                 (None, true) if Instant::now() >= deadline => "the under-store does not take it",
                 (None, true) => {
                     sleep(POLL).await;

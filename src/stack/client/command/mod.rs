@@ -8,7 +8,7 @@
 //! | `change` | `mkdir`, `rm`, `mv`, `touch`, `mount`, `unmount` |
 //! | `data` | `cat`, `load`, `free`, `persist` |
 //! | `tachyon` | `tachyon tfs`, where it differs, `tachyon format`, `tachyon loadufs` |
-//! | `admin` | `masterInfo`, `fsadmin journal quorum info`, `fsadmin report`, `jindo fs -report` |
+//! | `admin` | `masterInfo`, `fsadmin journal`, `fsadmin report`, `jindo fs -report` |
 //!
 //! A command is a row of a program's table: its words, its usage, its function. Texts and exit codes are Alluxio 2.x's, with
 //! GooseFS's name where the cache is named; JindoFS's are Hadoop's, whose shell its documents follow. Rule: what a command
@@ -74,6 +74,8 @@ const ALLUXIO: &[Row] = &[
     row!("fs stat", "[-f <format>] <path>", look::stat),
     row!("fs touch", "<path>", change::touch),
     row!("fs unmount", "<path>", change::unmount),
+    row!("fsadmin journal checkpoint", "", admin::checkpoint),
+    row!("fsadmin journal quorum elect", "[-address <HOSTNAME:PORT>]", admin::elect),
     row!("fsadmin journal quorum info", "[-domain <domain>]", admin::quorum_info),
     row!("fsadmin report", "", admin::report),
     row!("fsadmin report capacity", "[-live] [-lost] [-workers <names>]", admin::capacity),

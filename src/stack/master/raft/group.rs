@@ -225,6 +225,19 @@ impl Group for RaftGroup {
     fn hand_over(&self) -> BoxFuture<'_, ()> {
         Box::pin(hand_over(&self.raft))
     }
+
+    fn elect(&self, target: NodeId) -> BoxFuture<'_, FsResult<()>> {
+        Box::pin(async move {
+            tracing::info!(target, "handing over");
+            self.raft.trigger().transfer_leader(target).await.map_err(|fatal| FsError::Unavailable(fatal.to_string()))
+        })
+    }
+
+    fn checkpoint(&self) -> BoxFuture<'_, FsResult<()>> {
+        Box::pin(async {
+            self.raft.trigger().snapshot().await.map_err(|fatal| FsError::Unavailable(fatal.to_string()))
+        })
+    }
 }
 
 /// A member that cannot join has to start again.

@@ -65,6 +65,11 @@ pub enum Command {
         /// The office's name.
         name: u64,
     },
+    /// `fs persist`: a complete file is to be written to its under-store. Repeating it is harmless.
+    Want {
+        /// Which.
+        file: InodeId,
+    },
 }
 
 impl Command {
@@ -78,7 +83,8 @@ impl Command {
             | Self::Office { .. }
             | Self::Persisted { .. }
             | Self::Renumber { .. }
-            | Self::Restore { .. } => None,
+            | Self::Restore { .. }
+            | Self::Want { .. } => None,
         }
     }
 }
@@ -159,6 +165,7 @@ impl fmt::Display for Command {
             Self::CommitBlock { block, length } => write!(f, "CommitBlock {} of {length} bytes", block.0),
             Self::Office { name } => write!(f, "Office {name:x}"),
             Self::Renumber { name } => write!(f, "Renumber {name:x}"),
+            Self::Want { file } => write!(f, "Want {}", file.0),
             Self::Restore { image } => write!(f, "Restore {image:?}"),
             Self::LoadUfs(listing) => write!(f, "LoadUfs {} with {} entries", listing.dir, listing.entries.len()),
         }

@@ -120,6 +120,7 @@ impl State {
                 self.renumber(index, *name);
                 Ok(Outcome::Done)
             }
+            Command::Want { file } => self.want_anyway(*file),
             Command::Restore { image } => self.restore(index, &image.0),
         };
         Reply { index, result, freed }

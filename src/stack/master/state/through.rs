@@ -221,6 +221,27 @@ impl State {
         }
     }
 
+    /// A complete file is wanted whatever its mount's write type, unless it is persisted.
+    pub(super) fn want_anyway(&mut self, file: InodeId) -> FsResult<Outcome> {
+        let inode = self.tree.get(file).ok_or_else(|| FsError::NotFound(format!("file {}", file.0)))?;
+        let storable =
+            self.target(file).is_some_and(|url| url.parse::<BucketUrl>().is_ok() && !url.contains(PERSISTENCE_DIR));
+        match inode.kind {
+            Kind::File { completed: true, .. } if inode.ufs.is_some() => {}
+            Kind::File { completed: true, .. } if storable => self.wanted.insert(file),
+            Kind::File { completed: true, .. } => {
+                return Err(FsError::Invalid("it has no writable under-store".into()));
+            }
+            _ => return Err(FsError::Invalid("it is not a complete file".into())),
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// The metadata sync interval of the mount that `path` lies on.
+    pub(crate) fn sync_interval(&self, path: &str) -> Option<std::time::Duration> {
+        self.mounts.resolve(FsPath::parse(path).ok()?)?.1.options.sync_interval()
+    }
+
     /// What was renamed, and all below, lies at other places of the under-store now.
     pub(super) fn moved(&mut self, to: &str) {
         let top = FsPath::parse(to).and_then(|path| self.tree.walk(path)).map(|inode| inode.id);
@@ -447,5 +468,19 @@ mod tests {
         }
         assert!(!Bench::new("ASYNC_THROUGH", true).state.goes_through("/m/x"));
         assert!(!bench.state.goes_through("/x"));
+    }
+
+    #[test]
+    fn a_stored_want_entry_has_a_must_cache_file_persisted() {
+        let stored: Command = postcard::from_bytes(include_bytes!("tests/want.entry")).unwrap();
+        assert_eq!(stored, Command::Want { file: InodeId(2) });
+        let mut bench = Bench::new("MUST_CACHE", false);
+        let (inside, outside) = (bench.file("/m/f"), bench.file("/f"));
+        assert!(bench.state.wanted_file(inside).is_none());
+        for _ in 0..2 {
+            assert_eq!(bench.command(&Command::Want { file: inside }).0, Ok(Outcome::Done));
+            assert_eq!(bench.state.wanted_file(inside).unwrap().target, "oss://b/d/f");
+        }
+        assert!(bench.command(&Command::Want { file: outside }).0.is_err());
     }
 }

@@ -3,7 +3,7 @@
 //! A block takes space from the moment its place is chosen until its file is gone. Rules: no directory ever holds more
 //! than its quota (unless it did already when the worker started); blocks that are being written, read or are pinned are
 //! never chosen to leave; of the others the least recently used leave first.
-//! Watermarks are those of Alluxio before 2.3: a level fuller than `high` is emptied down to `low`.
+//! Watermarks are those of Alluxio before 2.3: a level fuller than `high` is emptied down to `low`, once the slower ones are too.
 //! Differs: no promotion or demotion between levels; a new block goes to the fastest level with room.
 //!
 //! Nothing here looks at all blocks to decide about one: a worker may have millions.
@@ -279,17 +279,17 @@ impl Plan {
         pinned.map(|(block, _)| *block).take(most).collect()
     }
 
-    /// Brings every level that is above its high watermark down to its low one, as far as blocks may leave. Gives those
-    /// that go from now on.
+    /// Brings a level that is above its high watermark down to its low one, as far as blocks may leave, unless a slower
+    /// level has room for new blocks. Gives those that go from now on.
     pub fn enforce_watermarks(&mut self) -> Vec<BlockId> {
         let mut all = Vec::new();
-        for (index, level) in self.levels.iter().enumerate() {
+        for (index, level) in self.levels.iter().enumerate().rev() {
             let dirs = || self.dirs.iter().filter(|dir| dir.level == index);
             let capacity: u64 = level.quotas.iter().sum();
             let limit = |permille: u64| (u128::from(capacity) * u128::from(permille) / 1000) as u64;
             let mut used: u64 = dirs().map(Space::staying).sum();
             if used <= limit(level.high_permille) {
-                continue;
+                break;
             }
             for (block, bytes) in self.by_age(dirs()) {
                 if used <= limit(level.low_permille) {

@@ -80,7 +80,9 @@ impl Model {
             Command::LoadUfs(listing) => self.load(index, listing),
             Command::Office { .. } => Ok(Outcome::Done),
             // Its tests stand beside it.
-            Command::Restore { .. } | Command::Renumber { .. } => unreachable!("no plan of these tests holds one"),
+            Command::Restore { .. } | Command::Renumber { .. } | Command::Want { .. } => {
+                unreachable!("no plan of these tests holds one")
+            }
             // No mount of the tests is that of an object store.
             Command::Persisted { file, .. } => {
                 Err(NotFound(format!("file {} that is wanted in an under-store", file.0)))

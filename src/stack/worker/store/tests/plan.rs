@@ -207,12 +207,12 @@ fn run(plan: &mut Plan, model: &mut Model, op: Op) {
             model.find(BlockId(block)).into_iter().for_each(|k| k.pinned = pinned);
         }
         Op::Watermarks => {
-            for level in 0..2 {
+            for level in (0..2).rev() {
                 let capacity: u64 = (0..3).filter(|d| LEVEL_OF[*d] == level).map(|d| QUOTAS[d]).sum();
                 let here = |k: &Known| LEVEL_OF[k.dir] == level && !k.going;
                 let mut used: u64 = model.blocks.iter().filter(|k| here(k)).map(|k| k.bytes).sum();
                 if used * 1000 <= capacity * HIGH {
-                    continue;
+                    break;
                 }
                 let mut go = vec![];
                 for k in model.blocks.iter().filter(|k| here(k) && Model::may_leave(k)) {

@@ -1,34 +1,20 @@
 //! The rules of kinds that a manifest easily breaks.
 //!
-//! Follows kubernetes `pkg/apis/*/validation`. Differs: only names, required fields that the simulation depends on, and
-//! fields that may not change; a full validation is for a real cluster.
+//! Follows kubernetes `pkg/apis/*/validation`. Differs: it has the rules that bear on failover, storage and placement, and
+//! the common slips of names and numbers. A message never quotes a whole object.
+
+mod pod;
+mod text;
 
 use serde_json::Value;
 
+use self::pod::pod_spec;
+use self::text::{LABEL, SUBDOMAIN, is_label, is_subdomain};
 use super::failure::{FieldError, Refusal, forbidden_field, invalid, invalid_value, required};
+use super::meta::Meta;
 use super::object::Object;
 use super::schema;
 use crate::kube::kind::{Body, Kind};
-
-const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', \
-    and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is \
-    '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
-const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start \
-    and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is \
-    '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
-
-fn is_label(text: &str) -> bool {
-    let legal = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
-    !text.is_empty()
-        && text.len() <= 63
-        && text.bytes().all(|b| legal(b) || b == b'-')
-        && text.bytes().next().is_some_and(legal)
-        && text.bytes().last().is_some_and(legal)
-}
-
-fn is_subdomain(text: &str) -> bool {
-    text.len() <= 253 && text.split('.').all(|part| is_label(part) || (part.len() > 63 && is_label(&part[..63])))
-}
 
 /// The name of a new object.
 pub(super) fn name(kind: &Kind, name: &str) -> Result<(), Refusal> {
@@ -37,6 +23,13 @@ pub(super) fn name(kind: &Kind, name: &str) -> Result<(), Refusal> {
         _ => (is_subdomain(name), SUBDOMAIN),
     };
     if fits { Ok(()) } else { Err(invalid(kind, name, &[invalid_value("metadata.name", name, why)])) }
+}
+
+/// The labels of a new or changed object.
+pub(super) fn labels(kind: &Kind, name: &str, meta: &Meta) -> Result<(), Refusal> {
+    let all = meta.labels.iter().flatten();
+    let errors: Vec<_> = all.filter_map(|(key, value)| text::label("metadata.labels", key, value)).collect();
+    if errors.is_empty() { Ok(()) } else { Err(invalid(kind, name, &errors)) }
 }
 
 /// A new object's content.
@@ -65,57 +58,101 @@ pub(super) fn object(kind: &Kind, name: &str, body: &Body) -> Result<(), Refusal
             if at("/resources/requests/storage").is_none() {
                 errors.push(required("spec.resources[storage]"));
             }
+            pod::resources(at("/resources").unwrap_or(&Value::Null), "spec.resources", &mut errors);
+            for mode in items(at("/accessModes")) {
+                let modes = ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];
+                errors.extend(one_of("spec.accessModes", Some(mode), &modes));
+            }
+        }
+        "Service" => service(spec().unwrap_or(&Value::Null), &mut errors),
+        "StorageClass" => {
+            let modes = ["Immediate", "WaitForFirstConsumer"];
+            errors.extend(one_of("volumeBindingMode", body.get("volumeBindingMode"), &modes));
+        }
+        "PodDisruptionBudget" => budget(spec().unwrap_or(&Value::Null), &mut errors),
+        "PriorityClass" => {
+            if name.starts_with("system-") {
+                errors.push(forbidden_field(
+                    "metadata.name",
+                    "priority class names with 'system-' prefix are reserved for system use only",
+                ));
+            } else if body.get("value").and_then(Value::as_i64).is_some_and(|value| value > 1_000_000_000) {
+                errors.push(forbidden_field("value", "maximum allowed value of a user defined priority is 1000000000"));
+            }
         }
         _ => {}
+    }
+    if !kind.custom && matches!(&*kind.kind, "Deployment" | "ReplicaSet" | "StatefulSet" | "DaemonSet" | "Job") {
+        for field in ["replicas", "minReadySeconds", "parallelism", "completions", "backoffLimit"] {
+            errors.extend(at_least(&format!("spec.{field}"), spec().and_then(|spec| spec.get(field)), 0));
+        }
+        let policy = spec().and_then(|spec| spec.get("podManagementPolicy"));
+        errors.extend(one_of("spec.podManagementPolicy", policy, &["OrderedReady", "Parallel"]));
     }
     schema::check(kind, body, &mut errors);
     if errors.is_empty() { Ok(()) } else { Err(invalid(kind, name, &errors)) }
 }
 
+fn items(list: Option<&Value>) -> &[Value] {
+    list.and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+/// A value, shown as it is, that breaks a rule.
+fn wrong(field: &str, value: &Value, why: &str) -> FieldError {
+    FieldError { field: field.into(), reason: "FieldValueInvalid", message: format!("Invalid value: {value}: {why}") }
+}
+
+fn at_least(field: &str, value: Option<&Value>, least: i64) -> Option<FieldError> {
+    let value = value.filter(|value| value.as_i64().is_some_and(|number| number < least))?;
+    Some(wrong(field, value, &format!("must be greater than or equal to {least}")))
+}
+
+fn one_of(field: &str, value: Option<&Value>, all: &[&str]) -> Option<FieldError> {
+    let value = value?.as_str().filter(|value| !all.contains(value))?;
+    let message = format!("Unsupported value: {value:?}: supported values: \"{}\"", all.join("\", \""));
+    Some(FieldError { field: field.into(), reason: "FieldValueNotSupported", message })
+}
+
+fn port_number(field: &str, value: &Value) -> Option<FieldError> {
+    let out_of_range = value.as_i64().is_some_and(|port| !(1..=65535).contains(&port));
+    out_of_range.then(|| wrong(field, value, "must be between 1 and 65535, inclusive"))
+}
+
+fn service(spec: &Value, errors: &mut Vec<FieldError>) {
+    let ports = items(spec.get("ports"));
+    if ports.is_empty() && spec["clusterIP"] != "None" {
+        errors.push(required("spec.ports"));
+    }
+    for (index, port) in ports.iter().enumerate() {
+        if ports.len() > 1 && port["name"].is_null() {
+            errors.push(required(&format!("spec.ports[{index}].name")));
+        }
+        errors.extend(port_number(&format!("spec.ports[{index}].port"), &port["port"]));
+    }
+}
+
+fn budget(spec: &Value, errors: &mut Vec<FieldError>) {
+    if !spec["minAvailable"].is_null() && !spec["maxUnavailable"].is_null() {
+        let message = "Invalid value: minAvailable and maxUnavailable cannot be both set".into();
+        errors.push(FieldError { field: "spec".into(), reason: "FieldValueInvalid", message });
+    }
+    for name in ["minAvailable", "maxUnavailable"] {
+        let field = format!("spec.{name}");
+        errors.extend(at_least(&field, spec.get(name), 0));
+        let percent = |text: &str| {
+            text.strip_suffix('%').and_then(|number| number.parse::<u8>().ok()).is_some_and(|number| number <= 100)
+        };
+        if spec[name].as_str().is_some_and(|text| !percent(text)) {
+            errors.push(wrong(&field, &spec[name], "must be an integer, or a percentage of at most 100%"));
+        }
+    }
+    let policy = "unhealthyPodEvictionPolicy";
+    errors.extend(one_of(&format!("spec.{policy}"), spec.get(policy), &["AlwaysAllow", "IfHealthyBudget"]));
+}
+
 /// A field that must be there, and what it should say.
 fn wanting(field: &str, what: &str) -> FieldError {
     FieldError { message: format!("Required value: {what}"), ..required(field) }
-}
-
-fn pod_spec(spec: Option<&Value>, path: &str, errors: &mut Vec<FieldError>) {
-    let containers = spec.and_then(|spec| spec.get("containers")).and_then(Value::as_array);
-    let Some(containers) = containers.filter(|containers| !containers.is_empty()) else {
-        errors.push(required(&format!("{path}.containers")));
-        return;
-    };
-    let text = |value: &Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let mut names: Vec<String> = Vec::new();
-    for (index, container) in containers.iter().enumerate() {
-        let at = format!("{path}.containers[{index}]");
-        let name = text(container, "name");
-        if name.is_empty() {
-            errors.push(required(&format!("{at}.name")));
-        } else if names.contains(&name) {
-            let message = format!("Duplicate value: {name:?}");
-            errors.push(FieldError { field: format!("{at}.name"), reason: "FieldValueDuplicate", message });
-        }
-        if text(container, "image").is_empty() {
-            errors.push(required(&format!("{at}.image")));
-        }
-        volumes_are_there(spec, container, &at, errors);
-        names.push(name);
-    }
-}
-
-/// Every mount names a volume of its pod.
-fn volumes_are_there(spec: Option<&Value>, container: &Value, at: &str, errors: &mut Vec<FieldError>) {
-    let items = |value: Option<&Value>| value.and_then(Value::as_array).cloned().unwrap_or_default();
-    let volumes = items(spec.and_then(|spec| spec.get("volumes")));
-    for (index, mount) in items(container.get("volumeMounts")).iter().enumerate() {
-        if !volumes.iter().any(|volume| volume.get("name") == mount.get("name")) {
-            let name = mount.get("name").and_then(Value::as_str).unwrap_or_default();
-            errors.push(FieldError {
-                field: format!("{at}.volumeMounts[{index}].name"),
-                reason: "FieldValueNotFound",
-                message: format!("Not found: {name:?}"),
-            });
-        }
-    }
 }
 
 /// The template's labels must satisfy the selector. A claim template may be mounted as if it were a volume.
@@ -134,12 +171,16 @@ fn template(spec: Option<&Value>, errors: &mut Vec<FieldError>) {
             message: "Invalid value: `selector` does not match template `labels`".into(),
         });
     }
+    for (key, value) in labels.and_then(Value::as_object).into_iter().flatten() {
+        errors.extend(text::label("spec.template.labels", key, value.as_str().unwrap_or_default()));
+    }
     let mut pod = at("/template/spec").cloned().unwrap_or(Value::Null);
     let claims = at("/volumeClaimTemplates").and_then(Value::as_array).cloned().unwrap_or_default();
     if let Some(pod) = pod.as_object_mut().filter(|_| !claims.is_empty()) {
         let named = claims.iter().map(|claim| serde_json::json!({"name": claim.pointer("/metadata/name")}));
         let volumes = pod.entry("volumes").or_insert_with(|| Value::Array(Vec::new()));
         if let Some(volumes) = volumes.as_array_mut() {
+            volumes.retain(|volume| claims.iter().all(|claim| claim["metadata"]["name"] != volume["name"]));
             volumes.extend(named);
         }
     }
@@ -202,6 +243,16 @@ pub(super) fn update(kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusa
             changed.map(|field| forbidden_field(field, "field is immutable when `immutable` is set")).collect();
         return if errors.is_empty() { Ok(()) } else { Err(invalid(kind, &old.key.name, &errors)) };
     }
+    let fixed: &[&str] = match kind.kind.as_str() {
+        "StorageClass" => &["parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"],
+        "PriorityClass" => &["value", "preemptionPolicy"],
+        _ => &[],
+    };
+    if let Some(field) = fixed.iter().find(|field| old.body.field(field) != new.field(field)) {
+        let error =
+            wrong(field, new.get(field).filter(|value| !value.is_object()).unwrap_or(&NONE), "field is immutable");
+        return Err(invalid(kind, &old.key.name, &[error]));
+    }
     if old.body.field("spec") == new.field("spec") {
         return Ok(());
     }
@@ -214,13 +265,21 @@ pub(super) fn update(kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusa
         "DaemonSet" | "Deployment" | "ReplicaSet" => |was: &Value, is: &Value| immutable(was, is, &["selector"]),
         "Job" => |was: &Value, is: &Value| immutable(was, is, &["template", "selector"]),
         "PersistentVolumeClaim" => claim_change,
+        "Service" => service_change,
+        "PodDisruptionBudget" => |_: &Value, _: &Value| None,
         // Nobody looks at what is in a lease.
         _ => return Ok(()),
     };
     let (was, is) = (old.body.get("spec").unwrap_or(&NONE), new.get("spec").unwrap_or(&NONE));
-    let mut errors: Vec<FieldError> = change(was, is).into_iter().collect();
-    schema::check(kind, new, &mut errors);
-    if errors.is_empty() { Ok(()) } else { Err(invalid(kind, &old.key.name, &errors)) }
+    match change(was, is) {
+        Some(error) => Err(invalid(kind, &old.key.name, &[error])),
+        None => object(kind, &old.key.name, new),
+    }
+}
+
+fn service_change(was: &Value, is: &Value) -> Option<FieldError> {
+    let address = is.get("clusterIP").filter(|address| **address != was["clusterIP"])?;
+    Some(wrong("spec.clusterIPs[0]", &Value::Array(vec![address.clone()]), "may not change once set"))
 }
 
 /// The first of these fields that changed.

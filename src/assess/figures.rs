@@ -1,0 +1,188 @@
+//! What the runs of each failure add up to. The fields are those of `assess --format json`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::{Failure, Setup};
+use crate::oracle::{LossKind, Verdict};
+use crate::sim::outage::{Access, Outage, Spread};
+use crate::sim::outcome::Outcome;
+
+/// All figures.
+#[derive(Debug, Serialize)]
+pub struct Assessment {
+    /// Where they come from.
+    pub method: &'static str,
+    /// The assessed one, then the one that it is compared with.
+    pub configurations: Vec<Configuration>,
+}
+
+/// One set of manifests.
+#[derive(Debug, Serialize)]
+pub struct Configuration {
+    pub files: Vec<String>,
+    pub assumptions: Vec<String>,
+    pub failures: Vec<Row>,
+}
+
+/// One failure of one configuration.
+#[derive(Debug, Default, Serialize)]
+pub struct Row {
+    pub name: String,
+    pub about: String,
+    /// Why it was not run.
+    pub skipped: Option<&'static str>,
+    /// The runs that count: they ended, and their fault had an effect.
+    pub runs: usize,
+    pub reads: Option<Spread>,
+    pub writes: Option<Spread>,
+    /// Each run's longest stall of reads, and of writes.
+    pub read_stalls_ms: Vec<u64>,
+    pub write_stalls_ms: Vec<u64>,
+    pub losses: Vec<Lost>,
+    /// Known upstream hazards that a run met.
+    pub hazards: BTreeSet<String>,
+    /// The command that replays the run with the longest stall.
+    pub replay: Option<String>,
+    /// Runs that violated an invariant, or that measured nothing.
+    pub problems: Vec<Problem>,
+    /// Limits of the command line that it exceeds.
+    pub exceeded: Vec<Problem>,
+}
+
+/// Data of one kind that runs lost.
+#[derive(Debug, Serialize)]
+pub struct Lost {
+    pub kind: LossKind,
+    pub runs: usize,
+    /// What the worst run lost.
+    pub worst: String,
+    /// The setting that allowed it.
+    pub cause: String,
+    pub replay: String,
+}
+
+/// Something that fails the assessment.
+#[derive(Debug, Serialize)]
+pub struct Problem {
+    /// Decides the exit code.
+    pub verdict: Verdict,
+    pub what: String,
+    pub replay: String,
+}
+
+/// What the command line does not accept.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Limits {
+    pub outage: Option<Duration>,
+    pub no_loss: bool,
+}
+
+impl Assessment {
+    pub fn new(configurations: Vec<Configuration>) -> Self {
+        let method = "These figures come from Stormglass's model of the cache, Kubernetes and Fluid, with upstream's timeouts. \
+                      No upstream code runs, and processes start faster than a JVM does. An outage is the longest time in a run \
+                      for which one client's reads, or its writes, were not served.";
+        Self { method, configurations }
+    }
+
+    /// The code of the gravest problem, or 0.
+    pub fn exit_code(&self) -> u8 {
+        let rows = self.configurations.iter().flat_map(|configuration| &configuration.failures);
+        let found: Vec<Verdict> = rows.flat_map(Row::failures).map(|problem| problem.verdict).collect();
+        Verdict::BY_SEVERITY.iter().find(|verdict| found.contains(verdict)).map_or(0, |verdict| verdict.exit_code())
+    }
+}
+
+impl Row {
+    /// Adds up the runs of a failure. `program` is how this program was called.
+    pub fn of(setup: &Setup, failure: &Failure, outcomes: &[&Outcome], limits: Limits, program: &str) -> Self {
+        let mut row = Self {
+            name: failure.name.clone(),
+            about: failure.about.clone(),
+            skipped: setup.lacks(failure),
+            ..Self::default()
+        };
+        // A budget that holds up a drain, and a warm cache that needs no under-store, are results too.
+        let may_miss = [Failure::STORM, Failure::DRAIN, Failure::STORE_OUTAGE].contains(&&*failure.name);
+        let struck = |outcome: &Outcome| may_miss || outcome.faults.iter().any(|fault| fault.effects > 0);
+        let ended = |outcome: &Outcome| {
+            !matches!(outcome.verdict, Verdict::Vacuous | Verdict::OverBudget) && !outcome.phases.is_empty()
+        };
+        let counted: Vec<&Outcome> =
+            outcomes.iter().copied().filter(|outcome| struck(outcome) && ended(outcome)).collect();
+        for outcome in outcomes.iter().filter(|outcome| !outcome.as_declared()) {
+            let what = outcome.violations.first().map_or_else(|| outcome.verdict.to_string(), ToString::to_string);
+            row.problems.push(Problem { verdict: outcome.verdict, what, replay: outcome.reproduce(program) });
+        }
+        if let Some(first) = outcomes.first().filter(|_| counted.is_empty() && row.problems.is_empty()) {
+            let what = "the failure had no effect in any run".into();
+            row.problems.push(Problem { verdict: Verdict::Vacuous, what, replay: first.reproduce(program) });
+        }
+        let outages = |access| counted.iter().filter_map(move |outcome| Outage::of(outcome, access));
+        [row.reads, row.writes] = Access::ALL.map(|access| Spread::of(outages(access)));
+        [row.read_stalls_ms, row.write_stalls_ms] =
+            Access::ALL.map(|access| outages(access).map(|outage| outage.longest_stall_ms).collect());
+        row.runs = counted.len();
+        row.hazards = counted
+            .iter()
+            .flat_map(|outcome| outcome.coverage.hazards())
+            .map(|hazard| format!("{hazard}: {}", hazard.meaning()))
+            .collect();
+        row.losses = [LossKind::Metadata, LossKind::File]
+            .into_iter()
+            .filter_map(|kind| lost(setup, failure, kind, &counted, program))
+            .collect();
+        let badness = |outcome: &Outcome| {
+            let outages = Access::ALL.into_iter().filter_map(|access| Outage::of(outcome, access));
+            outages.map(|outage| (outage.unrecovered > 0, outage.longest_stall_ms)).max().unwrap_or_default()
+        };
+        let Some(worst) = counted.iter().max_by_key(|outcome| badness(outcome)) else { return row };
+        let ((unrecovered, stall), replay) = (badness(worst), worst.reproduce(program));
+        let stall = Duration::from_millis(stall);
+        if let Some(most) = limits.outage.filter(|most| unrecovered || stall > *most) {
+            let seen = if unrecovered {
+                "a client did not recover".into()
+            } else {
+                format!("a client stalled for {stall:.1?}")
+            };
+            let what = format!("{seen}, and --max-outage is {most:?}");
+            row.exceeded.push(Problem { verdict: Verdict::Liveness, what, replay: replay.clone() });
+        }
+        // Without writers a journal holds nothing that the under-stores lack.
+        for lost in row.losses.iter().filter(|_| limits.no_loss && setup.scenario.spec.workload.writes()) {
+            let what = format!("data was lost in {} of {} runs, at worst {}", lost.runs, row.runs, lost.worst);
+            row.exceeded.push(Problem { verdict: Verdict::DataLoss, what, replay: lost.replay.clone() });
+        }
+        row.replay = Some(replay);
+        row
+    }
+
+    /// Everything about it that fails the assessment.
+    pub fn failures(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter().chain(&self.exceeded)
+    }
+}
+
+fn lost(setup: &Setup, failure: &Failure, kind: LossKind, outcomes: &[&Outcome], program: &str) -> Option<Lost> {
+    let of = |outcome: &Outcome| -> Vec<String> {
+        outcome.coverage.losses.iter().filter(|loss| loss.kind == kind).map(|loss| loss.what.clone()).collect()
+    };
+    let lossy: Vec<(&&Outcome, Vec<String>)> =
+        outcomes.iter().map(|outcome| (outcome, of(outcome))).filter(|(_, lost)| !lost.is_empty()).collect();
+    let (outcome, what) = lossy.iter().max_by_key(|(_, lost)| lost.len())?;
+    let worst = match (kind, what.len()) {
+        (LossKind::File, 1) => "1 closed file".into(),
+        (LossKind::File, count) => format!("{count} closed files"),
+        _ => what.join("; "),
+    };
+    Some(Lost {
+        kind,
+        runs: lossy.len(),
+        worst,
+        cause: setup.why_lost(kind, failure),
+        replay: outcome.reproduce(program),
+    })
+}

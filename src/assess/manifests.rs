@@ -1,0 +1,133 @@
+//! A user's manifests, read, with the objects that they refer to but lack.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use crate::kube::csi::disk::DISK_DRIVER;
+use crate::kube::fluid::api::{DatasetSpec, Manifest};
+use crate::sim::scenario::chaos::is_chaos;
+use crate::sim::scenario::diagnostic::Diagnostic;
+use crate::sim::scenario::documents::objects_in;
+use crate::sim::scenario::load::{Found, Reader, none, tell};
+use crate::sim::scenario::objects::Objects;
+use crate::sim::scenario::yaml::{Document, text_of};
+use crate::sim::scenario::{LoadError, RuntimeManifest, check};
+
+/// The files of one configuration.
+pub struct Manifests {
+    /// Paths and texts, those that create a namespace first.
+    pub(super) files: Vec<(String, String)>,
+    /// Paths and texts of the files that hold only Chaos Mesh experiments.
+    pub experiments: Vec<(String, String)>,
+    /// The first pair is assessed.
+    pub(super) pairs: Vec<(Found<Manifest<DatasetSpec>>, Found<RuntimeManifest>)>,
+    objects: Vec<Value>,
+}
+
+impl Manifests {
+    /// Reads the files.
+    ///
+    /// # Errors
+    /// Mistakes of form, each with its place.
+    pub fn read(paths: &[String], read: Reader<'_>) -> Result<Self, LoadError> {
+        let (mut files, mut found) = (Vec::new(), Objects::new(true));
+        for path in paths {
+            let unread = |why| Diagnostic {
+                path: path.clone(),
+                place: None,
+                message: format!("cannot read it: {why}"),
+                help: String::new(),
+            };
+            files.push((path.clone(), text_of(path, read(path).map_err(unread)?)?));
+        }
+        let only_chaos = |(_, text): &(String, String)| {
+            Some(objects_in(text)).is_some_and(|all| !all.is_empty() && all.iter().all(is_chaos))
+        };
+        let (experiments, mut files): (Vec<_>, Vec<_>) = files.into_iter().partition(only_chaos);
+        for (path, text) in &experiments {
+            Document::whole(path, text.clone()).objects().iter().try_for_each(|part| found.look(part))?;
+        }
+        files.sort_by_key(|(_, text)| !objects_in(text).iter().any(|object| object["kind"] == "Namespace"));
+        for (path, text) in &files {
+            Document::whole(path, text.clone()).objects().into_iter().try_for_each(|part| found.add(part))?;
+        }
+        let pairs = found.pairs(&Document::whole(&paths.join(", "), String::new()))?;
+        for (_, runtime) in &pairs {
+            none(tell(&runtime.document, check::pods(&runtime.object)))?;
+        }
+        let objects = files.iter().flat_map(|(_, text)| objects_in(text)).collect();
+        Ok(Self { files, experiments, pairs, objects })
+    }
+
+    fn has(&self, kind: &str, name: &str) -> bool {
+        self.objects.iter().any(|object| object["kind"] == kind && object["metadata"]["name"] == name)
+    }
+
+    /// The claim that the masters of the first runtime mount.
+    pub(super) fn master_claim(&self) -> Option<String> {
+        let spec = self.pairs[0].1.object.spec();
+        let mounted =
+            |volume: &&Value| items(&spec["master"]["volumeMounts"]).any(|mount| mount["name"] == volume["name"]);
+        items(&spec["volumes"]).filter(mounted).find_map(claim_of)
+    }
+
+    /// Stand-ins for the namespaces, Secrets, claims and storage classes that the files only name, in the order to create them.
+    pub(super) fn stand_ins(&self) -> Vec<Value> {
+        let object = |kind: &str, namespace: &str, name: &str| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": namespace}});
+        let namespaces = self.objects.iter().filter_map(|object| object["metadata"]["namespace"].as_str());
+        let namespaces: BTreeSet<&str> =
+            namespaces.filter(|name| !matches!(*name, "default" | "kube-system" | "fluid-system")).collect();
+        let namespaces = namespaces.into_iter().filter(|name| !self.has("Namespace", name));
+        let mut all: Vec<Value> = namespaces
+            .map(|name| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))
+            .collect();
+        let mut secrets: BTreeMap<(&str, &str), BTreeMap<&str, &str>> = BTreeMap::new();
+        let mut claims = BTreeSet::new();
+        for (dataset, runtime) in &self.pairs {
+            let Manifest { metadata, spec, .. } = &dataset.object;
+            for option in
+                spec.mounts.iter().flat_map(|mount| &mount.encrypt_options).chain(&spec.shared_encrypt_options)
+            {
+                let from = &option.value_from.secret_key_ref;
+                secrets.entry((&metadata.namespace, &from.name)).or_default().insert(&from.key, "made-up-by-assess");
+            }
+            claims.extend(
+                items(&runtime.object.spec()["volumes"]).filter_map(claim_of).map(|name| (&metadata.namespace, name)),
+            );
+        }
+        for ((namespace, name), keys) in secrets.into_iter().filter(|((_, name), _)| !self.has("Secret", name)) {
+            let mut secret = object("Secret", namespace, name);
+            secret["stringData"] = json!(keys);
+            all.push(secret);
+        }
+        for (namespace, name) in claims.into_iter().filter(|(_, name)| !self.has("PersistentVolumeClaim", name)) {
+            let mut claim = object("PersistentVolumeClaim", namespace, &name);
+            claim["spec"] = json!({"accessModes": ["ReadWriteOnce"], "storageClassName": "disk", "resources": {"requests": {"storage": "30Gi"}}});
+            all.push(claim);
+        }
+        let claims = self.objects.iter().chain(&all).filter(|object| object["kind"] == "PersistentVolumeClaim");
+        let classes: BTreeSet<Option<&str>> = claims.map(|claim| claim["spec"]["storageClassName"].as_str()).collect();
+        let any = self.objects.iter().any(|object| object["kind"] == "StorageClass");
+        let lacking = classes
+            .into_iter()
+            .filter(|name| name.map_or(!any, |name| !name.is_empty() && !self.has("StorageClass", name)));
+        let class = |name: Option<&str>| {
+            let annotations = json!({"storageclass.kubernetes.io/is-default-class": name.is_none().to_string()});
+            json!({
+                "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": DISK_DRIVER, "volumeBindingMode": "WaitForFirstConsumer",
+                "metadata": {"name": name.unwrap_or("standard"), "annotations": annotations},
+            })
+        };
+        let classes: Vec<Value> = lacking.map(class).collect();
+        [classes, all].concat()
+    }
+}
+
+pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn claim_of(volume: &Value) -> Option<String> {
+    volume["persistentVolumeClaim"]["claimName"].as_str().map(str::to_owned)
+}

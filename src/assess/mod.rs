@@ -1,0 +1,15 @@
+//! Assessing manifests: the scenarios that stand for a standard set of failures, and the figures that their runs add up to.
+//!
+//! Nothing here runs, reads or prints anything.
+
+mod failure;
+mod figures;
+mod manifests;
+mod nodes;
+mod setup;
+mod why_lost;
+
+pub use failure::Failure;
+pub use figures::{Assessment, Configuration, Limits, Row};
+pub use manifests::Manifests;
+pub use setup::{Choices, Setup};

@@ -1,0 +1,212 @@
+//! `stormglass assess`: the outage and the data loss of a configuration, for a standard set of failures.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::builder::{PossibleValue, PossibleValuesParser, RangedU64ValueParser};
+
+use super::run::{Format, bar};
+use super::seeds::Seeds;
+use super::{BAD_INPUT, UNWRITTEN, os, scenario};
+use crate::assess::{Choices, Failure, Limits, Manifests, Setup};
+use crate::oracle::Verdict;
+use crate::report::table::render;
+use crate::report::{assess as report, assess_page, run};
+use crate::search::assess::{Request, Stopped, replace};
+use crate::search::moved::from_here;
+use crate::search::results::FailOn;
+use crate::sim::scenario::kubernetes::FluidVersion;
+use crate::sim::scenario::{LoadError, Span};
+
+const EXAMPLES: &str = "\
+Exit codes: 0; 11 above --max-outage; 20 with --fail-on data-loss; 13 if the cache does not serve without a failure; otherwise that of a run that violates an invariant. The limits apply to the first configuration.
+
+Examples:
+  stormglass assess dataset.yaml runtime.yaml
+  stormglass assess dataset.yaml three-masters.yaml --against dataset.yaml one-master.yaml
+  stormglass assess cache.yaml --max-outage 30s --fail-on data-loss --format junit > assess.xml
+  stormglass assess cache.yaml --only zone-loss --for 10m --nodes 9";
+
+/// Most seeds of one failure: their outcomes are kept in memory.
+const SEEDS_MAX: usize = 1000;
+
+/// Measure how long clients stall, and what is lost, when a Dataset and its runtime meet common failures.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub struct Args {
+    /// Files with a Dataset, its runtime, and any Secrets, claims or other objects. A file of Chaos Mesh experiments
+    /// becomes one more failure.
+    #[arg(required = true, value_name = "MANIFEST")]
+    manifests: Vec<String>,
+    /// All files of another configuration, to compare on the same nodes and seeds.
+    #[arg(long, value_name = "OTHER", num_args = 1..)]
+    against: Vec<String>,
+    /// The seeds of each failure, at most 1,000.
+    #[arg(long, value_name = "A..B", default_value = "0..20")]
+    seeds: Seeds,
+    /// Run only these failures [default: all but storm].
+    #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = names())]
+    only: Vec<String>,
+    /// How long a failed node, zone or under-store stays down, at most 1h.
+    #[arg(long = "for", value_name = "TIME", default_value = "1m", value_parser = up_to_an_hour)]
+    lasting: Span,
+    /// Number of nodes [default: one more than the pods need].
+    #[arg(long, value_name = "N", value_parser = count(200))]
+    nodes: Option<usize>,
+    /// Number of zones.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = count(9))]
+    zones: usize,
+    /// Number of readers, and of writers.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = count(50))]
+    clients: usize,
+    /// Write even if the dataset names no `accessModes`, or has no writable mount.
+    #[arg(long)]
+    writes: bool,
+    /// Fluid version: v10, v07 or goosefs.
+    #[arg(long, value_name = "VERSION", default_value = "v10", value_parser = fluid)]
+    fluid: FluidVersion,
+    /// Turn on Fluid's feature gate FuseRecovery.
+    #[arg(long)]
+    fuse_recovery: bool,
+    /// One-way latency to the under-stores.
+    #[arg(long, value_name = "TIME", default_value = "10ms", value_parser = up_to_an_hour)]
+    store_latency: Span,
+    /// Fail if a client stalls for longer than this in any run.
+    #[arg(long, value_name = "TIME")]
+    max_outage: Option<Span>,
+    /// Fail if any run has this verdict.
+    #[arg(long, value_enum, value_name = "VERDICT")]
+    fail_on: Option<FailOn>,
+    /// Output folder for the HTML page, and for the scenarios that replay the runs.
+    #[arg(long, value_name = "DIR", default_value = "assessment")]
+    out: PathBuf,
+    /// Output format; JSON is one object.
+    #[arg(long, value_enum, default_value_t = Format::Text)]
+    format: Format,
+    /// Parallel runs [default: the number of cores].
+    #[arg(long, value_name = "N")]
+    jobs: Option<usize>,
+    /// Wall-clock seconds after which one run is killed.
+    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
+    timeout: u64,
+    /// Print no progress.
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+fn names() -> PossibleValuesParser {
+    let standard =
+        Failure::all().into_iter().map(|failure| PossibleValue::new(&*failure.name.leak()).help(failure.about));
+    PossibleValuesParser::new(
+        standard.chain([PossibleValue::new(Failure::CHAOS).help("the Chaos Mesh files among the manifests")]),
+    )
+}
+
+fn count(most: u64) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=most)
+}
+
+fn fluid(name: &str) -> Result<FluidVersion, &'static str> {
+    serde_json::from_value(name.into()).map_err(|_| "write v10, v07 or goosefs")
+}
+
+fn up_to_an_hour(text: &str) -> Result<Span, String> {
+    let span = text.parse::<Span>().map_err(|error| error.to_string())?;
+    if span.0.is_zero() || span > Span::secs(3600) {
+        Err("write more than 0s, and at most 1h".into())
+    } else {
+        Ok(span)
+    }
+}
+
+/// Runs; gives the exit code.
+pub fn run(args: &Args) -> u8 {
+    let seeds = args.seeds.all();
+    if seeds.len() > SEEDS_MAX {
+        os::err(&format!("error: --seeds names {} seeds; write at most {SEEDS_MAX}\n", seeds.len()));
+        return BAD_INPUT;
+    }
+    let Some((setups, experiments)) = setups(args) else { return BAD_INPUT };
+    let chosen = |failure: &Failure| {
+        if args.only.is_empty() {
+            failure.name != Failure::STORM
+        } else {
+            args.only.iter().any(|name| failure.name.starts_with(name))
+        }
+    };
+    let failures: Vec<Failure> = Failure::all().into_iter().chain(experiments).filter(chosen).collect();
+    if let Some(why) = failures.iter().map(|failure| setups[0].lacks(failure)).collect::<Option<Vec<_>>>() {
+        os::err(&format!(
+            "error: nothing to run: {}\n",
+            why.first().unwrap_or(&"no file holds a Chaos Mesh experiment")
+        ));
+        return BAD_INPUT;
+    }
+    let request = Request {
+        setups: &setups,
+        failures: &failures,
+        seeds: &seeds,
+        limits: Limits { outage: args.max_outage.map(Span::get), no_loss: args.fail_on.is_some() },
+        folder: &args.out,
+        jobs: args.jobs.unwrap_or_else(os::cores),
+        timeout: Duration::from_secs(args.timeout),
+    };
+    let bar = bar(0, args.quiet).with_message("assessing");
+    let assessed = request.run(|done, all| {
+        bar.set_length(all as u64);
+        bar.set_position(done as u64);
+    });
+    bar.finish_and_clear();
+    let assessment = match assessed {
+        Ok(assessment) => assessment,
+        Err(Stopped::Unwritten(path, error)) => {
+            os::lost(&path.display().to_string(), &error);
+            return UNWRITTEN;
+        }
+        Err(Stopped::NotServing(outcome)) => {
+            os::err("error: the cache does not work even without a failure\n");
+            outcome
+                .tables
+                .iter()
+                .filter(|table| table.title == "pending pods")
+                .for_each(|table| os::err(&render(table, 2)));
+            os::err_painted(&run::ending(&outcome, &os::program(), os::err_paint()));
+            return if outcome.as_declared() { Verdict::Vacuous } else { outcome.verdict }.exit_code();
+        }
+    };
+    match args.format {
+        Format::Text => os::painted(&report::text(&assessment, os::out_paint())),
+        Format::Json => os::json(&assessment),
+        Format::Junit => os::out(&report::junit(&assessment)),
+        Format::Markdown => os::out(&report::markdown(&assessment)),
+    }
+    let page = args.out.join("index.html");
+    match replace(&page, assess_page::HEAD, &assess_page::page(&assessment)) {
+        Err(error) => os::lost(&page.display().to_string(), &error),
+        Ok(()) if args.quiet => {}
+        Ok(()) => os::err(&format!("plots: {}\n", page.display())),
+    }
+    assessment.exit_code()
+}
+
+/// The configurations and their experiments; prints what is wrong with them.
+fn setups(args: &Args) -> Option<(Vec<Setup>, Vec<Failure>)> {
+    let sets = [&args.manifests, &args.against].into_iter().filter(|paths| !paths.is_empty());
+    let read: Result<Vec<Manifests>, LoadError> = sets.map(|paths| Manifests::read(paths, &os::read)).collect();
+    let all = read.map_err(|error| scenario::print(&error)).ok()?;
+    let fewest = all.iter().map(Manifests::fewest_nodes).max()?;
+    let nodes = args.nodes.or(all.iter().map(|manifests| manifests.usual_nodes(args.zones)).max())?;
+    if nodes < fewest {
+        os::err(&format!("error: --nodes is {nodes}, and the masters and workers need {fewest}\n"));
+        return None;
+    }
+    let &Args { zones, clients, writes, fluid, fuse_recovery, store_latency, lasting, .. } = args;
+    let choices = Choices { nodes, zones, clients, writes, fluid, fuse_recovery, store_latency, lasting };
+    let setups: Result<Vec<Setup>, LoadError> =
+        all.iter().map(|manifests| Setup::new(manifests, &choices, from_here)).collect();
+    let files = all.iter().flat_map(|manifests| &manifests.experiments).map(|(path, text)| (from_here(path), text));
+    let experiments =
+        (1..).zip(BTreeSet::from_iter(files)).map(|(number, (path, text))| Failure::experiment(number, path, text));
+    Some((setups.map_err(|error| scenario::print(&error)).ok()?, experiments.collect()))
+}

@@ -1,0 +1,58 @@
+//! The objects that a scenario's manifests and files hold.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::ByteString;
+use serde_json::Value;
+
+use super::{ManifestSource, Scenario};
+
+/// The objects of a manifest file, with those of a `List` in its place.
+pub(crate) fn objects_in(text: &str) -> Vec<Value> {
+    let documents: Vec<Value> = serde_saphyr::from_multiple(text).unwrap_or_default();
+    let items = |document: Value| match document["items"].as_array() {
+        Some(items) if document["kind"] == "List" => items.clone(),
+        _ => vec![document],
+    };
+    documents.into_iter().flat_map(items).collect()
+}
+
+impl Scenario {
+    /// The text of a manifest.
+    pub(crate) fn text_of<'a>(&'a self, source: &'a ManifestSource) -> &'a str {
+        match source {
+            ManifestSource::File(name) => self.files.get(name).map_or("", String::as_str),
+            ManifestSource::Inline(text) => text,
+        }
+    }
+
+    /// The objects of the manifests, and those of the files that steps may apply.
+    pub(crate) fn objects(&self) -> Vec<Value> {
+        let files = self.spec.kubernetes.iter().flat_map(|kubernetes| &kubernetes.files);
+        let files = files.filter_map(|name| self.files.get(name)).map(String::as_str);
+        self.spec.manifests.iter().map(|source| self.text_of(source)).chain(files).flat_map(objects_in).collect()
+    }
+
+    /// The values of the Secrets among the manifests and files, by name and key.
+    pub fn secrets(&self) -> BTreeMap<String, BTreeMap<String, String>> {
+        let mut all: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
+        for secret in self.objects().iter().filter(|object| object["kind"] == "Secret") {
+            let Some(name) = secret["metadata"]["name"].as_str() else { continue };
+            let entries = |field: &str| secret[field].as_object().into_iter().flatten();
+            let decoded = entries("data").filter_map(|(key, value)| {
+                let ByteString(bytes) = serde_json::from_value(value.clone()).ok()?;
+                Some((key.clone(), String::from_utf8(bytes).ok()?))
+            });
+            let plain =
+                entries("stringData").filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())));
+            all.entry(name.to_owned()).or_default().extend(decoded.chain(plain));
+        }
+        all
+    }
+
+    /// The zone of a node.
+    pub(crate) fn zone_of(&self, node: &str) -> Option<&str> {
+        let node = self.spec.kubernetes.as_ref()?.nodes.get(node)?;
+        node.zone.as_ref().or_else(|| node.labels.get("topology.kubernetes.io/zone")).map(String::as_str)
+    }
+}
