@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema.json
 name: storm-keeps-the-manifest
 about: >-
-  A storm keeps the replica counts and quotas of its manifests.
+  A storm keeps the replica counts and quotas of its runtime.
 
 nodes: [n1, n2, n3, n4]
 kubernetes: {}

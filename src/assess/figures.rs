@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::{Failure, Setup};
 use crate::oracle::{LossKind, Verdict};
+use crate::sim::kubernetes::DRAIN_HELD_UP;
 use crate::sim::outage::{Access, Outage, Spread};
 use crate::sim::outcome::Outcome;
 
@@ -42,6 +43,8 @@ pub struct Row {
     pub read_stalls_ms: Vec<u64>,
     pub write_stalls_ms: Vec<u64>,
     pub losses: Vec<Lost>,
+    /// What else explains the figures.
+    pub notes: Vec<String>,
     /// Known upstream hazards that a run met.
     pub hazards: BTreeSet<String>,
     /// The command that replays the run with the longest stall.
@@ -126,6 +129,11 @@ impl Row {
         [row.read_stalls_ms, row.write_stalls_ms] =
             Access::ALL.map(|access| outages(access).map(|outage| outage.longest_stall_ms).collect());
         row.runs = counted.len();
+        let held_up = counted.iter().filter(|outcome| outcome.notes.iter().any(|note| note == DRAIN_HELD_UP)).count();
+        row.notes.extend((held_up > 0).then(|| format!("in {held_up} of {} runs {DRAIN_HELD_UP}", row.runs)));
+        if failure.name == Failure::FUSE_CRASH && row.reads.is_some_and(|reads| reads.unrecovered > 0) {
+            row.notes.push("the mount stays dead until the pod is deleted; compare --fuse-recovery".into());
+        }
         row.hazards = counted
             .iter()
             .flat_map(|outcome| outcome.coverage.hazards())

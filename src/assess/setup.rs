@@ -262,6 +262,16 @@ fn workload(mounts: &[Mount], modes: &[String], choices: &Choices) -> (Value, St
 /// The entry of `under_stores` that serves a mount. A bucket takes the mount's own keys, so none is copied.
 fn under_store(draft: &Scenario, mount: &Mount) -> Result<Value, (String, &'static str)> {
     const FILL_IN: &str = "fill in any placeholder; nothing outside of the simulation is contacted";
+    let secrets = draft.secrets();
+    for option in draft.dataset.spec.shared_encrypt_options.iter().chain(&mount.encrypt_options) {
+        let from = &option.value_from.secret_key_ref;
+        if secrets.get(&from.name).is_some_and(|keys| !keys.contains_key(&from.key)) {
+            return Err((
+                format!("the Secret {} has no key `{}`", from.name, from.key),
+                "correct `secretKeyRef`, or add the key",
+            ));
+        }
+    }
     let url = format!("{}/", mount.mount_point.trim_end_matches('/'));
     let files: Vec<Value> =
         (0..FILES).map(|number| json!({"path": format!("data/part-{number}.bin"), "size": "16Ki"})).collect();

@@ -98,9 +98,10 @@ pub struct Args {
 fn names() -> PossibleValuesParser {
     let standard =
         Failure::all().into_iter().map(|failure| PossibleValue::new(&*failure.name.leak()).help(failure.about));
-    PossibleValuesParser::new(
-        standard.chain([PossibleValue::new(Failure::CHAOS).help("the Chaos Mesh files among the manifests")]),
-    )
+    let chaos = PossibleValue::new(Failure::CHAOS)
+        .help("the Chaos Mesh files among the manifests; chaos-1 to chaos-9 are one each");
+    let each = (1..=9).map(|number| &*format!("{}-{number}", Failure::CHAOS).leak());
+    PossibleValuesParser::new(standard.chain([chaos]).chain(each.map(|name| PossibleValue::new(name).hide(true))))
 }
 
 fn count(most: u64) -> RangedU64ValueParser<usize> {
@@ -132,7 +133,7 @@ pub fn run(args: &Args) -> u8 {
         if args.only.is_empty() {
             failure.name != Failure::STORM
         } else {
-            args.only.iter().any(|name| failure.name.starts_with(name))
+            args.only.iter().any(|name| failure.name == *name || failure.name.starts_with(&format!("{name}-")))
         }
     };
     let failures: Vec<Failure> = Failure::all().into_iter().chain(experiments).filter(chosen).collect();

@@ -88,12 +88,13 @@ pub(super) fn assumed(assessment: &Assessment) -> Vec<Section> {
 
 /// What follows the table.
 pub(super) fn details(assessment: &Assessment) -> Vec<Section> {
-    let mut sections = ["replay the longest stall", "not run", "known upstream hazards", "data loss", "failed"]
+    let mut sections = ["replay the longest stall", "notes", "known upstream hazards", "data loss", "failed"]
         .map(|title| (title.to_owned(), Vec::new()));
     for (name, _, row) in rows(assessment) {
         let [replays, skipped, hazards, losses, failed] = sections.each_mut().map(|(_, lines)| lines);
         replays.extend(row.replay.clone().map(|replay| (format!("{name}: {}", row.about), Some(replay))));
-        skipped.extend(row.skipped.map(|why| (format!("{name}: {why}"), None)));
+        skipped.extend(row.skipped.map(|why| (format!("{name}: not run, because {why}"), None)));
+        skipped.extend(row.notes.iter().map(|note| (format!("{name}: {note}"), None)));
         hazards.extend(row.hazards.iter().map(|hazard| (format!("{name}: {hazard}"), None)));
         for lost in &row.losses {
             let text =
@@ -174,7 +175,7 @@ pub fn markdown(assessment: &Assessment) -> String {
     )
 }
 
-/// A case for each failure that was run, with the figures as the output of a suite without tests.
+/// A case for each failure that was run, with the text report as the output of a suite without tests.
 pub fn junit(assessment: &Assessment) -> String {
     let case = |(_, number, row): (String, usize, &Row)| Case {
         group: assessment.configurations[number].files.join(" "),
@@ -186,5 +187,5 @@ pub fn junit(assessment: &Assessment) -> String {
         }),
     };
     let cases: Vec<Case> = rows(assessment).into_iter().filter(|(.., row)| row.skipped.is_none()).map(case).collect();
-    ci::junit_with_output(&cases, "figures", &format!("{}\n{}", render(&figures(assessment), 0), assessment.method))
+    ci::junit_with_output(&cases, "figures", &text(assessment, Paint::PLAIN))
 }

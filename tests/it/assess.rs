@@ -110,12 +110,11 @@ fn a_budget_that_spares_no_master_holds_up_the_drain() {
     let budget = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: all}, \
                   spec: {minAvailable: 3, selector: {matchLabels: {role: alluxio-master}}}}";
     let folder = Folder::new(&[("budget.yaml", budget)]);
-    let (code, _) = folder.assess("cache.yaml budget.yaml --against cache.yaml --only drain --for 20s --clients 1");
+    let (code, rows) = folder.assess("cache.yaml budget.yaml --against cache.yaml --only drain --for 20s --clients 1");
     assert_eq!(code, Some(0));
-    for (configuration, evicted) in [("a", false), ("b", true)] {
-        folder.run(&format!("run assessment/{configuration}/drain-after-10s.yaml --trace trace.txt"));
-        assert_eq!(folder.read("trace.txt").contains(" leads after "), evicted, "{configuration}");
-    }
+    assert!(rows[0][0]["notes"][0].as_str().unwrap().contains("held up a drain") && rows[1][0]["notes"][0].is_null());
+    let stall = |configuration: usize| rows[configuration][0]["reads"]["max_ms"].as_u64().unwrap();
+    assert!(stall(0) < 1_000 && stall(1) > 5_000, "{rows:?}");
 }
 
 #[test]

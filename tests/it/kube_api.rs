@@ -359,7 +359,7 @@ fn kubectl_prints_what_users_know() {
             "Warning: Immediate deletion does not wait for confirmation that the running resource has been terminated. The resource may \
  continue to run on the cluster indefinitely.\npod \"a\" force deleted from default namespace\n",
         ),
-        ("wait pod/a --for=delete --timeout=5s", "pod/a condition met\n"),
+        ("wait pod/a --for=delete --timeout=5s", ""),
         ("get pod a", "! Error from server (NotFound): pods \"a\" not found"),
         ("get gateways", "! error: the server doesn't have a resource type \"gateways\""),
         ("wait node/n1 --for=condition=Ready --timeout=2s", "! error: timed out waiting for the condition on nodes/n1"),

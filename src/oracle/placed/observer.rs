@@ -60,6 +60,8 @@ struct Seen {
 pub(crate) struct Bindings {
     all: Vec<Placement>,
     pods: u64,
+    /// When each pod that waits for a node was first seen, by uid.
+    created: BTreeMap<String, SimTime>,
     seen: Seen,
     /// Nodes as they were seen last, and when what the scheduler looks at last changed.
     nodes: BTreeMap<String, Arc<Object>>,
@@ -100,6 +102,9 @@ impl Bindings {
                 let after = node_of(&event.object);
                 if event.change != Change::Deleted && waited && after.is_some() {
                     bound.extend(typed::<Pod>(&event.object));
+                }
+                if event.change == Change::Added && after.is_none() {
+                    self.created.insert(event.object.uid().to_owned(), now);
                 }
                 moved |= event.change == Change::Deleted && after.is_some();
             }
@@ -147,6 +152,8 @@ impl Bindings {
             |volume: &&PersistentVolume| volume.metadata.name.as_ref().is_some_and(|name| bound.contains(&name));
         let volumes: Vec<&PersistentVolume> = existing.iter().map(|volume| &**volume).filter(named).collect();
         let decided = if claims.is_empty() { now } else { SimTime::ZERO + now.elapsed().saturating_sub(VOLUMES_TAKE) };
+        let created = pod.metadata.uid.as_ref().and_then(|uid| self.created.remove(uid));
+        let decided = decided.max(created.unwrap_or_default());
         let pods = self.seen.pods.all(store, "pods");
         let others: Vec<(&Pod, &Node)> = pods
             .iter()

@@ -9,7 +9,7 @@ use super::Kubernetes;
 use crate::base::SimTime;
 use crate::kube::clock;
 use crate::kube::kind::ObjectKey;
-use crate::kube::store::{Object, Part, Patch, Selection, Validation};
+use crate::kube::store::{Object, Part, Patch, Validation};
 
 /// Key of the taint that [`Barrier::Taint`] sets.
 const MAINTENANCE: &str = "maintenance";
@@ -26,6 +26,9 @@ pub enum Barrier {
 /// The barriers that stand, by node, and how many want each: the first of them to go leaves it to the others.
 #[derive(Debug, Default)]
 pub(super) struct Barriers(BTreeMap<(usize, Barrier), u32>);
+
+/// The note of a run in which a drain did not finish.
+pub(crate) const DRAIN_HELD_UP: &str = "a PodDisruptionBudget held up a drain until the node was uncordoned";
 
 /// How long `kubectl drain` waits before it retries an eviction that a budget refused.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -62,34 +65,45 @@ impl Kubernetes {
         })
     }
 
-    /// Evicts the pods of a node, but for those of DaemonSets, which would come right back. Gives how many.
-    pub fn evict(&self, node: usize) -> u64 {
+    /// The pods that a drain has to evict: not those of DaemonSets, which would come right back.
+    fn to_evict(&self, node: usize) -> Vec<ObjectKey> {
         let node = &self.nodes[node].machine.id.node;
+        let leaves = |pod: &Object| {
+            let owners = pod.meta.owner_references.iter().flatten();
+            let here = pod.at("spec.nodeName").and_then(Value::as_str) == Some(node.as_str());
+            here && !pod.is_deleting() && !owners.into_iter().any(|owner| owner.kind == "DaemonSet")
+        };
+        self.objects("pods").iter().filter(|pod| leaves(pod)).map(|pod| pod.key.clone()).collect()
+    }
+
+    /// Evicts the pods of a node that their disruption budgets can spare. Gives how many.
+    pub fn evict(&self, node: usize) -> u64 {
+        let leaving = self.to_evict(node);
         self.server.with_store(|store| {
             let Some(pods) = store.kinds().by_word("pods") else { return 0 };
-            let leaves = |pod: &Object| {
-                let owners = pod.meta.owner_references.iter().flatten();
-                let here = pod.at("spec.nodeName").and_then(Value::as_str) == Some(node.as_str());
-                here && !pod.is_deleting() && !owners.into_iter().any(|owner| owner.kind == "DaemonSet")
-            };
-            let everything = Selection::default();
-            let leaving = store.list(pods, &everything).filter(|pod| leaves(pod)).map(|pod| pod.key.clone());
-            let leaving: Vec<ObjectKey> = leaving.collect();
             leaving.iter().filter(|key| store.evict(pods, key, &Value::Null, clock::now()).is_ok()).count() as u64
         })
     }
 
-    /// Evicts now, and again while the node is cordoned if there is a disruption budget. Gives how many go now.
+    /// Evicts now, and what is refused later, while the node is cordoned. Gives how many go now.
     pub(crate) fn drain(&mut self, node: usize, now: SimTime) -> u64 {
-        if !self.objects("poddisruptionbudgets").is_empty() {
+        let evicted = self.evict(node);
+        self.drains.remove(&node);
+        if !self.to_evict(node).is_empty() {
             self.drains.insert(node, now + RETRY_AFTER);
         }
-        self.evict(node)
+        evicted
+    }
+
+    /// Forgets the drains whose nodes were uncordoned before they were empty. Gives whether there was one.
+    pub(crate) fn give_up_drains(&mut self) -> bool {
+        let before = self.drains.len();
+        self.drains.retain(|node, _| self.barriers.0.contains_key(&(*node, Barrier::Cordon)));
+        self.drains.len() < before
     }
 
     /// Retries the drains that are due. Gives whether a pod was evicted.
     pub(crate) fn retry_drains(&mut self, now: SimTime) -> bool {
-        self.drains.retain(|node, _| self.barriers.0.contains_key(&(*node, Barrier::Cordon)));
         let due: Vec<usize> = self.drains.iter().filter(|(_, at)| **at <= now).map(|(node, _)| *node).collect();
         due.into_iter().map(|node| self.drain(node, now)).sum::<u64>() > 0
     }

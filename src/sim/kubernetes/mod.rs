@@ -27,6 +27,7 @@ pub use self::machine::{Container, Home, Lived, Machine, Part};
 use self::machine::{Identity, MachineTimes};
 pub use self::maintenance::Barrier;
 use self::maintenance::Barriers;
+pub(crate) use self::maintenance::DRAIN_HELD_UP;
 pub use self::node::Node;
 use self::plane::Plane;
 pub use self::plane::{API, Component};

@@ -31,6 +31,7 @@ use std::time::Duration;
 use super::cluster::{Cluster, Life, build};
 use super::faults::kinds::Pause;
 use super::faults::{Aim, Faults, lacking, left_out};
+use super::kubernetes::{DRAIN_HELD_UP, Kubernetes};
 use super::outcome::{Outcome, Phase, PhaseTime};
 use super::progress::{FaultNews, Load, Progress};
 use super::prompt::Prompt;
@@ -297,8 +298,11 @@ impl<'a> Story<'a> {
         if self.recorded {
             return;
         }
+        if self.cluster.kubernetes.as_mut().is_some_and(Kubernetes::give_up_drains) {
+            self.outcome.notes.push(DRAIN_HELD_UP.into());
+        }
         if self.cluster.kubernetes.as_mut().is_some_and(|kubernetes| kubernetes.retry_drains(now)) {
-            self.follow_pods(Some(&Cause::fault(&Fault::Drain(Pause { target: Target::Nodes.into(), lasting: None }))));
+            self.follow_pods(Some(&Cause::fault(Fault::Drain(Pause { target: Target::Nodes.into(), lasting: None }))));
         }
         if self.healed.is_none() {
             self.follow_experiments();

@@ -51,8 +51,7 @@ impl Story<'_> {
         if own.any(|step| matches!(step, Step::Expect(expect) if expect.output.as_ref().is_some_and(checks))) {
             return;
         }
-        let spec = &self.scenario.spec;
-        if spec.verdict == ExpectedVerdict::ByBudget && spec.seed.is_some() {
+        if self.is_storm() {
             return self.auditor.skip("M2", Reason::StepMissed);
         }
         let (step, said) = (self.step_name(&screen.command), screen.text.lines().last().unwrap_or_default());
@@ -61,6 +60,11 @@ impl Story<'_> {
             screen.status
         );
         self.goals.push(Goal { name, reached: 0 });
+    }
+
+    /// Whether the steps are a storm's plan.
+    fn is_storm(&self) -> bool {
+        self.scenario.spec.verdict == ExpectedVerdict::ByBudget && self.scenario.spec.seed.is_some()
     }
 
     pub(super) fn step(&mut self, step: &Step) -> Result<(), End> {
@@ -112,6 +116,10 @@ impl Story<'_> {
             ("user".to_owned(), self.type_as_user(run.command.line(), files)?)
         } else {
             let Some(on) = self.terminal(run) else {
+                if self.is_storm() {
+                    let (name, host, text) = (command.clone(), String::new(), "no host is up\n".into());
+                    return Ok(Screen { name, command, host, at, took: Duration::ZERO, status: u8::MAX, text });
+                }
                 return Err(End::Stuck(format!("no host to type `{command}` on")));
             };
             let member = &self.cluster.members[on];

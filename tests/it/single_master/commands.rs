@@ -152,5 +152,5 @@ fn jindos_commands_are_hadoops() {
         ],
     );
     jindo.run_for(Duration::from_secs(5));
-    assert_eq!(jindo.keys(), ["d/a.bin", "d/sub/b.bin"]);
+    assert_eq!(jindo.keys(), ["d/a.bin", "d/kept", "d/sub/b.bin"]);
 }

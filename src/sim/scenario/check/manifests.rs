@@ -91,7 +91,12 @@ pub fn runtime(scenario: &Scenario) -> Vec<Problem> {
             "the runtime is {}/{} and the dataset {}/{}",
             own.namespace, own.name, dataset.namespace, dataset.name
         );
-        found.add("metadata.name", message, format!("write {}: Fluid pairs them by name", dataset.name));
+        let (place, fix) = if own.name == dataset.name {
+            ("metadata", format!("`namespace: {}`", dataset.namespace))
+        } else {
+            ("metadata.name", dataset.name.clone())
+        };
+        found.add(place, message, format!("write {fix}: Fluid pairs them by name"));
     }
     let masters = runtime.masters();
     let place = "spec.master.replicas";
