@@ -91,7 +91,7 @@ impl Assessment {
         Self { method, configurations }
     }
 
-    /// The code of the gravest problem, or 0.
+    /// The code of the most severe problem, or 0.
     pub fn exit_code(&self) -> u8 {
         let rows = self.configurations.iter().flat_map(|configuration| &configuration.failures);
         let found: Vec<Verdict> = rows.flat_map(Row::failures).map(|problem| problem.verdict).collect();

@@ -151,17 +151,19 @@ impl<'a> User<'a> {
         self.call(Read, false, self.fuse.getattr(self.fuse.node(path)?)).await.map(drop)
     }
 
-    /// `open(O_CREAT | O_EXCL)`, or with `anew` `O_TRUNC` where there is a file; writes of random lengths; `close`.
-    pub(super) async fn write(&self, path: &str, size: u64, anew: bool, dice: &mut Stream) -> Result<(), Errno> {
+    /// `open(O_CREAT | O_EXCL)`, or with `truncate` `O_TRUNC` where there is a file; writes of random lengths; `close`.
+    pub(super) async fn write(&self, path: &str, size: u64, truncate: bool, dice: &mut Stream) -> Result<(), Errno> {
         let own_directory = self.spec().program(self.number) == Program::Writes;
-        self.call(Write, own_directory, self.write_file(path, size, anew, dice)).await
+        self.call(Write, own_directory, self.write_file(path, size, truncate, dice)).await
     }
 
-    async fn write_file(&self, path: &str, size: u64, anew: bool, dice: &mut Stream) -> Result<(), Errno> {
+    async fn write_file(&self, path: &str, size: u64, truncate: bool, dice: &mut Stream) -> Result<(), Errno> {
         let (parent, name) = self.split(path)?;
         let open = match self.fuse.create(parent, name).await {
             Ok((_, open)) => open,
-            Err(Errno::EEXIST) if anew => self.fuse.open(self.fuse.node(path)?, libc::O_WRONLY | libc::O_TRUNC).await?,
+            Err(Errno::EEXIST) if truncate => {
+                self.fuse.open(self.fuse.node(path)?, libc::O_WRONLY | libc::O_TRUNC).await?
+            }
             Err(errno) => return Err(errno),
         };
         // The recorder knew the content before the create returned.

@@ -89,10 +89,7 @@ impl Service {
                 self.loaded(term, &path, true).await?;
                 self.read(|state| state.list(&path).map(MasterAnswer::Entries))
             }
-            MasterRequest::Blocks { path } => {
-                self.sync(term, &path).await?;
-                self.blocks(term, &path).await
-            }
+            MasterRequest::Blocks { path } => self.blocks(term, &path).await,
             MasterRequest::Workers => {
                 term.past_safe_mode()?;
                 Ok((0, MasterAnswer::Workers(term.workers.summaries().0)))

@@ -204,7 +204,7 @@ fn verdict(
     complete.then_some(("Complete", "CompletionsReached", "Reached expected number of succeeded pods"))
 }
 
-/// Keeps the condition `Suspended`. A resumed job starts anew, and so does its deadline.
+/// Keeps the condition `Suspended`. Resuming a job resets its start time, and so its deadline.
 fn suspend(status: &mut JobStatus, now: Timestamp, suspended: bool) {
     if suspended == status.conditions.iter().flatten().any(|own| own.type_ == "Suspended" && own.status == "True") {
         return;
