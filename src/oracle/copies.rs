@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::coverage::{LossKind, Reason};
-use super::evidence::{Audit, Copies, ImportKind, Run};
+use super::evidence::{Audit, Copies, Import, ImportKind, Run};
 use super::fault_ledger::{Effect, Entry, Layer};
 use super::history::{Call, Operation};
 use super::model::within;
 use super::observation::FinalTree;
+use super::record::{Core, Outage};
 use super::tally::Tally;
 use super::violation::Violation;
 use crate::base::SimTime;
@@ -18,6 +19,9 @@ use crate::stack::wire::{BlockId, InodeId};
 
 /// The longest that `store_fails` delays a request.
 const SLOW_STORE: Duration = Duration::from_secs(5);
+
+/// The longest that a leader holds a request while it waits for a quorum: the confirmation under way, and the next.
+const QUORUM_WAIT: Duration = Duration::from_secs(20);
 
 /// What became of a file, as far as it was seen.
 #[derive(Clone, Copy)]
@@ -77,7 +81,10 @@ impl<'a> Files<'a> {
     fn audit(&mut self, audit: &'a Audit) {
         for (file, copies) in &audit.files {
             let Some(write) = self.write(*file, audit.at) else { continue };
-            if copies.owed && self.closed_before(write, audit) {
+            let owed = copies.owed && write.acked_change() && write.returned().is_some_and(|at| at < audit.at);
+            if owed && self.restored_between(write, audit) {
+                self.tally.skip(Reason::OlderState);
+            } else if owed {
                 if !matches!(self.fates.insert(*file, (&copies.path, Fate::Violated)), Some((_, Fate::Violated))) {
                     let error =
                         format!("at {:.3} s it is not in the under-store, as its write type promises", audit.at);
@@ -119,14 +126,10 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// Whether the audit's journal must hold all that came before the acknowledgement of this write.
-    fn closed_before(&self, write: &Operation, audit: &Audit) -> bool {
-        // A restored journal may end between the completion and the upload.
-        let restored = self
-            .run
-            .imports()
-            .any(|import| matches!(import.kind, ImportKind::Restore { .. }) && import.at >= write.invoked);
-        write.acked_change() && write.returned().is_some_and(|at| at < audit.at) && !restored
+    /// Whether the audit reads a restored journal, which may end between the completion of this write and its upload.
+    fn restored_between(&self, write: &Operation, audit: &Audit) -> bool {
+        let between = |import: &&Import| (write.invoked..=audit.at).contains(&import.at);
+        self.run.imports().filter(between).any(|import| matches!(import.kind, ImportKind::Restore { .. }))
     }
 
     /// The entry that made the file incomplete, if each of `blocks` was destroyed between the two audits.
@@ -250,6 +253,10 @@ fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool 
             Layer::Service => Some(entry.until.min(run.ended) + SLOW_STORE),
             _ => None,
         });
+        // So does a request that waits for a quorum, if its client dies without closing the connection.
+        let during = |outage: &Outage| outage.from <= ended && outage.until.is_none_or(|until| op.invoked <= until);
+        let held = op.answer().is_none() && matches!(&run.core, Core::Beyond(outages) if outages.iter().any(during));
+        let lands = lands.chain(held.then(|| ended.min(run.ended) + QUORUM_WAIT));
         (op.answer().is_none() || op.attempts > 1)
             && op.invoked <= until
             && from <= lands.fold(ended, SimTime::max)

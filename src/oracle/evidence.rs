@@ -167,6 +167,8 @@ pub(crate) struct Audit {
     pub committed: LogId,
     /// The masters whose journal holds it.
     pub holders: Vec<String>,
+    /// The configurations that may have committed it. A joint one has two sets of voters, and needs a majority of each.
+    pub configurations: Vec<Vec<Vec<String>>>,
     /// Which of its own invariants the replayed state breaks, or how the holders' states differ.
     pub inconsistent: Option<String>,
     /// Whether another cluster has taken the place of this one.

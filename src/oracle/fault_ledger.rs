@@ -67,6 +67,10 @@ pub(crate) enum Effect {
     PodRemoved(String),
     /// A command changed what Kubernetes is asked to run.
     Reconfigured,
+    /// A command asks to take this master out of the quorum.
+    QuorumRemove(String),
+    /// Such a command was refused.
+    Refused,
     /// A controller failed under a fault, and waits before it tries again.
     Backoff,
     /// The journal of this master is destroyed, or left on a node that the master has left.

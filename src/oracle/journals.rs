@@ -1,4 +1,4 @@
-//! S6, from the disks: the last committed entry is in a majority of the journals, and masters bootstrap again only after the
+//! S6, from the disks: the last committed entry is in a majority of the voters' journals, and masters bootstrap again only after the
 //! ledger has destroyed all of them.
 
 use std::collections::BTreeMap;
@@ -24,10 +24,16 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                 let since = whole.get(master.as_str()).copied().unwrap_or_default();
                 run.ledger().find(&Effect::JournalDestroyed(master.clone()), since, audit.at)
             };
+            let counts = |master: &&String| audit.holders.contains(master) || destroyed(master).is_some();
+            let safe = if audit.superseded {
+                masters.iter().all(|master| counts(&master))
+            } else {
+                let majority = |set: &Vec<String>| set.iter().filter(counts).count() * 2 > set.len();
+                audit.configurations.iter().any(|sets| sets.iter().all(majority))
+            };
             let others = masters.iter().filter(|master| !audit.holders.contains(master));
             let destroyed: Vec<&Entry> = others.filter_map(destroyed).collect();
-            let needed = if audit.superseded { masters.len() } else { masters.len() / 2 + 1 };
-            if audit.holders.len() + destroyed.len() < needed {
+            if !safe {
                 tally.check(Some(missing(audit, masters.len(), destroyed.len())));
             } else if audit.holders.is_empty() {
                 lost = lost.or(destroyed.into_iter().max_by_key(|entry| (entry.cause.discards, entry.from)));

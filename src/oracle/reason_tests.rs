@@ -32,6 +32,7 @@ fn healthy() -> Case {
         incarnation: 0,
         committed: LogId { term: 1, index: 2 },
         holders: vec!["m".into()],
+        configurations: vec![vec![vec!["m".into()]]],
         inconsistent: None,
         superseded: false,
         files: [(FILE, Copies { path: "/f".into(), ..Copies::default() })].into(),
@@ -144,6 +145,36 @@ fn nothing_excuses_a_write_through_file_that_is_not_in_the_under_store() {
     let owed = || healthy().copies(|copies| copies.owed = true);
     owed().caught("LostAckedBytes");
     owed().block_missing().fault(5_000, destroys(0)).caught("LostAckedBytes");
+}
+
+#[test]
+fn older_state_covers_a_write_through_file_only_from_the_restore_on() {
+    let restored = |ms| {
+        let kind = ImportKind::Restore { mounts: Vec::new(), entries: Vec::new() };
+        let import = Import { at: at(ms), index: 3, path: "/".into(), kind };
+        healthy().copies(|copies| copies.owed = true).with(|case| case.evidence.imports = Some(vec![import]))
+    };
+    restored(6_000).excused("S2", Reason::OlderState, Verdict::Pass);
+    restored(6_000).block_missing().caught("LostAckedBytes");
+    restored(9_001).caught("LostAckedBytes");
+}
+
+#[test]
+fn a_smaller_quorum_still_needs_its_majority() {
+    let voters = |sets: &[&[&str]]| {
+        healthy().with(|case| {
+            case.evidence.masters = ["m", "n", "o", "p"].map(String::from).into();
+            for audit in &mut case.evidence.audits {
+                audit.holders.push("n".into());
+                audit.configurations =
+                    vec![sets.iter().map(|set| set.iter().map(|name| (*name).into()).collect()).collect()];
+            }
+        })
+    };
+    let kept = voters(&[&["m", "n", "o"]]);
+    assert_eq!(assess(Run::new(&kept.record, &kept.evidence)).0.violations, []);
+    voters(&[&["m", "n", "o", "p"]]).caught("CommittedLost");
+    voters(&[&["m", "n", "o"], &["m", "o"]]).caught("CommittedLost");
 }
 
 #[test]
@@ -380,7 +411,18 @@ fn store_changed_first_needs_an_interrupted_removal_of_that_file() {
     removal("/f", 5_000).fault(5_050, cut()).excused("S2", Reason::StoreChangedFirst, Verdict::Pass);
     removal("/f", 5_000).fault(6_000, cut()).caught("LostAckedBytes");
     removal("/g", 5_000).fault(5_050, cut()).caught("LostAckedBytes");
+    // The leader waits for a quorum, and deletes the object after the client has died.
+    let no_quorum = |case: &mut Case| case.record.core = Core::Beyond(vec![outage(550, Some(2_000))]);
+    removal("/f", 500).fault(550, cut()).with(no_quorum).excused(
+        "S2",
+        Reason::StoreChangedFirst,
+        Verdict::ExpectedUnavailability,
+    );
     removal("/f", 500).fault(550, cut()).caught("LostAckedBytes");
+    let intact_after_the_wait = |case: &mut Case| {
+        (case.evidence.audits[0].at, case.evidence.audits[1].at) = (at(20_601), at(30_000));
+    };
+    removal("/f", 500).with(intact_after_the_wait).fault(550, cut()).with(no_quorum).caught("LostAckedBytes");
     let slow = || Effect::Blocked { layer: Layer::Service, member: "bucket".into(), host: HostId(1) };
     removal("/f", 500).fault(550, slow()).excused("S2", Reason::StoreChangedFirst, Verdict::Pass);
     let intact_later = |case: &mut Case| case.evidence.audits[0].at = at(6_000);

@@ -139,8 +139,12 @@ fn groups(journals: &[JournalSeen], ledger: &FaultLedger, finding: &mut Finding)
         }
         let all = formed.entry(&now.group).or_default();
         let last = all.last().copied().filter(|last| last.cluster != now.cluster);
-        // What begins anew ends what was before: a cluster that comes back was there all the time.
-        let back = last.is_some() && all.iter().any(|before| before.cluster == now.cluster);
+        // What begins anew ends what was before: a cluster that comes back without a rollback was there all the time.
+        let rolled_back = |last: &JournalSeen| {
+            ledger.during(last.at, now.at).any(|entry| matches!(entry.effect, Effect::RolledBack(_)))
+        };
+        let back =
+            last.is_some_and(|last| !rolled_back(last)) && all.iter().any(|before| before.cluster == now.cluster);
         // The audits check each journal, and report the loss.
         let destroyed = last.is_some_and(|last| ledger.journal_damage(last.at, now.at).is_some());
         let anew = (destroyed || now.volatile || now.noticed.is_some()) && !back;

@@ -3,7 +3,7 @@
 //! An operator's metrics and a test harness read the same facts. They are one member's own view: who really leads is for
 //! the reader to judge, from terms and logs of several members. Updating never waits.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use crate::base::lock;
@@ -108,6 +108,27 @@ pub struct MasterFacts {
 pub struct Observer {
     facts: Mutex<MasterFacts>,
     events: Mutex<VecDeque<NamespaceEvent>>,
+    quorum: Mutex<Quorum>,
+}
+
+/// Who votes, as a Raft master knows it.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Quorum {
+    /// By the last committed change.
+    pub committed: Voters,
+    /// By the last change in its log.
+    pub latest: Voters,
+}
+
+/// The voters that one journal entry names.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Voters {
+    /// The entry; none before the group is formed.
+    pub since: Option<EntryId>,
+    /// Their IDs. During a change there are two sets, and a majority of each is needed.
+    pub sets: Vec<BTreeSet<u64>>,
 }
 
 /// Events kept for a reader; older ones are dropped.
@@ -155,6 +176,15 @@ impl Observer {
     /// Looks at the facts without a copy. `look` must not call back.
     pub fn look<R>(&self, look: impl FnOnce(&MasterFacts) -> R) -> R {
         look(&lock(&self.facts))
+    }
+
+    /// Looks at the quorum. `look` must not call back.
+    pub fn look_at_quorum<R>(&self, look: impl FnOnce(&Quorum) -> R) -> R {
+        look(&lock(&self.quorum))
+    }
+
+    pub(crate) fn update_quorum(&self, update: impl FnOnce(&mut Quorum)) {
+        update(&mut lock(&self.quorum));
     }
 
     /// Takes the namespace events since the last call, oldest first.

@@ -48,7 +48,8 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
         .clone()
         .filter_map(|node| Some((node, scenario.zone_of(&members[node].plan.name)?.into())));
     let zones = zones.collect();
-    Cluster { members, roles, zones, programs, kubernetes, changes: 0, served: false, ended: None }
+    let voters = vec![roles[Role::Master as usize].clone().collect()];
+    Cluster { members, voters, roles, zones, programs, kubernetes, changes: 0, served: false, ended: None }
 }
 
 /// The address of a member after `moves` changes of address.

@@ -40,6 +40,8 @@ pub struct Cluster {
     pub members: Vec<Member>,
     /// The Kubernetes that starts and ends the members' programs, if the scenario has one.
     pub kubernetes: Option<Kubernetes>,
+    /// The sets of masters of which a majority may be needed: all masters, unless the quorum was changed.
+    pub(super) voters: Vec<Vec<usize>>,
     /// Where the members of each role are. Asked for after every slice of time.
     roles: [Range<usize>; Role::ALL.len()],
     /// The members that are nodes in a zone, each with its zone.

@@ -22,6 +22,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use self::desk::{Desk, Medium, Order};
+pub(crate) use self::images::cache::backup_file;
 use self::images::{FluidSetup, Images};
 pub use self::machine::{Container, Home, Lived, Machine, Part};
 use self::machine::{Identity, MachineTimes};

@@ -4,15 +4,14 @@
 
 use super::images::Launch;
 use super::machine::make_dir;
-use crate::base::planted::{Bug, planted};
 use crate::kube::fluid::probe::{Answer, Content, ProbeError};
 use crate::kube::fluid::tool::CacheTool;
-use crate::rt::fs;
 use crate::rt::time::Duration;
 use crate::sim::kubernetes::probe::count;
 use crate::stack::client::{ClientOptions, FileSystemClient};
 use crate::stack::fuse::FuseOptions;
 use crate::stack::fuse::workers::Workers;
+use crate::stack::master::backup;
 use crate::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockInfo, FsError, FsResult, WorkerAddress};
 
@@ -98,14 +97,10 @@ impl ClientTool {
     /// Writes a file of the container, aside first, with its directories. It is durable then: people delete what it is a copy of.
     async fn put(&self, file: &str, bytes: &[u8]) -> Result<(), String> {
         let real = self.launch.real(file)?;
-        let aside = format!("{real}.new");
         let dir = real.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/");
         let written = async {
             make_dir(dir).await?;
-            fs::write(&aside, bytes).await?;
-            fs::File::open(&aside).await?.sync_all().await?;
-            fs::rename(&aside, &real).await?;
-            if planted(Bug::BackupNameUnsynced) { Ok(()) } else { fs::sync_dir(dir).await }
+            backup::save(&real, bytes).await
         };
         written.await.map_err(|error| format!("{file}: {error}"))
     }

@@ -13,7 +13,7 @@ use super::diagnostic::Diagnostic;
 use super::manifest::ManifestSource;
 use super::objects::Objects;
 use super::yaml::{Document, text_of};
-use super::{ExpectedVerdict, Scenario, Spec, mounts, properties, tachyon};
+use super::{Scenario, Spec, mounts, properties, tachyon};
 
 /// Gives the bytes of a file, or why there are none.
 pub type Reader<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
@@ -81,7 +81,7 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
     leaves(&document.parse::<Value>().unwrap_or_default(), "", &mut written);
     let is_written = |pointer: &str| written.iter().any(|own| own == pointer);
     // Plans of earlier releases leave out a root of /work.
-    let is_plan = spec.verdict == ExpectedVerdict::ByBudget && spec.seed.is_some();
+    let is_plan = spec.is_plan();
     notes.extend(mounts::fit_workload(
         &mut spec.workload,
         &dataset.object.spec,

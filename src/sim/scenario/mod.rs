@@ -136,6 +136,11 @@ pub struct Spec {
 }
 
 impl Spec {
+    /// Whether a storm generated it.
+    pub(crate) fn is_plan(&self) -> bool {
+        self.verdict == ExpectedVerdict::ByBudget && self.seed.is_some()
+    }
+
     /// The files that it names, relative to its own.
     pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let manifests = self.manifests.iter_mut().filter_map(|source| match source {

@@ -7,6 +7,7 @@ mod fencing;
 
 mod knobs;
 
+mod operations;
 pub mod scene;
 
 mod sizes;

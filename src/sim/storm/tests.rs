@@ -70,7 +70,13 @@ fn storms_bring_every_fault_and_no_storm_all_of_them() {
     for scenario in both() {
         let kinds = |seed| {
             let plan = planned(&scenario, seed);
-            plan.spec.steps.iter().filter_map(Step::fault).map(Fault::name).collect::<BTreeSet<_>>()
+            plan.spec
+                .steps
+                .iter()
+                .filter_map(Step::fault)
+                .filter(|fault| !fault.is_remedy())
+                .map(Fault::name)
+                .collect::<BTreeSet<_>>()
         };
         let each: Vec<BTreeSet<&str>> = (0..100).map(kinds).collect();
         let all: BTreeSet<&str> = each.iter().flatten().copied().collect();
@@ -85,7 +91,9 @@ fn storms_bring_every_fault_and_no_storm_all_of_them() {
 
 #[test]
 fn a_kind_that_is_left_out_changes_none_of_the_others() {
-    let [whole, _] = both();
+    let [mut whole, _] = both();
+    let possible = names().filter(|name| can_bring(&whole, name)).map(String::from).collect();
+    whole.spec.storm.as_mut().unwrap().faults = possible;
     let mut fewer = whole.clone();
     fewer.spec.storm.as_mut().unwrap().faults = vec!["kill".into()];
     let seeds: Vec<u64> = (0..60).filter(|seed| !strikes(&planned(&whole, *seed), "kill").is_empty()).collect();
@@ -97,6 +105,16 @@ fn a_kind_that_is_left_out_changes_none_of_the_others() {
             among.iter().map(|(_, fault)| fault).collect::<Vec<_>>(),
             alone.iter().map(|(_, f)| f).collect::<Vec<_>>()
         );
+    }
+}
+
+#[test]
+fn storms_operate_on_the_quorum() {
+    for scenario in both() {
+        let plans: String = (0..40).map(|seed| text(&planned(&scenario, seed).spec)).collect();
+        for command in ["quorum remove", "quorum elect", "journal checkpoint", "fsadmin backup"] {
+            assert!(plans.contains(command), "{command}");
+        }
     }
 }
 
@@ -123,7 +141,7 @@ fn what_people_type_in_a_session_keeps_its_order() {
     for seed in 0..30 {
         let plan = planned(&scenario, seed).spec.steps;
         let runs = plan.iter().filter_map(|step| if let Step::Run(run) = step { Some(&run.command) } else { None });
-        for (line, wanted) in runs.zip(lines.iter().cycle()) {
+        for (line, wanted) in runs.filter(|line| line.uses_kubectl()).zip(lines.iter().cycle()) {
             assert_eq!(line, wanted, "seed {seed}");
             typed += 1;
         }

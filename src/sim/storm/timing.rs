@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::scene::Scene;
 use super::tolerated::Minority;
-use super::{chance, fencing, volumes};
+use super::{chance, fencing, operations, volumes};
 use crate::base::{Seed, Stream};
 use crate::harness::storm::{Drawn, Generator, arrivals, with_waits};
 use crate::sim::scenario::storm::Storm;
@@ -87,6 +87,10 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed) -> Vec<
     told.extend(typed(storm, &struck, seed).into_iter().filter(|(_, step)| spares_masters(step)));
     if storm.faults.is_empty() && minority.is_none() {
         told.extend(volumes::draw(scenario, storm.lasting.0, &mut chance(seed, "volumes", 0)));
+    }
+    if storm.faults.is_empty() {
+        let spare = minority.as_ref().map(|minority| &minority.masters);
+        told.extend(operations::draw(scenario, spare, storm.lasting.0, &mut chance(seed, "operations", 0)));
     }
     told.sort_by_key(|(at, _)| *at);
     let is_early = |(at, step): &(Duration, Step)| *at < EARLY && matches!(step, Step::Moment(_));

@@ -19,7 +19,7 @@ pub(super) fn drawn(spec: &Spec, seed: Seed) -> bool {
 }
 
 pub(super) struct Minority {
-    masters: Targets,
+    pub masters: Targets,
     zookeeper: Targets,
 }
 

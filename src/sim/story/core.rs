@@ -41,6 +41,13 @@ pub struct CoreWatch {
     served: BTreeMap<usize, SimTime>,
 }
 
+/// Of so many voters, `able` work and hear one of them; `sound` hear each other, with disks that take what they write and names that are known.
+struct Count {
+    of: usize,
+    able: usize,
+    sound: usize,
+}
+
 /// Times that lasted.
 #[derive(Debug, Default)]
 struct Spans {
@@ -137,22 +144,44 @@ impl CoreWatch {
         // Masters that have nothing form a new group, and for that all are needed.
         let empty = !running().any(holds);
         let enough = |able: usize| if empty && able < masters { 0 } else { able };
-        let up = || running().filter(|i| counts(waiting, empty && waiting == masters, || waits(i)));
+        let up = |i: &usize| counts(waiting, empty && waiting == masters, || waits(i));
         // One that catches up has no vote yet, but its copy of an entry counts for the commit.
-        let replicating =
-            || running().filter(|i| counts(waiting, empty && waiting == masters, || waits(i) && !holds(*i)));
+        let replicates = |i: &usize| counts(waiting, empty && waiting == masters, || waits(i) && !holds(*i));
         let now = self.told(waiting, empty, now);
-        if faults.none() {
-            // After nearly every slice of time: nothing is allocated.
-            return self.note(masters, enough(replicating().count()), enough(up().filter(found).count()), now);
+        let count = |voters: &Vec<usize>| {
+            // A new group forms of all masters.
+            let (of, votes) = (if empty { masters } else { voters.len() }, |i: &usize| empty || voters.contains(i));
+            // Of two voters, one that lost its journal votes for the other.
+            let pair = !empty && of == 2 && running().filter(votes).filter(&waits).count() == 1;
+            let replicating = running().filter(votes).filter(|i| pair || replicates(i));
+            let sound = running().filter(votes).filter(|i| pair || up(i)).filter(found);
+            if faults.none() {
+                // After nearly every slice of time: nothing is allocated.
+                return Count { of, able: enough(replicating.count()), sound: enough(sound.count()) };
+            }
+            let takes = |i: &usize| cluster.members[*i].disk.is_none_or(|disk| !faults.disk_refuses(disk));
+            let (host, talk) = (|i: usize| cluster.members[i].host, |a, b| faults.talk(a, b));
+            let heard = most_heard(&replicating.map(host).collect::<Vec<_>>(), talk);
+            let together = largest_group(&sound.filter(takes).map(host).collect::<Vec<_>>(), talk);
+            Count { of, able: enough(heard), sound: enough(together) }
+        };
+        self.note_sets(masters, cluster.voters.iter().map(count), now)
+    }
+
+    /// While the quorum changes, any of its sets may suffice for an acknowledgement, and each may be needed.
+    fn note_sets(&mut self, masters: usize, sets: impl IntoIterator<Item = Count>, now: SimTime) -> bool {
+        let (mut apart, mut hampered, mut some_majority) = (None, None, false);
+        for Count { of, able, sound } in sets {
+            self.formed |= able == masters;
+            some_majority |= able * 2 > of;
+            if able * 2 <= of {
+                apart = Some(format!("{able} of {of} masters were working and connected"));
+            }
+            if able.min(sound) * 2 <= of {
+                hampered = Some(format!("{sound} of {of} masters were resolvable, writable and connected"));
+            }
         }
-        let replicating: Vec<usize> = replicating().collect();
-        let takes = |i: &usize| cluster.members[*i].disk.is_none_or(|disk| !faults.disk_refuses(disk));
-        let sound: Vec<usize> = up().filter(takes).filter(found).collect();
-        let hosts = |members: &[usize]| members.iter().map(|&i| cluster.members[i].host).collect::<Vec<_>>();
-        let talk = |a, b| faults.talk(a, b);
-        let (heard, together) = (most_heard(&hosts(&replicating), talk), largest_group(&hosts(&sound), talk));
-        self.note(masters, enough(heard), enough(together), now)
+        self.hold(apart.filter(|_| !some_majority), hampered.filter(|_| some_majority), now)
     }
 
     /// Whether a master has no vote, and may have none: the cluster still forms, or the ledger destroyed its journal after its last vote.
@@ -205,20 +234,6 @@ impl CoreWatch {
         if waiting < before || were && !empty { looked } else { now }
     }
 
-    /// `able` of `masters` work and hear one of them, `sound` hear each other, with disks that take what they write and names
-    /// that are known.
-    fn note(&mut self, masters: usize, able: usize, sound: usize, now: SimTime) -> bool {
-        self.formed |= able == masters;
-        if !self.formed {
-            return false;
-        }
-        let apart = able * 2 <= masters;
-        let hampered = !apart && sound * 2 <= masters;
-        let why = || format!("{sound} of {masters} masters were resolvable, writable and connected");
-        let apart = apart.then(|| format!("{able} of {masters} masters were working and connected"));
-        self.hold(apart, hampered.then(why), now)
-    }
-
     /// Notes what is missing now, once the cluster has formed.
     fn hold(&mut self, apart: Option<String>, hampered: Option<String>, now: SimTime) -> bool {
         if !self.formed {
@@ -256,10 +271,10 @@ pub fn has_majority(cluster: &Cluster, faults: &Faults, leader: usize) -> bool {
         return writes;
     }
     let host = |i: usize| cluster.members[i].host;
-    let up = cluster.of(Role::Master).filter(|&i| cluster.members[i].life == Life::Up);
+    let up = |i: usize| cluster.members[i].life == Life::Up;
     let votes = |i: usize| cluster.members[i].observer.look(|facts| facts.may_vote);
-    let hears = up.filter(|&i| i == leader || votes(i) && faults.talk(host(leader), host(i))).count();
-    cluster.members[leader].life == Life::Up && hears * 2 > cluster.of(Role::Master).count()
+    let heard = |&&i: &&usize| up(i) && (i == leader || votes(i) && faults.talk(host(leader), host(i)));
+    up(leader) && cluster.voters.iter().any(|set| set.iter().filter(heard).count() * 2 > set.len())
 }
 
 /// How many hosts the one that hears most can count on, itself among them.
@@ -306,6 +321,26 @@ mod tests {
         assert_eq!(group(3, &[(0, 1), (0, 2)]), 2, "one of three alone");
         assert_eq!(group(3, &[(0, 1), (1, 2), (2, 0)]), 1);
         assert_eq!(group(5, &[(0, 2), (0, 3), (0, 4), (1, 2), (1, 3), (1, 4)]), 3, "two against three");
+    }
+
+    impl CoreWatch {
+        fn note(&mut self, of: usize, able: usize, sound: usize, now: SimTime) {
+            self.note_sets(of, [Count { of, able, sound }], now);
+        }
+    }
+
+    #[test]
+    fn a_half_done_change_promises_no_service_and_forbids_none() {
+        let mut core = CoreWatch::default();
+        core.note(3, 3, 3, SimTime::ZERO);
+        for now in [1, 9] {
+            core.note_sets(
+                3,
+                [Count { of: 3, able: 2, sound: 2 }, Count { of: 2, able: 1, sound: 1 }],
+                SimTime::from_secs(now),
+            );
+        }
+        assert!(matches!(core.verdict(), Core::Beyond(outages) if outages[0].quorum));
     }
 
     #[test]

@@ -301,6 +301,8 @@ impl<'a> Story<'a> {
         if self.cluster.kubernetes.as_mut().is_some_and(Kubernetes::give_up_drains) {
             self.outcome.notes.push(DRAIN_HELD_UP.into());
         }
+        // First, so that a drain explains only the pods that it evicts.
+        self.follow_pods(None);
         if self.cluster.kubernetes.as_mut().is_some_and(|kubernetes| kubernetes.retry_drains(now)) {
             self.follow_pods(Some(&Cause::fault(Fault::Drain(Pause { target: Target::Nodes.into(), lasting: None }))));
         }

@@ -64,6 +64,11 @@ impl Observers {
         self.aims.unmounted().then_some(Reason::Blocked)
     }
 
+    /// A former cluster is back, by a rollback that the ledger has.
+    pub fn returns(&mut self, name: u64) {
+        self.clusters.returns(name);
+    }
+
     /// Whether all that a healthy cluster comes to is there, or late.
     pub fn arrived(&self, healed: SimTime, now: SimTime) -> bool {
         self.aims.decided(healed, now)

@@ -182,7 +182,9 @@ impl Story<'_> {
         let committed = leader.committed.map_or(0, |id| id.index);
         for master in self.cluster.of(Role::Master) {
             let applied = self.cluster.facts(master).and_then(|facts| facts.applied).map_or(0, |id| id.index);
-            if applied < committed {
+            if !self.in_quorum(master) {
+                lacks.push(format!("{} is not in the quorum", self.cluster.members[master].plan.name));
+            } else if applied < committed {
                 let name = &self.cluster.members[master].plan.name;
                 lacks.push(format!("{name} has applied {applied} of {committed} changes"));
             } else if self.cluster.facts(master).is_some_and(|facts| !facts.may_vote)
@@ -194,7 +196,7 @@ impl Story<'_> {
         lacks.join("; ")
     }
 
-    fn serve(&mut self) -> Result<(), End> {
+    pub(super) fn serve(&mut self) -> Result<(), End> {
         self.enter(Phase::Serve);
         let acked = |story: &Self| story.workload.recorder().acked();
         let (since, enough) = (self.now(), acked(self) + SERVED);
@@ -314,6 +316,12 @@ impl Story<'_> {
             .of(Role::Master)
             .map(|i| self.cluster.facts(i).filter(|facts| shared || facts.may_vote).and_then(|facts| facts.applied));
         let first = applied.next().flatten();
-        first.is_some() && applied.all(|other| other == first)
+        first.is_some()
+            && applied.all(|other| other == first)
+            && self.cluster.of(Role::Master).all(|i| self.in_quorum(i))
+    }
+
+    fn in_quorum(&self, master: usize) -> bool {
+        self.cluster.voters.iter().all(|set| set.contains(&master))
     }
 }

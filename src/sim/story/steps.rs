@@ -12,7 +12,7 @@ use crate::sim::scenario::command::MAY_FAIL;
 use crate::sim::scenario::fault::Restart;
 use crate::sim::scenario::step::OutputExpect;
 use crate::sim::scenario::target::Role;
-use crate::sim::scenario::{ExpectedVerdict, Fault, Run, Step, Target, Targets};
+use crate::sim::scenario::{Fault, Run, Step, Target, Targets};
 use crate::sim::shell::{self, INTERRUPTED, Line, Runner, TIMED_OUT};
 use crate::sim::workload::Operator;
 use crate::stack::client::Printed;
@@ -51,7 +51,7 @@ impl Story<'_> {
         if own.any(|step| matches!(step, Step::Expect(expect) if expect.output.as_ref().is_some_and(checks))) {
             return;
         }
-        if self.is_storm() {
+        if self.scenario.spec.is_plan() {
             return self.auditor.skip("M2", Reason::StepMissed);
         }
         let (step, said) = (self.step_name(&screen.command), screen.text.lines().last().unwrap_or_default());
@@ -60,11 +60,6 @@ impl Story<'_> {
             screen.status
         );
         self.goals.push(Goal { name, reached: 0 });
-    }
-
-    /// Whether the steps are a storm's plan.
-    fn is_storm(&self) -> bool {
-        self.scenario.spec.verdict == ExpectedVerdict::ByBudget && self.scenario.spec.seed.is_some()
     }
 
     pub(super) fn step(&mut self, step: &Step) -> Result<(), End> {
@@ -100,7 +95,7 @@ impl Story<'_> {
     pub(super) fn type_command(&mut self, run: &Run) -> Result<(), End> {
         let entries = self.before_command(&run.command);
         let screen = self.execute(run, self.files())?;
-        entries.into_iter().for_each(|entry| self.faults.ledger.entries[entry].until = self.lab.now());
+        self.after_command(&entries, screen.status);
         self.show_screen(screen);
         Ok(())
     }
@@ -116,7 +111,7 @@ impl Story<'_> {
             ("user".to_owned(), self.type_as_user(run.command.line(), files)?)
         } else {
             let Some(on) = self.terminal(run) else {
-                if self.is_storm() {
+                if self.scenario.spec.is_plan() {
                     let (name, host, text) = (command.clone(), String::new(), "no host is up\n".into());
                     return Ok(Screen { name, command, host, at, took: Duration::ZERO, status: u8::MAX, text });
                 }

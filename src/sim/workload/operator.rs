@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::record::Recorder;
-use crate::stack::client::{ClientOptions, FileSystemClient, Printed, run_words};
+use crate::stack::client::{ClientOptions, FileSystemClient, Locate, Printed, run_words, run_words_in};
 
 /// Somebody at a prompt.
 pub struct Operator {
@@ -26,6 +26,11 @@ impl Operator {
     /// Runs a command of the cache, its program's name first.
     pub async fn run(&self, words: &[String]) -> Printed {
         run_words(words, &self.client).await
+    }
+
+    /// The same in a container.
+    pub(crate) async fn run_in(&self, words: &[String], locate: Locate) -> Printed {
+        run_words_in(words, &self.client, locate).await
     }
 }
 

@@ -12,6 +12,6 @@ pub mod core;
 
 pub mod command;
 
-pub use command::{CommandError, OperatorCommand, Printed, run_line, run_words};
+pub use command::{CommandError, Locate, OperatorCommand, Printed, run_line, run_words, run_words_in};
 pub use core::{Audit, ClientOptions, FileSystemClient, NoAudit, Replied};
 pub use leader::{Leader, LeaderFinder, LeaderTimes};

@@ -1,5 +1,8 @@
-//! Operators' requests: persist a file, hand over the leadership, take a snapshot.
+//! Operators' requests: persist a file, hand over the leadership, remove a master, take a snapshot.
 
+use std::collections::BTreeMap;
+
+use super::members::{NodeId, Peer};
 use super::service::Service;
 use super::state::Command;
 use super::term::Term;
@@ -16,25 +19,37 @@ impl Service {
                 term.hurry(file);
                 Ok(())
             }
-            Admin::Elect { address } => {
-                let found = self.config.members.iter().find(|(_, peer)| *peer.journal == *address);
-                let Some((&id, _)) = found else {
-                    let all: Vec<&str> = self.config.members.values().map(|peer| &*peer.journal).collect();
+            Admin::Elect { address } => match member(&self.quorum(), &address)? {
+                own if own == self.config.id => Ok(()),
+                // A leader that hands over stops serving, so the target must be there to take over.
+                id if !self.group.heard().contains(&id) => Err(FsError::Invalid(format!("<{address}> is unavailable"))),
+                id => self.group.elect(id).await,
+            },
+            Admin::Remove { address } => {
+                // A retry finds the master gone from the quorum.
+                let id = member(&self.quorum(), &address)
+                    .or_else(|no| member(&self.config.members, &address).or(Err(no)))?;
+                if self.group.heard().contains(&id) {
                     return Err(FsError::Invalid(format!(
-                        "<{address}> is not part of the quorum <{}>",
-                        all.join(", ")
+                        "<{address}> is available; stop it, and wait until `quorum info` shows it as UNAVAILABLE"
                     )));
-                };
-                match id {
-                    own if own == self.config.id => Ok(()),
-                    // A leader that hands over stops serving, so the target must be there to take over.
-                    _ if !self.group.heard().contains(&id) => {
-                        Err(FsError::Invalid(format!("<{address}> is unavailable")))
-                    }
-                    _ => self.group.elect(id).await,
                 }
+                self.group.remove(id).await
             }
             Admin::Checkpoint => self.group.checkpoint().await,
         }
     }
+
+    /// The masters that vote.
+    pub(super) fn quorum(&self) -> BTreeMap<NodeId, Peer> {
+        self.group.voters().unwrap_or_else(|| self.config.members.clone())
+    }
+}
+
+/// The master with this journal address.
+fn member(members: &BTreeMap<NodeId, Peer>, address: &str) -> FsResult<NodeId> {
+    members.iter().find(|(_, peer)| *peer.journal == *address).map(|(id, _)| *id).ok_or_else(|| {
+        let all: Vec<&str> = members.values().map(|peer| &*peer.journal).collect();
+        FsError::Invalid(format!("<{address}> is not part of the quorum <{}>", all.join(", ")))
+    })
 }

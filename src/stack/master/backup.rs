@@ -49,6 +49,21 @@ pub fn open(file: &[u8]) -> Option<State> {
     (crc32c::crc32c(image) == u32::from_le_bytes(*crc)).then(|| State::decode(image).ok())?
 }
 
+/// Writes a file so that its name shows either nothing or all of it, durably. Its directory must exist.
+///
+/// # Errors
+/// The file system's.
+pub async fn save(path: &str, content: &[u8]) -> io::Result<()> {
+    let aside = format!("{path}.new");
+    fs::write(&aside, content).await?;
+    fs::File::open(&aside).await?.sync_all().await?;
+    fs::rename(&aside, path).await?;
+    if planted(Bug::BackupNameUnsynced) {
+        return Ok(());
+    }
+    fs::sync_dir(path.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/")).await
+}
+
 /// All metadata as the content of a file.
 ///
 /// # Errors

@@ -10,7 +10,8 @@ use super::state::RETRY_CACHE_SIZE;
 use crate::rt::time::Duration;
 use crate::stack::journal::JournalConfig;
 
-/// One master's configuration. `members` and everything that shapes the replicated state must be equal at all masters.
+/// One master's configuration. Everything that shapes the replicated state must be equal at all masters, and so must `members` at their
+/// first start. Later the journal says who votes: a master that it does not name asks `members` to be added.
 #[derive(Debug, Clone)]
 pub struct MasterConfig {
     /// Which of `members` this master is.

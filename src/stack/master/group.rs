@@ -7,9 +7,11 @@
 //!
 //! Rules: what was acknowledged is in the journal of every later leader; whoever leads no more gets nothing into it.
 
+use std::collections::BTreeMap;
+
 use futures_util::future::BoxFuture;
 
-use super::members::NodeId;
+use super::members::{NodeId, Peer};
 use super::server::MasterError;
 use super::state::{Command, Reply};
 use crate::rt::chan::oneshot;
@@ -67,6 +69,16 @@ pub(super) trait Group: Send + Sync {
 
     /// Begins to transfer the leadership to another member.
     fn elect(&self, _: NodeId) -> BoxFuture<'_, FsResult<()>> {
+        needs_raft()
+    }
+
+    /// The masters that vote, if they can differ from the configured ones.
+    fn voters(&self) -> Option<BTreeMap<NodeId, Peer>> {
+        None
+    }
+
+    /// Takes a member out of the quorum.
+    fn remove(&self, _: NodeId) -> BoxFuture<'_, FsResult<()>> {
         needs_raft()
     }
 

@@ -9,7 +9,7 @@ impl Service {
     /// `journal quorum info`. A member is available if it was heard of lately.
     pub(super) fn quorum_info(&self) -> QuorumInfo {
         let heard = self.group.heard();
-        let members = self.config.members.iter().map(|(id, peer)| (peer.journal.to_string(), heard.contains(id)));
+        let members = self.quorum().into_iter().map(|(id, peer)| (peer.journal.to_string(), heard.contains(&id)));
         let mut members: Vec<(String, bool)> = members.collect();
         members.sort_unstable();
         let leader = self.config.members.get(&self.config.id).map(|peer| peer.journal.to_string());
@@ -56,7 +56,7 @@ impl Service {
             safe_mode: term.safe_mode(),
             // A shared journal is nobody's own.
             journal: match self.config.shared {
-                None => self.config.members.values().map(|peer| peer.journal.to_string()).collect(),
+                None => self.quorum().values().map(|peer| peer.journal.to_string()).collect(),
                 Some(_) => Vec::new(),
             },
             masters: self.rpc_addresses().into_iter().map(|address| (address.clone(), address == master)).collect(),

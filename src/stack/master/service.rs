@@ -147,7 +147,9 @@ impl Service {
                 Err(FsError::Unavailable("the new leader is catching up".into()))
             }
             (None, _) => {
-                let leader = standing.leader.and_then(|id| self.config.members.get(&id));
+                let leader = standing
+                    .leader
+                    .and_then(|id| self.config.members.get(&id).cloned().or_else(|| self.quorum().remove(&id)));
                 Err(FsError::NotLeader { hint: leader.map(|peer| peer.rpc.to_string()) })
             }
         }

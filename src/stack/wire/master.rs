@@ -64,6 +64,8 @@ pub enum Admin {
     Elect { address: String },
     /// `journal checkpoint`: take a snapshot.
     Checkpoint,
+    /// `journal quorum remove`: take the unavailable master at this journal address out of the quorum. Answered when that is committed.
+    Remove { address: String },
 }
 
 /// A change that goes through the journal.

@@ -67,30 +67,34 @@ impl Cluster {
     pub fn new(seed: u64, raft: RaftTimes) -> Self {
         let lab = Lab::new(Seed(seed), Glass::plain(Seed(seed)));
         let client = lab.world.add_host("client", Ipv4Addr::new(10, 0, 0, 100));
-        let (mut hosts, mut disks) = (Vec::new(), Vec::new());
-        for n in 0..3u8 {
-            let host = lab.world.add_host(&format!("master-{n}"), Ipv4Addr::new(10, 0, 0, 1 + n));
-            let disk = lab.disks.add_disk(DiskConfig::default());
-            lab.disks.mount(host, "/journal", disk).unwrap();
-            hosts.push(host);
-            disks.push(disk);
-        }
-        let observers = vec![Arc::default(); 3];
-        let mut cluster =
-            Self { lab, hosts, disks, observers, processes: vec![None; 3], ends: Arc::default(), client, raft };
+        let (hosts, disks, observers, processes, ends) = Default::default();
+        let mut cluster = Self { lab, hosts, disks, observers, processes, ends, client, raft };
+        (0..3).for_each(|_| _ = cluster.add_host());
         (0..3).for_each(|n| cluster.start(n));
         cluster
     }
 
     pub fn start(&mut self, n: usize) {
-        let members: BTreeMap<u64, Peer> = (0..3u64)
-            .map(|id| {
-                (
-                    id,
-                    Peer { rpc: format!("master-{id}:{RPC}").into(), journal: format!("master-{id}:{JOURNAL}").into() },
-                )
-            })
-            .collect();
+        self.start_among(n, 0..3);
+    }
+
+    /// A host for one more master, which no running master is configured with.
+    pub fn add_host(&mut self) -> usize {
+        let n = self.hosts.len();
+        let host = self.lab.world.add_host(&format!("master-{n}"), Ipv4Addr::new(10, 0, 0, 1 + n as u8));
+        let disk = self.lab.disks.add_disk(DiskConfig::default());
+        self.lab.disks.mount(host, "/journal", disk).unwrap();
+        self.hosts.push(host);
+        self.disks.push(disk);
+        self.observers.push(Arc::default());
+        self.processes.push(None);
+        n
+    }
+
+    pub fn start_among(&mut self, n: usize, configured: impl IntoIterator<Item = u64>) {
+        let peer =
+            |id| Peer { rpc: format!("master-{id}:{RPC}").into(), journal: format!("master-{id}:{JOURNAL}").into() };
+        let members: BTreeMap<u64, Peer> = configured.into_iter().map(|id| (id, peer(id))).collect();
         let any = |port| SocketAddr::from(([0, 0, 0, 0], port));
         let mut config = MasterConfig::new(n as u64, members, (any(RPC), any(JOURNAL)), "/journal/master");
         config.raft = self.raft.clone();
@@ -144,7 +148,7 @@ impl Cluster {
 
     /// The one in office in the highest term.
     pub fn leader(&self) -> Option<usize> {
-        let alive = (0..3).filter(|n| self.processes[*n].is_some());
+        let alive = (0..self.hosts.len()).filter(|n| self.processes[*n].is_some());
         alive
             .filter(|n| self.observers[*n].facts().serving.is_some())
             .max_by_key(|n| self.observers[*n].facts().serving)
@@ -157,7 +161,7 @@ impl Cluster {
 
     /// All running members have applied the same, and it is all that there is.
     pub fn wait_till_equal(&self, limit: Duration) -> MasterFacts {
-        let alive = || (0..3).filter(|n| self.processes[*n].is_some());
+        let alive = || (0..self.hosts.len()).filter(|n| self.processes[*n].is_some());
         self.run_till(limit, "convergence", |c| {
             let facts: Vec<MasterFacts> = alive().map(|n| c.observers[n].facts()).collect();
             let applied = |f: &MasterFacts| f.applied.map(|id| id.index);

@@ -1,6 +1,7 @@
 //! Three masters in a world: they form a group, lose members and disks, and keep what they acknowledged.
 
 mod cluster;
+mod membership;
 mod workers;
 
 use std::collections::BTreeSet;

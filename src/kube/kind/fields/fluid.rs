@@ -83,7 +83,8 @@ const IMAGE: (&str, Rule) = (
 const ALLUXIO_PROPERTIES: &Fields = &[
     (
         "*.master.embedded.journal.addresses *.master.embedded.journal.port *.master.hostname *.master.journal.folder \
-         *.master.journal.type *.master.rpc.addresses *.master.rpc.port *.worker.rpc.port *.worker.tieredstore.*",
+         *.master.journal.type *.master.rpc.addresses *.master.rpc.port *.worker.rpc.port *.worker.tieredstore.* \
+         *.master.journal.init.from.backup",
         Acts,
     ),
     (

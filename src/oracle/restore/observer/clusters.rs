@@ -32,6 +32,8 @@ struct Formed {
     between: Vec<SimTime>,
     /// When a master that knows it was seen last.
     last: SimTime,
+    /// The same before it first came back from a journal that was left behind.
+    left: Option<SimTime>,
     after: Ends,
 }
 
@@ -111,7 +113,14 @@ impl Clusters {
             [&nobody.since].into_iter().chain(&nobody.over).take(nobody.over.len()).copied().collect()
         };
         let between = nobody.map_or_else(Vec::new, began);
-        self.formed.insert(name, Formed { from, between, last: now, after: self.ends });
+        self.formed.insert(name, Formed { from, between, last: now, left: None, after: self.ends });
+    }
+
+    /// The cluster `name` was over, and its journal is used again.
+    pub fn returns(&mut self, name: u64) {
+        if let Some(known) = self.formed.get_mut(&name) {
+            known.left.get_or_insert(known.last);
+        }
     }
 
     /// Looks whether the user ends the cache. Told whenever an object may have changed.
@@ -164,7 +173,7 @@ impl Clusters {
                 None => lives.extend(begins.skip(1)),
                 _ => {}
             }
-            last = last.max(Some(formed.last));
+            last = last.max(Some(formed.left.unwrap_or(formed.last)));
         }
         lives
     }

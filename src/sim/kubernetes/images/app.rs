@@ -8,7 +8,7 @@ use crate::rt::{Either, select2, signal};
 use crate::sim::kubernetes::app::{Captured, Io, NodeTree, Out, Shell};
 use crate::sim::kubernetes::machine::Part;
 use crate::sim::workload::Operator;
-use crate::stack::client::{FileSystemClient, OperatorCommand, run_words};
+use crate::stack::client::{FileSystemClient, OperatorCommand, run_words_in};
 
 /// Images that every registry has, by the last part of their name.
 const KNOWN: [&str; 7] = ["nginx", "busybox", "alpine", "ubuntu", "centos", "debian", "pause"];
@@ -90,12 +90,14 @@ pub async fn exec(images: Arc<Images>, launch: Launch, mut command: Vec<String>)
     match cache::client_of(&images, flavor, &launch).await {
         Ok(options) => {
             command[0] = program;
+            let container = launch.clone();
+            let locate = Arc::new(move |path: &str| container.real(path));
             let printed = match images
                 .recorder()
                 .filter(|_| images.is_subject(&launch.spec.pod.namespace, &launch.spec.pod.name))
             {
-                Some(recorder) => Operator::new(options, recorder).run(&command).await,
-                None => run_words(&command, &Arc::new(FileSystemClient::new(options))).await,
+                Some(recorder) => Operator::new(options, recorder).run_in(&command, locate).await,
+                None => run_words_in(&command, &Arc::new(FileSystemClient::new(options)), locate).await,
             };
             ExecOutput { code: printed.status.into(), stdout: printed.text, stderr: String::new() }
         }

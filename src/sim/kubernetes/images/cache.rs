@@ -14,6 +14,7 @@ use super::{Images, Launch, Launched};
 use crate::kube::csi::mount::{FileSystem, is_within};
 use crate::kube::fluid::chart::JOURNAL_BACKUP;
 use crate::kube::fluid::flavor::Flavor;
+use crate::kube::runtime::ContainerSpec;
 use crate::rt::fs;
 use crate::rt::{Either, select2, signal};
 use crate::sim::cluster::{client_options, master_config, web_options, worker_tuning};
@@ -219,6 +220,16 @@ async fn seat_of(launch: &Launch, flavor: Flavor) -> Result<Seat, String> {
     seat(own, properties.parse("master.rpc.port")?, &rpcs, &journals, dir)
 }
 
+/// The backup that a master without metadata starts from: Fluid's, or the one that a property names.
+pub(crate) fn backup_file(spec: &ContainerSpec) -> Option<String> {
+    let of_fluid = spec.env.iter().find(|env| env.name == JOURNAL_BACKUP).map(|env| env.value.clone());
+    of_fluid.or_else(|| {
+        let properties = Properties::from_java(&spec.env, flavor(&spec.image)?.word(), "master");
+        let file = properties.get("master.journal.init.from.backup")?;
+        Some(file.strip_prefix("file://").unwrap_or(file).to_owned())
+    })
+}
+
 async fn master(
     images: Arc<Images>,
     flavor: Flavor,
@@ -238,9 +249,7 @@ async fn master(
         config.raft.heartbeat = ALONE.0 / 4;
         (config.raft.election_min, config.raft.election_max) = ALONE;
     }
-    if let Some(file) = launch.spec.env.iter().find(|env| env.name == JOURNAL_BACKUP) {
-        config.init_from_backup = Some(launch.real(&file.value)?);
-    }
+    config.init_from_backup = backup_file(&launch.spec).map(|file| launch.real(&file)).transpose()?;
     let stop = async {
         if signal::terminated().await.is_err() {
             std::future::pending::<()>().await;

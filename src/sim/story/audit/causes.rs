@@ -90,6 +90,13 @@ impl Story<'_> {
                 entries.extend(
                     masters.map(|master| self.faults.ledger.open(&cause, Effect::JournalDestroyed(master), now)),
                 );
+            } else if has("quorum") && has("remove") {
+                let named = |master: &&String| call.words.is_none() || step.contains(&format!("{master}:"));
+                let masters = self.auditor.evidence.masters.iter().filter(named).cloned();
+                entries
+                    .extend(masters.map(|master| {
+                        self.faults.ledger.open(&Cause::fault(&step), Effect::QuorumRemove(master), now)
+                    }));
             } else if call.program == "kubectl" && !has("exec") && REMOVING.into_iter().any(has) {
                 let entry = self.faults.ledger.open(&Cause::fault(&step), Effect::Reconfigured, now);
                 let names = call.words.as_deref().and_then(|words| self.names_in(words));
@@ -98,6 +105,20 @@ impl Story<'_> {
             }
         }
         entries
+    }
+
+    /// Ends the entries of a command.
+    pub(in crate::sim::story) fn after_command(&mut self, entries: &[usize], status: u8) {
+        let (now, ledger) = (self.lab.now(), &mut self.faults.ledger);
+        for &entry in entries {
+            // Under a fault, an earlier attempt of a failed command may have taken effect.
+            let refused = status != 0 && ledger.blocked(ledger.entries[entry].from, now).is_none();
+            let entry = &mut ledger.entries[entry];
+            entry.until = now;
+            if refused && matches!(entry.effect, Effect::QuorumRemove(_)) {
+                entry.effect = Effect::Refused;
+            }
+        }
     }
 
     fn names_in(&self, words: &[String]) -> Option<Vec<String>> {

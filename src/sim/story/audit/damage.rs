@@ -8,7 +8,7 @@ use super::Committed;
 use super::storage::Place;
 use crate::base::{ProcessId, SimTime};
 use crate::oracle::Content;
-use crate::oracle::fault_ledger::{Cause, Effect, Layer};
+use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer};
 use crate::sim::scenario::Fault;
 use crate::sim::scenario::fault::StoreFailure;
 use crate::sim::scenario::target::Role;
@@ -22,6 +22,8 @@ pub(super) struct Damage {
     snapshots: BTreeMap<String, Snapshot>,
     /// Ledger entries of journals that go with their pods, by master. Each ends when the master starts on another journal.
     doomed: BTreeMap<String, usize>,
+    /// The journals that a lone master left on a node when its pod was removed.
+    left_behind: Vec<(Place, Snapshot)>,
     /// What the directories of ended containers held, before a kubelet could clean up.
     left: BTreeMap<(ProcessId, DiskId, Option<String>), BTreeSet<BlockId>>,
     /// For each fault that makes listings stale: its ledger entry, and the buckets' objects when it began.
@@ -171,9 +173,34 @@ impl Story<'_> {
         else {
             return self.cluster.names(&restored).into_iter().map(Effect::JournalDestroyed).collect();
         };
+        self.auditor.outdated = masters.map(|master| self.cluster.members[master].observer.clone()).collect();
+        vec![self.start_from(snapshot)]
+    }
+
+    /// A lone master shows the former cluster `name`. That is a rollback if it has returned to a journal that it left on a node.
+    pub(super) fn follow_return(&mut self, name: u64) {
+        self.follow_storage();
+        let auditor = &mut self.auditor;
+        let returned = |(place, snapshot): &(Place, Snapshot)| {
+            snapshot.committed.is_some_and(|then| then.cluster == name)
+                && auditor.storage.journals.values().any(|now| now.is(place))
+        };
+        let Some(position) = auditor.damage.left_behind.iter().rposition(returned) else { return };
+        let moved = |entry: &&Entry| matches!(entry.effect, Effect::JournalDestroyed(_));
+        let Some(cause) = self.faults.ledger.entries.iter().rfind(moved).map(|entry| entry.cause.clone()) else {
+            return;
+        };
+        let (_, snapshot) = auditor.damage.left_behind.remove(position);
+        self.supersede();
+        self.observers.returns(name);
+        let effect = self.start_from(snapshot);
+        self.faults.ledger.add(&cause, effect, self.lab.now());
+        self.audit();
+    }
+
+    fn start_from(&mut self, snapshot: Snapshot) -> Effect {
         let at = self.now() + ROLLBACK_TAKES;
         self.auditor.next_incarnation();
-        self.auditor.outdated = masters.map(|master| self.cluster.members[master].observer.clone()).collect();
         self.auditor.committed = snapshot.committed.map(|committed| Committed { at, ..committed });
         self.auditor.former.retain(|old| snapshot.committed.is_none_or(|back| back.cluster != old.cluster));
         self.auditor.events.clear();
@@ -189,7 +216,7 @@ impl Story<'_> {
             }
             self.import_state(&state, 1, at);
         }
-        vec![Effect::RolledBack(snapshot.at)]
+        Effect::RolledBack(snapshot.at)
     }
 
     /// When each incarnation after a rollback began.
@@ -205,8 +232,12 @@ impl Story<'_> {
         for left in auditor.storage.refresh(&self.lab, kubernetes, &auditor.evidence.masters) {
             if let Some(entry) = auditor.damage.doomed.remove(&left.owner) {
                 self.faults.ledger.entries[entry].until = now;
-            } else if let Some(cause) = left.pod.and_then(|(pod, _)| auditor.causes.removal_of(&pod)) {
-                self.faults.ledger.add(cause, Effect::JournalDestroyed(left.owner), now);
+            } else if let Some(cause) = left.pod.as_ref().and_then(|(pod, _)| auditor.causes.removal_of(pod)) {
+                self.faults.ledger.add(cause, Effect::JournalDestroyed(left.owner.clone()), now);
+                if let Some(committed) = auditor.committed.filter(|_| auditor.evidence.masters.len() == 1) {
+                    let contents = self.workload.recorder().contents();
+                    auditor.damage.left_behind.push((left, Snapshot { at: now, committed: Some(committed), contents }));
+                }
             }
         }
     }

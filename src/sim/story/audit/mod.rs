@@ -6,6 +6,7 @@
 //! | `damage` | what a fault or a removed pod destroys |
 //! | `causes` | why a pod was removed or a process exited |
 //! | `imports` | what mounts, backups and snapshots bring into the namespace |
+//! | `quorum` | which masters vote |
 //! | `tolerance` | when the faults were within tolerance |
 //! | `end_state` | what must hold once the load has ended |
 
@@ -14,6 +15,7 @@ mod damage;
 mod end_state;
 mod imports;
 mod logs;
+mod quorum;
 mod storage;
 mod tolerance;
 
@@ -51,6 +53,7 @@ pub(super) struct Auditor {
     damage: damage::Damage,
     logs: Logs,
     tolerance: tolerance::Tolerance,
+    quorum: quorum::Quorum,
     incarnation: u32,
     committed: Option<Committed>,
     /// Clusters that another has replaced.
@@ -106,6 +109,7 @@ impl Auditor {
         self.incarnation += 1;
         self.restored = 0;
         self.mounts.clear();
+        self.quorum = quorum::Quorum::default();
     }
 }
 
@@ -113,6 +117,7 @@ impl Story<'_> {
     /// Call after every slice of time.
     pub(super) fn gather_evidence(&mut self) {
         self.follow_masters();
+        self.follow_quorum();
         self.follow_pods(None);
         self.follow_removed_pods();
         self.follow_exits();
@@ -147,6 +152,11 @@ impl Story<'_> {
             let Some(seen) = cluster.zip(applied).map(|(cluster, entry)| Committed { cluster, entry, at }) else {
                 continue;
             };
+            if self.cluster.members[index].running()
+                && self.auditor.former.iter().any(|old| old.cluster == seen.cluster)
+            {
+                self.follow_return(seen.cluster);
+            }
             match self.auditor.committed {
                 Some(known) if known.cluster == seen.cluster && known.entry >= seen.entry => {}
                 Some(known) if known.cluster == seen.cluster => self.auditor.committed = Some(seen),
@@ -164,12 +174,19 @@ impl Story<'_> {
 
     fn new_cluster(&mut self, new: Committed) {
         self.follow_storage();
-        if let Some(old) = self.auditor.committed.replace(new) {
-            let audit = Audit { superseded: true, ..self.empty_audit(old) };
-            self.auditor.evidence.audits.push(audit);
-            self.auditor.former.push(old);
+        if self.auditor.committed.is_some() {
+            self.supersede();
             self.auditor.next_incarnation();
         }
+        self.auditor.committed = Some(new);
+    }
+
+    /// Another cluster takes the place of this one.
+    fn supersede(&mut self) {
+        let Some(old) = self.auditor.committed.take() else { return };
+        let audit = Audit { superseded: true, ..self.empty_audit(old) };
+        self.auditor.evidence.audits.push(audit);
+        self.auditor.former.push(old);
     }
 
     fn empty_audit(&self, Committed { entry: EntryId { term, index }, .. }: Committed) -> Audit {
@@ -180,6 +197,7 @@ impl Story<'_> {
             incarnation,
             committed,
             holders: Vec::new(),
+            configurations: self.configurations(),
             inconsistent: None,
             superseded: false,
             files: BTreeMap::new(),

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{HostId, ProcessId};
-use crate::kube::fluid::chart::JOURNAL_BACKUP;
 use crate::sim::cluster::{Cluster, JOURNAL_DIR, by_disk};
-use crate::sim::kubernetes::{Container, Home, Kubernetes, Node, Part};
+use crate::sim::kubernetes::{Container, Home, Kubernetes, Node, Part, backup_file};
 use crate::sim::scenario::target::Role;
 use crate::stack::master::offline::StoredJournal;
 use crate::stack::wire::BlockId;
@@ -133,8 +132,7 @@ impl Storage {
                             left.extend(
                                 self.journals.insert(new.owner.clone(), new.clone()).filter(|old| !old.is(&new)),
                             );
-                            let file = container.spec.env.iter().find(|env| env.name == JOURNAL_BACKUP);
-                            backup = Some(file.map(|file| container.mounted_at(&file.value)));
+                            backup = Some(backup_file(&container.spec).map(|file| container.mounted_at(&file)));
                         }
                         Part::Worker(dirs)
                             if kubernetes.is_subject(&container.spec.pod.namespace, &container.spec.pod.name) =>

@@ -78,7 +78,7 @@ impl Story<'_> {
         let shared = self.cluster.programs().journal_host().is_some();
         let mut conditions = Conditions { untouched: 0, starts: 0, faults: (0, SimTime::ZERO) };
         for role in if shared { &[Role::Master, Role::ZooKeeper, Role::UnderStore][..] } else { &[Role::Master] } {
-            let mut untouched = 0;
+            let mut untouched = Vec::new();
             for index in self.cluster.of(*role) {
                 let member = &self.cluster.members[index];
                 let before = conditions.faults.0;
@@ -88,19 +88,24 @@ impl Story<'_> {
                 let votes = shared || !self.core.waits_for_journal(&self.cluster, &self.faults, index);
                 let named =
                     self.cluster.kubernetes.as_ref().is_none_or(|kubernetes| kubernetes.finds(&member.plan.name));
-                untouched += usize::from(conditions.faults.0 == before && member.life == Life::Up && votes && named);
+                untouched.extend(
+                    (conditions.faults.0 == before && member.life == Life::Up && votes && named).then_some(index),
+                );
                 conditions.starts += member.incarnation;
             }
             let all = self.cluster.of(*role).len();
-            let needed = match role {
-                Role::Master if shared => 1,
-                Role::UnderStore => all,
-                _ => all / 2 + 1,
+            let majority =
+                |set: &Vec<usize>| set.iter().filter(|voter| untouched.contains(voter)).count() * 2 > set.len();
+            let enough = match role {
+                Role::Master if shared => !untouched.is_empty(),
+                Role::Master => self.cluster.voters.iter().all(majority),
+                Role::UnderStore => untouched.len() == all,
+                _ => untouched.len() * 2 > all,
             };
-            if untouched < needed {
+            if !enough {
                 return None;
             }
-            conditions.untouched += untouched;
+            conditions.untouched += untouched.len();
         }
         Some(conditions)
     }

@@ -1,6 +1,7 @@
 //! Whole stories in which a cache begins anew, is mounted elsewhere or falls silent: who cries wolf, and who is right.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::base::Seed;
 use crate::oracle::{Verdict, Violation};
@@ -10,6 +11,8 @@ use crate::sim::scenario::load;
 use crate::sim::story::Story;
 use crate::world::engine::{Budget, EngineKind, Plan, Schedule, build};
 use crate::world::lab::Lab;
+
+const NODES: &str = "nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]";
 
 const RUNTIME: &str = "
 apiVersion: data.fluid.io/v1alpha1
@@ -81,6 +84,7 @@ fn typed(steps: &[&str]) -> Outcome {
         files.keys().copied().filter(|name| !["runtime.yaml", "dataset.yaml"].contains(name)).collect();
     let head = format!(
         "
+{NODES}
 kubernetes:
   by_hand: true
   storage_classes: [disk]
@@ -94,12 +98,20 @@ workload: {{clients: 0}}",
 }
 
 fn told(head: &str, steps: &[&str], files: &BTreeMap<&'static str, String>) -> Outcome {
+    with_story(head, steps, files, |story| story.run())
+}
+
+fn with_story(
+    head: &str,
+    steps: &[&str],
+    files: &BTreeMap<&'static str, String>,
+    tell: impl FnOnce(Story<'_>) -> Outcome,
+) -> Outcome {
     let steps: String = steps.iter().map(|step| format!("  - {step}\n")).collect();
     let text = format!(
         "
 name: told
 about: A story of its own.
-nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 {head}
 under_stores:
   - {{url: \"https://mirror.example.com/one/\", files: [{{path: a.bin, size: 100Ki}}]}}
@@ -117,7 +129,7 @@ steps:
     let budget = Budget { events: u64::MAX, trace_bytes: u64::MAX, polls_at_once: 10_000_000 };
     let trace = crate::trace::Recorder::new(None);
     let world = build(EngineKind::default(), Plan { seed, schedule: Schedule::Seeded, budget, trace }).unwrap();
-    Story::new(&scenario, seed, Lab::of(seed, world), &mut Silent).run()
+    tell(Story::new(&scenario, seed, Lab::of(seed, world), &mut Silent))
 }
 
 fn names(outcome: &Outcome) -> Vec<&'static str> {
@@ -168,7 +180,13 @@ fn a_cache_that_is_restored_from_a_claim_is_no_second_one() {
 fn loaded(steps: &[&str]) -> Outcome {
     let runtime = RUNTIME.replace("Alluxio", "GooseFS").replace("replicas: 1", "replicas: 3\n  master: {replicas: 3}");
     let files = BTreeMap::from([("runtime.yaml", runtime), ("dataset.yaml", dataset(""))]);
-    told("kubernetes: {fluid: goosefs}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 2}", steps, &files)
+    told(
+        &format!(
+            "{NODES}\nkubernetes: {{fluid: goosefs}}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {{clients: 2}}"
+        ),
+        steps,
+        &files,
+    )
 }
 
 #[test]
@@ -184,6 +202,73 @@ fn journals_that_go_with_their_pods_are_lost_to_the_step_that_removed_them() {
     for (outcome, step) in [(scaled, "kubectl scale"), (deleted, "delete_pod")] {
         assert_eq!((outcome.verdict, names(&outcome)), (Verdict::DataLoss, vec![]), "{:?}", outcome.violations);
         assert!(outcome.coverage.losses[0].fault.starts_with(step), "{:?}", outcome.coverage.losses);
+    }
+}
+
+/// Runs the steps and then a command that the ledger does not hear of, as a bug would act. Gives the violations.
+fn behind_the_ledger(steps: &[&str], command: &str) -> Vec<String> {
+    let runtime = RUNTIME.replace("replicas: 1", "replicas: 1\n  master: {replicas: 5}");
+    let files = BTreeMap::from([("runtime.yaml", runtime), ("dataset.yaml", dataset(""))]);
+    let head =
+        "nodes: [a, b, c, d, e]\nkubernetes: {}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
+    let outcome = with_story(head, steps, &files, |mut story| {
+        story.boot().and_then(|()| story.steps()).unwrap();
+        let printed = story.type_as_user(&command.parse().unwrap(), story.files()).unwrap();
+        assert_eq!(printed.status, 0, "{}", printed.text);
+        story.wait_for(Duration::from_secs(1), |_| false).unwrap();
+        story.faults.heal_all(&story.lab, &mut story.cluster);
+        story.judged(None)
+    });
+    outcome.violations.iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn a_command_explains_only_the_removal_of_what_it_names() {
+    let remove = |n| {
+        format!(
+            "kubectl exec demo-master-0 -- alluxio fsadmin journal quorum remove -domain MASTER -address demo-master-{n}:20002"
+        )
+    };
+    let found = behind_the_ledger(
+        &[
+            &format!("run: {}", remove(4)),
+            "expect: {output: {contains: [is available]}}",
+            "freeze: [master/3, master/4]",
+            "wait: 45s",
+            &format!("run: {}", remove(3)),
+        ],
+        &remove(4),
+    );
+    assert!(
+        matches!(&found[..], [one] if one.contains("demo-master-4 was removed from the quorum without a cause")),
+        "{found:?}"
+    );
+
+    let patch = r#"run: kubectl patch pod demo-master-1 -p '{"metadata":{"labels":{"a":"b"}}}'"#;
+    let found = behind_the_ledger(&[patch], "kubectl delete pod demo-master-2");
+    assert!(found.iter().any(|one| one.contains("pod demo-master-2 was removed without a cause")), "{found:?}");
+}
+
+#[test]
+fn a_read_only_root_does_not_excuse_masters_that_answer_nothing() {
+    let files = BTreeMap::from([
+        ("runtime.yaml", RUNTIME.into()),
+        ("dataset.yaml", dataset("").replace("name: one}", "name: one, path: /}")),
+    ]);
+    let head =
+        "nodes: [a, b, c, d, e]\nkubernetes: {}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
+    for stuck in [false, true] {
+        with_story(head, &["wait: 1s"], &files, |mut story| {
+            story.boot().unwrap();
+            story.cluster.members[0]
+                .process
+                .filter(|_| stuck)
+                .into_iter()
+                .for_each(|master| story.lab.world.freeze(master));
+            story.serve().unwrap();
+            assert_eq!(story.due.last().unwrap().instead.is_some(), stuck);
+            story.judged(None)
+        });
     }
 }
 

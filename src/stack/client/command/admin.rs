@@ -1,9 +1,11 @@
-//! Commands about the cluster: `masterInfo`, `fsadmin journal`, `fsadmin report`, the mount table.
+//! Commands about the cluster: `masterInfo`, `fsadmin journal`, `fsadmin backup`, `fsadmin report`, the mount table.
 
 use super::CommandError;
 use super::args::Args;
 use super::session::Session;
-use crate::rt::time::{Duration, Instant, sleep};
+use crate::rt::fs;
+use crate::rt::time::{Duration, Instant, sleep, wall};
+use crate::stack::master::backup;
 use crate::stack::master::screen::{self, Workers};
 use crate::stack::wire::master::{Admin, MasterAnswer, MasterRequest};
 use crate::stack::wire::{FsError, FsResult};
@@ -41,9 +43,7 @@ pub(super) async fn quorum_info(at: &mut Session) -> FsResult<()> {
 
 /// `fsadmin journal quorum elect`: ends when the new leader answers.
 pub(super) async fn elect(at: &mut Session) -> FsResult<()> {
-    let Some(address) = at.args.values("-address").last().map(str::to_owned) else {
-        return Err(FsError::Invalid("Missing required option: address".into()));
-    };
+    let address = required(at, "-address")?;
     at.line(&format!("Initiating transfer of leadership to {address}"));
     let deadline = at.deadline();
     at.client.admin(Admin::Elect { address: address.clone() }, deadline).await?;
@@ -54,6 +54,46 @@ pub(super) async fn elect(at: &mut Session) -> FsResult<()> {
         sleep(Duration::from_millis(200)).await;
     }
     at.line(&format!("Successfully elected {address} as the new leader"));
+    Ok(())
+}
+
+/// `fsadmin journal quorum remove`.
+pub(super) async fn remove(at: &mut Session) -> FsResult<()> {
+    let (address, domain) = (required(at, "-address")?, required(at, "-domain")?);
+    at.client.admin(Admin::Remove { address: address.clone() }, at.deadline()).await?;
+    at.line(&format!("Removed server at: {address} from quorum: {domain}"));
+    Ok(())
+}
+
+fn required(at: &Session, option: &str) -> FsResult<String> {
+    let missing = || FsError::Invalid(format!("Missing required option: {}", &option[1..]));
+    at.args.values(option).last().map(str::to_owned).ok_or_else(missing)
+}
+
+/// `fsadmin backup`.
+///
+/// Differs: the file is written where the command runs, not on the leader or in the root under-store.
+pub(super) async fn backup(at: &mut Session) -> FsResult<()> {
+    let dir = at.args.operands.first().map_or("/alluxio_backups", |dir| dir.trim_end_matches('/')).to_owned();
+    if dir.contains("://") {
+        return Err(FsError::Invalid("a backup cannot go to an under-store; name a local directory".into()));
+    }
+    let content = at.client.backup(at.deadline()).await?;
+    let state = backup::open(&content).ok_or_else(|| FsError::Io("the backup arrived damaged".into()))?;
+    let name = format!("{}-backup-{}.gz", at.flavour.program(), wall().as_millis());
+    let real = (at.locate)(&format!("{dir}/{name}")).map_err(FsError::Io)?;
+    let saved = async {
+        // A power loss must not take the directories with the file.
+        for (end, _) in real.match_indices('/') {
+            let parent = &real[..end.max(1)];
+            fs::create_dir_all(parent).await?;
+            fs::sync_dir(&parent[..parent.rfind('/').unwrap_or(0).max(1)]).await?;
+        }
+        backup::save(&real, &content).await
+    };
+    saved.await.map_err(|error| FsError::Io(format!("{dir}/{name}: {error}")))?;
+    at.line(&format!("Backup URI         : file://{dir}/{name}"));
+    at.line(&format!("Backup Entry Count : {}", state.inode_count() + state.block_count()));
     Ok(())
 }
 

@@ -8,7 +8,7 @@
 //! | `change` | `mkdir`, `rm`, `mv`, `touch`, `mount`, `unmount` |
 //! | `data` | `cat`, `load`, `free`, `persist` |
 //! | `tachyon` | `tachyon tfs`, where it differs, `tachyon format`, `tachyon loadufs` |
-//! | `admin` | `masterInfo`, `fsadmin journal`, `fsadmin report`, `jindo fs -report` |
+//! | `admin` | `masterInfo`, `fsadmin journal`, `fsadmin backup`, `fsadmin report`, `jindo fs -report` |
 //!
 //! A command is a row of a program's table: its words, its usage, its function. Texts and exit codes are Alluxio 2.x's, with
 //! GooseFS's name where the cache is named; JindoFS's are Hadoop's, whose shell its documents follow. Rule: what a command
@@ -36,6 +36,9 @@ use crate::stack::wire::FsResult;
 
 /// Java's `exit(-1)`.
 const FAILED: u8 = 255;
+
+/// Turns a local path that a command names into the machine's: they differ in a container.
+pub type Locate = Arc<dyn Fn(&str) -> Result<String, String> + Send + Sync>;
 
 /// A command under way.
 type Running<'a> = Pin<Box<dyn Future<Output = FsResult<()>> + Send + 'a>>;
@@ -74,9 +77,11 @@ const ALLUXIO: &[Row] = &[
     row!("fs stat", "[-f <format>] <path>", look::stat),
     row!("fs touch", "<path>", change::touch),
     row!("fs unmount", "<path>", change::unmount),
+    row!("fsadmin backup", "[--local] [<directory>]", admin::backup),
     row!("fsadmin journal checkpoint", "", admin::checkpoint),
     row!("fsadmin journal quorum elect", "[-address <HOSTNAME:PORT>]", admin::elect),
     row!("fsadmin journal quorum info", "[-domain <domain>]", admin::quorum_info),
+    row!("fsadmin journal quorum remove", "[-address <HOSTNAME:PORT>] [-domain <domain>]", admin::remove),
     row!("fsadmin report", "", admin::report),
     row!("fsadmin report capacity", "[-live] [-lost] [-workers <names>]", admin::capacity),
     row!("fsadmin report summary", "", admin::report),
@@ -245,7 +250,11 @@ impl OperatorCommand {
 
     /// Runs it and prints. Takes as long as the client's budget if nobody leads.
     pub async fn run(self, client: &Arc<FileSystemClient>) -> Printed {
-        let mut session = Session::new(client, self.flavour, self.args);
+        self.run_in(client, as_named()).await
+    }
+
+    async fn run_in(self, client: &Arc<FileSystemClient>, locate: Locate) -> Printed {
+        let mut session = Session::new(client, self.flavour, self.args, locate);
         if let Err(error) = (self.row.run)(&mut session).await {
             session.fail(&error);
         }
@@ -276,8 +285,17 @@ impl FromStr for OperatorCommand {
 
 /// Runs a command as a shell would; what cannot be parsed is printed, with exit code 255.
 pub async fn run_words(words: &[String], client: &Arc<FileSystemClient>) -> Printed {
+    run_words_in(words, client, as_named()).await
+}
+
+fn as_named() -> Locate {
+    Arc::new(|path| Ok(path.to_owned()))
+}
+
+/// As [`run_words`], in a container.
+pub async fn run_words_in(words: &[String], client: &Arc<FileSystemClient>, locate: Locate) -> Printed {
     match OperatorCommand::parse(words) {
-        Ok(command) => command.run(client).await,
+        Ok(command) => command.run_in(client, locate).await,
         Err(error) => Printed { text: format!("{}\n", visible_line(&error.to_string())), status: FAILED },
     }
 }

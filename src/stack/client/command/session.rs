@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::args::Args;
-use super::{FAILED, Printed};
+use super::{FAILED, Locate, Printed};
 use crate::base::visible_line;
 use crate::rt::time::Instant;
 use crate::stack::client::FileSystemClient;
@@ -19,13 +19,14 @@ pub(super) struct Session {
     pub flavour: Flavour,
     /// What was typed after the command.
     pub args: Args,
+    pub locate: Locate,
     text: String,
     status: u8,
 }
 
 impl Session {
-    pub fn new(client: &Arc<FileSystemClient>, flavour: Flavour, args: Args) -> Self {
-        Self { client: client.clone(), flavour, args, text: String::new(), status: 0 }
+    pub fn new(client: &Arc<FileSystemClient>, flavour: Flavour, args: Args, locate: Locate) -> Self {
+        Self { client: client.clone(), flavour, args, locate, text: String::new(), status: 0 }
     }
 
     /// When a call that begins now must have ended.

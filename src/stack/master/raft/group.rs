@@ -1,5 +1,6 @@
 //! The group that Raft makes of the masters: openraft behind [`Group`].
 
+use std::collections::BTreeMap;
 use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
@@ -11,7 +12,8 @@ use openraft::raft::WriteResult;
 use openraft::{LinearizerOption, RaftMetrics, ServerState};
 
 use super::machine::entry_id;
-use super::{LogStore, Machine, Network, NodeId, Peers, Raft, TypeConfig, joining};
+use super::types::StoredMembership;
+use super::{LogStore, Machine, Network, NodeId, Peer, Peers, Raft, TypeConfig, joining, membership};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::rt::chan::{oneshot, watch};
@@ -25,7 +27,7 @@ use crate::stack::master::config::MasterConfig;
 use crate::stack::master::group::{Group, Standing, Waiting, leads};
 use crate::stack::master::replica::Replica;
 use crate::stack::master::state::{Command, Reply};
-use crate::stack::observe::{Observer, Role};
+use crate::stack::observe::{Observer, Role, Voters};
 use crate::stack::wire::{FsError, FsResult};
 
 /// How often facts that change with every entry are noted. Leadership is noted at once.
@@ -132,7 +134,16 @@ impl Group for RaftGroup {
             let age = heard.get(id).copied().flatten().map(|at| openraft::Instant::elapsed(&*at));
             *id == self.config.id || age.is_some_and(|age| age <= self.config.raft.election_max)
         };
-        self.config.members.keys().copied().filter(lately).collect()
+        heard.keys().copied().filter(|id| *id != self.config.id).chain([self.config.id]).filter(lately).collect()
+    }
+
+    fn voters(&self) -> Option<BTreeMap<NodeId, Peer>> {
+        let alone = self.config.members.len() == 1;
+        Some(membership::voters(&membership::latest(&self.raft))).filter(|voters| !alone && !voters.is_empty())
+    }
+
+    fn remove(&self, member: NodeId) -> BoxFuture<'_, FsResult<()>> {
+        Box::pin(membership::remove(&self.raft, member))
     }
 
     fn propose(&self, command: Command) -> BoxFuture<'_, FsResult<Reply>> {
@@ -185,7 +196,11 @@ impl Group for RaftGroup {
 
     fn join(&self, scope: &Scope) {
         let Some(peers) = lock(&self.peers).take() else { return };
+        let member = peers.clone();
         let joining = scope.spawn("join", async move { peers.join().await });
+        if self.config.members.len() > 1 {
+            scope.spawn("membership", async move { member.keep_membership().await });
+        }
         scope.spawn("join-end", watch_joining(joining, self.raft.clone()));
     }
 
@@ -256,7 +271,8 @@ async fn hand_over(raft: &Raft) {
     let target = {
         let metrics = raft.metrics();
         let metrics = metrics.borrow();
-        let others = metrics.replication.iter().flatten().filter(|(id, _)| **id != metrics.id);
+        let votes = |id| metrics.membership_config.voter_ids().any(|voter| voter == id);
+        let others = metrics.replication.iter().flatten().filter(|(id, _)| **id != metrics.id && votes(**id));
         others.filter_map(|(id, matched)| matched.map(|matched| (matched, *id))).max().map(|(_, id)| id)
     };
     if let Some(target) = target {
@@ -272,6 +288,16 @@ async fn hand_over(raft: &Raft) {
 }
 
 fn observe(observer: &Observer, metrics: &RaftMetrics<TypeConfig>) {
+    let note = |known: &mut Voters, now: &StoredMembership| {
+        let since = now.log_id().as_ref().map(entry_id);
+        if known.since != since {
+            *known = Voters { since, sets: now.get_joint_config().clone() };
+        }
+    };
+    observer.update_quorum(|quorum| {
+        note(&mut quorum.committed, &metrics.committed_membership_config);
+        note(&mut quorum.latest, &metrics.membership_config);
+    });
     observer.update(|facts| {
         // The vote is the durable one, and only what is durable is promised; a leader's term is, by its election.
         let voted = metrics.vote.leader_id();

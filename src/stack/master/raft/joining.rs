@@ -9,14 +9,17 @@
 //!   helped to elect, is known to a member of each majority it was in. With answers from `n - majority + 1` members that
 //!   did join it has heard from one of each. Until its log on disk is as far as the furthest of those it votes for nobody and
 //!   takes entries only from a leader at least as new as the newest vote among them.
+//!   The `n` members are the voters that the furthest log names; during a change, this must hold of the old and the new ones.
 //! - Too few answer that ever joined: more were lost than the group can bear. It keeps waiting, and the log says so.
 //!
 //! Not covered: a journal directory that was put back to an older state looks joined. A member that joined, voted, and lost power before its
 //! first entry refuses another leader of that term, should all others lose their journals.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use super::types::{LogId, Vote};
+use super::NodeId;
+use super::types::{LogId, Membership, Vote};
 use super::wire::MemberStatus;
 use crate::rt::fs;
 
@@ -45,11 +48,47 @@ pub fn plan(members: usize, own: Option<LogId>, answers: &[MemberStatus]) -> Pla
     if first_start || others == 0 {
         return Plan::Form;
     }
-    let majority = members / 2 + 1;
     let joined: Vec<&MemberStatus> = answers.iter().filter(|other| other.joined).collect();
-    if joined.len() < members - majority + 1 {
+    if meet_every_majority(joined.len(), members) { catch_up(&joined) } else { Plan::Wait }
+}
+
+/// The same where the quorum may differ from the `configured` masters: a removed master knows nothing of what came after.
+pub(super) fn plan_among(
+    configured: usize,
+    own: Option<LogId>,
+    answers: &BTreeMap<NodeId, (MemberStatus, Membership)>,
+) -> Plan {
+    let joined = || answers.iter().filter(|(_, (status, _))| status.joined);
+    let Some(quorum) = furthest_quorum(answers) else {
+        return plan(configured, own, &answers.values().map(|(status, _)| status.clone()).collect::<Vec<_>>());
+    };
+    let heard =
+        |set: &BTreeSet<NodeId>| meet_every_majority(joined().filter(|(id, _)| set.contains(id)).count(), set.len());
+    if !quorum.get_joint_config().iter().all(heard) {
         return Plan::Wait;
     }
+    let voters = joined().filter(|(id, _)| quorum.voter_ids().any(|voter| voter == **id));
+    catch_up(&voters.map(|(_, (status, _))| status).collect::<Vec<_>>())
+}
+
+fn furthest_quorum(answers: &BTreeMap<NodeId, (MemberStatus, Membership)>) -> Option<&Membership> {
+    let (_, quorum) = answers.values().filter(|(status, _)| status.joined).max_by_key(|(status, _)| status.last)?;
+    quorum.voter_ids().next().map(|_| quorum)
+}
+
+/// The other voter, if `own` is one of two. It took part in every commit and every election, so a vote for it is safe at once;
+/// without that vote there would never be a leader to catch up with.
+pub(super) fn partner(own: NodeId, answers: &BTreeMap<NodeId, (MemberStatus, Membership)>) -> Option<NodeId> {
+    let pair = furthest_quorum(answers)?.get_joint_config().iter().find(|set| set.len() == 2 && set.contains(&own))?;
+    pair.iter().copied().find(|voter| *voter != own)
+}
+
+/// Whether any so many of `members` include one of each majority.
+const fn meet_every_majority(answers: usize, members: usize) -> bool {
+    answers >= members.div_ceil(2)
+}
+
+fn catch_up(joined: &[&MemberStatus]) -> Plan {
     let newest = |a: Vote, b: Vote| if b > a { b } else { a };
     match joined.iter().map(|other| other.vote).reduce(newest) {
         Some(vote) => Plan::CatchUp { vote, log: joined.iter().filter_map(|other| other.last).max() },
@@ -113,6 +152,26 @@ mod tests {
         assert_eq!(plan(3, None, &[near.clone(), far.clone()]), Plan::CatchUp { vote, log: Some(id(4, 90)) });
         // Restarted half-way, it still has to ask.
         assert_eq!(plan(3, Some(id(3, 7)), &[far, near]), Plan::CatchUp { vote, log: Some(id(4, 90)) });
+    }
+
+    #[test]
+    fn only_the_voters_of_the_furthest_log_count() {
+        let knows = |index, sets: &[&[NodeId]]| {
+            let sets = sets.iter().map(|set| set.iter().copied().collect()).collect();
+            (status(true, 4, Some(id(4, index))), Membership::new_with_defaults(sets, []))
+        };
+        let (five, three): (&[NodeId], &[NodeId]) = (&[1, 2, 3, 4, 5], &[1, 2, 3]);
+        let far = |log| Plan::CatchUp { vote: Vote::new_committed(4, 1), log: Some(id(4, log)) };
+        let cases = [
+            // Master 1 is wiped. With 2 it may have committed what 3 lacks.
+            (vec![(3, knows(50, &[three])), (4, knows(9, &[five])), (5, knows(9, &[five]))], Plan::Wait),
+            (vec![(2, knows(60, &[three])), (3, knows(50, &[three]))], far(60)),
+            (vec![(2, knows(20, &[five, three])), (3, knows(9, &[five]))], Plan::Wait),
+            (vec![(2, knows(20, &[five, three])), (3, knows(9, &[five])), (4, knows(9, &[five]))], far(20)),
+        ];
+        for (answers, expected) in cases {
+            assert_eq!(plan_among(5, None, &answers.iter().cloned().collect()), expected, "{answers:?}");
+        }
     }
 
     #[test]

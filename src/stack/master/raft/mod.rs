@@ -10,6 +10,7 @@
 //! | `appends` | which requests to append go there, and when |
 //! | `peers` | answers them |
 //! | `joining` | when a master with an empty journal may vote |
+//! | `membership` | removes and adds masters |
 //! | `group` | all of it, as a master sees it |
 
 pub mod appends;
@@ -17,6 +18,7 @@ mod group;
 pub mod log_store;
 pub mod joining;
 pub mod machine;
+mod membership;
 pub mod network;
 pub mod peers;
 pub mod types;

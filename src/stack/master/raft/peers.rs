@@ -10,13 +10,15 @@ use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest};
 
 use super::joining::{self, Plan};
-use super::types::{LogId, Raft, Snapshot, SnapshotMeta, TypeConfig, Vote};
+use super::membership;
+use super::types::{LogId, Membership, Raft, Snapshot, SnapshotMeta, TypeConfig, Vote};
 use super::wire::{MemberStatus, RaftProtocol, RaftReply, RaftRequest};
 use super::{NodeId, Peer};
 use crate::base::lock;
+use crate::rt::chan::Notify;
 use crate::rt::chance;
 use crate::rt::net::TcpListener;
-use crate::rt::time::{Duration, sleep, timeout};
+use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::master::config::MasterConfig;
 use crate::stack::observe::Observer;
 use crate::stack::wire::rpc::{Channel, serve};
@@ -33,7 +35,7 @@ pub struct Peers {
     id: NodeId,
     members: BTreeMap<NodeId, Peer>,
     /// To the other members.
-    others: Vec<Channel<RaftProtocol>>,
+    others: BTreeMap<NodeId, Channel<RaftProtocol>>,
     journal_dir: String,
     raft: Raft,
     observer: Arc<Observer>,
@@ -43,7 +45,17 @@ pub struct Peers {
     patience: Duration,
     /// How long it waits for a leader.
     leader_wait: Duration,
+    /// After so long without a leader, a member asks whether it is still in the quorum.
+    silence: Duration,
+    /// When a leader last sent something.
+    led: Mutex<Instant>,
+    /// Masters that announced themselves to this leader and are not its voters.
+    applicants: Mutex<BTreeMap<NodeId, Peer>>,
+    applied: Notify,
 }
+
+/// What the other masters answered.
+type Answers = BTreeMap<NodeId, (MemberStatus, Membership)>;
 
 /// What this member may do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,8 +64,8 @@ enum Gate {
     Open,
     /// Nothing, until the others were asked.
     Asking,
-    /// Follow a leader no older than `vote`; everything once the log reaches `log`.
-    CatchingUp { vote: Vote, log: Option<LogId> },
+    /// Follow a leader no older than `vote`, and vote only for `partner`; everything once the log reaches `log`.
+    CatchingUp { vote: Vote, log: Option<LogId>, partner: Option<NodeId> },
 }
 
 /// A snapshot on its way in.
@@ -72,14 +84,28 @@ impl Peers {
         observer.update(|facts| facts.may_vote = joined);
         let (id, members) = (config.id, config.members.clone());
         let others = members.iter().filter(|(other, _)| **other != id);
-        let others = others.map(|(_, peer)| Channel::new(peer.journal.to_string())).collect();
+        let others = others.map(|(other, peer)| (*other, Channel::new(peer.journal.to_string()))).collect();
         let journal_dir = config.journal_dir.clone();
         // As far apart as election timeouts are.
         let apart = config.raft.election_max.saturating_sub(config.raft.election_min);
         let patience = if members.len() > 1 { apart } else { Duration::ZERO };
         let leader_wait = LEADER_WAIT_MAX.min(config.raft.election_max * 2);
-        let (gate, incoming) = (Mutex::new(gate), Mutex::new(None));
-        Arc::new(Self { id, members, others, journal_dir, raft, observer, gate, incoming, patience, leader_wait })
+        Arc::new(Self {
+            id,
+            members,
+            others,
+            journal_dir,
+            raft,
+            observer,
+            gate: Mutex::new(gate),
+            incoming: Mutex::new(None),
+            patience,
+            leader_wait,
+            silence: config.raft.election_max,
+            led: Mutex::new(Instant::now()),
+            applicants: Mutex::default(),
+            applied: Notify::default(),
+        })
     }
 
     /// Answers for ever.
@@ -101,9 +127,8 @@ impl Peers {
         let found = self.position().await;
         while *lock(&self.gate) != Gate::Open {
             let (heard, own) = self.position().await;
-            let others = self.ask_others().await;
-            let answers: Vec<MemberStatus> = others.iter().flatten().cloned().collect();
-            match joining::plan(self.members.len(), own, &answers) {
+            let answers = self.ask_others().await;
+            match joining::plan_among(self.members.len(), own, &answers) {
                 Plan::Form if own.is_none() && heard.leader_id.term > 0 => {
                     let why = format!("the masters begin anew, and this one has heard of {heard}; it must restart");
                     return Err(std::io::Error::other(why));
@@ -115,14 +140,14 @@ impl Peers {
                 }
                 Plan::CatchUp { vote, log } => {
                     tracing::info!(%vote, "empty journal: catching up before voting");
-                    *lock(&self.gate) = Gate::CatchingUp { vote, log };
+                    *lock(&self.gate) = Gate::CatchingUp { vote, log, partner: joining::partner(self.id, &answers) };
                     if self.catch_up(found).await? {
                         return Ok(());
                     }
                     tracing::warn!("those who had data lost it meanwhile");
                     *lock(&self.gate) = Gate::Asking;
                 }
-                Plan::Wait if !warned && answers.iter().any(|other| other.last.is_some()) => {
+                Plan::Wait if !warned && any_has_entries(&answers) => {
                     warned = true;
                     tracing::error!(
                         "empty journal in a group that has data, and too few members answer that kept theirs"
@@ -140,11 +165,11 @@ impl Peers {
     async fn form_if_first(&self) {
         while self.position().await.1.is_none() {
             let others = self.ask_others().await;
-            if others.iter().all(|answer| answer.as_ref().is_some_and(|other| other.last.is_none())) {
+            if others.len() == self.others.len() && !any_has_entries(&others) {
                 self.form().await;
                 return;
             }
-            if others.iter().flatten().any(|other| other.last.is_some()) {
+            if any_has_entries(&others) {
                 return;
             }
             sleep(ASK_INTERVAL).await;
@@ -159,10 +184,10 @@ impl Peers {
         loop {
             sleep(times.duration(Duration::ZERO, self.patience)).await;
             let others = self.ask_others().await;
-            if others.iter().flatten().any(|other| other.last.is_some()) {
+            if any_has_entries(&others) {
                 return;
             }
-            if others.iter().all(|answer| answer.as_ref().is_some_and(|other| other.joined)) {
+            if others.values().filter(|(other, _)| other.joined).count() == self.others.len() {
                 break;
             }
         }
@@ -178,7 +203,7 @@ impl Peers {
         let mut progress = self.raft.watch_log_progress();
         loop {
             let target = lock(&self.gate).clone();
-            let Gate::CatchingUp { vote, log } = target else { return Ok(true) };
+            let Gate::CatchingUp { vote, log, .. } = target else { return Ok(true) };
             let own = self.position().await.1;
             let synced = progress.get().map_or(found, |synced| (synced.vote, synced.last_log_id.max(found.1)));
             if own.min(synced.1) >= log && (synced.0 >= vote || found.0 >= vote) {
@@ -189,8 +214,7 @@ impl Peers {
                 Ok(Ok(())) => {}
                 Ok(Err(_)) => return Ok(true),
                 Err(_) if own.is_none() => {
-                    let answers: Vec<MemberStatus> = self.ask_others().await.into_iter().flatten().collect();
-                    if joining::plan(self.members.len(), own, &answers) == Plan::Form {
+                    if joining::plan_among(self.members.len(), own, &self.ask_others().await) == Plan::Form {
                         return Ok(false);
                     }
                 }
@@ -207,28 +231,59 @@ impl Peers {
         Ok(())
     }
 
-    /// The answer of every other member, if there was one.
-    async fn ask_others(&self) -> Vec<Option<MemberStatus>> {
-        let asked = self.others.iter().map(|other| async {
-            match other.call(RaftRequest::Status, ASK_TIMEOUT).await {
-                Ok(RaftReply::Status(status)) => Some(status),
+    /// Keeps this master in the quorum, and as the leader lets others in. Never ends.
+    pub(super) async fn keep_membership(&self) {
+        loop {
+            let _quiet = timeout(self.silence / 2, self.applied.notified()).await;
+            let applicants = std::mem::take(&mut *lock(&self.applicants));
+            if self.raft.is_leader() {
+                membership::lead(&self.raft, applicants).await;
+                continue;
+            }
+            // Nobody tells a master that it was removed.
+            let silent = lock(&self.led).elapsed() > self.silence;
+            if silent || membership::latest(&self.raft).learner_ids().any(|learner| learner == self.id) {
+                self.ask_others().await;
+            }
+        }
+    }
+
+    /// Announces this master to the configured ones, and to any further voters that those know.
+    async fn ask_others(&self) -> Answers {
+        let mut answers = self.ask(&self.others).await;
+        let voters = answers.values().flat_map(|(_, quorum)| membership::voters(quorum));
+        let further = voters.filter(|(id, _)| !self.members.contains_key(id));
+        let further = further.map(|(id, peer)| (id, Channel::new(peer.journal.to_string()))).collect();
+        answers.extend(self.ask(&further).await);
+        answers
+    }
+
+    async fn ask(&self, others: &BTreeMap<NodeId, Channel<RaftProtocol>>) -> Answers {
+        let own = self.members.get(&self.id).cloned().unwrap_or_default();
+        let asked = others.iter().map(|(id, other)| async {
+            match other.call(RaftRequest::Join(self.id, own.clone()), ASK_TIMEOUT).await {
+                Ok(RaftReply::Join(status, quorum)) => Some((*id, (status, quorum))),
                 _ => None,
             }
         });
-        futures_util::future::join_all(asked).await
+        futures_util::future::join_all(asked).await.into_iter().flatten().collect()
     }
 
     /// This member's vote and last entry; those of a new one if Raft has stopped.
     async fn position(&self) -> (Vote, Option<LogId>) {
-        let position = self.raft.with_raft_state(|state| (*state.vote_ref(), state.log_ids.last().copied())).await;
-        position.unwrap_or((Vote::new(0, self.id), None))
+        let (own, _) = self.status().await;
+        (own.vote, own.last)
     }
 
     async fn answer(&self, request: RaftRequest) -> RaftReply {
         match request {
             RaftRequest::Append(append) => self.append(append).await,
-            RaftRequest::Vote(vote) if self.may_vote() => reply(self.raft.vote(vote).await, RaftReply::Vote),
-            RaftRequest::PreVote(vote) if self.may_vote() => reply(self.raft.pre_vote(vote).await, RaftReply::Vote),
+            RaftRequest::Vote(vote) if self.may_vote_for(vote.vote.leader_id.voted_for) => {
+                reply(self.raft.vote(vote).await, RaftReply::Vote)
+            }
+            RaftRequest::PreVote(vote) if self.may_vote_for(vote.vote.leader_id.voted_for) => {
+                reply(self.raft.pre_vote(vote).await, RaftReply::Vote)
+            }
             RaftRequest::Vote(_) | RaftRequest::PreVote(_) => not_now("has not joined yet"),
             RaftRequest::SnapshotBegin { vote, meta, length, crc } => self.snapshot_begin(vote, meta, length, crc),
             RaftRequest::SnapshotChunk { offset, data } => self.snapshot_chunk(offset, &data),
@@ -237,12 +292,32 @@ impl Peers {
                 let request = TransferLeaderRequest::new(from, to, last);
                 reply(self.raft.handle_transfer_leader(request).await, RaftReply::Transferred)
             }
-            RaftRequest::Status => {
-                let joined = self.may_vote();
-                let (vote, last) = self.position().await;
-                RaftReply::Status(MemberStatus { joined, vote, last })
+            RaftRequest::Status => RaftReply::Status(self.status().await.0),
+            RaftRequest::Join(id, peer) => {
+                let (status, quorum) = self.status().await;
+                let voters = membership::voters(&quorum);
+                // The others could not reach a leader whose own address has changed.
+                let reachable = voters.get(&self.id) == self.members.get(&self.id);
+                if self.raft.is_leader() && reachable && voters.get(&id) != Some(&peer) {
+                    lock(&self.applicants).insert(id, peer);
+                    self.applied.notify_one();
+                }
+                RaftReply::Join(status, quorum)
             }
         }
+    }
+
+    async fn status(&self) -> (MemberStatus, Membership) {
+        let joined = self.may_vote();
+        let known = self.raft.with_raft_state(|state| {
+            (*state.vote_ref(), state.log_ids.last().copied(), state.membership_state.effective().membership().clone())
+        });
+        let (vote, last, quorum) = known.await.unwrap_or((Vote::new(0, self.id), None, Membership::default()));
+        (MemberStatus { joined, vote, last }, quorum)
+    }
+
+    fn may_vote_for(&self, candidate: NodeId) -> bool {
+        self.may_vote() || matches!(*lock(&self.gate), Gate::CatchingUp { partner, .. } if partner == Some(candidate))
     }
 
     fn may_vote(&self) -> bool {
@@ -261,7 +336,10 @@ impl Peers {
 
     async fn append(&self, append: AppendEntriesRequest<TypeConfig>) -> RaftReply {
         match self.admit(&append.vote) {
-            Ok(()) => reply(self.raft.append_entries(append).await, RaftReply::Append),
+            Ok(()) => {
+                *lock(&self.led) = Instant::now();
+                reply(self.raft.append_entries(append).await, RaftReply::Append)
+            }
             Err(Refused::NotYet) => not_now("has not joined yet"),
             Err(Refused::Outdated(newer)) => RaftReply::Append(AppendEntriesResponse::HigherVote(newer)),
         }
@@ -312,6 +390,10 @@ impl Peers {
 enum Refused {
     NotYet,
     Outdated(Vote),
+}
+
+fn any_has_entries(answers: &Answers) -> bool {
+    answers.values().any(|(other, _)| other.last.is_some())
 }
 
 fn not_now(why: &str) -> RaftReply {

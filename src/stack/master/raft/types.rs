@@ -71,5 +71,7 @@ pub type Vote = openraft::alias::VoteOf<TypeConfig>;
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 /// A snapshot: what it covers, and the encoded state.
 pub type Snapshot = openraft::alias::SnapshotOf<TypeConfig, bytes::Bytes>;
+/// The voters, in two sets during a change, and the learners.
+pub type Membership = openraft::Membership<NodeId, Peer>;
 /// Who is a member, and since which entry.
 pub type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;

@@ -6,8 +6,8 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, VoteRequest, VoteResponse,
 };
 
-use super::NodeId;
-use super::types::{LogId, SnapshotMeta, TypeConfig, Vote};
+use super::types::{LogId, Membership, SnapshotMeta, TypeConfig, Vote};
+use super::{NodeId, Peer};
 use crate::stack::wire::rpc::Protocol;
 
 /// Masters to masters.
@@ -63,8 +63,10 @@ pub enum RaftRequest {
         /// The leader's last entry.
         last: Option<LogId>,
     },
-    /// How far the other is; asked by a master that joins.
+    /// How far the other is.
     Status,
+    /// Announces a master, which the leader adds to the quorum if it is not in it. Any master answers.
+    Join(NodeId, Peer),
 }
 
 /// The answer of another master.
@@ -84,6 +86,8 @@ pub enum RaftReply {
     Status(MemberStatus),
     /// Not now, with the reason; nothing was done.
     NotNow(String),
+    /// To `Join`: how far it is, and the latest membership in its log.
+    Join(MemberStatus, Membership),
 }
 
 /// How far a member is.
