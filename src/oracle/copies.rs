@@ -129,7 +129,10 @@ impl<'a> Files<'a> {
     /// Whether the audit reads a restored journal, which may end between the completion of this write and its upload.
     fn restored_between(&self, write: &Operation, audit: &Audit) -> bool {
         let between = |import: &&Import| (write.invoked..=audit.at).contains(&import.at);
+        // The audit right after a rollback precedes its import by an instant.
+        let rolled_back = |entry: &Entry| matches!(entry.effect, Effect::RolledBack(_)) && entry.from >= write.invoked;
         self.run.imports().filter(between).any(|import| matches!(import.kind, ImportKind::Restore { .. }))
+            || self.run.ledger().entries[..audit.entries].iter().any(rolled_back)
     }
 
     /// The entry that made the file incomplete, if each of `blocks` was destroyed between the two audits.

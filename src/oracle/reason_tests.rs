@@ -157,6 +157,7 @@ fn older_state_covers_a_write_through_file_only_from_the_restore_on() {
     restored(6_000).excused("S2", Reason::OlderState, Verdict::Pass);
     restored(6_000).block_missing().caught("LostAckedBytes");
     restored(9_001).caught("LostAckedBytes");
+    restored(9_001).fault(9_000, Effect::RolledBack(at(5_000))).excused("S2", Reason::OlderState, Verdict::Pass);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use stormglass::base::lock;
 use stormglass::rt::time::Duration;
+use stormglass::stack::observe::Role;
 use stormglass::stack::wire::FsResult;
 use stormglass::stack::wire::master::{Admin, MasterAnswer, MasterRequest};
 
@@ -53,5 +54,22 @@ fn a_master_that_nobody_is_configured_with_replaces_a_removed_one() {
         c.run_till(SOON * 3, "all writes", |_| lock(&acked).len() == 200);
         c.assert_all_there(&lock(&acked));
         c.check();
+    }
+}
+
+#[test]
+fn the_others_elect_a_leader_if_the_first_candidate_dies_before_it_sends_an_entry() {
+    for seed in 0..8 {
+        let mut c = Cluster::new(seed, small());
+        let voters = |c: &Cluster| c.facts().iter().filter(|facts| facts.term > 0 && facts.last_log.is_none()).count();
+        while voters(&c) == 0 {
+            assert!(c.lab.world.world_now().elapsed() < SOON, "nobody voted");
+            c.run_for(Duration::from_micros(20));
+        }
+        let first = c.facts().iter().position(|facts| facts.role == Role::Candidate).unwrap();
+        c.kill(first);
+        c.wait_for_leader(SOON);
+        c.start(first);
+        c.wait_till_equal(SOON);
     }
 }

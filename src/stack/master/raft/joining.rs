@@ -18,9 +18,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use super::NodeId;
-use super::types::{LogId, Membership, Vote};
+use openraft::EntryPayload;
+use openraft::entry::RaftEntry;
+use openraft::raft::AppendEntriesRequest;
+use openraft::vote::RaftLeaderId as _;
+
+use super::types::{LogId, Membership, TypeConfig, Vote};
 use super::wire::MemberStatus;
+use super::{NodeId, Peer};
 use crate::rt::fs;
 
 const MARK: &str = "joined";
@@ -96,6 +101,14 @@ fn catch_up(joined: &[&MemberStatus]) -> Plan {
     }
 }
 
+/// The request in which the winner of `vote` sends the entry that forms the group. The entry is the same whoever formed it.
+pub(super) fn first_entry(vote: Vote, members: &BTreeMap<NodeId, Peer>) -> AppendEntriesRequest<TypeConfig> {
+    let (term, leader) = (vote.leader_id.term, vote.leader_id.voted_for);
+    let id = LogId::new(Vote::new(0, leader).leader_id.to_committed(), 0);
+    let entries = vec![RaftEntry::new(id, EntryPayload::Membership(members.clone().into()))];
+    AppendEntriesRequest { vote: Vote::new_committed(term, leader), prev_log_id: None, entries, leader_commit: None }
+}
+
 /// Whether this journal directory belongs to a member that has joined.
 ///
 /// # Errors
@@ -120,8 +133,6 @@ pub async fn mark_joined(dir: &str) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use openraft::vote::RaftLeaderId as _;
-
     use super::*;
 
     fn id(term: u64, index: u64) -> LogId {

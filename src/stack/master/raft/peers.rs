@@ -240,11 +240,32 @@ impl Peers {
                 membership::lead(&self.raft, applicants).await;
                 continue;
             }
+            let (quiet, members) = (lock(&self.led).elapsed(), membership::latest(&self.raft));
             // Nobody tells a master that it was removed.
-            let silent = lock(&self.led).elapsed() > self.silence;
-            if silent || membership::latest(&self.raft).learner_ids().any(|learner| learner == self.id) {
+            let silent = quiet > self.silence;
+            let unformed = self.may_vote() && members.voter_ids().next().is_none();
+            let voted = self.raft.metrics().borrow().current_term > 0;
+            if unformed && (silent || voted && quiet > self.silence / 2) {
+                self.finish_forming().await;
+            } else if silent || members.learner_ids().any(|learner| learner == self.id) {
                 self.ask_others().await;
             }
+        }
+    }
+
+    /// The master that formed the group went silent before it sent the first entry. Without that entry nobody else can stand for election.
+    async fn finish_forming(&self) {
+        let answers = self.ask_others().await;
+        let (vote, None) = self.position().await else { return };
+        let joined = || answers.values().map(|(other, _)| other).filter(|other| other.joined);
+        let majority = |others: usize| (others + 1) * 2 > self.members.len();
+        if vote.leader_id.term == 0 {
+            if majority(joined().count()) && joined().any(|other| other.vote.leader_id.term > 0) {
+                let _formed_meanwhile = self.raft.initialize(self.members.clone()).await;
+            }
+        } else if majority(joined().filter(|other| other.vote.leader_id == vote.leader_id).count()) {
+            // openraft refuses `initialize` after a vote. That master has won the term, and its first entry is known.
+            let _stopped = self.raft.append_entries(joining::first_entry(vote, &self.members)).await;
         }
     }
 
