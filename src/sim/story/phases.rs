@@ -7,6 +7,7 @@ use crate::base::{SimTime, sometimes};
 use crate::kube::fluid::api::Mount;
 use crate::oracle::cluster::{BACK_OFF_MAX, PODS_CONVERGE, PODS_GO};
 use crate::oracle::fault_ledger::Effect;
+use crate::oracle::model::within;
 use crate::oracle::{Answer, Call, Due, Operation, Reason, Refusal};
 use crate::sim::outcome::Phase;
 use crate::sim::scenario::ExpectedVerdict;
@@ -229,13 +230,7 @@ impl Story<'_> {
         }
         if served && workload.programs.contains(&Program::Rewrites) {
             // Leaves the audit a file even if faults kept the clients away until now.
-            let completes = |op: &Operation| op.acked_change() && matches!(op.call, Call::Complete { .. });
-            self.wait_for(SERVES_WITHIN, |story| {
-                story
-                    .workload
-                    .recorder()
-                    .look(|all| all.iter().rev().take_while(|op| op.invoked >= since).any(completes))
-            })?;
+            self.wait_for(SERVES_WITHIN, |story| story.workload.recorder().look(|all| leaves_a_file(all, since)))?;
         }
         Ok(())
     }
@@ -324,4 +319,25 @@ impl Story<'_> {
     fn in_quorum(&self, master: usize) -> bool {
         self.cluster.voters.iter().all(|set| set.contains(&master))
     }
+}
+
+/// Whether a file was completed since then that nobody has begun to remove or replace.
+fn leaves_a_file(history: &[Operation], since: SimTime) -> bool {
+    let recent = || history.iter().rev().take_while(|op| op.invoked >= since);
+    recent().filter(|write| write.acked_change()).any(|write| {
+        let Call::Complete { path, .. } = &write.call else { return false };
+        let removes = |op: &Operation| match &op.call {
+            Call::Delete { path: removed, .. } => within(path, removed),
+            Call::Rename { to, .. } => within(path, to),
+            _ => false,
+        };
+        // A removal that ended before the file was created is of an earlier file.
+        let creates = |op: &Operation| {
+            op.acked_change()
+                && op.invoked < write.invoked
+                && matches!(&op.call, Call::Create { path: made, .. } if made == path)
+        };
+        let created = recent().find(|op| creates(op)).map_or(since, |op| op.invoked);
+        !recent().any(|op| removes(op) && op.returned().is_none_or(|at| at > created))
+    })
 }
