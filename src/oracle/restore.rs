@@ -139,7 +139,7 @@ fn groups(journals: &[JournalSeen], ledger: &FaultLedger, finding: &mut Finding)
         }
         let all = formed.entry(&now.group).or_default();
         let last = all.last().copied().filter(|last| last.cluster != now.cluster);
-        // What begins anew ends what was before: a cluster that comes back without a rollback was there all the time.
+        // An earlier cluster that reappears without a rollback ran beside its successor: a split.
         let rolled_back = |last: &JournalSeen| {
             ledger.during(last.at, now.at).any(|entry| matches!(entry.effect, Effect::RolledBack(_)))
         };

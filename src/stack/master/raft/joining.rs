@@ -10,6 +10,7 @@
 //!   did join it has heard from one of each. Until its log on disk is as far as the furthest of those it votes for nobody and
 //!   takes entries only from a leader at least as new as the newest vote among them.
 //!   The `n` members are the voters that the furthest log names; during a change, this must hold of the old and the new ones.
+//!   Exception: one of only two voters votes for the other at once.
 //! - Too few answer that ever joined: more were lost than the group can bear. It keeps waiting, and the log says so.
 //!
 //! Not covered: a journal directory that was put back to an older state looks joined. A member that joined, voted, and lost power before its
@@ -101,7 +102,7 @@ fn catch_up(joined: &[&MemberStatus]) -> Plan {
     }
 }
 
-/// The request in which the winner of `vote` sends the entry that forms the group. The entry is the same whoever formed it.
+/// The request in which the winner of `vote` sends the entry that forms the group. Every master would write the same entry.
 pub(super) fn first_entry(vote: Vote, members: &BTreeMap<NodeId, Peer>) -> AppendEntriesRequest<TypeConfig> {
     let (term, leader) = (vote.leader_id.term, vote.leader_id.voted_for);
     let id = LogId::new(Vote::new(0, leader).leader_id.to_committed(), 0);

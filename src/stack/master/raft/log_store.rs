@@ -108,7 +108,7 @@ impl LogStore {
         lock(&self.shared.state).vote.map_or(0, |vote| vote.leader_id().term)
     }
 
-    /// For a member that has not joined, and so never voted: its vote tells who led when it heard of the others. Without entries it may go. The
+    /// For a member that has not joined, and so voted at most for the only other voter: its vote tells who led when it heard of the others. Without entries it may go. The
     /// others may have lost everything since and begin anew, in the same term under another leader, whom it would refuse.
     ///
     /// # Errors
