@@ -3,9 +3,9 @@
 //! Differs: `setReplication` has nothing to set, for no job takes copies above a bound away.
 
 use super::images::Launch;
-use super::machine::make_dir;
 use crate::kube::fluid::probe::{Answer, Content, ProbeError};
 use crate::kube::fluid::tool::CacheTool;
+use crate::rt::fs;
 use crate::rt::time::Duration;
 use crate::sim::kubernetes::probe::count;
 use crate::stack::client::{ClientOptions, FileSystemClient};
@@ -99,7 +99,7 @@ impl ClientTool {
         let real = self.launch.real(file)?;
         let dir = real.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/");
         let written = async {
-            make_dir(dir).await?;
+            fs::create_dir_all_synced(dir).await?;
             backup::save(&real, bytes).await
         };
         written.await.map_err(|error| format!("{file}: {error}"))

@@ -106,6 +106,24 @@ pub async fn create_dir_all(path: &str) -> io::Result<()> {
     Ok(())
 }
 
+/// Makes a directory and its missing parents, and makes all their names durable.
+///
+/// # Errors
+/// As [`create_dir_all`] and [`sync_dir`].
+pub async fn create_dir_all_synced(path: &str) -> io::Result<()> {
+    create_dir_all(path).await?;
+    let mut at = path.trim_end_matches('/');
+    while let Some((above, _)) = at.rsplit_once('/') {
+        match sync_dir(if above.is_empty() { "/" } else { above }).await {
+            // A disk may be mounted at a path that is on no other disk.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => break,
+            synced => synced?,
+        }
+        at = above;
+    }
+    Ok(())
+}
+
 /// Replaces `to` by `from` atomically.
 ///
 /// # Errors

@@ -20,7 +20,6 @@ use std::time::Duration;
 
 pub use container::{Container, Home, Lived, Log, Part, mount_of, on_node};
 
-pub use self::volumes::make_dir;
 use super::desk::Desk;
 use super::fuse_server::FuseDoor;
 use super::images::Images;

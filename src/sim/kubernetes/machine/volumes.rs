@@ -43,22 +43,6 @@ impl Machine {
     }
 }
 
-/// Makes a directory and what is missing above it. All their names are durable: ext4 brings them to the platter within 5 s
-/// (`commit`), and with the first file below that is synced, so that a reboot finds the volumes of pods.
-pub async fn make_dir(path: &str) -> io::Result<()> {
-    fs::create_dir_all(path).await?;
-    let mut at = path.trim_end_matches('/');
-    while let Some((above, _)) = at.rsplit_once('/') {
-        match fs::sync_dir(if above.is_empty() { "/" } else { above }).await {
-            // A disk may be shown at a path that is on no other disk.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => break,
-            synced => synced?,
-        }
-        at = above;
-    }
-    Ok(())
-}
-
 /// Removes what is there, directories with all that they hold.
 async fn remove(path: &str) -> io::Result<()> {
     match fs::metadata(path).await {
@@ -136,7 +120,8 @@ impl VolumeHost for Machine {
     fn make_dir(&self, path: String) -> Mounted<'_, ()> {
         Box::pin(async move {
             let real = self.on_disk(&path)?;
-            make_dir(&real).await.map_err(|error| refused(&path, &error))
+            // ext4 commits new names within 5 s, so a reboot finds the volumes of pods.
+            fs::create_dir_all_synced(&real).await.map_err(|error| refused(&path, &error))
         })
     }
 

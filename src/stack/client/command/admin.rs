@@ -84,11 +84,7 @@ pub(super) async fn backup(at: &mut Session) -> FsResult<()> {
     let real = (at.locate)(&format!("{dir}/{name}")).map_err(FsError::Io)?;
     let saved = async {
         // A power loss must not take the directories with the file.
-        for (end, _) in real.match_indices('/') {
-            let parent = &real[..end.max(1)];
-            fs::create_dir_all(parent).await?;
-            fs::sync_dir(&parent[..parent.rfind('/').unwrap_or(0).max(1)]).await?;
-        }
+        fs::create_dir_all_synced(&real[..real.rfind('/').unwrap_or(0).max(1)]).await?;
         backup::save(&real, &content).await
     };
     saved.await.map_err(|error| FsError::Io(format!("{dir}/{name}: {error}")))?;
