@@ -23,7 +23,7 @@ pub struct SetTruth {
     pub there: u32,
     /// Whose containers run and are ready.
     pub ready: u32,
-    /// With those that are ready to Kubernetes because nobody has noticed yet that their containers ended.
+    /// With those that are ready to Kubernetes although their containers ended unnoticed, or their node is not ready yet.
     #[serde(default)]
     pub taken_for_ready: u32,
 }
@@ -143,8 +143,7 @@ impl CacheTruth {
     pub fn runtime(&self, at: SimTime, name: &str, shown: &RuntimeStatus, profile: &Profile) -> RowSeen {
         let gone = SetTruth { desired: 1, ..SetTruth::default() };
         let (masters, workers) = (self.masters.unwrap_or(gone), self.workers.unwrap_or(gone));
-        let number = |n: u32| [n.to_string()];
-        let ready = |set: SetTruth| [set.ready.to_string(), set.taken_for_ready.to_string()];
+        let ready = |set: SetTruth| [set.ready, set.taken_for_ready.max(set.ready)].map(|pods| pods.to_string());
         let phases = |set: SetTruth| [phase(set), phase(set.as_taken())];
         let mut cells = vec![
             cell("masterPhase", shown.master_phase, phases(masters)),
@@ -153,7 +152,7 @@ impl CacheTruth {
             cell("workerNumberReady", shown.worker_number_ready, ready(workers)),
             // Fluid's fuse phase is always that.
             cell("fusePhase", shown.fuse_phase, ["Ready".to_string()]),
-            cell("fuseNumberReady", shown.fuse_number_ready, number(self.fuses.ready)),
+            cell("fuseNumberReady", shown.fuse_number_ready, ready(self.fuses)),
         ];
         if !profile.unhealthy_written && !self.healthy(profile.health) {
             cells.iter_mut().for_each(|cell| cell.truth.clear());

@@ -42,6 +42,21 @@ pub(crate) struct Stored {
     fuses: Set,
     /// Pods that Kubernetes does not take for ready, whatever runs there: those of a node that was missed for a moment, say.
     unready: BTreeSet<String>,
+    /// By node: whether Kubernetes takes it for well.
+    ready: Vec<bool>,
+    marked: Marked,
+}
+
+/// Pods that were seen unready since their node became NotReady. If one is ready again, its kubelet is back and has reported it
+/// before the node.
+#[derive(Default)]
+struct Marked(BTreeSet<String>);
+
+impl Marked {
+    /// Takes the pods of the nodes that are not ready, each with whether it is ready itself.
+    fn note<'p>(&mut self, pods: impl Iterator<Item = (&'p str, bool)>) {
+        self.0 = pods.filter(|(pod, ready)| !ready || self.0.contains(*pod)).map(|(pod, _)| pod.to_owned()).collect();
+    }
 }
 
 /// What the store says of one set.
@@ -50,8 +65,8 @@ struct Set {
     name: String,
     /// How many pods it wants and has, if there is such a set.
     numbers: Option<(u32, u32)>,
-    /// By node: whether a pod of it that runs there counts.
-    counted: Vec<bool>,
+    /// By node: whether the set counts a pod there.
+    chosen: Vec<bool>,
 }
 
 impl Stored {
@@ -68,20 +83,28 @@ impl Stored {
             return sets;
         }
         let noticed = SimTime::ZERO + now.elapsed().saturating_sub(NOTICED_WITHIN);
+        // Pods that are ready, that ended unnoticed, and that are ready before their node.
         let running = |set: &Set, part: fn(&Part) -> bool| {
-            let nodes = kubernetes.nodes.iter().zip(&set.counted).filter(|(_, counted)| **counted);
-            let ready = nodes.map(|(node, _)| running_on(node, &set.name, part, &self.unready, noticed));
-            ready.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
+            let mut sum = (0, 0, 0);
+            for (index, node) in kubernetes.nodes.iter().enumerate().filter(|(index, _)| set.chosen[*index]) {
+                let well = self.ready[index];
+                let counts = |pod: &str| {
+                    is_of_set(pod, &set.name) && !self.unready.contains(pod) && (well || self.marked.0.contains(pod))
+                };
+                let (runs, ended) = running_on(node, part, counts, noticed);
+                sum = if well { (sum.0 + runs, sum.1 + ended, sum.2) } else { (sum.0, sum.1, sum.2 + runs) };
+            }
+            sum
         };
         let truth = |set: &Set, part: fn(&Part) -> bool| {
-            let ((desired, there), (ready, ended)) = (set.numbers?, running(set, part));
-            Some(SetTruth { desired, there, ready, taken_for_ready: ready + ended })
+            let ((desired, there), (ready, ended, early)) = (set.numbers?, running(set, part));
+            Some(SetTruth { desired, there, ready, taken_for_ready: ready + ended + early })
         };
-        let (fuses, _) = running(&self.fuses, |part| matches!(part, Part::Fuse));
+        let (fuses, _, early) = running(&self.fuses, |part| matches!(part, Part::Fuse));
         let sets = Sets {
             masters: truth(&self.masters, |part| matches!(part, Part::Master(..))),
             workers: truth(&self.workers, |part| matches!(part, Part::Worker(_))),
-            fuses: SetTruth { ready: fuses, ..SetTruth::default() },
+            fuses: SetTruth { ready: fuses, taken_for_ready: fuses + early, ..SetTruth::default() },
         };
         // What is taken for ready changes with time alone.
         let known = |set: Option<SetTruth>| set.is_none_or(|set| set.ready == set.taken_for_ready);
@@ -93,21 +116,22 @@ impl Stored {
         let meta = scenario.runtime.metadata();
         let flavor = scenario.runtime.flavor();
         let nodes = || kubernetes.nodes.iter().map(|node| node.machine.id.node.as_str());
-        // Kubernetes takes a node for well, and with it the pods that run there.
-        let ready: Vec<bool> = nodes().map(|node| is_ready(store, node)).collect();
+        self.ready = nodes().map(|node| is_ready(store, node)).collect();
         let set = |name: String| {
             let daemons = store.find_word("daemonsets", &meta.namespace, &name);
-            let counts = |(node, ready): (&str, &bool)| *ready && daemons.is_none_or(|set| is_chosen(store, node, set));
-            let counted = nodes().zip(&ready).map(counts).collect();
-            Set { numbers: numbers(store, &meta.namespace, &name), name, counted }
+            let chosen = nodes().map(|node| daemons.is_none_or(|set| is_chosen(store, node, set))).collect();
+            Set { numbers: numbers(store, &meta.namespace, &name), name, chosen }
         };
         self.masters = set(flavor.master(&meta.name));
         self.workers = set(flavor.worker(&meta.name));
         self.fuses = set(flavor.fuse(&meta.name));
         let all = Selection::default();
         let pods = store.kinds().by_word("pods").into_iter().flat_map(|kind| store.list(kind, &all));
-        let unready = pods.filter(|pod| pod.key.namespace == meta.namespace && !pod.is_true("Ready"));
-        self.unready = unready.map(|pod| pod.key.name.clone()).collect();
+        let pods: Vec<_> = pods.filter(|pod| pod.key.namespace == meta.namespace).collect();
+        self.unready = pods.iter().filter(|pod| !pod.is_true("Ready")).map(|pod| pod.key.name.clone()).collect();
+        let missed = |node: &str| nodes().zip(&self.ready).any(|(name, ready)| name == node && !ready);
+        let pods = pods.iter().filter(|pod| pod.at("spec.nodeName").and_then(Value::as_str).is_some_and(missed));
+        self.marked.note(pods.map(|pod| (pod.key.name.as_str(), pod.is_true("Ready"))));
     }
 }
 
@@ -131,18 +155,12 @@ fn is_of_set(pod: &str, set: &str) -> bool {
     pod.strip_prefix(set).and_then(|rest| rest.strip_prefix('-')).is_some_and(|rest| !rest.contains('-'))
 }
 
-/// How many pods of a set run there, and how many did until `since` or later.
-fn running_on(
-    node: &Node,
-    set: &str,
-    part: fn(&Part) -> bool,
-    unready: &BTreeSet<String>,
-    since: SimTime,
-) -> (u32, u32) {
+/// How many of the pods that count run there, and how many did until `since` or later.
+fn running_on(node: &Node, part: fn(&Part) -> bool, counts: impl Fn(&str) -> bool, since: SimTime) -> (u32, u32) {
     node.machine.containers(|all| {
         let recent = |c: &&Container| c.runs() || c.until.is_some_and(|until| until >= since);
         let own = all.iter().filter(recent).filter(|c| c.process.is_some() && part(&c.part));
-        let own = own.filter(|c| is_of_set(&c.spec.pod.name, set) && !unready.contains(&c.spec.pod.name));
+        let own = own.filter(|c| counts(&c.spec.pod.name));
         let running = || own.clone().filter(|c| c.runs());
         let again = |pod: &&String| running().any(|c| c.spec.pod.name == **pod);
         // A pod may have ended more than once.
@@ -170,6 +188,22 @@ fn is_chosen(store: &Store, node: &str, set: &Object) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pod_counts_before_its_node_only_if_it_was_marked_unready() {
+        let mut marked = Marked::default();
+        for (pods, want) in [
+            (&[("a", true), ("unmarked", true)][..], &[][..]),
+            (&[("a", false), ("unmarked", true)], &["a"]),
+            (&[("a", true), ("unmarked", true)], &["a"]),
+            // The node is ready, and then is missed again.
+            (&[], &[]),
+            (&[("a", true)], &[]),
+        ] {
+            marked.note(pods.iter().copied());
+            assert!(marked.0.iter().eq(want), "{pods:?}");
+        }
+    }
 
     #[test]
     fn a_pod_is_of_the_set_that_its_name_begins_with() {
