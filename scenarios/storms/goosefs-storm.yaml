@@ -26,4 +26,8 @@ workload:
 
 storm:
   vary: {sizes: true, length: true}
+  commands:
+    - goosefs fsadmin journal checkpoint
+    - goosefs fsadmin journal quorum elect -address hbase-master-0:26002
+    - goosefs fsadmin journal quorum elect -address hbase-master-1:26002
   coverage: {runs: 95, files: 95, operations: 95}

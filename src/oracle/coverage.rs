@@ -51,6 +51,7 @@ reasons! {
     MountPointOccupied = "mount-point-occupied", "clients wrote below a mount point before Fluid remounted it";
     StoreChangedFirst = "store-changed-first", "an interrupted delete or rename changed only the under-store";
     DeadFuseMount = "dead-fuse-mount", "a pod keeps a dead mount after its FUSE process restarts";
+    DeadStagingMount = "dead-staging-mount", "a pod inherits the staging mount of a disk that was detached by force";
 }
 
 impl Reason {

@@ -76,6 +76,23 @@ fn a_dead_mount_does_not_excuse_a_pod_that_never_goes() {
 }
 
 #[test]
+fn a_dead_staging_mount_does_not_excuse_a_wrong_read_after_it() {
+    let reads = ("{clients: 0}", "{clients: 1, programs: [reads], think_time: {min: 2s, max: 6s}}");
+    let rots = ("uncordon node-b\n", "uncordon node-b\n  - wait: 30s\n  - bit_rot: workers\n  - wait: 30s\n");
+    let later = edited("hazards/hazard-dead-staging-mount", "dead-staging", &[reads, rots]);
+    let outcome = run(&later, &["--plant", "unverified-block"]);
+    assert!(outcome.coverage.hazards().contains(&Reason::DeadStagingMount));
+    assert_finds(&outcome, "wrong bytes");
+}
+
+#[test]
+fn a_return_to_an_old_journal_does_not_excuse_a_wrong_read_after_it() {
+    let rots = ("\nverdict", "\n  - wait: 20s\n  - bit_rot: workers\n  - wait: 20s\nverdict");
+    let later = edited("jindo-master-returns-to-an-old-journal", "old-journal", &[rots]);
+    assert_finds(&run(&later, &["--plant", "unverified-block"]), "wrong bytes");
+}
+
+#[test]
 fn data_loss_fails_unless_declared_or_by_budget() {
     let declaring =
         |name, verdict| edited("jindo-writes-and-a-volume-restore", name, &[("verdict: data_loss", verdict)]);

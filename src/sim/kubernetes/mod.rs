@@ -14,6 +14,7 @@ mod node;
 mod pending;
 mod plane;
 mod probe;
+mod staging;
 mod tool;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +34,7 @@ pub use self::node::Node;
 use self::plane::Plane;
 pub use self::plane::{API, Component};
 use self::probe::ExecProbe;
+use self::staging::DeadMount;
 use crate::base::{HostId, ProcessId, Seed, SimTime, lock};
 use crate::kube::apiserver::{ApiServer, ApiServerConfig};
 use crate::kube::clock;
@@ -96,6 +98,7 @@ pub struct Kubernetes {
     shown: Vec<(HostId, String, String)>,
     /// Volumes that the cloud took from a node where they were mounted: handle, node, when, whether by upstream's rules.
     taken: Vec<(String, String, SimTime, bool)>,
+    dead_mounts: Vec<DeadMount>,
     /// Names that were known once and are not now.
     nameless: BTreeSet<String>,
     ended: Option<u64>,
@@ -188,6 +191,7 @@ impl Kubernetes {
             volumes: BTreeMap::new(),
             shown: Vec::new(),
             taken: Vec::new(),
+            dead_mounts: Vec::new(),
             nameless: BTreeSet::new(),
             ended: None,
             unanswered,
@@ -289,6 +293,7 @@ impl Kubernetes {
             }
         }
         self.shown.retain(|(on, _, _)| *on != host);
+        self.dead_mounts.retain(|dead| dead.host != host);
         true
     }
 
@@ -380,6 +385,7 @@ impl Kubernetes {
     fn unmount(&mut self, lab: &Lab, host: HostId, at: &str) -> Result<(), MountError> {
         let disk = lab.disks.unmount(host, at).map_err(|_| MountError::NotMounted(at.into()))?;
         self.shown.retain(|(on, path, _)| *on != host || path != at);
+        self.dead_mounts.retain(|dead| dead.host != host || dead.at != at);
         if !self.volumes.values().any(|volume| *volume == disk) {
             // Memory that is unmounted is gone.
             let _ = lab.disks.wipe(disk);
@@ -406,9 +412,21 @@ impl Kubernetes {
             let Some(node) = self.node_on(host) else { continue };
             let name = self.nodes[node].machine.id.node.clone();
             let forced = self.may_be_forced(&name);
+            if forced {
+                let table = self.nodes[node].machine.table();
+                self.dead_mounts.push(DeadMount::new(host, at, handle.clone(), table.mounts(), lab.now()));
+            }
             self.taken.push((handle, name, lab.now(), forced));
         }
         self.shown = kept;
+    }
+
+    /// A pod that has inherited the staging mount of a disk that was detached by force: its host and its UID.
+    pub(crate) fn on_dead_mount(&mut self, now: SimTime) -> Option<(HostId, String)> {
+        self.dead_mounts.iter_mut().find_map(|dead| {
+            let node = self.nodes.iter().find(|node| node.machine.id.host == dead.host)?;
+            Some((dead.host, node.machine.look_at_table(|table| dead.inherited_by(table.mounts(), now))?))
+        })
     }
 
     /// Deletes the pod object of that uid with its grace. Gives whether there was one that was not going already.

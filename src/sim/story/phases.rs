@@ -10,9 +10,9 @@ use crate::oracle::fault_ledger::Effect;
 use crate::oracle::model::within;
 use crate::oracle::{Answer, Call, Due, Operation, Reason, Refusal};
 use crate::sim::outcome::Phase;
-use crate::sim::scenario::ExpectedVerdict;
 use crate::sim::scenario::mounts::is_writable;
 use crate::sim::scenario::target::Role;
+use crate::sim::scenario::{ExpectedVerdict, Fault, Target};
 use crate::sim::workload::Program;
 use crate::stack::observe::Role as Raft;
 
@@ -50,6 +50,7 @@ impl Story<'_> {
             return self.clean_up();
         }
         self.converge()?;
+        self.bootstrap_again()?;
         self.serve()?;
         self.settle()
     }
@@ -133,6 +134,35 @@ impl Story<'_> {
         }
         let instead = (!together).then(|| self.apart());
         self.recovered("the cluster is back together", since, instead);
+        Ok(())
+    }
+
+    /// If the majority is lost for good and no file is left, deletes all master pods as an operator would. The checks after the heal then run on
+    /// the new cluster.
+    fn bootstrap_again(&mut self) -> Result<(), End> {
+        let spec = &self.scenario.spec;
+        let wants_a_file =
+            spec.verdict == ExpectedVerdict::ByBudget && spec.workload.programs.contains(&Program::Rewrites);
+        let stuck = |story: &Self| story.core.is_out() && !story.going_down();
+        if !wants_a_file
+            || spec.kubernetes.is_none()
+            || self.cluster.of(Role::Master).len() < 2
+            || !stuck(self)
+            || self.has_a_file()
+        {
+            return Ok(());
+        }
+        self.masters_return()?;
+        if stuck(self)
+            && self.absent_master().is_none()
+            && self.faults.ledger.journal_damage(SimTime::ZERO, self.now()).is_some()
+        {
+            self.outcome
+                .notes
+                .push("the majority and all files were lost for good, so the master pods were deleted".into());
+            self.inject(&Fault::DeletePod(Target::Masters.into()));
+            self.converge()?;
+        }
         Ok(())
     }
 

@@ -8,12 +8,14 @@ use serde_json::Value;
 
 use crate::base::{HostId, SimTime};
 use crate::kube::store::{Change, Object};
+use crate::oracle::Reason;
 use crate::oracle::cluster::PODS_CONVERGE;
 use crate::oracle::evidence::Exit;
 use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer, before};
 use crate::sim::scenario::CommandLine;
 use crate::sim::scenario::target::Role;
 use crate::sim::story::Story;
+use crate::trace::Kind;
 
 /// The kubectl verbs that can make a pod go.
 const REMOVING: [&str; 8] = ["patch", "delete", "scale", "restart", "drain", "taint", "label", "apply"];
@@ -180,6 +182,21 @@ impl Story<'_> {
                 explained,
             });
             self.auditor.causes.removed.insert(pod.uid().to_owned(), cause);
+        }
+    }
+
+    /// Deletes a pod that has inherited a dead staging mount, as its operator would: it crashes for good, and its successor does not.
+    pub(super) fn follow_dead_mounts(&mut self) {
+        let (now, Some(kubernetes)) = (self.lab.now(), &mut self.cluster.kubernetes) else { return };
+        let Some((node, pod)) = kubernetes.on_dead_mount(now) else { return };
+        let hosts = [node, kubernetes.plane_host.0];
+        let silenced = |entry: &&Entry| matches!(entry.effect, Effect::Blocked { host, .. } if hosts.contains(&host));
+        let cause = self.faults.ledger.during(SimTime::ZERO, now).find(silenced).map(|entry| entry.cause.clone());
+        if cause.is_some() && kubernetes.delete_pod(&pod) {
+            let text = format!("{}: the pod is deleted", Reason::DeadStagingMount);
+            self.lab.world.record(Some(node), Kind::Harness { what: "hazard", text });
+            self.auditor.skip("L3", Reason::DeadStagingMount);
+            self.follow_pods(cause.as_ref());
         }
     }
 

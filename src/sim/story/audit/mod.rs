@@ -114,11 +114,11 @@ impl Auditor {
 }
 
 impl Story<'_> {
-    /// Call after every slice of time.
+    /// Call after every slice of time, after [`Self::follow_pods`].
     pub(super) fn gather_evidence(&mut self) {
         self.follow_masters();
         self.follow_quorum();
-        self.follow_pods(None);
+        self.follow_dead_mounts();
         self.follow_removed_pods();
         self.follow_exits();
         self.follow_backoffs();
@@ -230,6 +230,13 @@ impl Story<'_> {
             self.auditor.checkpoint = Some(checkpoint);
         }
         self.auditor.evidence.audits.push(audit);
+    }
+
+    /// Audits, and returns whether any file that clients wrote still has all its bytes.
+    pub(super) fn has_a_file(&mut self) -> bool {
+        self.audit();
+        let mut files = self.auditor.evidence.audits.last().into_iter().flat_map(|audit| audit.files.values());
+        files.any(|copies| copies.missing.is_empty() && copies.unattended.is_empty() || copies.object == Some(true))
     }
 
     /// Each journal, with the masters that use it.
