@@ -30,6 +30,9 @@ pub enum Step {
 }
 
 impl Step {
+    /// How long an operator waits for a command: longer than any client's budget.
+    pub(crate) const COMMAND_BOUND: std::time::Duration = std::time::Duration::from_secs(180);
+
     /// The keys that are not faults.
     pub const ACTIONS: [&str; 4] = ["wait", "moment", "run", "expect"];
 

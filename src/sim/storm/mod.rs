@@ -20,7 +20,7 @@ pub use scene::Scene;
 
 use crate::base::Seed;
 use crate::harness::storm::rng as chance;
-use crate::sim::scenario::{ExpectedVerdict, Fault, Limits, LoadError, Scenario, Span, Spec, load, text};
+use crate::sim::scenario::{ExpectedVerdict, Fault, Limits, LoadError, Scenario, Span, Spec, Step, load, text};
 
 /// The faults that storms can bring, by their keys in scenario files.
 pub fn names() -> impl Iterator<Item = &'static str> {
@@ -72,6 +72,11 @@ pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadErr
     // Faults are aimed at hosts: those that the drawn sizes give.
     let sized = read(scenario, &spec)?;
     spec.steps = timing::steps(&storm, &sized, long, seed);
+    if !limited {
+        // While the masters are down, each command holds up the later steps, and the heal with them.
+        let commands = spec.steps.iter().filter(|step| matches!(step, Step::Run(_)));
+        spec.limits.time.0 += commands.map(|_| Step::COMMAND_BOUND).sum::<std::time::Duration>();
+    }
     spec.storm = None;
     read(scenario, &spec).map(Some)
 }

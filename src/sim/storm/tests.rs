@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::*;
-use crate::sim::scenario::{Step, Storm};
+use crate::sim::scenario::Storm;
 
 const PLAIN: &str = include_str!("../../../scenarios/storms/goosefs-storm.yaml");
 const KUBERNETES: &str = include_str!("../../../scenarios/storms/goosefs-storm-on-kubernetes.yaml");
@@ -61,6 +61,11 @@ fn every_seed_makes_a_legal_plain_scenario_that_reads_back_the_same() {
                 plan.spec.steps.iter().map(|step| if let Step::Wait(span) = step { span.0 } else { Duration::ZERO });
             let (lasted, said) = (waits.sum::<Duration>(), Storm::default().lasting.0);
             assert!([said, said * LONG.1].contains(&lasted), "seed {seed}: {lasted:?}");
+            let commands = plan.spec.steps.iter().filter(|step| matches!(step, Step::Run(_))).count() as u32;
+            assert!(
+                plan.spec.limits.time.0 >= Limits::default().time.0 + Step::COMMAND_BOUND * commands,
+                "seed {seed}"
+            );
         }
     }
 }

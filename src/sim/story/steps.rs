@@ -18,9 +18,6 @@ use crate::sim::workload::Operator;
 use crate::stack::client::Printed;
 use crate::trace::Kind;
 
-/// How long an operator waits for a command: longer than any client's budget.
-const COMMAND_BOUND: Duration = Duration::from_secs(180);
-
 impl Story<'_> {
     pub(super) fn steps(&mut self) -> Result<(), End> {
         let steps = &self.scenario.spec.steps;
@@ -123,7 +120,7 @@ impl Story<'_> {
             let (variables, starts) = (self.variables.clone(), self.starts.clone());
             let shell =
                 move || MemberShell { operator: Operator::new(options, recorder), host: named, variables, starts };
-            (self.lab.world.host_name(host), self.type_line(host, COMMAND_BOUND, run.command.line(), shell)?)
+            (self.lab.world.host_name(host), self.type_line(host, Step::COMMAND_BOUND, run.command.line(), shell)?)
         };
         Ok(Screen {
             name: run.name.clone().unwrap_or_else(|| command.clone()),
