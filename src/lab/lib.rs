@@ -1,5 +1,5 @@
 //! Deterministic simulation testing for tokio services: many hosts in one test, with seeded network, disk and clock
-//! faults. Dependencies that use the real tokio runtime cannot run in it; see [Setup](#setup).
+//! faults. For dependencies that use the real tokio runtime, threads or `std`'s files, use the package `stormglass-guest`.
 //!
 //! ```no_run
 //! use std::io;
@@ -112,8 +112,10 @@
 //!
 //! | variable | effect |
 //! |---|---|
-//! | `STORMGLASS_SEED=17` | run one seed in the test's own process, with its full log; works with a debugger |
-//! | `STORMGLASS_PLAN=FILE` | replay a plan file in the test's own process |
+//! | `STORMGLASS_SEED=17` | run one seed with its full log |
+//! | `STORMGLASS_PLAN=FILE` | replay a plan file |
+//! | `STORMGLASS_IN_PROCESS=1` | keep that single run in the test's own process; automatic under a debugger |
+//! | `STORMGLASS_TWICE=1` | run every seed twice, and compare the traces |
 //! | `STORMGLASS_TRACE=FILE` | write every event of that single run: task polls, messages, disk writes |
 //! | `STORMGLASS_REPORT=FILE` | write the HTML timeline of that single run |
 //! | `STORMGLASS_SEEDS=1000..2000` | override the test's range of seeds |
@@ -136,10 +138,10 @@
 //! | [`select`], [`task`], [`time`], [`net`], [`fs`], [`signal`] | simulated; code that uses a missing item does not compile |
 //! | `time::pause`, `time::advance` | missing: time is simulated already |
 //! | `TcpStream::readable`, `try_read`, `peek` and their like, `reunite`; links and permissions of files | missing |
-//! | a task's panic payload | available as text only |
 //! | `UdpSocket`, `UnixStream`, `TcpSocket`, [`process`], [`runtime`], `io::stdin` | tokio's own, for production only: not simulated |
 //!
-//! Threads, and the files and sockets of `std`, are not simulated: a test must not wait for them. The clocks and the
+//! Threads, and the files and sockets of `std`, are not simulated. A host that writes a real file or opens a real socket
+//! fails the test, unless it calls [`Sim::allow_real_io`]; reading a real file is a warning. The clocks and the
 //! RNG of `std` are simulated, so the seed also determines the iteration order of hash maps.
 
 pub mod base;

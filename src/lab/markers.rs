@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use crate::base::{HostId, SimTime, lock};
-use crate::rt::backend::{with_engine, world_now};
+use crate::rt::backend::{in_world, with_engine, world_now};
 
 /// Asserts a condition without panicking. A simulation fails at once, even if the host may crash; production logs an error and goes on.
 ///
@@ -123,13 +123,15 @@ pub(crate) fn with<R>(f: impl FnOnce(&mut Notes) -> R) -> Option<R> {
 #[inline]
 pub fn reach(name: &'static str) {
     if cfg!(feature = "sim") {
-        with(|notes| *notes.reached.entry(name).or_default() += 1);
+        in_world(|| with(|notes| *notes.reached.entry(name).or_default() += 1));
     }
 }
 
 /// For [`crate::always`].
 pub fn violate(message: String, file: &str, line: u32) {
     tracing::error!("assertion failed at {file}:{line}: {message}");
-    let (at, host) = (world_now(), with_engine(|engine| engine.host()).flatten());
-    with(|notes| notes.violated.push((at, host, format!("assertion failed: {message}\n  at {file}:{line}"))));
+    in_world(|| {
+        let (at, host) = (world_now(), with_engine(|engine| engine.host()).flatten());
+        with(|notes| notes.violated.push((at, host, format!("assertion failed: {message}\n  at {file}:{line}"))));
+    });
 }

@@ -55,6 +55,28 @@ pub enum Step {
         #[serde(rename = "for")]
         lasting: Span,
     },
+    /// Deletes a pod.
+    DeletePod { target: String },
+    /// Restarts the pods of a StatefulSet or a Deployment, one after the other.
+    RollingUpdate { target: String },
+    /// Drains a node, and uncordons it at the end.
+    Drain {
+        target: String,
+        #[serde(rename = "for")]
+        lasting: Span,
+    },
+    /// Taints a node with `NoExecute`.
+    Taint {
+        target: String,
+        #[serde(rename = "for")]
+        lasting: Span,
+    },
+    /// Takes a snapshot of a pod's claims, and restores it at the end.
+    RestoreVolumes {
+        target: String,
+        #[serde(rename = "for")]
+        lasting: Span,
+    },
 }
 
 fn is_default(direction: &Direction) -> bool {
@@ -70,8 +92,12 @@ impl Step {
             | Self::Freeze { lasting, .. }
             | Self::Partition { lasting, .. }
             | Self::Degrade { lasting, .. }
-            | Self::DiskStall { lasting, .. } => Some(lasting),
+            | Self::DiskStall { lasting, .. }
+            | Self::Drain { lasting, .. }
+            | Self::Taint { lasting, .. }
+            | Self::RestoreVolumes { lasting, .. } => Some(lasting),
             Self::Wait(_) | Self::NextStorm {} | Self::ResetConnections { .. } => None,
+            Self::DeletePod { .. } | Self::RollingUpdate { .. } => None,
         }
     }
 }

@@ -26,7 +26,7 @@ pub use models::{Change, Map, Queue, Register, Turn, Value};
 
 use crate::base::{HostId, SimTime, lock};
 use crate::markers::{self, Shown};
-use crate::rt::backend::{with_engine, world_now};
+use crate::rt::backend::{in_world, with_engine, world_now};
 
 /// What a service promises, as code without faults, clients or time.
 pub trait Model: Clone + Ord {
@@ -102,11 +102,13 @@ pub struct Open<C, A> {
 impl<C, A> Open<C, A> {
     /// The answer came.
     pub fn returned(self, answer: A) {
-        let mut notes = lock(&self.history.0);
-        let moment = notes.moment();
-        notes.places[self.index].1 = world_now();
-        let operation = &mut notes.operations[self.index];
-        (operation.answer, operation.returned) = (Some(answer), moment);
+        in_world(|| {
+            let mut notes = lock(&self.history.0);
+            let moment = notes.moment();
+            notes.places[self.index].1 = world_now();
+            let operation = &mut notes.operations[self.index];
+            (operation.answer, operation.returned) = (Some(answer), moment);
+        });
     }
 }
 
@@ -114,16 +116,25 @@ impl<C: Clone, A: Clone> History<C, A> {
     /// Notes that `client` makes a call, right before it does.
     #[must_use = "record the answer, or keep this until the caller gives up"]
     pub fn call(&self, client: u64, call: C) -> Open<C, A> {
-        let mut notes = lock(&self.0);
-        let called = notes.moment();
-        notes.operations.push(Operation { client, call, answer: None, called, returned: u64::MAX, at: world_now() });
-        notes.places.push((with_engine(|engine| engine.host()).flatten(), SimTime::NEVER));
-        Open { history: self.clone(), index: notes.operations.len() - 1 }
+        in_world(|| {
+            let mut notes = lock(&self.0);
+            let called = notes.moment();
+            notes.operations.push(Operation {
+                client,
+                call,
+                answer: None,
+                called,
+                returned: u64::MAX,
+                at: world_now(),
+            });
+            notes.places.push((with_engine(|engine| engine.host()).flatten(), SimTime::NEVER));
+            Open { history: self.clone(), index: notes.operations.len() - 1 }
+        })
     }
 
     /// All calls so far, in the order in which they were made.
     pub fn operations(&self) -> Vec<Operation<C, A>> {
-        lock(&self.0).operations.clone()
+        in_world(|| lock(&self.0).operations.clone())
     }
 
     /// Looks for an order of the calls that `model` explains.
@@ -132,7 +143,7 @@ impl<C: Clone, A: Clone> History<C, A> {
     /// There is none: the calls of one key that contradict each other. Or the search was given up.
     pub fn check<M: Model<Call = C, Answer = A>>(&self, model: &M) -> Result<(), NoOrder<C, A>> {
         let result = search::check(&self.operations(), model);
-        self.report::<M>(result.as_ref().err());
+        in_world(|| self.report::<M>(result.as_ref().err()));
         result
     }
 

@@ -119,7 +119,7 @@ impl<T: Send + 'static> JoinSet<T> {
         while let Some(output) = self.join_next().await {
             match output {
                 Ok(output) => all.push(output),
-                Err(error) => std::panic::resume_unwind(Box::new(error.to_string())),
+                Err(error) => std::panic::resume_unwind(error.into_panic()),
             }
         }
         all

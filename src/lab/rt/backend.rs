@@ -12,6 +12,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::OnceLock;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -251,6 +252,18 @@ impl Drop for Entered {
         let ended = WORLD.with(|w| w.replace(self.before.take()));
         drop(ended);
     }
+}
+
+/// Set in a guest process, whose threads have no world of their own: runs a closure on the world's thread.
+#[doc(hidden)]
+pub static GUEST: OnceLock<fn(&mut dyn FnMut())> = OnceLock::new();
+
+/// Runs `f` where this thread's world can be reached, also if the caller is a guest. No guest thread is preempted in it.
+pub(crate) fn in_world<R>(f: impl FnOnce() -> R) -> R {
+    let Some(enter) = GUEST.get() else { return f() };
+    let (mut f, mut output) = (Some(f), None);
+    enter(&mut || output = f.take().map(|f| f()));
+    output.unwrap_or_else(|| unreachable!("a guest's closure runs once"))
 }
 
 /// Whether this thread runs a simulated world.

@@ -9,6 +9,9 @@ pub mod alloc;
 pub mod backend;
 pub mod chan;
 pub mod chance;
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+pub mod escape;
 pub mod fs;
 #[cfg(feature = "sim")]
 pub mod interpose;

@@ -10,7 +10,7 @@ use std::io;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::pin::Pin;
 use std::sync::OnceLock;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 pub use std::time::Duration;
 use std::time::SystemTime;
 
@@ -142,7 +142,8 @@ pub struct Sleep {
 
 enum SleepKind {
     Live(Pin<Box<tokio::time::Sleep>>),
-    World(Option<TimerKey>),
+    /// The timer, once polled, and the task that it wakes.
+    World(Option<(TimerKey, Waker)>),
 }
 
 /// Waits for `d`.
@@ -178,10 +179,8 @@ impl Future for Sleep {
                 *timer = None;
                 return true;
             }
-            let armed = timer.is_some_and(|key| e.timer_rewake(key, cx.waker()));
-            if !armed {
-                *timer = Some(e.timer_start(deadline, cx.waker()));
-            }
+            let armed = timer.as_ref().map(|(key, _)| *key).filter(|key| e.timer_rewake(*key, cx.waker()));
+            *timer = Some((armed.unwrap_or_else(|| e.timer_start(deadline, cx.waker())), cx.waker().clone()));
             e.waiting_for("time");
             false
         });
@@ -201,15 +200,25 @@ impl Sleep {
         Instant::now() >= self.deadline
     }
 
-    /// Waits until another moment from now on.
+    /// Changes the deadline. A task that has polled it is woken at the new one.
     pub fn reset(mut self: Pin<&mut Self>, deadline: Instant) {
-        *self = sleep_until(deadline);
+        self.deadline = deadline;
+        match &mut self.kind {
+            SleepKind::Live(sleep) => sleep.as_mut().reset(deadline.live()),
+            SleepKind::World(None) => {}
+            SleepKind::World(Some((key, waker))) => {
+                with_engine(|e| {
+                    e.timer_cancel(*key);
+                    *key = e.timer_start(deadline.clock(), waker);
+                });
+            }
+        }
     }
 }
 
 impl Drop for Sleep {
     fn drop(&mut self) {
-        if let SleepKind::World(Some(key)) = self.kind {
+        if let SleepKind::World(Some((key, _))) = self.kind {
             with_engine(|e| e.timer_cancel(key));
         }
     }
@@ -269,9 +278,9 @@ impl<F: Future> Future for Timeout<F> {
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum MissedTickBehavior {
     /// They come at once, until all are made up for.
+    #[default]
     Burst,
     /// They are late as well.
-    #[default]
     Delay,
     /// Those that were missed are left out, and the next comes when it would have.
     Skip,

@@ -2,7 +2,7 @@
 
 use std::any::{Any, type_name_of_val};
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::panic::{set_hook, take_hook};
@@ -55,6 +55,7 @@ pub(super) struct Answer {
     pub failure: Option<(SimTime, String)>,
     /// The user's assertion that failed, as `file:line`.
     pub location: Option<String>,
+    pub warnings: BTreeSet<String>,
 }
 
 impl Answer {
@@ -63,6 +64,7 @@ impl Answer {
         let (mut kept, other) = if later.failure.is_some() { (later, self) } else { (self, later) };
         kept.trace_hash += &other.trace_hash;
         kept.reached.extend(other.reached);
+        kept.warnings.extend(other.warnings);
         for (kind, (injected, effects)) in other.acted {
             let sum = kept.acted.entry(kind).or_default();
             *sum = (sum.0 + injected, sum.1 + effects);
@@ -111,6 +113,8 @@ pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl 
     let (result, panic) = ended.unwrap_or_else(|panic| resume_unwind(panic));
     if is_child {
         answer(&format!("{ANSWER} {}", serde_json::json!(result)));
+    } else {
+        result.warnings.iter().for_each(|warning| say(&format!("warning: {warning}")));
     }
     if let Some(panic) = panic {
         resume_unwind(panic);
@@ -131,7 +135,7 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         Ok(sim) => sim,
         Err(error) => fail(&error.to_string()),
     };
-    sim.timeline = timeline;
+    (sim.timeline, sim.alone) = (timeline, true);
     sim.storms.borrow_mut().replay.clone_from(&request.steps);
     markers::with(|notes| notes.operations = report.is_some().then(Vec::new));
     let _log = WorldLog::hear(heard(type_name_of_val(&test)));
@@ -151,6 +155,7 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         reached: notes.reached.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect(),
         steps: storms.steps,
         times: storms.times,
+        warnings: sim.reporter.take_warnings(),
         ..Answer::default()
     };
     match &ended {

@@ -11,9 +11,9 @@ use std::time::Duration;
 use crate::sim::tell::{fail, mistake};
 use crate::trace::diff::first_difference;
 
-/// One seed, run in this process.
+/// One seed, with its whole log.
 pub(super) const SEED: &str = "STORMGLASS_SEED";
-/// A plan file, run in this process.
+/// A plan file, with its whole log.
 pub(super) const PLAN: &str = "STORMGLASS_PLAN";
 /// Where the trace of that run goes.
 pub(super) const TRACE: &str = "STORMGLASS_TRACE";

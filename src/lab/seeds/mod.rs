@@ -4,6 +4,7 @@ mod alone;
 mod env;
 mod folder;
 mod plan;
+mod replay;
 mod sweep;
 mod system;
 
@@ -158,7 +159,11 @@ impl Seeds {
             }
             return Some(Sweep::new(self, &name, expects_failure).run());
         };
-        alone::run(&request, self.timeout, test);
+        if replay::runs_here() {
+            alone::run(&request, self.timeout, test);
+        } else {
+            replay::in_child(&request.test);
+        }
         None
     }
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::alone::Answer;
 use super::plan::Plan;
 use super::system::{Run, Test};
 use super::{Failed, Seeds, env, folder};
@@ -20,10 +21,12 @@ use crate::harness::search::shard::Shard;
 use crate::harness::search::{child, files};
 use crate::harness::value::Span;
 use crate::markers::DECLARED;
-use crate::sim::tell::say;
+use crate::sim::tell::{say, warn};
 
 /// One seed in so many is run twice, the first among them.
 const TWICE: u64 = 50;
+/// A test prints at most so many warnings.
+const WARNINGS: usize = 10;
 
 /// What identifies a hunt in its log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +44,8 @@ struct Record {
     failure: Option<String>,
     acted: BTreeMap<String, (u64, u64)>,
     reached: BTreeMap<String, u64>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    warnings: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -48,6 +53,7 @@ struct Totals {
     runs: u64,
     acted: BTreeMap<String, (u64, u64)>,
     reached: BTreeSet<String>,
+    warnings: BTreeSet<String>,
     /// By signature: how many runs, and the lowest seed.
     failures: BTreeMap<String, (u64, u64)>,
 }
@@ -60,6 +66,7 @@ impl Totals {
             *sum = (sum.0 + injected, sum.1 + effects);
         }
         self.reached.extend(record.reached.keys().cloned());
+        self.warnings.extend(record.warnings.iter().cloned());
         if let Some(signature) = &record.failure {
             let (count, lowest) = self.failures.entry(signature.clone()).or_insert((0, record.seed));
             (*count, *lowest) = (*count + 1, record.seed.min(*lowest));
@@ -143,6 +150,7 @@ impl<'a> Sweep<'a> {
             let failed_before = totals.failures.values().any(|(_, lowest)| *lowest < seed);
             Err(if failed_before { Failed::Found(text) } else { Failed::Void(text) })
         });
+        totals.warnings.iter().take(WARNINGS).for_each(|warning| warn(&format!("{}: {warning}", self.test.name)));
         match env::text("STORMGLASS_JUNIT") {
             Some(folder) => self.junit(Path::new(&folder), &totals, &found, result.as_ref().err()).and(result),
             None => result,
@@ -167,8 +175,9 @@ impl<'a> Sweep<'a> {
         let (hunt, mut store) = (Hunt::new(self.limits, spent), Store::new(&self.folder).replacing());
         let (mut void, mut unsaved) = (Mutex::new(None::<Void>), BTreeMap::new());
         let numbers = hunt.numbers().take_while(|_| lock(&void).is_none()).filter(|number| !done.contains(number));
+        let twice = if env::text("STORMGLASS_TWICE").is_some() { 1 } else { TWICE };
         let run = |(count, number): (u64, u64)| {
-            (number, self.checked(base.wrapping_add(number), count.is_multiple_of(TWICE)))
+            (number, self.checked(base.wrapping_add(number), count.is_multiple_of(twice)))
         };
         child::each((0..).zip(numbers), child::cores(), run, |(number, run)| {
             let seed = base.wrapping_add(number);
@@ -186,7 +195,8 @@ impl<'a> Sweep<'a> {
                     unsaved.insert(signature.clone(), text);
                 }
             }
-            let record = Record { seed, failure, acted: run.answer.acted, reached: run.answer.reached };
+            let Answer { acted, reached, warnings, .. } = run.answer;
+            let record = Record { seed, failure, acted, reached, warnings };
             totals.add(&record);
             if let Some(Err(error)) = log.as_ref().map(|log| log.run(number, hunt.spent(), &record)) {
                 say(&format!("warning: cannot write the hunt's log in {}: {error}", self.folder.display()));

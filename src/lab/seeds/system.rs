@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::alone::Answer;
 use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE};
 use super::plan::Plan;
+use super::replay;
 use crate::base::{ByteSize, SimTime};
 use crate::harness::search::child::{self, Killed, MEMORY_LIMIT, Surroundings};
 use crate::harness::search::{System, failures, files};
@@ -66,8 +67,12 @@ impl Test<'_> {
 
     /// Runs a seed a second time; says how the runs differ, if they do.
     pub fn differs(&self, seed: u64, first: &Run) -> Option<String> {
-        if self.seed(seed).answer.trace_hash == first.answer.trace_hash {
+        let second = self.seed(seed);
+        if second.answer.trace_hash == first.answer.trace_hash {
             return None;
+        }
+        if let Some(why) = second.void {
+            return Some(format!("{why} in its second run, but not in its first"));
         }
         let traces = [scratch("trace"), scratch("trace")];
         for path in &traces {
@@ -78,12 +83,14 @@ impl Test<'_> {
         Some(format!(
             "is nondeterministic, so seeds do not reproduce runs:\n\n{difference}\n\nSomething takes time or randomness from \
              outside the simulation. Look for threads, files and sockets of std, for the real `tokio` in a dependency (its `select!`, \
-             `StreamMap`), and for memory addresses that are hashed or compared"
+             `StreamMap`), for the instructions `rdrand` and `rdseed`, and for memory addresses that are hashed or compared where address \
+             randomization cannot be switched off, as under Docker's default seccomp profile"
         ))
     }
 
     fn start(&self, variables: &[(&str, &str)]) -> Run {
-        let args = [self.name, "--exact", "--nocapture", "--include-ignored", "--test-threads=1"].map(String::from);
+        let args = replay::arguments(self.name);
+        replay::fix_addresses();
         // Empty counts as unset: parallel runs must not inherit one file to write to.
         let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, "")];
         let env = usual.iter().chain(variables).map(|(name, value)| ((*name).into(), (*value).into())).collect();

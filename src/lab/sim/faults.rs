@@ -47,7 +47,9 @@ impl Fault<'_> {
 }
 
 impl Sim {
-    fn fault(&self, kind: &'static str, hosts: &[&str], end: impl FnOnce(&Self) -> u64 + 'static) -> Fault<'_> {
+    /// Notes a fault that has begun. `end` ends it, and returns how often it had an effect.
+    #[doc(hidden)]
+    pub fn fault(&self, kind: &'static str, hosts: &[&str], end: impl FnOnce(&Self) -> u64 + 'static) -> Fault<'_> {
         let said = format!("{kind} {}", hosts.join(" "));
         let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
         self.timeline.fault(self.lab.now(), &said, &hosts);
@@ -103,6 +105,7 @@ impl Sim {
     pub fn power_loss(&self, name: &str) -> Fault<'_> {
         let ran = self.all_running(name);
         self.lab.power_loss(self.with(name, |host| host.id));
+        self.with(name, |host| host.power_losses += 1);
         self.keeps_down("power_loss", name, ran)
     }
 
@@ -120,8 +123,15 @@ impl Sim {
     }
 
     /// Whether a fault that ended the host's program stands still: it comes back at the end of the last one.
-    pub(super) fn is_kept_down(&self, name: &str) -> bool {
+    #[doc(hidden)]
+    pub fn is_kept_down(&self, name: &str) -> bool {
         ["kill", "terminate", "power_loss"].iter().any(|kind| self.stands(kind, name))
+    }
+
+    /// How often a host has lost power, and whether it has none now.
+    #[doc(hidden)]
+    pub fn power_losses(&self, name: &str) -> (u64, bool) {
+        (self.with(name, |host| host.power_losses), self.stands("power_loss", name))
     }
 
     fn stands(&self, kind: &str, of: &str) -> bool {

@@ -3,6 +3,7 @@
 //! Everything runs in one [`Lab`], and only while a call such as [`Sim::run`] or [`Sim::run_for`] advances time. A
 //! panic or an error that ends a program fails the test at once, unless the host may crash.
 
+mod checks;
 mod faults;
 mod here;
 mod storm;
@@ -17,15 +18,19 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use checks::Reporter;
 pub use faults::Fault;
 pub use storm::Kind;
-use tell::{fail, mistake};
+#[doc(hidden)]
+pub use tell::{fail, mistake, say};
 
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
 use crate::harness::layers::Layers;
 use crate::harness::report::timeline::Timeline;
 use crate::markers;
 use crate::rt::backend::world_now;
+use crate::rt::escape;
 use crate::rt::signal::forget;
 use crate::trace::{Awaited, Kind as Event};
 use crate::world::disk::{DiskConfig, DiskId};
@@ -34,8 +39,6 @@ use crate::world::lab::Lab;
 
 /// Simulated time after which whoever waits has waited in vain.
 const PATIENCE: Duration = Duration::from_secs(3600);
-/// Until a program that may crash is started again, as a supervisor does.
-const BACK_AFTER: Duration = Duration::from_secs(1);
 
 /// The shortest that a message is on its way.
 const LATENCY: Duration = Duration::from_micros(100);
@@ -98,6 +101,10 @@ struct Host {
     /// Other programs that were started on it.
     clients: Vec<ProcessId>,
     may_crash: bool,
+    /// How often its program was started, and its processes that crashed.
+    starts: usize,
+    crashed: BTreeSet<ProcessId>,
+    power_losses: u64,
 }
 
 /// A handle to a client's output; see [`Sim::wait`].
@@ -107,6 +114,20 @@ pub struct Client<T> {
     name: String,
     process: ProcessId,
     output: Rc<RefCell<Option<T>>>,
+}
+
+impl<T> Client<T> {
+    /// Its process in the world.
+    #[doc(hidden)]
+    pub const fn process(&self) -> ProcessId {
+        self.process
+    }
+
+    /// Its output, if it has returned.
+    #[doc(hidden)]
+    pub fn take(&self) -> Option<T> {
+        self.output.take()
+    }
 }
 
 /// One simulation.
@@ -136,6 +157,9 @@ pub struct Sim {
     errors: Rc<RefCell<Vec<Crash>>>,
     panics_seen: Cell<usize>,
     names: Rc<RefCell<Vec<String>>>,
+    pub(crate) reporter: Reporter,
+    /// Whether nothing else runs in this process.
+    pub(crate) alone: bool,
 }
 
 impl Sim {
@@ -146,6 +170,7 @@ impl Sim {
     pub fn new(engine: EngineKind, plan: Plan) -> Result<Self, Unavailable> {
         forget();
         markers::begin();
+        escape::watch(true);
         let seed = plan.seed;
         let lab = Lab::of(seed, build(engine, plan)?);
         let mut distance = seed.stream("distance", 0);
@@ -171,6 +196,8 @@ impl Sim {
             errors: Rc::default(),
             panics_seen: Cell::default(),
             names: Rc::default(),
+            reporter: Reporter::default(),
+            alone: false,
         })
     }
 
@@ -226,6 +253,11 @@ impl Sim {
         self.with(name, |host| host.may_crash = true);
     }
 
+    /// Lets hosts use real files and sockets. Without it, a host that writes a real file or opens a real socket fails the test.
+    pub fn allow_real_io(&self) {
+        escape::watch(false);
+    }
+
     /// Runs `future` in the background on the host `name`, which is added if needed. The test waits for all its
     /// clients, and fails if one returns an error.
     pub fn client<F>(&self, name: &str, future: F)
@@ -248,16 +280,13 @@ impl Sim {
         F: Future + 'static,
         F::Output: 'static,
     {
-        if !self.hosts.borrow().contains_key(name) {
-            self.add(name);
-        }
+        let (host, _) = self.machine(name);
         let output = Rc::new(RefCell::new(None));
         let into = output.clone();
         let program = here::program(async move {
             let gave = future.await;
             into.replace(Some(gave));
         });
-        let host = self.with(name, |host| host.id);
         match self.lab.world.start(host, name, program) {
             Ok(process) => {
                 self.with(name, |host| host.clients.push(process));
@@ -307,6 +336,15 @@ impl Sim {
         self.numbered.replace(self.numbered.get() + 1)
     }
 
+    /// The host of that name, which is added if needed, and its disk.
+    #[doc(hidden)]
+    pub fn machine(&self, name: &str) -> (HostId, DiskId) {
+        if !self.hosts.borrow().contains_key(name) {
+            self.add(name);
+        }
+        self.with(name, |host| (host.id, host.disk))
+    }
+
     fn add(&self, name: &str) {
         let number = self.hosts.borrow().len() as u32 + 1;
         let id = self.lab.world.add_host(name, Ipv4Addr::from(0x0a00_0000 + number));
@@ -331,7 +369,18 @@ impl Sim {
         let mut names = self.names.borrow_mut();
         names.resize(id.0 as usize + 1, String::new());
         names[id.0 as usize] = name.to_owned();
-        let host = Host { id, disk, program: None, process: None, clients: Vec::new(), may_crash: false };
+        let (clients, crashed) = (Vec::new(), BTreeSet::new());
+        let host = Host {
+            id,
+            disk,
+            program: None,
+            process: None,
+            clients,
+            may_crash: false,
+            starts: 0,
+            crashed,
+            power_losses: 0,
+        };
         self.hosts.borrow_mut().insert(name.to_owned(), host);
     }
 
@@ -367,7 +416,7 @@ impl Sim {
         let (id, program) = self.with(name, |host| (host.id, host.program.clone()));
         let Some(program) = program else { return };
         if let Ok(process) = self.lab.world.start(id, name, here::program(async move { program().await })) {
-            self.with(name, |host| host.process = Some(process));
+            self.with(name, |host| (host.process, host.starts) = (Some(process), host.starts + 1));
         }
     }
 
@@ -389,13 +438,16 @@ impl Sim {
                 return;
             }
             let exit = awaited.map(|(_, process)| Awaited { says: format!("exit {process} "), hosts: None });
-            world.look_out(exit.into_iter().collect());
+            // A restart is due a second after the crash.
+            let restarted = self.hosts.borrow().values().filter(|host| host.may_crash).map(|host| host.id).collect();
+            let crash = Awaited { says: "exit ".into(), hosts: Some(restarted) };
+            world.look_out(exit.into_iter().chain([crash]).collect());
             let stop = world.run_until(due.unwrap_or(until).min(until));
+            self.look_after();
             match stop {
                 Stop::Came(_) | Stop::Reached | Stop::Idle => {}
                 stop => fail(&format!("the simulation stopped: {stop:?}{}", self.waiting())),
             }
-            self.look_after();
             if due.is_some_and(|due| due <= world.world_now()) {
                 let act = self.plan.borrow_mut().pop_first();
                 act.into_iter().for_each(|(_, act)| act(self));
@@ -418,35 +470,6 @@ impl Sim {
         self.lab.world.pending().iter().take(20).map(|task| format!("\n  {task}")).collect()
     }
 
-    /// Fails the test if an [`crate::always`] did not hold.
-    fn check_assertions(&self) {
-        if let Some((at, host, message)) = markers::with(|notes| notes.violated.drain(..).next()).flatten() {
-            self.failed_at.set(Some(at));
-            fail(&format!("`{}` {message}", host.map_or_else(|| TEST.into(), |host| self.lab.world.host_name(host))));
-        }
-    }
-
-    /// Whether all is well on the hosts.
-    fn look_after(&self) {
-        let world = &self.lab.world;
-        let panics = world.panics();
-        let said = |panic: &crate::world::engine::Panic| {
-            (panic.at, panic.host.clone(), format!("panicked at {:.6}: {}", panic.at, panic.message))
-        };
-        let mut bad: Vec<Crash> = panics[self.panics_seen.replace(panics.len())..].iter().map(said).collect();
-        bad.append(&mut self.errors.borrow_mut());
-        self.check_assertions();
-        for (at, name, what) in bad {
-            if !self.with(&name, |host| host.may_crash) {
-                self.failed_at.set(Some(at));
-                fail(&format!("`{name}` {what}"));
-            }
-            if self.running(&name).is_none() {
-                self.after(BACK_AFTER, move |sim| sim.start(&name));
-            }
-        }
-    }
-
     /// Waits for the clients, and tells of each kind of fault how often it came and how often it had an effect.
     pub(crate) fn finish(&self) -> BTreeMap<&'static str, (u64, u64)> {
         let until = self.lab.now() + PATIENCE;
@@ -456,6 +479,7 @@ impl Sim {
             self.go(until, Some((&name, process)));
         }
         self.check_assertions();
+        self.warn_of_crash_loops();
         self.heal();
         self.acted.take()
     }

@@ -1,10 +1,11 @@
 //! A test's storms: the harness's generator draws them as a plan, or a plan file gives them.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use super::tell::mistake;
 use super::{Sim, TEST};
-use crate::base::Seed;
+use crate::base::{Seed, Stream};
 use crate::harness::fault::Step;
 use crate::harness::layers::Patch;
 use crate::harness::link::{self, Direction, Latency};
@@ -83,6 +84,9 @@ const NOMINAL: u32 = 120;
 /// Small services recover faster than the cache, so their storms are denser.
 const DENSITY: u32 = 5;
 
+/// Injects the steps that it knows, and gives the others back.
+pub type Injector = Rc<dyn Fn(&Sim, Step) -> Option<Step>>;
+
 /// The storms of a test.
 #[derive(Default)]
 pub(crate) struct Storms {
@@ -104,8 +108,42 @@ impl Sim {
 
     /// A storm of these kinds only. Each seed uses a random subset of them.
     pub fn storm_of(&self, kinds: &[Kind], lasts: Duration) {
+        let all: Vec<String> = self.hosts.borrow().keys().cloned().collect();
+        let hosts: Vec<&String> = all.iter().filter(|name| self.with(name, |host| host.program.is_some())).collect();
+        if hosts.is_empty() {
+            mistake("a storm needs hosts: call `host` before it");
+        }
+        let kinds: Vec<&str> =
+            KINDS.iter().filter(|(kind, ..)| kinds.contains(kind)).map(|(_, name, _)| *name).collect();
+        let draw = |name: &str, rng: &mut Stream, span| {
+            let host = *rng.pick(&hosts)?;
+            // Clients are cut off too, but not stopped.
+            let peers: Vec<&String> = all.iter().filter(|peer| *peer != host && *peer != TEST).collect();
+            let peer = rng.pick(&peers).map_or(TEST, |peer| peer);
+            let (.., draw) = KINDS.iter().find(|(_, known, _)| *known == name)?;
+            let step = draw(host.clone(), peer.to_owned(), rng.range(1..=100), span);
+            let on_link = matches!(
+                step,
+                Step::Partition { to: Some(_), .. } | Step::Degrade { .. } | Step::ResetConnections { .. }
+            );
+            (!on_link || all.iter().any(|name| name == peer)).then_some(step)
+        };
+        self.storm_by(&kinds, lasts, DENSITY, draw, Rc::new(|_, step| Some(step)));
+    }
+
+    /// A storm whose faults the caller draws and injects.
+    #[doc(hidden)]
+    pub fn storm_by(
+        &self,
+        kinds: &[&'static str],
+        lasts: Duration,
+        density: u32,
+        draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>,
+        injector: Injector,
+    ) {
         let mut storms = self.storms.borrow_mut();
-        let drawn = self.draw(kinds, lasts, self.seed.fork("storm", storms.count));
+        let seed: Seed = self.seed.fork("storm", storms.count);
+        let drawn = plan(Generator { seed, lasting: lasts, kinds, second: lasts / NOMINAL, density, stretch: 1 }, draw);
         let steps = match &storms.replay {
             None => drawn,
             Some(plan) => {
@@ -124,47 +162,16 @@ impl Sim {
             match step {
                 Step::Wait(span) => at += span.0,
                 _ if at > lasts => {}
-                fault => self.after(at, move |sim| {
-                    sim.in_storm.set(true);
-                    sim.inject(fault);
-                    sim.in_storm.set(false);
-                }),
+                fault => {
+                    let injector = injector.clone();
+                    self.after(at, move |sim| {
+                        sim.in_storm.set(true);
+                        injector(sim, fault).into_iter().for_each(|fault| sim.inject(fault));
+                        sim.in_storm.set(false);
+                    });
+                }
             }
         }
-    }
-
-    fn draw(&self, kinds: &[Kind], lasting: Duration, seed: Seed) -> Vec<Step> {
-        let all = self.hosts.borrow();
-        let hosts: Vec<&String> = all.iter().filter(|(_, host)| host.program.is_some()).map(|(name, _)| name).collect();
-        if hosts.is_empty() {
-            mistake("a storm needs hosts: call `host` before it");
-        }
-        let kinds: Vec<&str> =
-            KINDS.iter().filter(|(kind, ..)| kinds.contains(kind)).map(|(_, name, _)| *name).collect();
-        let generator =
-            Generator { seed, lasting, kinds: &kinds, second: lasting / NOMINAL, density: DENSITY, stretch: 1 };
-        let faults = generator.faults(|name, rng, span| {
-            let host = *rng.pick(&hosts)?;
-            // Clients are cut off too, but not stopped.
-            let peers: Vec<&String> = all.keys().filter(|peer| *peer != host && *peer != TEST).collect();
-            let peer = rng.pick(&peers).map_or(TEST, |peer| peer);
-            let (.., draw) = KINDS.iter().find(|(_, known, _)| *known == name)?;
-            let step = draw(host.clone(), peer.to_owned(), rng.range(1..=100), span);
-            let on_link = matches!(
-                step,
-                Step::Partition { to: Some(_), .. } | Step::Degrade { .. } | Step::ResetConnections { .. }
-            );
-            (!on_link || all.contains_key(peer)).then_some(step)
-        });
-        let calms = generator.calms();
-        let mut timed: Vec<(Duration, Step)> = faults.into_iter().map(|drawn| (drawn.at, drawn.fault)).collect();
-        timed.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
-        timed.sort_by_key(|(at, _)| *at);
-        for (at, step) in &mut timed {
-            let left = Span::millis(lasting.saturating_sub(*at).as_millis() as u64);
-            step.lasting_mut().into_iter().for_each(|span| *span = left.min(*span));
-        }
-        with_waits(timed, Duration::ZERO, Step::Wait)
     }
 
     fn inject(&self, step: Step) {
@@ -190,7 +197,22 @@ impl Sim {
             Step::Kill { .. } | Step::PowerLoss { .. } | Step::Freeze { .. } | Step::Wait(_) | Step::NextStorm {} => {
                 return;
             }
+            on_pods => mistake(&format!("{on_pods:?} needs a storm of a cluster, from the package `stormglass-pods`")),
         };
         fault.lasts(lasting.0);
     }
+}
+
+/// The steps of one storm. Every fault ends within it.
+fn plan(generator: Generator<'_>, draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>) -> Vec<Step> {
+    let calms = generator.calms();
+    let mut timed: Vec<(Duration, Step)> =
+        generator.faults(draw).into_iter().map(|drawn| (drawn.at, drawn.fault)).collect();
+    timed.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
+    timed.sort_by_key(|(at, _)| *at);
+    for (at, step) in &mut timed {
+        let left = Span::millis(generator.lasting.saturating_sub(*at).as_millis() as u64);
+        step.lasting_mut().into_iter().for_each(|span| *span = left.min(*span));
+    }
+    with_waits(timed, Duration::ZERO, Step::Wait)
 }

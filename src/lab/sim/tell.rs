@@ -6,6 +6,11 @@ pub fn say(what: &str) {
     eprintln!("{what}");
 }
 
+/// Warns, also where the test harness hides the output of passing tests.
+pub fn warn(what: &str) {
+    let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("warning: {what}\n").as_bytes());
+}
+
 /// Answers the process that started this one.
 pub fn answer(what: &str) {
     println!("{what}");

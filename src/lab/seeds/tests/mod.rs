@@ -1,5 +1,7 @@
 //! The whole way of a user's test: a small service, faults, seeds in processes of their own.
 
+mod escapes;
+mod like_tokio;
 mod ported;
 mod tools;
 

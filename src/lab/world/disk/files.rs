@@ -135,8 +135,13 @@ impl Disks {
         }
     }
 
+    /// The disk and the inode of an open file.
+    pub(super) fn inode_of(&self, file: FileKey) -> io::Result<(DiskId, Inode)> {
+        target(&mut self.state.borrow_mut(), file).map(|Target { handle, .. }| (handle.owner.disk, handle.inode))
+    }
+
     /// A change of names at `path`, told as `what` of `which`.
-    fn change(
+    pub(super) fn change(
         &self,
         (host, path): (HostId, &str),
         (what, which): (&'static str, &str),

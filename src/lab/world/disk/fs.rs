@@ -1,7 +1,7 @@
 //! One file system: a tree of names over files, what is visible, and which changes of names are not durable yet.
 //!
 //! Rule: a change of names (create, remove, rename) is one [`NameChange`], durable whole or not at all. What concerns the
-//! same file becomes durable in order, so that no crash leaves a file under two names; a moved directory waits for
+//! same file becomes durable in order, so that no crash leaves a renamed file under two names; a moved directory waits for
 //! everything before it, so that no crash leaves a directory inside itself. Paths here are relative to the root.
 
 use std::collections::BTreeMap;
@@ -9,6 +9,7 @@ use std::io;
 
 use super::crash::Survival;
 use super::file::FileData;
+use super::status::Attributes;
 use crate::rt::backend::{FileKind, Metadata};
 
 /// Index of a file or directory; never reused.
@@ -66,6 +67,14 @@ struct Node {
     memory: u32,
     /// Whether its length counts as used space: until the last name and the last handle are gone.
     charged: bool,
+    /// Only guests set them.
+    attributes: Option<Box<Attributes>>,
+}
+
+impl Node {
+    const fn new(kind: Kind, names: u32) -> Self {
+        Self { kind, links: names, opens: 0, memory: names, charged: true, attributes: None }
+    }
 }
 
 /// A file system with its page cache.
@@ -89,7 +98,7 @@ fn parts(path: &str) -> impl DoubleEndedIterator<Item = &str> {
 impl FileSystem {
     /// An empty file system of `capacity` bytes.
     pub fn new(capacity: u64) -> Self {
-        let root = Node { kind: Kind::Dir(Directory::default()), links: 1, opens: 0, memory: 1, charged: true };
+        let root = Node::new(Kind::Dir(Directory::default()), 1);
         Self { nodes: vec![Some(Box::new(root))], changes: Vec::new(), seq: 0, used: 0, capacity }
     }
 
@@ -211,9 +220,25 @@ impl FileSystem {
 
     fn make(&mut self, dir: Inode, name: &str, kind: Kind) -> Inode {
         let inode = self.nodes.len();
-        self.nodes.push(Some(Box::new(Node { kind, links: 0, opens: 0, memory: 0, charged: true })));
+        self.nodes.push(Some(Box::new(Node::new(kind, 0))));
         self.change(vec![Binding { dir, name: name.into(), before: None, after: Some(inode) }], false);
         inode
+    }
+
+    /// `link(2)`.
+    pub(super) fn link(&mut self, inode: Inode, to: &str) -> io::Result<()> {
+        if self.lookup(to).is_ok() {
+            return Err(errno(libc::EEXIST));
+        }
+        self.file(inode).map_err(|_| errno(libc::EPERM))?;
+        let (dir, name) = self.parent(to)?;
+        self.change(vec![Binding { dir, name: name.into(), before: None, after: Some(inode) }], false);
+        Ok(())
+    }
+
+    /// How many names it has, and its attributes.
+    pub(super) fn attributes(&mut self, inode: Inode) -> io::Result<(u32, &mut Option<Box<Attributes>>)> {
+        self.node_mut(inode).map(|node| (node.links, &mut node.attributes)).ok_or_else(|| errno(libc::ENOENT))
     }
 
     /// `unlink`. The file lives on while it is open.
@@ -467,7 +492,11 @@ impl FileSystem {
         self.used = 0;
         let mut todo = vec![ROOT];
         while let Some(inode) = todo.pop() {
-            let Some(mut node) = old.get_mut(inode).and_then(Option::take) else { continue };
+            let Some(mut node) = old.get_mut(inode).and_then(Option::take) else {
+                // A hard link.
+                self.count(Some(inode), |node| (node.links, node.memory) = (node.links + 1, node.memory + 1));
+                continue;
+            };
             (node.links, node.opens, node.memory, node.charged) = (1, 0, 1, true);
             match &mut node.kind {
                 Kind::Dir(dir) => {

@@ -14,8 +14,9 @@
 //! | `fault.rs` | injected faults and the proof that they acted |
 //! | `disks.rs` | all disks of a world: mounts, power loss, volumes; the harness's door |
 //! | `files.rs` | the same as `rt`'s backend: handles and the file calls |
+//! | `status.rs` | what guests need besides: inodes, links, modes and times |
 //!
-//! Not modelled: hard links, symbolic links, permissions, sparse files (a hole takes space), writeback before a sync that
+//! Not modelled: the loss of modes and times in a crash, sparse files (a hole takes space), writeback before a sync that
 //! would make data durable earlier than promised (each such state is among the legal crash states anyway).
 
 mod crash;
@@ -25,6 +26,7 @@ mod fault;
 mod file;
 mod files;
 mod fs;
+mod status;
 #[cfg(test)]
 mod model;
 #[cfg(test)]
@@ -35,6 +37,8 @@ pub use device::Timing;
 pub use disks::{DiskConfig, DiskError, DiskId, DiskImage, Disks};
 pub use fault::{DiskFault, FaultId, Odds, Pages};
 pub use fs::FileSystem;
+#[doc(hidden)]
+pub use status::{Attributes, FileId, Status};
 
 /// Bytes that a disk writes all or not at all.
 pub const SECTOR: usize = 512;

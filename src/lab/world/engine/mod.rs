@@ -154,6 +154,12 @@ pub trait World: Engine {
         capability::support(self.capabilities(), capability)
     }
 
+    /// This engine, if it is glass. Guests need more of the network than other engines have.
+    #[doc(hidden)]
+    fn as_glass(&self) -> Option<&glass::Glass> {
+        None
+    }
+
     /// World time, whatever the hosts' clocks show.
     fn world_now(&self) -> SimTime {
         self.world_time()
@@ -236,6 +242,10 @@ pub trait World: Engine {
     fn pending(&self) -> Vec<Pending>;
     /// Panics so far.
     fn panics(&self) -> Vec<Panic>;
+    /// The panics after the first `seen`.
+    fn panics_after(&self, seen: usize) -> Vec<Panic> {
+        self.panics().into_iter().skip(seen).collect()
+    }
     /// Ends all processes; what their destructors do reaches nothing.
     fn shut_down(&self);
 

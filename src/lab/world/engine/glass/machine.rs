@@ -67,6 +67,10 @@ impl World for Glass {
         super::CAPABILITIES
     }
 
+    fn as_glass(&self) -> Option<&Glass> {
+        Some(self)
+    }
+
     fn add_host(&self, name: &str, ip: Ipv4Addr) -> HostId {
         let host = self.hosts.borrow_mut().add(name, ip);
         self.with_net(|net, _| net.add_host(host, name, ip));
@@ -280,6 +284,10 @@ impl World for Glass {
 
     fn panics(&self) -> Vec<Panic> {
         self.panics.borrow().clone()
+    }
+
+    fn panics_after(&self, seen: usize) -> Vec<Panic> {
+        self.panics.borrow().iter().skip(seen).cloned().collect()
     }
 
     fn shut_down(&self) {

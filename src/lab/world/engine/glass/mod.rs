@@ -143,7 +143,7 @@ impl Glass {
         act(&mut self.net.borrow_mut(), &mut ctx)
     }
 
-    /// Acts on the network's configuration: links, faults, counters. For the harness, between runs.
+    /// Acts on the network itself: for the harness between runs, and for the kernel of guests.
     pub fn network<R>(&self, act: impl FnOnce(&mut Net, &mut Ctx<'_>) -> R) -> R {
         self.with_net(act)
     }

@@ -9,6 +9,7 @@ use std::task::Waker;
 use super::config::TcpConfig;
 use super::flow::Flow;
 use super::link::LinkId;
+use super::options::Tuning;
 use super::slab::SlabKey;
 use super::{NetTrace, NetWhat, Owner};
 use crate::base::{HostId, SimTime};
@@ -67,6 +68,8 @@ pub struct End {
     pub attempts: u32,
     /// When the last of them left.
     pub syn_at: SimTime,
+    /// Its socket options, if it has any.
+    pub tuning: Option<Box<Tuning>>,
 }
 
 impl End {
@@ -83,6 +86,7 @@ impl End {
             armed: false,
             attempts: 0,
             syn_at: SimTime::ZERO,
+            tuning: None,
         }
     }
 

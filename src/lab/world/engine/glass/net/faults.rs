@@ -18,6 +18,7 @@ impl Net {
                 self.close_end(cx, key, side);
             }
         }
+        self.udp.close_all(|holder| holder == owner);
         for key in self.lookups.keys_where(|l| l.owner == owner) {
             self.lookups.remove(key);
         }
@@ -31,6 +32,7 @@ impl Net {
         for key in self.listeners.keys_where(|l| l.owner.host == host) {
             self.listeners.remove(key);
         }
+        self.udp.close_all(|holder| holder.host == host);
         for key in self.lookups.keys_where(|l| l.owner.host == host) {
             self.lookups.remove(key);
         }

@@ -147,6 +147,12 @@ impl Flow {
         n
     }
 
+    /// Copies readable bytes without taking them; gives how many.
+    pub fn peek(&self, into: &mut [u8]) -> usize {
+        let readable = self.ring.iter().take(self.readable() as usize);
+        into.iter_mut().zip(readable).map(|(place, byte)| *place = *byte).count()
+    }
+
     /// CRC32C of the last `bytes` that were delivered.
     pub fn digest(&self, bytes: u64) -> u64 {
         let end = self.readable() as usize;

@@ -6,11 +6,11 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{SocketAddr, SocketAddrV4};
 use std::task::{Context, Poll, Waker};
 
+use super::address::{is_wildcard, route, shown, v4};
 use super::conn::{Conn, End, Holder, Phase, Side};
-use super::hosts::v4;
 use super::slab::SlabKey;
 use super::{Ctx, Kind, Net, NetEvent, NetTrace, NetWhat, Owner, Target, errno};
 use crate::base::SimTime;
@@ -29,23 +29,52 @@ pub struct Listener {
     pub addr: SocketAddrV4,
     /// Established and not yet accepted, oldest first.
     pub queue: VecDeque<SlabKey>,
-    waker: Option<Waker>,
+    /// How many may wait in the queue; none while the socket is only bound.
+    backlog: Option<u32>,
+    /// Several tasks may accept on one listener.
+    wakers: Vec<Waker>,
+}
+
+impl Listener {
+    /// Wakes `waker` at the next connection.
+    pub fn wake_later(&mut self, waker: &Waker) {
+        if !self.wakers.iter().any(|known| known.will_wake(waker)) {
+            self.wakers.push(waker.clone());
+        }
+    }
 }
 
 impl Net {
     /// Binds and listens. Port 0 picks a free one. Errors: `AddrInUse`, `AddrNotAvailable`.
     pub fn listen(&mut self, cx: &mut Ctx<'_>, owner: Owner, addr: SocketAddr) -> io::Result<SocketKey> {
+        let socket = self.bind(owner, addr)?;
+        self.set_backlog(cx, socket, self.config.tcp.backlog);
+        Ok(socket)
+    }
+
+    /// Takes an address, for [`Net::set_backlog`] or [`Net::connect_from`]. Until then its port refuses connections.
+    #[doc(hidden)]
+    pub fn bind(&mut self, owner: Owner, addr: SocketAddr) -> io::Result<SocketKey> {
         let mut addr = v4(addr)?;
         let host = self.hosts.get_mut(owner.host).ok_or_else(|| errno(libc::ENETDOWN))?;
         if addr.port() == 0 {
             addr.set_port(host.free_port()?);
         }
         host.may_bind(addr)?;
-        let key = self.listeners.insert(Listener { owner, addr, queue: VecDeque::new(), waker: None });
+        let listener = Listener { owner, addr, queue: VecDeque::new(), backlog: None, wakers: Vec::new() };
+        let key = self.listeners.insert(listener);
         host.listening.push((addr, key));
-        let (host, bytes) = (owner.host, addr.port().into());
-        cx.note(NetTrace { what: NetWhat::Listen, conn: 0, from: host, to: host, bytes, digest: 0 });
         Ok(Target::Listener(key).key())
+    }
+
+    /// Lets a bound socket listen, with room for so many connections.
+    #[doc(hidden)]
+    pub fn set_backlog(&mut self, cx: &mut Ctx<'_>, socket: SocketKey, backlog: u32) {
+        let Target::Listener(slot) = Target::of(socket) else { return };
+        let Some(listener) = self.listeners.get_mut(slot) else { return };
+        listener.backlog = Some(backlog);
+        let (host, bytes) = (listener.owner.host, listener.addr.port().into());
+        cx.note(NetTrace { what: NetWhat::Listen, conn: 0, from: host, to: host, bytes, digest: 0 });
     }
 
     /// The next established connection and its peer's address.
@@ -61,22 +90,34 @@ impl Net {
             if let Some(conn) = self.conns.get_mut(key) {
                 conn.end[SERVER].holder = Holder::Program(listener.owner);
                 cx.note(conn.line(NetWhat::Accepted, SERVER, 0));
-                return Poll::Ready(Ok((Target::Conn(key, SERVER).key(), SocketAddr::V4(conn.end[CLIENT].addr))));
+                return Poll::Ready(Ok((Target::Conn(key, SERVER).key(), shown(conn.end[CLIENT].addr))));
             }
         }
-        super::socket::store(&mut listener.waker, context);
+        listener.wake_later(context.waker());
         Poll::Pending
     }
 
-    /// Sends the SYN; see [`Net::poll_connected`]. Errors: no free port (`AddrNotAvailable`), IPv6.
+    /// Sends the SYN; see [`Net::poll_connected`]. Errors: no free port (`AddrNotAvailable`), IPv6 beyond loopback.
     pub fn connect(&mut self, cx: &mut Ctx<'_>, owner: Owner, to: SocketAddr) -> io::Result<SocketKey> {
-        let mut to = v4(to)?;
-        if to.ip().is_unspecified() {
-            to.set_ip(Ipv4Addr::LOCALHOST);
-        }
+        self.connect_from(cx, owner, None, to)
+    }
+
+    /// As [`Net::connect`]. The connection takes the place of the `bound` socket.
+    #[doc(hidden)]
+    pub fn connect_from(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        owner: Owner,
+        bound: Option<SocketKey>,
+        to: SocketAddr,
+    ) -> io::Result<SocketKey> {
+        let to = v4(to)?;
+        let own = bound.map(|bound| v4(self.local(bound)?)).transpose()?;
+        bound.into_iter().for_each(|bound| self.close(cx, bound));
         let host = self.hosts.get_mut(owner.host).ok_or_else(|| errno(libc::ENETDOWN))?;
-        let ip = if to.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { host.ip };
-        let from = SocketAddrV4::new(ip, host.borrow_port()?);
+        let (source, to) = route(host.ip, to);
+        let ip = own.map(|own| *own.ip()).filter(|ip| !is_wildcard(*ip)).unwrap_or(source);
+        let from = SocketAddrV4::new(ip, host.borrow_port(own.map(|own| own.port()))?);
         let client = End::new(owner.host, from, Phase::SynSent, Holder::Program(owner));
         let server = End::new(owner.host, to, Phase::Idle, Holder::Nobody);
         self.serial += 1;
@@ -146,7 +187,7 @@ impl Net {
     }
 
     /// A packet of the handshake did not get through: starts the timer of the end that will send again.
-    fn arm_handshake(&mut self, cx: &mut Ctx<'_>, key: SlabKey) {
+    pub(super) fn arm_handshake(&mut self, cx: &mut Ctx<'_>, key: SlabKey) {
         let Some(conn) = self.conns.get_mut(key) else { return };
         let side = if conn.end[CLIENT].phase == Phase::SynSent { CLIENT } else { SERVER };
         let end = &mut conn.end[side];
@@ -225,8 +266,9 @@ impl Net {
             _ => return self.send_reset(cx, key, SERVER),
         }
         let found = host.listener(addr).and_then(|l| Some((l, self.listeners.get_mut(l)?)));
-        let Some((slot, listener)) = found else { return self.send_reset(cx, key, SERVER) };
-        if listener.queue.len() as u32 >= self.config.tcp.backlog {
+        let found = found.and_then(|(slot, listener)| Some((slot, listener.queue.len(), listener.backlog?)));
+        let Some((slot, queued, backlog)) = found else { return self.send_reset(cx, key, SERVER) };
+        if queued as u32 >= backlog {
             cx.note(conn.line(NetWhat::BacklogFull, CLIENT, 0));
             return self.arm_handshake(cx, key);
         }
@@ -271,9 +313,7 @@ impl Net {
             conn.end[SERVER].phase = Phase::Up;
             cx.note(conn.line(NetWhat::Queued, SERVER, 0));
             listener.queue.push_back(key);
-            if let Some(waker) = listener.waker.take() {
-                waker.wake();
-            }
+            listener.wakers.drain(..).for_each(Waker::wake);
         }
     }
 

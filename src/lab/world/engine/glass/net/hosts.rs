@@ -5,14 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
+use super::address::{covers, is_wildcard, overlap};
 use super::slab::SlabKey;
 use super::{Ctx, Net, errno};
 use crate::base::HostId;
 
 /// Linux' `ip_local_port_range`.
-const EPHEMERAL: std::ops::RangeInclusive<u16> = 32768..=60999;
+pub const EPHEMERAL: std::ops::RangeInclusive<u16> = 32768..=60999;
 
 /// One machine.
 #[derive(Debug)]
@@ -31,21 +32,21 @@ pub struct Host {
 }
 
 impl Host {
-    /// The listener that takes a SYN to `addr`: the exact address before the unspecified one.
+    /// The listener that takes a SYN to `addr`.
     pub fn listener(&self, addr: SocketAddrV4) -> Option<SlabKey> {
-        let find = |ip| self.listening.iter().find(|(a, _)| a.port() == addr.port() && *a.ip() == ip);
-        find(*addr.ip()).or_else(|| find(Ipv4Addr::UNSPECIFIED)).map(|(_, key)| *key)
+        let takes = |bound: &SocketAddrV4| bound.port() == addr.port() && covers(*bound.ip(), *addr.ip());
+        self.listening.iter().find(|(bound, _)| takes(bound)).map(|(_, key)| *key)
+    }
+
+    /// Whether a socket of this host can have the address.
+    pub fn has(&self, ip: Ipv4Addr) -> io::Result<()> {
+        if is_wildcard(ip) || ip.is_loopback() || ip == self.ip { Ok(()) } else { Err(errno(libc::EADDRNOTAVAIL)) }
     }
 
     /// Whether `addr` may be bound, as Linux judges with SO_REUSEADDR set.
     pub fn may_bind(&self, addr: SocketAddrV4) -> io::Result<()> {
-        let ip = *addr.ip();
-        if !(ip.is_unspecified() || ip.is_loopback() || ip == self.ip) {
-            return Err(errno(libc::EADDRNOTAVAIL));
-        }
-        let overlaps = |other: Ipv4Addr| other == ip || other.is_unspecified() || ip.is_unspecified();
-        let taken = self.listening.iter().any(|(a, _)| a.port() == addr.port() && overlaps(*a.ip()));
-        if taken || self.borrowed.contains(&addr.port()) {
+        self.has(*addr.ip())?;
+        if self.listening.iter().any(|(other, _)| overlap(*other, addr)) || self.borrowed.contains(&addr.port()) {
             return Err(errno(libc::EADDRINUSE));
         }
         Ok(())
@@ -63,9 +64,9 @@ impl Host {
         Err(errno(libc::EADDRNOTAVAIL))
     }
 
-    /// Takes a port for an outgoing connection.
-    pub fn borrow_port(&mut self) -> io::Result<u16> {
-        let port = self.free_port()?;
+    /// Takes a port for an outgoing connection: the one that its socket was bound to, or a free one.
+    pub fn borrow_port(&mut self, bound: Option<u16>) -> io::Result<u16> {
+        let port = bound.map_or_else(|| self.free_port(), Ok)?;
         self.borrowed.insert(port);
         Ok(port)
     }
@@ -159,16 +160,5 @@ impl Net {
     /// Whether the machine's kernel is up.
     pub fn is_on(&self, id: HostId) -> bool {
         self.hosts.get(id).is_some_and(|h| h.on)
-    }
-}
-
-/// The IPv4 form of an address, also of an IPv4-mapped one.
-pub fn v4(addr: SocketAddr) -> io::Result<SocketAddrV4> {
-    match addr {
-        SocketAddr::V4(v4) => Ok(v4),
-        SocketAddr::V6(v6) => match v6.ip().to_ipv4_mapped() {
-            Some(ip) => Ok(SocketAddrV4::new(ip, v6.port())),
-            None => Err(errno(libc::EAFNOSUPPORT)),
-        },
     }
 }

@@ -5,17 +5,20 @@
 //! must only push to a queue of their own). Stale keys and events of an older generation change nothing.
 //!
 //! TCP follows Linux: refused, black-holed and timed-out handshakes, buffers and backpressure, half close, FIN versus
-//! RST, retransmission in time. One event per segment in the healthy case. `Differs:` no TIME_WAIT, no keepalive, no
-//! congestion control, no IPv6; a segment is up to 64 KiB and its acknowledgement is implicit in its arrival.
+//! RST, retransmission in time. One event per segment in the healthy case. `Differs:` no TIME_WAIT, no congestion
+//! control, of IPv6 only `::` and `::1`; a segment is up to 64 KiB and its acknowledgement is implicit in its arrival.
 
+mod address;
 pub mod config;
 mod conn;
+mod datagram;
 pub mod dns;
 mod faults;
 mod flow;
 mod handshake;
 mod hosts;
 mod link;
+mod options;
 mod slab;
 mod socket;
 mod transmit;
@@ -27,10 +30,15 @@ use std::io;
 
 use self::config::NetConfig;
 use self::conn::{Conn, Side};
+use self::datagram::Udp;
+#[doc(hidden)]
+pub use self::datagram::{UdpKey, UdpState};
 use self::dns::{Dns, Lookup};
 use self::handshake::Listener;
 use self::hosts::Hosts;
 use self::link::Links;
+#[doc(hidden)]
+pub use self::options::{Keepalive, Readiness, TcpOptions};
 use self::slab::{Slab, SlabKey};
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::rt::backend::SocketKey;
@@ -94,6 +102,12 @@ enum Kind {
     Retry,
     /// The resolver has answered, or was given up.
     Lookup,
+    /// The keepalive timer of `side` fires.
+    Keepalive,
+    /// What `side` sent has been unacknowledged for its `TCP_USER_TIMEOUT`.
+    UserTimeout,
+    /// A datagram arrives, or the ICMP error that it caused.
+    Datagram,
 }
 
 impl NetEvent {
@@ -193,6 +207,7 @@ pub struct Net {
     listeners: Slab<Listener>,
     lookups: Slab<Lookup>,
     dns: Dns,
+    udp: Udp,
     serial: u64,
 }
 
@@ -238,6 +253,7 @@ impl Net {
             listeners: Slab::default(),
             lookups: Slab::default(),
             dns: Dns::new(seed),
+            udp: Udp::default(),
             serial: 0,
         }
     }
@@ -266,6 +282,9 @@ impl Net {
             Kind::Window => self.on_window(cx, event),
             Kind::Retry => self.on_retry(cx, key, side, event.number),
             Kind::Lookup => self.on_lookup(cx, key),
+            Kind::Keepalive => self.on_keepalive(cx, key, side, event.number),
+            Kind::UserTimeout => self.on_user_timeout(cx, key, side, event.number),
+            Kind::Datagram => self.on_datagram(cx, event),
         }
     }
 }

@@ -9,6 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::io::ReadBuf;
 
+use super::address::shown;
 use super::conn::{Conn, Holder, Phase, Side};
 use super::slab::SlabKey;
 use super::{Ctx, Net, Target, errno};
@@ -122,7 +123,7 @@ impl Net {
         end.holder = Holder::Nobody;
         (end.reader, end.writer) = (None, None);
         match end.phase {
-            Phase::Up if conn.flow[1 - side].readable() > 0 => {
+            Phase::Up if conn.flow[1 - side].readable() > 0 || end.tuning.as_ref().is_some_and(|t| t.options.abort) => {
                 conn.kill(side, None);
                 self.send_reset(cx, key, side);
             }
@@ -160,7 +161,7 @@ impl Net {
             Target::Listener(key) => self.listeners.get(key).map(|l| l.addr),
             Target::Lookup(_) => None,
         };
-        addr.map(SocketAddr::V4).ok_or_else(|| errno(libc::EBADF))
+        addr.map(shown).ok_or_else(|| errno(libc::EBADF))
     }
 
     /// The other side's address. Errors: `NotConnected` for a listener and for a connection that ended in an error.
@@ -168,7 +169,7 @@ impl Net {
         let Target::Conn(key, side) = Target::of(stream) else { return Err(errno(libc::ENOTCONN)) };
         let conn = self.conns.get(key).ok_or_else(|| errno(libc::EBADF))?;
         match conn.end[side].phase {
-            Phase::Up => Ok(SocketAddr::V4(conn.end[1 - side].addr)),
+            Phase::Up => Ok(shown(conn.end[1 - side].addr)),
             _ => Err(errno(libc::ENOTCONN)),
         }
     }

@@ -182,7 +182,12 @@ impl Net {
             return;
         }
         flow.attempts += 1;
-        if flow.attempts > self.config.tcp.retries {
+        let limit = conn.end[side].tuning.as_ref().and_then(|tuning| tuning.options.user_timeout);
+        if let Some(limit) = limit.filter(|_| flow.attempts == 1) {
+            let left = limit.saturating_sub(self.config.tcp.rto(0, flow.round_trip));
+            cx.at(cx.now + left, NetEvent::new(Kind::UserTimeout, key, side, flow.acked as u32));
+        }
+        if flow.attempts > self.config.tcp.retries && limit.is_none() {
             cx.note(conn.line(NetWhat::TimedOut, side, 0));
             conn.kill(side, Some(libc::ETIMEDOUT));
             return self.reap(key);

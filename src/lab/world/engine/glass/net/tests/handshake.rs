@@ -199,7 +199,8 @@ fn addresses_are_taken_and_given_as_linux_does() {
     let first = listen(&mut sim, "0.0.0.0:80").unwrap();
     assert_eq!(listen(&mut sim, "10.0.0.1:80"), Err(AddrInUse));
     assert_eq!(listen(&mut sim, "10.0.0.2:81"), Err(AddrNotAvailable));
-    assert!(listen(&mut sim, "[::1]:80").is_err());
+    assert_eq!(listen(&mut sim, "[::]:80"), Err(AddrInUse));
+    assert!(listen(&mut sim, "[::1]:80").is_ok() && listen(&mut sim, "[2001:db8::1]:80").is_err());
     sim.close(first);
     assert!(listen(&mut sim, "127.0.0.1:80").is_ok() && listen(&mut sim, "10.0.0.1:80").is_ok());
     let any = listen(&mut sim, "10.0.0.1:0").unwrap();

@@ -1,0 +1,130 @@
+//! What fails a test or is worth a warning: crashes, assertions, and calls that leave the simulation.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use super::tell::{fail, mistake};
+use super::{Crash, Host, Sim, TEST};
+use crate::markers;
+use crate::rt::escape;
+use crate::world::engine::Panic;
+
+/// Until a program that may crash is started again, as a supervisor does.
+const BACK_AFTER: Duration = Duration::from_secs(1);
+/// So many crashes and no good start are worth a warning.
+const CRASH_LOOP: usize = 3;
+
+/// In the panics of tokio's own timers, sockets and tasks.
+const NO_RUNTIME: &str = "must be called from the context of a Tokio";
+/// The name of a guest's tasks.
+const GUEST_TASK: &str = "thread";
+const AS_GUEST: &str = "run this program as a guest, with the package `stormglass-guest`";
+
+/// Takes findings from within tasks, where the [`Sim`] is out of reach.
+#[derive(Default, Clone)]
+pub struct Reporter(Rc<RefCell<Findings>>);
+
+#[derive(Default)]
+struct Findings {
+    failure: Option<String>,
+    mistake: Option<String>,
+    warnings: BTreeSet<String>,
+}
+
+impl Reporter {
+    /// Fails the test, even on a host that may crash.
+    pub fn fail(&self, what: String) {
+        self.0.borrow_mut().failure.get_or_insert(what);
+    }
+
+    /// Ends the test as one that cannot be carried out. That is no find for `catch`.
+    pub fn mistake(&self, what: String) {
+        self.0.borrow_mut().mistake.get_or_insert(what);
+    }
+
+    /// Adds a warning; a test prints each once.
+    pub fn warn(&self, what: String) {
+        self.0.borrow_mut().warnings.insert(what);
+    }
+
+    pub(crate) fn take_warnings(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.0.borrow_mut().warnings)
+    }
+}
+
+impl Sim {
+    /// For guests: where their findings go.
+    #[doc(hidden)]
+    pub fn reporter(&self) -> Reporter {
+        self.reporter.clone()
+    }
+
+    /// For guests: whether this process runs nothing but this simulation.
+    #[doc(hidden)]
+    pub const fn is_alone(&self) -> bool {
+        self.alone
+    }
+
+    /// Fails the test if an [`crate::always`] did not hold.
+    pub(super) fn check_assertions(&self) {
+        if let Some((at, host, message)) = markers::with(|notes| notes.violated.drain(..).next()).flatten() {
+            self.failed_at.set(Some(at));
+            fail(&format!("`{}` {message}", host.map_or_else(|| TEST.into(), |host| self.lab.world.host_name(host))));
+        }
+    }
+
+    fn check_findings(&self) {
+        let (escapes, name) = (escape::take(), |host| self.lab.world.host_name(host));
+        for (host, path) in escapes.read {
+            self.reporter.warn(format!("`{}` read the real file {path:?}; no fault reaches it", name(host)));
+        }
+        if let Some((host, call)) = escapes.refused {
+            let host = name(host);
+            mistake(&format!("`{host}` left the simulation: {call}; {AS_GUEST}, or call `sim.allow_real_io()`"));
+        }
+        let findings = &mut *self.reporter.0.borrow_mut();
+        findings.mistake.take().inspect(|what| mistake(what));
+        findings.failure.take().inspect(|what| fail(what));
+    }
+
+    /// Fails the test unless all is well on the hosts, and schedules the restarts of those that may crash.
+    pub(super) fn look_after(&self) {
+        self.check_findings();
+        let panics = self.lab.world.panics_after(self.panics_seen.get());
+        self.panics_seen.update(|seen| seen + panics.len());
+        let mut bad: Vec<Crash> = panics.into_iter().map(|panic| self.crash_of(panic)).collect();
+        bad.append(&mut self.errors.borrow_mut());
+        self.check_assertions();
+        for (at, name, what) in bad {
+            if !self.with(&name, |host| host.may_crash) {
+                self.failed_at.set(Some(at));
+                fail(&format!("`{name}` {what}"));
+            }
+            // A guest reports its panic, and then its exit code.
+            let is_new = |host: &mut Host| host.process.is_some_and(|process| host.crashed.insert(process));
+            if self.running(&name).is_none() && self.with(&name, is_new) {
+                self.after(BACK_AFTER, move |sim| sim.start(&name));
+            }
+        }
+    }
+
+    /// A program that needs tokio's runtime can never start, so that fails the test even if its host may crash.
+    fn crash_of(&self, Panic { at, host, task, message }: Panic) -> Crash {
+        let what = format!("panicked at {at:.6}: {message}");
+        if message.contains(NO_RUNTIME) && task != GUEST_TASK {
+            self.failed_at.set(Some(at));
+            fail(&format!("`{host}` {what}\n  The lab has no tokio runtime: {AS_GUEST}"));
+        }
+        (at, host, what)
+    }
+
+    pub(super) fn warn_of_crash_loops(&self) {
+        for (name, host) in self.hosts.borrow().iter() {
+            if host.starts >= CRASH_LOOP && host.crashed.len() == host.starts {
+                self.reporter.warn(format!("`{name}` crashed after each of its starts"));
+            }
+        }
+    }
+}
