@@ -39,9 +39,15 @@ const MACROS: [&str; 3] = ["always", "sometimes", "reachable"];
 /// The simulator's package; its folders are layers too.
 const LAB: &str = "src/lab/";
 
+/// Packages on top of the lab, which are no layers of the program.
+const APART: [&str; 2] = ["src/guest/", "src/pods/"];
+
 /// Crates that come in by one door, and where it is. Of tokio its I/O traits are everybody's.
 const DOORS: [(&str, &[&str]); 11] = [
-    ("stormglass_lab::", &["src/lib.rs", "src/base/", "src/kube/lib.rs", "src/kube/quantity.rs", "src/stack/lib.rs"]),
+    (
+        "stormglass_lab::",
+        &["src/lib.rs", "src/base/", "src/guest/", "src/kube/lib.rs", "src/kube/quantity.rs", "src/stack/lib.rs"],
+    ),
     ("tokio::", &["src/lab/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/"]),
     ("openraft::", &["src/lab/rt/raft.rs", "src/stack/master/"]),
     ("opendal::", &["src/stack/ufs/"]),
@@ -86,6 +92,9 @@ fn finding(source: &Source, at: usize, what: String) -> Finding {
 
 /// The layer of a file of the library or the program, and how deep its module stands in the crate.
 fn layer(path: &str) -> Option<(&str, usize)> {
+    if APART.iter().any(|package| path.starts_with(package)) {
+        return None;
+    }
     let inside = path.strip_prefix(LAB).or_else(|| path.strip_prefix("src/"))?.strip_suffix(".rs")?;
     let names: Vec<&str> = inside.split('/').filter(|name| *name != "mod").collect();
     // An observer sits beside its oracle, and reads the simulated cluster.
@@ -223,7 +232,7 @@ pub fn words(source: &Source) -> Vec<Finding> {
 
 /// Only the command line writes to the terminal.
 pub fn prints(source: &Source) -> Vec<Finding> {
-    let doors = ["src/cli/", "src/main.rs", "src/lab/sim/tell.rs"];
+    let doors = ["src/cli/", "src/main.rs", "src/lab/sim/tell.rs", "src/guest/tests/"];
     if !source.path.starts_with("src/") || doors.iter().any(|door| source.path.starts_with(door)) {
         return Vec::new();
     }

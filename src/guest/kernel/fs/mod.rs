@@ -1,0 +1,42 @@
+//! Files, on the simulated disks. Guests run as root, so modes are kept and never refuse anything.
+
+mod file;
+mod locks;
+mod mapped;
+mod names;
+mod path;
+mod status;
+
+use std::future::poll_fn;
+use std::task::Poll;
+
+use stormglass_lab::rt::backend::{Files, SyncKey, Timed};
+use stormglass_lab::rt::time::sleep;
+
+pub use self::file::File;
+pub use self::locks::Locks;
+pub use self::mapped::{Mappings, Mirrors};
+pub use self::path::Place;
+use super::{Kernel, Result};
+
+impl Kernel {
+    /// Waits for as long as the device takes for a call that has had its effect.
+    async fn finish<T>(&self, Timed { result, takes, stalled }: Timed<T>) -> Result<T> {
+        if let Some(device) = stalled {
+            poll_fn(|cx| -> Poll<()> {
+                self.world.waiting_for("a disk that answers nothing");
+                self.disks.poll_answers(device, cx)
+            })
+            .await;
+        }
+        if !takes.is_zero() {
+            sleep(takes).await;
+        }
+        Ok(result?)
+    }
+
+    async fn finish_sync(&self, begun: Timed<SyncKey>) -> Result {
+        let sync = self.finish(begun).await?;
+        Ok(self.disks.sync_end(sync).map(|()| 0)?)
+    }
+}

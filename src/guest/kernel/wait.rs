@@ -1,0 +1,41 @@
+//! Waiting: for a change of an object, and for a time.
+
+use std::sync::{Arc, Mutex};
+use std::task::{Wake, Waker};
+
+use stormglass_lab::base::lock;
+
+/// Wakes those who wait for an object to change, each once. It is a waker itself, for the engine's sockets and timers.
+#[derive(Default, Clone)]
+pub struct WaitQueue(Arc<Waiters>);
+
+#[derive(Default)]
+struct Waiters(Mutex<Vec<Waker>>);
+
+impl Wake for Waiters {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        let waiters = std::mem::take(&mut *lock(&self.0));
+        waiters.into_iter().for_each(Waker::wake);
+    }
+}
+
+impl WaitQueue {
+    pub fn add(&self, waker: &Waker) {
+        let mut waiters = lock(&self.0.0);
+        if !waiters.iter().any(|known| known.will_wake(waker)) {
+            waiters.push(waker.clone());
+        }
+    }
+
+    pub fn wake(&self) {
+        self.0.wake_by_ref();
+    }
+
+    pub fn waker(&self) -> Waker {
+        self.0.clone().into()
+    }
+}

@@ -1,0 +1,299 @@
+//! Runs an unmodified Rust program, with its threads and its dependencies, in a deterministic simulation.
+//!
+//! A *guest* is an ordinary `main`. Its system calls are caught and served by the simulated network, disks and clocks of
+//! [`stormglass_lab`], and the seed schedules its threads. Add this package as a dev-dependency; the program itself needs no change.
+//!
+//! ```no_run
+//! use std::io::{self, Read, Write};
+//! use std::net::{TcpListener, TcpStream};
+//! use std::time::Duration;
+//!
+//! use stormglass_guest as guest;
+//!
+//! /// Remembers the last number that it was sent.
+//! fn serve() -> io::Result<()> {
+//!     for stream in TcpListener::bind("0.0.0.0:7000")?.incoming() {
+//!         let (mut stream, mut number) = (stream?, [0]);
+//!         stream.read_exact(&mut number)?;
+//!         std::fs::write("/last", number)?;
+//!         stream.write_all(&number)?; // Bug: acknowledged before the file is synced.
+//!     }
+//!     Ok(())
+//! }
+//!
+//! fn send(number: u8) -> io::Result<()> {
+//!     let mut stream = TcpStream::connect("db:7000")?;
+//!     stream.write_all(&[number])?;
+//!     stream.read_exact(&mut [0])
+//! }
+//!
+//! # /*
+//! #[test]
+//! # */
+//! fn no_number_is_lost() {
+//!     guest::seeds(0..200).run(|sim| {
+//!         guest::host(sim, "db", serve);
+//!         sim.run_for(Duration::from_secs(1));
+//!         guest::run(sim, || send(7))?;
+//!         sim.power_loss("db").end();
+//!         assert_eq!(guest::run_on(sim, "db", || std::fs::read("/last"))?, [7]);
+//!         io::Result::Ok(())
+//!     });
+//! }
+//! ```
+//!
+//! Faults, storms, shrinking and reports are those of [`Sim`] and [`seeds`]. `docs/guests.md` lists what is simulated, and the limits.
+//!
+//! Guests need Linux 5.11 or later on x86-64, and a dynamically linked glibc. Elsewhere this package builds, and a guest test fails with that
+//! message.
+//!
+//! # Sharing values with a guest
+//!
+//! A guest has its own statics, thread-locals and file descriptors, and shares the heap with the test. Pass plain data in and out: strings,
+//! collections, atomics in an `Arc`, a [`History`](lab::history::History). Do not pass files, sockets, runtimes or references to statics that
+//! change: they mean something else on the other side. Do not share channels or async locks, which queue a waiter on the stack of a thread
+//! that may be killed. Do not lock a shared `Mutex` in the test while a guest may hold it.
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static")))]
+mod cpu;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static")))]
+mod kernel;
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static"))))]
+#[path = "unsupported.rs"]
+mod kernel;
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::process::{ExitCode, Termination};
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_lab::sim::mistake;
+pub use stormglass_lab::{self as lab, Seeds, Sim, seeds};
+
+use self::kernel::Kernel;
+
+/// How a guest process ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Exit {
+    /// It exited with this code; 101 after a panic in `main`.
+    Code(u8),
+    /// This signal ended it.
+    Signal(i32),
+}
+
+impl fmt::Display for Exit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Code(code) => write!(f, "exit status {code}"),
+            Self::Signal(signal) => write!(f, "killed by signal {signal}"),
+        }
+    }
+}
+
+impl std::error::Error for Exit {}
+
+/// The arguments, environment and files of a guest. The free functions of this package use the defaults.
+#[derive(Clone)]
+#[must_use]
+pub struct Guest {
+    args: Vec<String>,
+    environment: BTreeMap<String, String>,
+    files: BTreeMap<String, Rc<[u8]>>,
+    directory: String,
+    hostname: Option<String>,
+    cpus: u32,
+    spin_limit: u32,
+    allowed: BTreeSet<String>,
+    strace: bool,
+}
+
+/// It leaves out the environment and the files, which may hold secrets.
+impl fmt::Debug for Guest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Guest").field("directory", &self.directory).field("cpus", &self.cpus).finish_non_exhaustive()
+    }
+}
+
+impl Default for Guest {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+fn without_nul(text: String) -> String {
+    if text.contains('\0') { mistake("an argument or a variable of a guest contains NUL") } else { text }
+}
+
+fn absolute(path: &str) -> String {
+    let names: Vec<&str> = path.split('/').filter(|name| !name.is_empty() && *name != ".").collect();
+    if !path.starts_with('/') || names.contains(&"..") {
+        mistake(&format!("{path:?} must be an absolute path without `..`"));
+    }
+    format!("/{}", names.join("/"))
+}
+
+async fn succeeds(process: impl Future<Output = Exit>) -> Result<(), Exit> {
+    Some(process.await).filter(|exit| *exit != Exit::Code(0)).map_or(Ok(()), Err)
+}
+
+fn kernel(sim: &Sim) -> Rc<Kernel> {
+    Kernel::of(sim).unwrap_or_else(|why| mistake(&why))
+}
+
+impl Guest {
+    /// No arguments, four CPUs, `/` as the working directory, and only `HOME` and `HOSTNAME` in the environment.
+    pub fn new() -> Self {
+        let (args, environment, files, allowed) = Default::default();
+        let strace = std::env::var_os("STORMGLASS_STRACE").is_some_and(|value| !value.is_empty());
+        Self {
+            args,
+            environment,
+            files,
+            directory: "/".into(),
+            hostname: None,
+            cpus: 4,
+            spin_limit: 10,
+            allowed,
+            strace,
+        }
+    }
+
+    /// Adds arguments. The program's name, `argv[0]`, is its host's.
+    pub fn args(mut self, args: impl IntoIterator<Item: Into<String>>) -> Self {
+        self.args.extend(args.into_iter().map(|arg| without_nul(arg.into())));
+        self
+    }
+
+    /// Sets an environment variable.
+    pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.environment.insert(without_nul(name.into()), without_nul(value.into()));
+        self
+    }
+
+    /// Puts a file on the host's disk, durably, before each start that does not find it there.
+    pub fn file(mut self, path: &str, content: impl AsRef<[u8]>) -> Self {
+        self.files.insert(absolute(path), content.as_ref().into());
+        self
+    }
+
+    /// Sets the working directory, which is made if it is missing.
+    pub fn current_dir(mut self, path: &str) -> Self {
+        self.directory = absolute(path);
+        self
+    }
+
+    /// Sets the name that the program sees as its host's. For the program itself it resolves to the host's address.
+    pub fn hostname(mut self, name: impl Into<String>) -> Self {
+        self.hostname = Some(without_nul(name.into()));
+        self
+    }
+
+    /// Sets how many CPUs the program sees, from 1 to 64. tokio and rayon start a thread for each.
+    pub fn cpus(mut self, cpus: u32) -> Self {
+        if !(1..=64).contains(&cpus) {
+            mistake(&format!("a guest has 1 to 64 CPUs, not {cpus}"));
+        }
+        self.cpus = cpus;
+        self
+    }
+
+    /// Sets the real CPU time that a thread may use without a system call, in whole seconds. The default is 10.
+    pub fn spin_limit(mut self, limit: Duration) -> Self {
+        self.spin_limit = u32::try_from(limit.as_secs()).unwrap_or(u32::MAX).max(1);
+        self
+    }
+
+    /// Lets the unsupported uses of a system call, such as `"io_uring_setup"`, fail with `ENOSYS` without failing the test.
+    pub fn allow_unsupported(mut self, call: &str) -> Self {
+        self.allowed.insert(call.into());
+        self
+    }
+
+    /// Adds a host that runs `main`, and runs it again with fresh statics after each restart. A panic in any thread, or an exit code other
+    /// than 0, fails the test unless the host [may crash](Sim::may_crash).
+    pub fn host<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: impl Fn() -> T + Send + 'static) {
+        // Never dropped: its destructor would run in whichever process ends last.
+        let (kernel, guest, main) = (kernel(sim), self.clone(), &*Box::leak(Box::new(main)));
+        sim.host(name, move || succeeds(guest.start(kernel.clone(), main)));
+    }
+
+    /// Runs `main` once in the background on the host `name`, which is added if needed. The test waits for it, and fails if it fails.
+    pub fn client<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) {
+        sim.client(name, succeeds(self.process(sim, main)));
+    }
+
+    /// `main` as a future that gives how the process ended.
+    pub fn process<T, F>(&self, sim: &Sim, main: F) -> impl Future<Output = Exit> + use<T, F>
+    where
+        T: Termination + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
+        self.start(kernel(sim), main)
+    }
+
+    fn start<T: Termination, F>(&self, kernel: Rc<Kernel>, main: F) -> impl Future<Output = Exit> + use<T, F>
+    where
+        F: FnOnce() -> T + 'static,
+    {
+        let code = |code: ExitCode| (0..=u8::MAX).find(|number| ExitCode::from(*number) == code).unwrap_or(1);
+        kernel::run(kernel, self.clone(), Box::new(move || code(main().report())))
+    }
+
+    /// `main` as a future for [`Sim::start_client`] and its like. It gives what `main` returned, or how the process ended before that.
+    pub fn program<T, F>(&self, sim: &Sim, main: F) -> impl Future<Output = Result<T, Exit>> + use<T, F>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
+        let output = Rc::new(Cell::new(None));
+        let into = output.clone();
+        let main = move || {
+            into.set(Some(main()));
+            0
+        };
+        let process = kernel::run(kernel(sim), self.clone(), Box::new(main));
+        async move {
+            let exit = process.await;
+            output.take().ok_or(exit)
+        }
+    }
+
+    /// Runs `main` on the host `name`, beside its program, and returns its output.
+    pub fn run_on<T: Send + 'static>(&self, sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) -> T {
+        let output = sim.run_on(name, self.program(sim, main));
+        output.unwrap_or_else(|exit| stormglass_lab::sim::fail(&format!("`{name}` ended before it returned: {exit}")))
+    }
+
+    /// Runs `main` on the test's own host, and returns its output.
+    pub fn run<T: Send + 'static>(&self, sim: &Sim, main: impl FnOnce() -> T + Send + 'static) -> T {
+        self.run_on(sim, "test", main)
+    }
+}
+
+/// Adds a host that runs `main`; see [`Guest::host`].
+pub fn host<T: Termination + 'static>(sim: &Sim, name: &str, main: impl Fn() -> T + Send + 'static) {
+    Guest::new().host(sim, name, main);
+}
+
+/// Runs `main` in the background; see [`Guest::client`].
+pub fn client<T: Termination + 'static>(sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) {
+    Guest::new().client(sim, name, main);
+}
+
+/// Runs `main` on the test's own host, and returns its output.
+pub fn run<T: Send + 'static>(sim: &Sim, main: impl FnOnce() -> T + Send + 'static) -> T {
+    Guest::new().run(sim, main)
+}
+
+/// Runs `main` on the host `name`, and returns its output.
+pub fn run_on<T: Send + 'static>(sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) -> T {
+    Guest::new().run_on(sim, name, main)
+}
+
+/// What the guests of a host have written to standard output and standard error: at least the last MiB of it.
+pub fn output(sim: &Sim, host: &str) -> String {
+    kernel(sim).output(host)
+}

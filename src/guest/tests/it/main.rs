@@ -1,0 +1,36 @@
+//! Guests as their users meet them.
+#![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    clippy::disallowed_macros,
+    clippy::unwrap_used,
+    reason = "guests are ordinary programs"
+)]
+
+mod faults;
+mod loud;
+mod processes;
+mod spin_loops;
+mod syscalls;
+mod tokio_programs;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
+
+use stormglass_guest::{Sim, seeds};
+
+const MS: Duration = Duration::from_millis(1);
+const SEC: Duration = Duration::from_secs(1);
+
+/// Asserts that the test fails, and that its message has all these parts.
+fn fails_with(parts: &[&str], test: impl Fn(&Sim) + Sync) {
+    let result = catch_unwind(AssertUnwindSafe(|| seeds(0..1).shrink_for(Duration::ZERO).run(&test)));
+    let panic = result.unwrap_err();
+    if std::env::var_os("STORMGLASS_ANSWER").is_some() {
+        // The child process of a seed fails as usual.
+        std::panic::resume_unwind(panic);
+    }
+    let said = panic.downcast::<String>().unwrap();
+    parts.iter().for_each(|part| assert!(said.contains(part), "`{part}` is missing in:\n{said}"));
+}

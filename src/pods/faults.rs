@@ -1,0 +1,213 @@
+//! Faults of a cluster, and storms of them.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_guest::Sim;
+use stormglass_guest::lab::base::Stream;
+use stormglass_guest::lab::harness::fault::Step;
+use stormglass_guest::lab::harness::link::Direction;
+use stormglass_guest::lab::harness::value::Span;
+use stormglass_guest::lab::rt::chan::oneshot;
+use stormglass_guest::lab::rt::select2;
+use stormglass_guest::lab::sim::{Fault, mistake};
+
+use crate::Cluster;
+use crate::machines::{Machines, host_of};
+use crate::plane::{Plane, USER};
+
+/// A kind of fault that a storm of a cluster can inject.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Kind {
+    /// [`Cluster::delete_pod`].
+    DeletePod,
+    /// [`Cluster::drain`].
+    Drain,
+    /// [`Cluster::taint`].
+    Taint,
+    /// [`Cluster::rolling_update`].
+    RollingUpdate,
+    /// [`Sim::power_loss`] of a node, and so of its pods.
+    PowerLoss,
+    /// [`Sim::kill`] of a pod's containers.
+    Kill,
+    /// [`Sim::freeze`] of a pod's containers.
+    Freeze,
+    /// [`Sim::partition`] between two pods.
+    Partition,
+    /// [`Cluster::restore_volumes`]. It loses acknowledged writes, so [`Cluster::storm`] leaves it out.
+    RestoreVolumes,
+}
+
+/// Each kind with its name for the generator; restores last.
+const KINDS: [(Kind, &str); 9] = [
+    (Kind::DeletePod, "delete_pod"),
+    (Kind::Drain, "drain"),
+    (Kind::Taint, "taint"),
+    (Kind::RollingUpdate, "rolling_update"),
+    (Kind::PowerLoss, "power_loss"),
+    (Kind::Kill, "kill"),
+    (Kind::Freeze, "freeze"),
+    (Kind::Partition, "partition"),
+    (Kind::RestoreVolumes, "restore_volumes"),
+];
+
+/// Pods take seconds to move, so these storms are thinner than the lab's.
+const DENSITY: u32 = 2;
+const TAINT: &str = "stormglass.dev/storm=true:NoExecute";
+
+/// The words that name an object to `kubectl`, from `NAME` or `NAME.NAMESPACE`.
+fn object(name: &str) -> String {
+    name.split_once('.').map_or_else(|| name.into(), |(name, namespace)| format!("{name} -n {namespace}"))
+}
+
+impl<'s> Cluster<'s> {
+    /// Starts a storm of all kinds but restores, on the nodes and on the pods that there are now. All faults end within `lasts`; pods may
+    /// still move then. This call does not advance time.
+    pub fn storm(&self, lasts: Duration) {
+        self.storm_of(&KINDS.map(|(kind, _)| kind)[..KINDS.len() - 1], lasts);
+    }
+
+    /// A storm of these kinds only. Each seed uses a random subset of them.
+    pub fn storm_of(&self, kinds: &[Kind], lasts: Duration) {
+        let names = |kind: &str| {
+            self.plane.objects(kind).into_iter().map(|object| host_of(&object.key.namespace, &object.key.name))
+        };
+        let pods: Vec<String> = names("pods").collect();
+        let sets: Vec<String> = ["statefulset", "deployment"]
+            .iter()
+            .flat_map(|kind| names(kind).map(move |name| format!("{kind}/{name}")))
+            .collect();
+        let nodes: Vec<String> = self.machines.borrow().nodes.iter().map(|(node, _)| node.name.clone()).collect();
+        if pods.is_empty() {
+            mistake("a storm needs pods: apply a manifest and wait for it, as with `kubectl(\"rollout status ...\")`");
+        }
+        let draw = |name: &str, rng: &mut Stream, lasting: Span| {
+            let (target, node) = (rng.pick(&pods)?.clone(), rng.pick(&nodes)?.clone());
+            Some(match KINDS.iter().find(|(_, known)| *known == name)?.0 {
+                Kind::DeletePod => Step::DeletePod { target },
+                Kind::Drain => Step::Drain { target: node, lasting },
+                Kind::Taint => Step::Taint { target: node, lasting },
+                Kind::RollingUpdate => Step::RollingUpdate { target: rng.pick(&sets)?.clone() },
+                Kind::PowerLoss => Step::PowerLoss { target: node, restart_after: lasting },
+                Kind::Kill => Step::Kill { target, restart_after: lasting },
+                Kind::Freeze => Step::Freeze { target, lasting },
+                Kind::Partition => {
+                    let to = Some((*rng.pick(&pods.iter().filter(|pod| **pod != target).collect::<Vec<_>>())?).clone());
+                    Step::Partition { from: target, to, direction: Direction::Both, lasting }
+                }
+                Kind::RestoreVolumes => Step::RestoreVolumes { target, lasting },
+            })
+        };
+        let kinds: Vec<&str> = KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).map(|(_, name)| *name).collect();
+        // A pod that has not started yet has no host.
+        pods.iter().for_each(|pod| _ = self.sim.machine(pod));
+        let (plane, machines) = (self.plane.clone(), self.machines.clone());
+        let inject =
+            move |sim: &Sim, step| Cluster { sim, plane: plane.clone(), machines: machines.clone() }.inject(step);
+        self.sim.storm_by(&kinds, lasts, DENSITY, draw, Rc::new(inject));
+    }
+
+    /// Gives back the steps that the lab injects itself.
+    fn inject(&self, step: Step) -> Option<Step> {
+        match step {
+            Step::DeletePod { target } => self.delete_pod(&target),
+            Step::RollingUpdate { target } => self.rolling_update(&target),
+            Step::Drain { target, lasting } => self.drain(&target).lasts(lasting.0),
+            Step::Taint { target, lasting } => self.taint(&target).lasts(lasting.0),
+            Step::RestoreVolumes { target, lasting } => self.restore_volumes(&target).lasts(lasting.0),
+            Step::Kill { target, restart_after } => self.sim.kill(&target).lasts(restart_after.0),
+            Step::Freeze { target, lasting } => self.sim.freeze(&target).lasts(lasting.0),
+            Step::PowerLoss { target, restart_after } if !self.sim.is_kept_down(&target) => {
+                self.sim.power_loss(&target).lasts(restart_after.0);
+                self.machines.borrow_mut().serve(self.sim);
+            }
+            other => return Some(other),
+        }
+        None
+    }
+
+    /// How many pods have a host, and are picked by the names of that host and of their node.
+    fn count(machines: &RefCell<Machines>, picks: impl Fn(&str, &str) -> bool) -> u64 {
+        machines.borrow().pods.values().filter(|pod| picks(&pod.name, pod.node_name())).count() as u64
+    }
+
+    /// Runs a command in the background, as a fault without duration.
+    fn command(&self, kind: &'static str, target: &str, command: &str, effects: u64) {
+        drop(self.sim.start_client(USER, self.plane.kubectl(command, "")));
+        self.sim.fault(kind, &[target], move |_| effects).end();
+    }
+
+    /// Deletes a pod, with its grace period. A pod outside the namespace `default` is `NAME.NAMESPACE`.
+    pub fn delete_pod(&self, pod: &str) {
+        let effects = Self::count(&self.machines, |name, _| name == pod);
+        self.command("delete_pod", pod, &format!("delete pod {} --wait=false", object(pod)), effects);
+    }
+
+    /// `kubectl rollout restart` of a set such as `statefulset/kv`.
+    pub fn rolling_update(&self, set: &str) {
+        let prefix = format!("{}-", set.split(['/', '.']).nth(1).unwrap_or(set));
+        let effects = Self::count(&self.machines, |name, _| name.starts_with(&prefix));
+        self.command("rolling_update", set, &format!("rollout restart {}", object(set)), effects);
+    }
+
+    /// Runs `begin`, then `during` for as long as the fault lasts, and then `end`.
+    fn on_node(&self, kind: &'static str, node: &str, [begin, during, end]: [String; 3]) -> Fault<'s> {
+        if !self.machines.borrow().nodes.iter().any(|(known, _)| known.name == node) {
+            mistake(&format!("there is no node `{node}`; nodes are `node-1`, `node-2` and so on"));
+        }
+        let (plane, (ends, ended)): (Plane, _) = (self.plane.clone(), oneshot::channel::<()>());
+        drop(self.sim.start_client(USER, async move {
+            let _ = plane.kubectl(&begin, "").await;
+            let goes_on = async {
+                let _ = plane.kubectl(&during, "").await;
+                std::future::pending::<()>().await;
+            };
+            select2(ended, goes_on).await;
+            plane.kubectl(&end, "").await
+        }));
+        let effects = Self::count(&self.machines, |_, on| on == node);
+        self.sim.fault(kind, &[node], move |_| {
+            drop(ends);
+            effects
+        })
+    }
+
+    /// Drains a node, within the PodDisruptionBudgets. It is uncordoned when the fault ends.
+    pub fn drain(&self, node: &str) -> Fault<'s> {
+        let drain = format!("drain {node} --ignore-daemonsets --delete-emptydir-data --force");
+        self.on_node("drain", node, [format!("cordon {node}"), drain, format!("uncordon {node}")])
+    }
+
+    /// Taints a node with `NoExecute`, which evicts its pods at once, until the fault ends.
+    pub fn taint(&self, node: &str) -> Fault<'s> {
+        self.on_node(
+            "taint",
+            node,
+            [format!("taint node {node} {TAINT}"), String::new(), format!("taint node {node} {TAINT}-")],
+        )
+    }
+
+    /// Takes a crash-consistent snapshot of a pod's claims now. When the fault ends, the containers that use them are killed and the
+    /// snapshot is restored.
+    pub fn restore_volumes(&self, pod: &str) -> Fault<'s> {
+        let (machines, disks) = (self.machines.clone(), &self.sim.lab().disks);
+        let claims: Vec<_> =
+            machines.borrow().pods.values().filter(|own| own.name == pod).flat_map(|own| own.claims()).collect();
+        let images: Vec<_> = claims.into_iter().filter_map(|disk| Some((disk, disks.snapshot(disk).ok()?))).collect();
+        self.sim.fault("restore_volumes", &[pod], move |sim| {
+            for (disk, image) in &images {
+                machines
+                    .borrow()
+                    .pods
+                    .values()
+                    .filter(|pod| pod.claims().any(|own| own == *disk))
+                    .for_each(|pod| pod.kill(sim));
+                let _ = sim.lab().disks.restore(*disk, image);
+            }
+            images.len() as u64
+        })
+    }
+}

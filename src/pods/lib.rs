@@ -1,0 +1,112 @@
+//! Runs unmodified Rust programs as the pods of a simulated Kubernetes.
+//!
+//! A test registers its `main` as an image and applies its own manifests. The API server, scheduler, controllers and kubelets are those of
+//! Stormglass; each container is a [guest](stormglass_guest), and each pod a host of the [`Sim`] with its own address.
+//!
+//! ```no_run
+//! # use std::time::Duration;
+//! # fn serve() {}
+//! # fn check() {}
+//! # const MANIFEST: &str = "";
+//! use stormglass_pods::{Cluster, guest};
+//!
+//! guest::seeds(0..100).run(|sim| {
+//!     let cluster = Cluster::new(sim, 3);
+//!     cluster.image("example/kv", serve);
+//!     cluster.apply(MANIFEST);
+//!     cluster.kubectl("rollout status statefulset/kv")?;
+//!     cluster.storm(Duration::from_secs(120));
+//!     sim.run_for(Duration::from_secs(120));
+//!     cluster.kubectl("rollout status statefulset/kv")?;
+//!     guest::run(sim, check);
+//!     Ok::<_, String>(())
+//! });
+//! ```
+//!
+//! `docs/pods.md` lists what is simulated, and the limits.
+
+mod faults;
+mod machines;
+mod node;
+mod plane;
+mod runtime;
+mod volumes;
+
+use std::cell::RefCell;
+use std::pin::Pin;
+use std::process::Termination;
+use std::rc::Rc;
+
+use stormglass_guest::lab::sim::mistake;
+pub use stormglass_guest::{self as guest, Guest, Sim};
+
+pub use self::faults::Kind;
+use self::machines::{Image, Machines};
+use self::plane::Plane;
+
+/// A Kubernetes cluster in a simulation. Its nodes are the hosts `node-1`, `node-2` and so on, and its control plane is `apiserver`.
+pub struct Cluster<'s> {
+    sim: &'s Sim,
+    plane: Plane,
+    machines: Rc<RefCell<Machines>>,
+}
+
+impl<'s> Cluster<'s> {
+    /// Starts a cluster with so many nodes, and a default StorageClass of cloud disks, `standard`. A simulation can have one cluster.
+    pub fn new(sim: &'s Sim, nodes: usize) -> Self {
+        if !(1..=100).contains(&nodes) {
+            mistake(&format!("a cluster has 1 to 100 nodes, not {nodes}"));
+        }
+        let plane = Plane::start(sim);
+        let cluster = Self { sim, machines: Machines::start(sim, &plane, nodes), plane };
+        cluster.apply(&plane::storage_class());
+        cluster
+    }
+
+    /// Registers `main` as an image. A name without a tag stands for all its tags.
+    pub fn image<T: Termination + 'static>(&self, name: &str, main: impl Fn() -> T + Send + Sync + 'static) {
+        self.image_with(name, Guest::new(), main);
+    }
+
+    /// As [`Self::image`], with the files, environment and limits of `guest`. The pod's spec adds to them.
+    pub fn image_with<T: Termination + 'static>(
+        &self,
+        name: &str,
+        guest: Guest,
+        main: impl Fn() -> T + Send + Sync + 'static,
+    ) {
+        let main = &*Box::leak(Box::new(main));
+        let start =
+            move |sim: &Sim, guest: Guest| -> Pin<Box<dyn Future<Output = _>>> { Box::pin(guest.process(sim, main)) };
+        self.machines
+            .borrow_mut()
+            .images
+            .insert(name.into(), Image { guest, start: Box::new(start), may_crash: false });
+    }
+
+    /// Lets the containers of an image panic or exit with an error; the kubelet restarts them. Without it, that fails the test.
+    pub fn may_crash(&self, image: &str) {
+        match self.machines.borrow_mut().images.get_mut(image) {
+            Some(image) => image.may_crash = true,
+            None => mistake(&format!("there is no image `{image}`; register it first")),
+        }
+    }
+
+    /// `kubectl apply` of one or several YAML documents. It fails the test if one is refused.
+    pub fn apply(&self, manifest: &str) {
+        let applied = self.sim.run_on(plane::USER, self.plane.kubectl("apply -f manifest.yaml", manifest));
+        if let Err(error) = applied.and_then(|_| self.plane.check_services()) {
+            mistake(&format!(
+                "cannot apply the manifest: {error}\nOnly built-in kinds are simulated, not custom resources"
+            ));
+        }
+    }
+
+    /// Runs `kubectl` with these words, which spaces separate, and lets time pass until it ends.
+    ///
+    /// # Errors
+    /// What kubectl prints when it fails.
+    pub fn kubectl(&self, command: &str) -> Result<String, String> {
+        self.sim.run_on(plane::USER, self.plane.kubectl(command, ""))
+    }
+}

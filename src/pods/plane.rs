@@ -1,0 +1,119 @@
+//! The control plane, as one program, and `kubectl`.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use stormglass_guest::Sim;
+use stormglass_guest::lab::base::{Seed, lock};
+use stormglass_guest::lab::rt::task::Scope;
+use stormglass_kube::kube::apiserver::{ApiServer, ApiServerConfig};
+use stormglass_kube::kube::client::{Client, Informers};
+use stormglass_kube::kube::controllers::endpoints::{dns, records::DnsSink};
+use stormglass_kube::kube::controllers::manager;
+use stormglass_kube::kube::csi::disk::DISK_DRIVER;
+use stormglass_kube::kube::kind::Kinds;
+use stormglass_kube::kube::kubectl::Kubectl;
+use stormglass_kube::kube::scheduler;
+use stormglass_kube::kube::store::{Object, Selection};
+use stormglass_kube::kube::volume::cloud::{CloudTimes, MemoryCloud};
+use stormglass_kube::kube::volume::driver::{self, DriverConfig};
+use stormglass_kube::kube::volume::{attach_detach, bind_loop};
+
+pub const API: &str = "apiserver:6443";
+/// The host on which `kubectl` runs.
+pub const USER: &str = "kubectl";
+
+pub fn storage_class() -> String {
+    let metadata = json!({"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}});
+    let mut class = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": metadata});
+    (class["provisioner"], class["volumeBindingMode"]) = (DISK_DRIVER.into(), "WaitForFirstConsumer".into());
+    class.to_string()
+}
+
+/// The DNS records that have changed, for the world's resolver.
+#[derive(Default)]
+pub struct Records(pub Mutex<Vec<(String, Vec<IpAddr>)>>);
+
+impl DnsSink for Records {
+    fn publish(&self, name: &str, addresses: &[IpAddr], _: Duration) {
+        lock(&self.0).push((name.into(), addresses.to_vec()));
+    }
+
+    fn withdraw(&self, name: &str) {
+        self.publish(name, &[], Duration::ZERO);
+    }
+}
+
+/// What outlives the control plane's process.
+#[derive(Clone)]
+pub struct Plane {
+    server: Arc<ApiServer>,
+    kinds: Arc<Kinds>,
+    pub cloud: Arc<MemoryCloud>,
+    pub records: Arc<Records>,
+}
+
+impl Plane {
+    pub fn start(sim: &Sim) -> Self {
+        let server = ApiServer::new(Kinds::builtin(), ApiServerConfig::default(), Seed(sim.chance("apiserver").bits()));
+        let cloud = Arc::new(MemoryCloud::new(CloudTimes::default()));
+        let plane = Self { server, kinds: Arc::new(Kinds::builtin()), cloud, records: Arc::default() };
+        let own = plane.clone();
+        sim.host("apiserver", move || own.clone().run());
+        plane
+    }
+
+    async fn run(self) -> std::io::Result<()> {
+        let (tasks, client) = (Scope::new(), || Client::new(API));
+        let (informers, driver) =
+            (Informers::new(client()), DriverConfig { name: DISK_DRIVER.into(), ..DriverConfig::default() });
+        tasks.spawn("scheduler", scheduler::run(client(), Default::default()));
+        tasks.spawn("binder", bind_loop::run(informers.clone()));
+        tasks.spawn("attach-detach", attach_detach::run(informers.clone(), Default::default()));
+        tasks.spawn("controllers", manager::run(informers, Default::default(), |_, objects| objects));
+        tasks.spawn("disk-driver", driver::run(client(), self.cloud, driver));
+        tasks.spawn("dns", dns::run(client(), Default::default(), self.records));
+        self.server.run((Ipv4Addr::UNSPECIFIED, 6443).into()).await
+    }
+
+    /// Gives what the command printed. Every file that it names has the content `file`.
+    pub fn kubectl(&self, command: &str, file: &str) -> impl Future<Output = Result<String, String>> + use<> {
+        let words: Vec<String> = command.split_whitespace().map(String::from).collect();
+        let (kubectl, file) = (Kubectl::new(Client::new(API), self.kinds.clone()), file.to_owned());
+        async move {
+            let printed = Mutex::new(String::new());
+            let (read, print) =
+                (|_: &str| (!file.is_empty()).then(|| file.clone()), |text: &str| lock(&printed).push_str(text));
+            kubectl.run(&words, &read, &print).await.map_err(|error| error.to_string())?;
+            Ok(std::mem::take(&mut *lock(&printed)))
+        }
+    }
+
+    /// The objects of a kind, such as `pods`.
+    pub fn objects(&self, kind: &str) -> Vec<Arc<Object>> {
+        let all = Selection::default();
+        self.server.look(|store| {
+            store.kinds().by_word(kind).into_iter().flat_map(|kind| store.list(kind, &all)).cloned().collect()
+        })
+    }
+
+    /// A Service's name resolves to its pods, so nothing translates ports.
+    pub fn check_services(&self) -> Result<(), String> {
+        let translates = |port: &Value| port["targetPort"].is_number() && port["targetPort"] != port["port"];
+        for service in self
+            .objects("services")
+            .iter()
+            .filter(|service| service.at("spec.clusterIP").is_some_and(|ip| ip != "None"))
+        {
+            if service.at("spec.ports").and_then(Value::as_array).is_some_and(|ports| ports.iter().any(translates)) {
+                let name = &service.key.name;
+                return Err(format!(
+                    "Service `{name}` needs a virtual address, which is not simulated; give it equal `port` and `targetPort`"
+                ));
+            }
+        }
+        Ok(())
+    }
+}

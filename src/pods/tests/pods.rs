@@ -1,0 +1,195 @@
+//! A small server as a StatefulSet: what its pods get, and what the cluster's faults do to them.
+#![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    clippy::unwrap_used,
+    reason = "guests are ordinary programs"
+)]
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use stormglass_pods::guest::{self, seeds};
+use stormglass_pods::{Cluster, Kind, Sim};
+
+const SEC: Duration = Duration::from_secs(1);
+
+const MANIFEST: &str = "
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: web}
+data: {greeting: hello}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {clusterIP: None, selector: {app: web}, ports: [{port: 80}]}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: web}
+spec:
+  serviceName: web
+  replicas: 2
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers:
+        - name: web
+          image: example/web:1
+          args: [--verbose]
+          env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
+          readinessProbe: {httpGet: {path: /ready, port: 80}, periodSeconds: 1}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/web}
+            - {name: scratch, mountPath: /scratch}
+            - {name: config, mountPath: /etc/web}
+      volumes: [{name: scratch, emptyDir: {}}, {name: config, configMap: {name: web}}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+";
+
+/// Counts its starts on its claim, its `emptyDir` and its root, and tells each caller about itself.
+fn serve() -> io::Result<()> {
+    let count = |directory: &str| -> io::Result<u64> {
+        let mut file = File::options().append(true).create(true).open(format!("{directory}/starts"))?;
+        file.write_all(b"x").and_then(|()| file.sync_all()).and_then(|()| File::open(directory)?.sync_all())?;
+        Ok(file.metadata()?.len())
+    };
+    let starts = [count("/var/lib/web")?, count("/scratch")?, count("/tmp")?];
+    let (name, node) = (std::env::var("HOSTNAME").unwrap(), std::env::var("NODE").unwrap());
+    let (args, greeting) = (std::env::args().skip(1).collect::<String>(), fs::read_to_string("/etc/web/greeting")?);
+    for mut stream in TcpListener::bind("0.0.0.0:80")?.incoming().flatten() {
+        BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+        let peers = "web:80".to_socket_addrs().map_or(0, Iterator::count);
+        let _ = stream
+            .write_all(format!("HTTP/1.1 200 OK\r\n\r\n{name} {args} {greeting} {peers};{starts:?};{node}").as_bytes());
+    }
+    Ok(())
+}
+
+/// What `web-0` tells: its settings, its starts and its node; and its address.
+fn ask(sim: &Sim) -> [String; 4] {
+    guest::run(sim, || {
+        let (mut stream, mut answer) =
+            (TcpStream::connect("web-0.web.default.svc.cluster.local:80").unwrap(), String::new());
+        let address = stream.peer_addr().unwrap();
+        stream.write_all(b"\r\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
+        let answer = format!("{};{address}", answer.rsplit('\n').next().unwrap());
+        answer.split(';').map(String::from).collect::<Vec<_>>().try_into().unwrap()
+    })
+}
+
+fn deployed<'s>(sim: &'s Sim, manifest: &str) -> Cluster<'s> {
+    let cluster = Cluster::new(sim, 3);
+    cluster.image("example/web", serve);
+    cluster.apply(manifest);
+    settle(sim, &cluster, 1);
+    cluster
+}
+
+fn settle(sim: &Sim, cluster: &Cluster<'_>, seconds: u32) {
+    sim.run_for(seconds * SEC);
+    cluster.kubectl("rollout status statefulset/web --timeout=20m").unwrap();
+    sim.run_for(2 * SEC);
+}
+
+#[test]
+fn each_fault_keeps_what_kubernetes_keeps() {
+    seeds(0..1).run(|sim| {
+        let cluster = deployed(sim, MANIFEST);
+        let mut before = ask(sim);
+        assert_eq!(before[..2], ["web-0 --verbose hello 2", "[1, 1, 1]"]);
+        // The starts on claim, emptyDir and root; whether the node must change, and whether the address does.
+        type Inject = fn(&Sim, &Cluster<'_>, &str);
+        let faults: [(Inject, &str, bool, bool); 7] = [
+            (|sim, _, _| sim.kill("web-0").end(), "[2, 2, 1]", false, false),
+            (|sim, _, node| sim.power_loss(node).lasts(SEC), "[3, 3, 1]", false, true),
+            (|_, cluster, _| cluster.delete_pod("web-0"), "[4, 1, 1]", false, true),
+            (|_, cluster, node| cluster.drain(node).lasts(20 * SEC), "[5, 1, 1]", true, true),
+            (|_, cluster, node| cluster.taint(node).lasts(20 * SEC), "[6, 1, 1]", true, true),
+            (|_, cluster, _| cluster.rolling_update("statefulset/web"), "[7, 1, 1]", false, true),
+            (
+                |sim, cluster, _| {
+                    cluster.restore_volumes("web-0").lasts(10 * SEC);
+                    sim.kill("web-0").end();
+                },
+                "[8, 3, 1]",
+                false,
+                false,
+            ),
+        ];
+        for (inject, starts, moves, readdressed) in faults {
+            inject(sim, &cluster, &before[2]);
+            settle(sim, &cluster, 30);
+            let after = ask(sim);
+            assert!(after[1] == starts && (!moves || after[2] != before[2]), "{before:?} {after:?} {starts}");
+            assert_eq!(after[3] != before[3], readdressed, "{starts}");
+            before = after;
+        }
+    });
+}
+
+#[test]
+fn the_set_comes_back_after_a_storm() {
+    seeds(0..3).run(|sim| {
+        let cluster = deployed(sim, MANIFEST);
+        cluster.storm(60 * SEC);
+        cluster.storm_of(&[Kind::RestoreVolumes], 60 * SEC);
+        settle(sim, &cluster, 70);
+        assert_eq!(ask(sim)[0], "web-0 --verbose hello 2");
+        assert!(!cluster.kubectl("get nodes").unwrap().contains("SchedulingDisabled"));
+    });
+}
+
+#[test]
+fn a_container_that_fails_fails_the_test() {
+    seeds(0..1).catch(|sim| drop(deployed(sim, &MANIFEST.replace("greeting: hello", "other: key"))));
+}
+
+/// Asserts that the manifest with one text replaced is refused with these words.
+fn refuses(old: &str, new: &str, words: &str) {
+    let test = || seeds(0..1).run(|sim| drop(deployed(sim, &MANIFEST.replace(old, new))));
+    let panic = std::panic::catch_unwind(test).unwrap_err();
+    assert!(panic.downcast_ref::<String>().unwrap().contains(words), "{:?}", panic.downcast_ref::<String>());
+    // The child process of the seed fails as usual.
+    assert!(std::env::var("STORMGLASS_ANSWER").is_err());
+}
+
+#[test]
+fn a_custom_resource_is_refused() {
+    refuses("v1\nkind: ConfigMap", "example.org/v1\nkind: Widget", "not custom resources");
+}
+
+#[test]
+fn an_unknown_image_is_refused() {
+    refuses("example/web:1", "busybox", "register it with `cluster.image`");
+}
+
+#[test]
+fn an_exec_probe_is_refused() {
+    refuses("httpGet: {path: /ready, port: 80}", "exec: {command: [cat]}", "runs `cat` in a container");
+}
+
+#[test]
+fn a_service_that_translates_ports_is_refused() {
+    refuses(
+        "clusterIP: None, selector: {app: web}, ports: [{port: 80",
+        "ports: [{port: 8, targetPort: 80",
+        "virtual address",
+    );
+}
+
+#[test]
+fn server_side_apply_is_refused() {
+    seeds(0..1).run(|sim| {
+        let refusal = Cluster::new(sim, 1).kubectl("apply --server-side -f web.yaml").unwrap_err();
+        assert!(refusal.contains("--server-side"), "{refusal}");
+    });
+}
