@@ -1,0 +1,106 @@
+//! The findings of docs/guests.md. Each test passes if a seed fails; `--nocapture` shows that seed.
+
+use std::fs::File;
+use std::time::Duration;
+
+use stormglass_guest::{self as guest, Sim, seeds};
+
+const SEC: Duration = Duration::from_secs(1);
+
+/// Kills a store in its first two milliseconds. Its second start must open it.
+fn kill_during_creation<S>(sim: &Sim, open: impl Fn() -> S + Send + Sync + 'static) {
+    guest::host(sim, "db", move || {
+        let _store = open();
+        std::thread::park();
+    });
+    sim.run_for(sim.chance("when").duration(Duration::ZERO, SEC / 500));
+    sim.kill("db").end();
+    sim.run_for(SEC);
+}
+
+/// Ends without a clean shutdown, loses power, and reads.
+fn across_a_power_loss<S: 'static>(sim: &Sim, write: fn() -> S, read: fn() -> S) {
+    guest::host(sim, "db", std::thread::park);
+    guest::run_on(sim, "db", move || std::mem::forget(write()));
+    sim.power_loss("db").end();
+    guest::run_on(sim, "db", move || std::mem::forget(read()));
+}
+
+/// The caller's part: the names of new files are durable.
+fn sync(paths: &[&str]) {
+    paths.iter().for_each(|path| File::open(path).unwrap().sync_all().unwrap());
+}
+
+fn fjall() -> fjall::Database {
+    fjall::Database::builder("/db").worker_threads(1).open().unwrap()
+}
+
+#[test]
+fn fjall_does_not_open_after_a_kill_during_creation() {
+    seeds(0..50).catch(|sim| kill_during_creation(sim, fjall));
+}
+
+#[test]
+fn redb_does_not_open_after_a_kill_during_creation() {
+    seeds(0..50).catch(|sim| kill_during_creation(sim, || redb::Database::create("/db").unwrap()));
+}
+
+#[test]
+fn fjall_does_not_open_with_a_torn_journal() {
+    fn write() -> fjall::Database {
+        let db = fjall();
+        let items = db.keyspace("items", Default::default).unwrap();
+        items.insert("old", "persisted").unwrap();
+        db.persist(fjall::PersistMode::SyncAll).unwrap();
+        sync(&["/"]);
+        items.insert("new", (0..3000u32).map(|at| (at % 251) as u8).collect::<Vec<u8>>()).unwrap();
+        std::mem::forget(items);
+        db
+    }
+    seeds(0..50).catch(|sim| across_a_power_loss(sim, write, fjall));
+}
+
+#[test]
+fn sled_loses_a_flushed_write() {
+    fn write() -> sled::Db {
+        let db = sled::open("/db").unwrap();
+        sync(&["/db/conf", "/db/db", "/db", "/"]);
+        db.insert("key", "value").unwrap();
+        db.flush().unwrap();
+        db
+    }
+    fn read() -> sled::Db {
+        let db = sled::open("/db").unwrap();
+        assert!(db.contains_key("key").unwrap(), "the write is lost");
+        db
+    }
+    seeds(0..50).catch(|sim| across_a_power_loss(sim, write, read));
+}
+
+#[test]
+fn jammdb_loses_an_earlier_commit() {
+    fn put(key: &'static str) {
+        let db = jammdb::DB::open("/db").unwrap();
+        let change = db.tx(true).unwrap();
+        change.get_or_create_bucket("items").unwrap().put(key, "value").unwrap();
+        change.commit().unwrap();
+    }
+    seeds(0..100).catch(|sim| {
+        guest::host(sim, "db", || {
+            if !std::fs::exists("/db").unwrap() {
+                let start = std::time::Instant::now();
+                put("first");
+                sync(&["/"]);
+                std::thread::sleep(SEC - start.elapsed());
+                put("second");
+            }
+        });
+        // Within the second commit.
+        sim.run_for(SEC + SEC / 5000);
+        sim.power_loss("db").end();
+        guest::run_on(sim, "db", || {
+            let db = jammdb::DB::open("/db").unwrap();
+            assert!(db.tx(false).unwrap().get_bucket("items").unwrap().get("first").is_some(), "the commit is lost");
+        });
+    });
+}
