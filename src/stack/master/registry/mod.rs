@@ -134,7 +134,7 @@ impl Registry {
             }
         }
         for block in added {
-            if worker.report(*block, knows(*block)) {
+            if !worker.freed.contains(block) && worker.report(*block, knows(*block)) {
                 place(&mut self.places, *block, id);
             }
         }
@@ -162,6 +162,7 @@ impl Registry {
             for id in self.places.remove(block).unwrap_or_default() {
                 if let Some(worker) = self.workers.get_mut(&id) {
                     worker.doom(*block);
+                    worker.freed.insert(*block);
                 }
             }
         }

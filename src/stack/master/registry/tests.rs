@@ -128,6 +128,19 @@ fn garbage_is_freed_until_the_worker_says_so() {
 }
 
 #[test]
+fn a_block_that_is_freed_before_its_first_heartbeat_stays_freed() {
+    let (mut registry, ids) = with_workers(1);
+    assert_eq!(registry.commit(ids[0], block(0), Known::Yes), Ok(()));
+    registry.free(&blocks(0..1));
+    assert_eq!(registry.heartbeat(ids[0], vec![], (&blocks(0..1), &[]), secs(1), all), Free(blocks(0..1)));
+    assert_eq!(registry.locations(block(0)), []);
+    // A new copy is committed.
+    assert_eq!(registry.commit(ids[0], block(0), Known::Yes), Ok(()));
+    assert_eq!(registry.heartbeat(ids[0], vec![], (&blocks(0..1), &[]), secs(2), all), Nothing);
+    assert_eq!(registry.locations(block(0)).len(), 1);
+}
+
+#[test]
 fn a_block_whose_file_went_while_it_was_committed_is_freed() {
     let (mut registry, ids) = with_workers(1);
     registry.free(&blocks(0..1));

@@ -44,6 +44,8 @@ pub(super) struct Worker {
     pub unsure: BTreeSet<BlockId>,
     /// What it holds and must drop; kept until it reports so, because an answer may get lost.
     pub doomed: BTreeSet<BlockId>,
+    /// Those of `doomed` that had a place. A heartbeat that adds one tells of the copy that was freed, not of a new one.
+    pub freed: BTreeSet<BlockId>,
 }
 
 impl Worker {
@@ -56,6 +58,7 @@ impl Worker {
             blocks: BTreeSet::new(),
             unsure: BTreeSet::new(),
             doomed: BTreeSet::new(),
+            freed: BTreeSet::new(),
         }
     }
 
@@ -64,6 +67,7 @@ impl Worker {
         self.blocks.clear();
         self.unsure.clear();
         self.doomed.clear();
+        self.freed.clear();
     }
 
     /// It holds a block. True if that gives the block a place.
@@ -79,6 +83,7 @@ impl Worker {
             Known::NotYet => self.unsure.insert(block),
         };
         self.doomed.remove(&block);
+        self.freed.remove(&block);
         self.blocks.insert(block)
     }
 
@@ -86,6 +91,7 @@ impl Worker {
     pub fn drop_block(&mut self, block: BlockId) -> bool {
         self.unsure.remove(&block);
         self.doomed.remove(&block);
+        self.freed.remove(&block);
         self.blocks.remove(&block)
     }
 
