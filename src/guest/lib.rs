@@ -107,6 +107,7 @@ pub struct Guest {
     cpus: u32,
     spin_limit: u32,
     allowed: BTreeSet<String>,
+    #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
     strace: bool,
 }
 

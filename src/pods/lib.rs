@@ -1,7 +1,7 @@
 //! Runs unmodified Rust programs as the pods of a simulated Kubernetes.
 //!
 //! A test registers its `main` as an image and applies its own manifests. The API server, scheduler, controllers and kubelets are those of
-//! Stormglass; each container is a [guest](stormglass_guest), and each pod a host of the [`Sim`] with its own address.
+//! Stormglass; each container is a [guest], and each pod a host of the [`Sim`] with its own address.
 //!
 //! ```no_run
 //! # use std::time::Duration;

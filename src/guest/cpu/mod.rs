@@ -231,6 +231,14 @@ pub fn spawn(engine: &dyn Engine, name: &'static str, future: impl Future<Output
     engine.spawn(name, Box::pin(Local(Box::pin(future))))
 }
 
+/// The state of each thread of the process, as proc_pid_stat(5) names it.
+#[expect(clippy::disallowed_methods, reason = "it looks at the real process")]
+fn thread_states() -> Vec<char> {
+    let threads = std::fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
+    let stats = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
+    stats.filter_map(|stat| stat.rsplit_once(") ")?.1.chars().next()).collect()
+}
+
 /// Prepares the calling thread to run guests. `alone` says that no other thread of the process is at work.
 ///
 /// # Errors
@@ -251,12 +259,15 @@ pub fn install(alone: bool) -> Result<(), String> {
     }
     // This thread, the test's, and the main thread if that is another.
     let expected = if std::thread::current().name() == Some("main") { 2 } else { 3 };
-    #[expect(clippy::disallowed_methods, reason = "it looks at the real process")]
-    if std::fs::read_dir("/proc/self/task").is_ok_and(|threads| threads.count() > expected) {
+    if thread_states().len() > expected {
         return Err(
             "guests cannot run beside other threads; run one test (`--exact`), and start no thread outside of a guest"
                 .into(),
         );
+    }
+    // The thread that started this one still uses statics on its way into `join`.
+    while thread_states().iter().filter(|state| ['R', 'D'].contains(state)).count() > 1 {
+        std::thread::yield_now();
     }
     if !heap::is_global_allocator() {
         return Err(

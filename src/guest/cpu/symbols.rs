@@ -150,8 +150,10 @@ unsafe extern "C" fn pthread_key_delete(key: pthread_key_t) -> c_int {
 }
 
 fn without_preemption(work: impl FnOnce()) {
-    super::cpu().turn.update(|turn| super::Turn { fuel: 0, ..turn });
+    let turn = &super::cpu().turn;
+    let before = turn.replace(super::Turn { fuel: 0, ..turn.get() });
     work();
+    turn.set(before);
 }
 
 #[unsafe(no_mangle)]
