@@ -12,7 +12,7 @@ use crate::sim::scenario::documents::objects_in;
 use crate::sim::scenario::load::{Found, Reader, none, tell};
 use crate::sim::scenario::objects::Objects;
 use crate::sim::scenario::yaml::{Document, text_of};
-use crate::sim::scenario::{LoadError, RuntimeManifest, check};
+use crate::sim::scenario::{LoadError, RuntimeManifest, Scenario, check};
 
 /// The files of one configuration.
 pub struct Manifests {
@@ -58,6 +58,24 @@ impl Manifests {
         }
         let objects = files.iter().flat_map(|(_, text)| objects_in(text)).collect();
         Ok(Self { files, experiments, pairs, objects })
+    }
+
+    /// The first dataset and its runtime, with the files for their Secrets. It has no nodes and no steps.
+    ///
+    /// # Errors
+    /// None that the files can cause.
+    pub fn first(&self) -> Result<Scenario, LoadError> {
+        let paths: Vec<&String> = self.files.iter().map(|(path, _)| path).collect();
+        let spec = super::setup::spec(json!({"name": "up", "about": "", "nodes": [], "manifests": paths}))?;
+        let (dataset, runtime) = (self.pairs[0].0.object.clone(), self.pairs[0].1.object.clone());
+        Ok(Scenario {
+            path: String::new(),
+            spec,
+            dataset,
+            runtime,
+            files: self.files.iter().cloned().collect(),
+            notes: Vec::new(),
+        })
     }
 
     fn has(&self, kind: &str, name: &str) -> bool {

@@ -214,7 +214,7 @@ impl Setup {
     }
 }
 
-fn spec(value: Value) -> Result<Spec, Diagnostic> {
+pub(super) fn spec(value: Value) -> Result<Spec, Diagnostic> {
     let invalid = |error: serde_json::Error| Diagnostic {
         path: "the derived scenario".into(),
         place: None,

@@ -36,7 +36,7 @@ pub struct Args {
     /// Range of seeds: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B", default_value = "0..10")]
     seeds: Seeds,
-    /// Engines to compare, separated by commas [default: all in this build].
+    /// Engines to compare, separated by commas; `live` is real processes [default: all simulators in this build].
     #[arg(long, value_name = "ENGINES", value_delimiter = ',')]
     engines: Vec<EngineKind>,
     /// Output format: a table, or one JSON line per seed and a last one with the failover times.
@@ -61,7 +61,7 @@ struct Times<'a> {
 /// Compares; gives the exit code.
 pub fn run(args: &Args) -> u8 {
     let Some(scenario) = scenario::open(&args.scenario) else { return BAD_INPUT };
-    let Some(engines) = engines(args) else { return BAD_INPUT };
+    let Some(engines) = engines(args, &scenario) else { return BAD_INPUT };
     let all = opinions(&scenario, &engines, args);
     let times = distributions(&all);
     match args.format {
@@ -85,15 +85,17 @@ fn exit_code(all: &[Comparison]) -> u8 {
 }
 
 /// The engines to ask; none if there are not two, or one of them is not here.
-fn engines(args: &Args) -> Option<Vec<EngineKind>> {
+fn engines(args: &Args, scenario: &Scenario) -> Option<Vec<EngineKind>> {
     let mut engines = if args.engines.is_empty() { EngineKind::built() } else { args.engines.clone() };
     engines.sort();
     engines.dedup();
-    if !engines.iter().all(|engine| run::available(*engine)) {
+    if !engines.iter().all(|engine| run::can_run(*engine, scenario)) {
         return None;
     }
     if engines.len() < 2 {
-        os::err("error: comparing needs two engines; use `cargo run --features second-opinions -- compare ...`\n");
+        os::err(
+            "error: comparing needs two engines; use `--engines glass,live`, or `cargo run --features second-opinions -- compare ...`\n",
+        );
         return None;
     }
     Some(engines)

@@ -45,6 +45,8 @@ mod show;
 
 mod schema;
 
+mod real;
+
 pub mod shell;
 
 use std::process::ExitCode;
@@ -80,7 +82,8 @@ Examples:
   stormglass run goosefs-leader-crash --seeds 0..100
   stormglass check goosefs-leader-crash --seeds 0..20
   stormglass hunt --for 10m
-  stormglass shrink failures/stale-read";
+  stormglass shrink failures/stale-read
+  stormglass up --mount ./mnt";
 
 /// Deterministic simulation and fault injection for distributed caches on Kubernetes.
 ///
@@ -110,6 +113,10 @@ enum Command {
     Show(show::Args),
     Shell(shell::Args),
     Schema(schema::Args),
+    Up(real::Up),
+    Serve(real::Serve),
+    Mount(real::Mount),
+    Fs(real::Fs),
 }
 
 /// Exit code for input that cannot be used.
@@ -154,6 +161,10 @@ fn carry_out(command: Command) -> u8 {
         Command::Show(args) => show::run(&args),
         Command::Shell(args) => shell::run(&args),
         Command::Schema(args) => schema::run(&args),
+        Command::Up(args) => real::up(&args),
+        Command::Serve(args) => real::serve(&args),
+        Command::Mount(args) => real::mount(&args),
+        Command::Fs(args) => real::fs(&args),
     }
 }
 

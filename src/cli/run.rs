@@ -41,6 +41,7 @@ Examples:
   stormglass run goosefs-leader-crash --seed 7 --report crash-7.html
   stormglass run goosefs-leader-crash --seeds 0..100
   stormglass run goosefs-leader-crash --seed 7 --engine turmoil
+  stormglass run goosefs-leader-crash --engine live
   stormglass run scenarios --failures failures --format junit > stormglass.xml
   stormglass run goosefs-leader-crash --seeds 0..1000 --jobs 8 --format json > outcomes.jsonl";
 
@@ -57,7 +58,7 @@ pub struct Args {
     /// Run a range of seeds, each in its own process: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B")]
     pub seeds: Option<Seeds>,
-    /// Simulation engine; see `stormglass engines`.
+    /// Simulation engine, see `stormglass engines`; or `live` for real processes.
     #[arg(long, value_name = "ENGINE", default_value_t)]
     pub engine: EngineKind,
     /// Write the whole trace to a file, one event per line.
@@ -130,11 +131,15 @@ pub enum TraceFormat {
 /// Runs; gives the exit code.
 pub fn run(args: &Args) -> u8 {
     let Some(mut scenarios) = scenario::open_all(&args.scenarios) else { return BAD_INPUT };
-    if !available(args.engine) {
-        return BAD_INPUT;
-    }
     for scenario in &mut scenarios {
         scenario.spec.planted = args.plant.map(Planted).or(scenario.spec.planted);
+    }
+    if !scenarios.iter().all(|scenario| can_run(args.engine, scenario)) {
+        return BAD_INPUT;
+    }
+    if args.engine == EngineKind::Live && (args.trace.is_some() || args.report.is_some() || args.failures.is_some()) {
+        os::err("error: a live run has no trace and cannot be replayed; leave out --trace, --report and --failures\n");
+        return BAD_INPUT;
     }
     match (&*scenarios, args.seeds) {
         ([scenario], None) => one(scenario, args),
@@ -143,6 +148,14 @@ pub fn run(args: &Args) -> u8 {
             BAD_INPUT
         }
         _ => sweep::run(&scenarios, args),
+    }
+}
+
+/// As [`available`], where the engine may also be the live one.
+pub fn can_run(engine: EngineKind, scenario: &Scenario) -> bool {
+    match engine {
+        EngineKind::Live => os::or_error(sim::live::refusal(scenario).map_or(Ok(()), Err)).is_some(),
+        simulator => available(simulator),
     }
 }
 
@@ -178,7 +191,11 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         (trace, film) => trace.or(film),
     };
     let options = Options { seed, engine: args.engine, trace };
-    let outcome = {
+    let outcome = if args.engine == EngineKind::Live {
+        let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
+        let Some(outcome) = os::or_error(sim::live::run(scenario, seed, &mut *progress)) else { return BAD_INPUT };
+        FailOn::apply(args.fail_on, outcome)
+    } else {
         let mut progress = watcher(scenario, seed, args);
         let mut film = film.clone().map_or_else(|| Box::new(Silent) as Box<dyn Progress>, |film| Box::new(film));
         let trial = Trial { scenario, engine: args.engine, seed };

@@ -11,6 +11,7 @@ use crate::base::{SimTime, visible, visible_line};
 use crate::oracle::{FaultEffect, OracleReport, Verdict};
 use crate::sim::outcome::{Failover, Outcome, PhaseTime};
 use crate::sim::scenario::ExpectedVerdict;
+use crate::world::engine::EngineKind;
 
 /// The whole report. `program` is how this program was called, for the command that shows a run again.
 pub fn report(outcome: &Outcome, program: &str, paint: Paint) -> String {
@@ -53,6 +54,9 @@ pub fn ending(outcome: &Outcome, program: &str, paint: Paint) -> String {
         }
     }
     let _ = writeln!(out, "\n{}", headline(outcome, paint));
+    if outcome.engine == EngineKind::Live {
+        return out;
+    }
     if !outcome.as_declared() {
         let _ = writeln!(out, "reproduce: {}", outcome.reproduce(program));
     }
@@ -227,7 +231,8 @@ fn counters(out: &mut String, outcome: &Outcome, paint: Paint) {
         ("escapes to clocks".into(), outcome.escapes.clock.to_string()),
     ];
     let counted = outcome.counters.iter().map(|(name, n)| (name.clone(), n.to_string()));
-    let rows: Vec<(String, String)> = own.into_iter().chain(counted).collect();
+    let rows: Vec<(String, String)> =
+        own.into_iter().filter(|_| outcome.engine != EngineKind::Live).chain(counted).collect();
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     for (name, value) in rows {
         let _ = writeln!(out, "  {name:<width$}  {value}");

@@ -20,6 +20,7 @@ pub mod story;
 #[doc(hidden)]
 pub mod storm;
 
+pub(crate) mod live;
 pub(crate) mod outage;
 pub mod outcome;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::base::SimTime;
 use crate::oracle::observation::{CarriedOut, LogDigest, LogId, MasterObservation, Role};
-use crate::sim::cluster::Cluster;
+use crate::sim::cluster::{Cluster, Member};
 use crate::sim::outcome::Failover;
 use crate::sim::progress::{HostState, ProcessState};
 use crate::sim::scenario::target;
@@ -154,29 +154,32 @@ impl Watch {
         let seen = seen.filter(|seen| seen.incarnation == brief.incarnation);
         let known = seen.and_then(|seen| seen.applied).map_or(0, |id| id.index);
         *self.installed.entry(index).or_default() += brief.installed - seen.map_or(0, |seen| seen.installed);
-        let observation = member.observer.look(|facts| {
-            let new = facts.tail.iter().rev().take_while(|applied| applied.id.index > known);
-            let mut log: Vec<_> = new.map(digest).collect();
-            log.reverse();
-            MasterObservation {
-                at: now,
-                host: member.host,
-                name: member.plan.name.clone(),
-                member: u64::from(member.plan.index),
-                incarnation: member.incarnation,
-                storage: member.storage,
-                term: facts.term,
-                voted_for: facts.voted_for,
-                role: role(facts.role),
-                acks_writes: facts.serving.is_some(),
-                last_log: facts.last_log,
-                committed: facts.committed.map_or(0, |id| id.index),
-                applied: facts.applied.map_or(0, |id| id.index),
-                state_hash: facts.tail.back().map(|applied| applied.state_hash),
-                log,
-            }
-        });
+        let observation = member.observer.look(|facts| observation(member, facts, known, now));
         self.masters.push(observation);
+    }
+}
+
+/// A master's facts as the oracles take them, with the entries after index `known`.
+pub(super) fn observation(member: &Member, facts: &MasterFacts, known: u64, now: SimTime) -> MasterObservation {
+    let new = facts.tail.iter().rev().take_while(|applied| applied.id.index > known);
+    let mut log: Vec<_> = new.map(digest).collect();
+    log.reverse();
+    MasterObservation {
+        at: now,
+        host: member.host,
+        name: member.plan.name.clone(),
+        member: u64::from(member.plan.index),
+        incarnation: member.incarnation,
+        storage: member.storage,
+        term: facts.term,
+        voted_for: facts.voted_for,
+        role: role(facts.role),
+        acks_writes: facts.serving.is_some(),
+        last_log: facts.last_log,
+        committed: facts.committed.map_or(0, |id| id.index),
+        applied: facts.applied.map_or(0, |id| id.index),
+        state_hash: facts.tail.back().map(|applied| applied.state_hash),
+        log,
     }
 }
 

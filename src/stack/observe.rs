@@ -6,8 +6,10 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
+use serde::{Deserialize, Serialize};
+
 use crate::base::lock;
-use crate::stack::wire::OpId;
+use crate::stack::wire::{OpId, TierUsage};
 
 /// What a master logs when it applies a mount or its first state.
 pub const MOUNTS_CHANGED: &str = "mount table changed";
@@ -16,7 +18,7 @@ pub const MOUNTS_CHANGED: &str = "mount table changed";
 pub const APPLIED_TAIL: usize = 64;
 
 /// What a Raft member takes itself for.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
     /// Recovers its journal, or Raft has stopped.
     #[default]
@@ -32,7 +34,7 @@ pub enum Role {
 }
 
 /// Raft's name of an entry.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EntryId {
     /// Term of the leader that proposed it.
     pub term: u64,
@@ -41,7 +43,7 @@ pub struct EntryId {
 }
 
 /// An applied entry and the state's fingerprint right after it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Applied {
     /// Which entry.
     pub id: EntryId,
@@ -52,7 +54,7 @@ pub struct Applied {
 }
 
 /// An operation that an entry carried out, rather than recalled.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CarriedOut {
     /// Which.
     pub op: OpId,
@@ -61,7 +63,7 @@ pub struct CarriedOut {
 }
 
 /// One master's facts.
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MasterFacts {
     /// Current term, as far as it is durable.
     pub term: u64,
@@ -100,6 +102,7 @@ pub struct MasterFacts {
     /// The name that its cluster got when it was formed; none before its first leader took office.
     pub cluster: Option<u64>,
     /// Paths of the mounts that it knows, in order.
+    #[serde(skip)]
     pub mounts: Arc<[String]>,
 }
 
@@ -109,6 +112,27 @@ pub struct Observer {
     facts: Mutex<MasterFacts>,
     events: Mutex<VecDeque<NamespaceEvent>>,
     quorum: Mutex<Quorum>,
+    sizes: Mutex<Sizes>,
+}
+
+/// How large a master's state is.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sizes {
+    /// Files and directories.
+    pub inodes: usize,
+    /// Files on their way to an under-store.
+    pub unpersisted: usize,
+}
+
+/// What a running worker tells of itself.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WorkerFacts {
+    /// Whether a leader answers its heartbeats.
+    pub registered: bool,
+    /// Space by level, as of its last heartbeat.
+    pub tiers: Vec<TierUsage>,
 }
 
 /// Who votes, as a Raft master knows it.
@@ -176,6 +200,15 @@ impl Observer {
     /// Looks at the facts without a copy. `look` must not call back.
     pub fn look<R>(&self, look: impl FnOnce(&MasterFacts) -> R) -> R {
         look(&lock(&self.facts))
+    }
+
+    /// How large the state is.
+    pub fn sizes(&self) -> Sizes {
+        *lock(&self.sizes)
+    }
+
+    pub(crate) fn count(&self, inodes: usize, unpersisted: usize) {
+        *lock(&self.sizes) = Sizes { inodes, unpersisted };
     }
 
     /// Looks at the quorum. `look` must not call back.

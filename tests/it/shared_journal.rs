@@ -33,6 +33,7 @@ const KEPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/shared_journal
 struct Tachyon {
     lab: Lab,
     hdfs: Arc<HdfsServer>,
+    ensemble: Arc<Ensemble>,
     masters: Vec<(HostId, Arc<Observer>, Option<ProcessId>)>,
     workers: Vec<ProcessId>,
     client: HostId,
@@ -59,9 +60,10 @@ impl Tachyon {
         hdfs.with_tree(|tree| tree.seed("/data/words.txt", 150_000, 0));
         let serve = hdfs.clone().run(Ipv4Addr::new(10, 0, 0, 10).into());
         lab.world.start(hdfs_host, "hdfs", Box::pin(async move { serve.await.unwrap() })).unwrap();
-        let serve = Ensemble::new(vec!["zookeeper".into()]).run(0, Ipv4Addr::new(10, 0, 0, 11).into());
+        let ensemble = Ensemble::new(vec!["zookeeper".into()]);
+        let serve = ensemble.clone().run(0, Ipv4Addr::new(10, 0, 0, 11).into());
         lab.world.start(zookeeper, "zookeeper", Box::pin(async move { serve.await.unwrap() })).unwrap();
-        Self { lab, hdfs, masters, workers: Vec::new(), client, ends: Arc::default() }
+        Self { lab, hdfs, ensemble, masters, workers: Vec::new(), client, ends: Arc::default() }
     }
 
     /// All of it, with a formatted journal.
@@ -362,4 +364,15 @@ fn a_new_format_keeps_files_of_its_own() {
         new.iter().for_each(|(name, bytes)| std::fs::write(folder.join(name), bytes).unwrap());
         panic!("a new format: copy {} to a new folder in {KEPT}", folder.display());
     }
+}
+
+#[test]
+fn a_standby_leads_after_zookeeper_was_rebuilt_empty() {
+    let tachyon = Tachyon::formed(31);
+    let serves = |n: &usize| tachyon.masters[*n].1.facts().serving.is_some();
+    let leader = (0..2).find(serves).unwrap();
+    tachyon.ensemble.wipe();
+    tachyon.lab.world.kill(tachyon.masters[leader].2.unwrap());
+    tachyon.run_for(30);
+    assert!(serves(&(1 - leader)));
 }

@@ -3,6 +3,7 @@
 
 mod commands;
 mod formats;
+mod large;
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -123,13 +123,13 @@ fn no_name_of_a_mirror_is_taken_for_another() {
 }
 
 #[test]
-fn without_the_models_leave_https_is_refused_with_the_reason() {
+fn https_to_a_server_without_tls_is_refused_with_the_reason() {
     let bench = bench(1, small_tree());
     let refused = bench.client(WebOptions::default(), |store: WebStore| async move {
         (store.list(URL).await.unwrap_err(), store.stat(&format!("{URL}empty")).await.unwrap_err())
     });
     for error in [refused.0, refused.1] {
-        assert!(matches!(&error, UfsError::Unsupported(why) if why.contains("live https")), "{error:?}");
+        assert!(matches!(&error, UfsError::Unsupported(why) if why.contains("TLS with https://mirror")), "{error:?}");
     }
     let http = bench.client(WebOptions::default(), |store: WebStore| async move {
         store.list("http://mirror/apache/hbase/stable/").await

@@ -37,6 +37,9 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
     }
     link(lab, scenario, &members);
     let programs = Programs::new(scenario, &members);
+    for member in &members {
+        programs.bucket_hosts(&member.plan.name).iter().for_each(|name| lab.world.set_dns(name, &[member.ip.into()]));
+    }
     for member in members.iter_mut().filter(|member| member.plan.role == Role::Worker) {
         member.store = programs.store_dirs().map(blocks_dir).collect();
     }

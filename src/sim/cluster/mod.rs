@@ -22,11 +22,13 @@ pub use build::{build, burst, latency, ratio};
 pub use member::{Life, Member};
 pub(crate) use objects::StoredObject;
 pub(crate) use programs::JOURNAL_DIR;
+pub(crate) use programs::quota;
 pub use programs::{
     JOURNAL_PORT, MASTER_PORT, Programs, WORKER_PORT, client_options, master_config, url_path, web_options,
     worker_tuning,
 };
 pub use servers::{Secrets, StoreServer, servers};
+pub(crate) use target::names;
 
 use crate::base::{HostId, SimTime};
 use crate::sim::kubernetes::{Component, Kubernetes};
@@ -143,6 +145,10 @@ impl Cluster {
         member.moves += 1;
         member.ip = address(member.plan.role, member.plan.index, member.moves);
         lab.world.set_address(member.host, member.ip);
+        self.programs
+            .bucket_hosts(&member.plan.name)
+            .iter()
+            .for_each(|name| lab.world.set_dns(name, &[member.ip.into()]));
     }
 
     /// Deletes the member's pod as a user would. Gives whether there was one.

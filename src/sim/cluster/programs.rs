@@ -19,6 +19,7 @@ use crate::stack::master::raft::{NodeId, Peer};
 use crate::stack::master::registry::RegistryTimes;
 use crate::stack::master::{Master, MasterConfig, RaftTimes, SharedJournal};
 use crate::stack::observe::Observer;
+use crate::stack::ufs::bucket::Scheme;
 use crate::stack::ufs::hdfs::HdfsUrl;
 use crate::stack::ufs::{Stores, WebOptions};
 use crate::stack::wire::{Medium, WorkerAddress};
@@ -51,7 +52,7 @@ pub struct Programs {
 }
 
 impl Programs {
-    pub(super) fn new(scenario: &Scenario, members: &[Member]) -> Self {
+    pub(crate) fn new(scenario: &Scenario, members: &[Member]) -> Self {
         let masters = members.iter().filter(|member| member.plan.role == Role::Master);
         // On Kubernetes Fluid's controller hands ports out, the first of its range to the masters' rpc.
         let port = match scenario.spec.kubernetes {
@@ -112,6 +113,12 @@ impl Programs {
     /// The server of a host, if it is an under-store's.
     pub fn server(&self, host: &str) -> Option<&StoreServer> {
         self.servers.get(host)
+    }
+
+    /// The virtual host names of the buckets that a host serves.
+    pub(super) fn bucket_hosts(&self, host: &str) -> Vec<String> {
+        let buckets = self.stores.iter().filter(|(url, own)| own == host && Scheme::of(url).is_some());
+        buckets.map(|(url, _)| format!("{}.{host}", url_host(url))).collect()
     }
 
     /// The server that serves what lies at a mount's url.
@@ -255,6 +262,11 @@ pub fn worker_tuning(p: &Parameters) -> Tuning {
 /// Raft's id of a master: its ordinal, counted from 1.
 fn node_id(member: &Member) -> NodeId {
     NodeId::from(member.plan.index) + 1
+}
+
+/// The bytes that one worker may hold, on all levels.
+pub(crate) fn quota(scenario: &Scenario) -> u64 {
+    levels(scenario).iter().flat_map(|level| &level.level.quotas).sum()
 }
 
 fn levels(scenario: &Scenario) -> Vec<LevelConfig> {

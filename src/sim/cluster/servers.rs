@@ -110,6 +110,8 @@ fn objects(stores: &[&UnderStore], secrets: Secrets<'_>) -> StoreServer {
             for file in &store.files {
                 bucket.seed(&place.bucket, &place.child(&file.path, false).key, file.size.get(), MTIME_S);
             }
+            // The stricter case: what works with versioning works without.
+            bucket.enable_versioning();
         });
     }
     StoreServer::Objects(server, ports)

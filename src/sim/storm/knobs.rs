@@ -83,7 +83,10 @@ const KNOBS: &[Knob] = &[
             let others = Program::ALL
                 .into_iter()
                 .filter(|program| !matches!(program, Program::Mix | Program::Jobs | Program::Reads | Program::Writes));
-            load.programs = others.filter(|_| dice.ratio(1, 3)).collect();
+            // Its model does not survive the loss of all journals, which takes Kubernetes or a format.
+            let fits =
+                |program: &Program| *program != Program::Edits || spec.kubernetes.is_none() && spec.tachyon.is_none();
+            load.programs = others.filter(fits).filter(|_| dice.ratio(1, 3)).collect();
         }
     }),
     ("load.jobs", |spec, _| {

@@ -19,7 +19,7 @@ use crate::sim::scenario::target::Role;
 use crate::stack::observe::Role as Raft;
 
 /// A majority may be missing for this long before the budget counts as exceeded: a restart, not an outage.
-const SHORT: Duration = Duration::from_secs(1);
+pub(crate) const SHORT: Duration = Duration::from_secs(1);
 
 /// When there was no majority.
 #[derive(Debug, Default)]
@@ -278,13 +278,13 @@ pub fn has_majority(cluster: &Cluster, faults: &Faults, leader: usize) -> bool {
 }
 
 /// How many hosts the one that hears most can count on, itself among them.
-fn most_heard(hosts: &[HostId], talk: impl Fn(HostId, HostId) -> bool) -> usize {
+pub(crate) fn most_heard(hosts: &[HostId], talk: impl Fn(HostId, HostId) -> bool) -> usize {
     let heard = |&one: &HostId| hosts.iter().filter(|&&other| other == one || talk(one, other)).count();
     hosts.iter().map(heard).max().unwrap_or(0)
 }
 
 /// Size of the largest group of hosts that all hear each other.
-pub(super) fn largest_group(hosts: &[HostId], talk: impl Fn(HostId, HostId) -> bool) -> usize {
+pub(crate) fn largest_group(hosts: &[HostId], talk: impl Fn(HostId, HostId) -> bool) -> usize {
     fn grow(group: &mut Vec<HostId>, rest: &[HostId], talk: &impl Fn(HostId, HostId) -> bool) -> usize {
         let Some((&next, rest)) = rest.split_first() else { return group.len() };
         let mut largest = 0;

@@ -11,7 +11,7 @@ use crate::oracle::history::SCANNER;
 use crate::oracle::model::split;
 use crate::oracle::{FinalTree, Operation, UfsVersion};
 use crate::rt::backend::world_now;
-use crate::sim::cluster::{Cluster, Life};
+use crate::sim::cluster::{Cluster, Life, Programs};
 use crate::sim::scenario::Scenario;
 use crate::sim::scenario::mounts::is_writable;
 use crate::sim::scenario::target::Role;
@@ -79,7 +79,7 @@ impl Workload {
     /// Clients that have not started.
     pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
         let mounts = scenario.dataset.spec.mounts.clone();
-        let recorder = Recorder::new(Arc::new(world_now), under_store(cluster, &mounts, SimTime::ZERO));
+        let recorder = Recorder::new(Arc::new(world_now), under_store(cluster.programs(), &mounts, SimTime::ZERO));
         let parameters = &scenario.spec.parameters;
         let spec = LoadSpec::new(&scenario.spec.workload);
         Self {
@@ -213,7 +213,7 @@ impl Workload {
 
     /// Takes note of files that somebody replaced in the under-stores.
     pub fn look_at_stores(&self, cluster: &Cluster, now: SimTime) {
-        self.recorder().stored(under_store(cluster, &self.mounts, now));
+        self.recorder().stored(under_store(cluster.programs(), &self.mounts, now));
     }
 
     /// Asks the clients to end.
@@ -250,10 +250,7 @@ impl Workload {
             let of_replaced = |path: &str| lost.iter().any(|lost| split(path).1.starts_with(lost));
             tree.unreadable.retain(|file| !rotten.contains(&file.file) && !of_replaced(&file.path));
         }
-        let all = Program::ALL.iter().filter(|program| spec.programs.contains(program));
-        let left =
-            all.filter_map(|program| Some((program.name().to_owned(), program.check(spec.root(), &tree)?.err())));
-        (left.collect(), unreadable - tree.unreadable.len())
+        (self.load.left(&tree), unreadable - tree.unreadable.len())
     }
 
     /// Operations that began and have not ended.
@@ -291,10 +288,10 @@ impl Workload {
 }
 
 /// What the under-stores of the dataset's mounts serve since `from`, by path in the namespace.
-fn under_store(cluster: &Cluster, mounts: &[Mount], from: SimTime) -> Vec<UfsVersion> {
+pub(crate) fn under_store(programs: &Programs, mounts: &[Mount], from: SimTime) -> Vec<UfsVersion> {
     let mut versions = Vec::new();
     for mount in mounts {
-        let Some(server) = cluster.programs().server_of(&mount.mount_point) else { continue };
+        let Some(server) = programs.server_of(&mount.mount_point) else { continue };
         for (rest, content) in server.files_below(&mount.mount_point) {
             let path = format!("{}{rest}", mount.path().trim_end_matches('/'));
             versions.push(UfsVersion { path, content, from });

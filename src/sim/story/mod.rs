@@ -48,10 +48,14 @@ use crate::world::lab::Lab;
 
 use self::audit::{Auditor, Logs};
 use self::core::CoreWatch;
+pub(super) use self::core::{SHORT, largest_group, most_heard};
 use self::disks::DiskWatch;
 use self::load::Workload;
+pub(super) use self::load::under_store;
 use self::moments::Moments;
 use self::observers::Observers;
+pub(super) use self::record::{bounds, hash};
+pub(super) use self::shell::other as other_command;
 
 /// Time between two looks at the cluster: the resolution of failover times.
 pub const SLICE: Duration = Duration::from_millis(20);

@@ -11,8 +11,8 @@ use crate::oracle::judge::{assess, times};
 use crate::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord};
 use crate::rt::interpose;
 use crate::sim::outcome::{Escapes, Outcome, Table, crossing};
-use crate::sim::scenario::ExpectedVerdict;
 use crate::sim::scenario::target::Role;
+use crate::sim::scenario::{ExpectedVerdict, Scenario};
 use crate::stack::observe::Role as Raft;
 use crate::trace::{Digest, Rolling};
 
@@ -123,26 +123,11 @@ impl Story<'_> {
 
     /// What the oracles hold the run against: as its parameters promise.
     pub(super) fn bounds(&self) -> Bounds {
-        let parameters = &self.scenario.spec.parameters;
-        let (raft, client) = (&parameters.raft, &parameters.client);
         // A cluster forms when all its pods are there.
         let pods =
             if self.cluster.kubernetes.is_some() && self.core.is_late() { PODS_CONVERGE } else { Duration::ZERO };
-        let chosen = match self.scenario.runtime.tachyon() {
-            // An election that failed once, and the replay of the journal.
-            None => 2 * raft.election_timeout.max.0 + Duration::from_secs(5),
-            // ZooKeeper has to form, and counts a dead master's session from then on.
-            Some(_) => 2 * parameters.zookeeper.session_timeout.0 + Duration::from_secs(10),
-        };
-        // A lone master cannot tell an old journal from the latest: it waits for a worker that can, until safe mode ends.
-        let alone = self.cluster.of(Role::Master).count() == 1;
-        let doubt = if alone { parameters.master.safe_mode.0 } else { Duration::ZERO };
-        Bounds {
-            leader: chosen + pods + doubt,
-            operation: client.retry_budget.0 + client.request_timeout.0,
-            staleness: client.attribute_cache.0 + Duration::from_secs(10),
-            ..Bounds::default()
-        }
+        let bounds = bounds(self.scenario, self.cluster.of(Role::Master).count());
+        Bounds { leader: bounds.leader + pods, ..bounds }
     }
 
     fn outcome_of(&mut self, record: &RunRecord) -> Outcome {
@@ -204,8 +189,28 @@ impl Story<'_> {
     }
 }
 
+/// What the scenario's parameters promise of so many masters.
+pub(crate) fn bounds(scenario: &Scenario, masters: usize) -> Bounds {
+    let parameters = &scenario.spec.parameters;
+    let (raft, client) = (&parameters.raft, &parameters.client);
+    let chosen = match scenario.runtime.tachyon() {
+        // An election that failed once, and the replay of the journal.
+        None => 2 * raft.election_timeout.max.0 + Duration::from_secs(5),
+        // ZooKeeper has to form, and counts a dead master's session from then on.
+        Some(_) => 2 * parameters.zookeeper.session_timeout.0 + Duration::from_secs(10),
+    };
+    // A lone master cannot tell an old journal from the latest: it waits for a worker that can, until safe mode ends.
+    let doubt = if masters == 1 { parameters.master.safe_mode.0 } else { Duration::ZERO };
+    Bounds {
+        leader: chosen + doubt,
+        operation: client.retry_budget.0 + client.request_timeout.0,
+        staleness: client.attribute_cache.0 + Duration::from_secs(10),
+        ..Bounds::default()
+    }
+}
+
 /// Of what clients see of a tree: no inodes, no versions, which depend on the order of operations.
-fn hash(tree: &FinalTree) -> Digest {
+pub(crate) fn hash(tree: &FinalTree) -> Digest {
     let mut rolling = Rolling::default();
     for (path, seen) in &tree.entries {
         rolling.bytes(path.as_bytes());

@@ -141,7 +141,7 @@ impl Runner for MemberShell {
     }
 }
 
-fn other(words: &[String], output: Output<'_>) -> u8 {
+pub(crate) fn other(words: &[String], output: Output<'_>) -> u8 {
     if words[0] == "true" {
         return 0;
     }

@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::plan::LoadSpec;
+use super::programs::{Program, edits};
 use super::record::Recorder;
 use super::user::User;
 use crate::base::lock;
+use crate::oracle::FinalTree;
 use crate::rt::chance;
 use crate::rt::time::sleep;
 use crate::stack::client::{ClientOptions, FileSystemClient};
@@ -25,6 +27,7 @@ pub struct Load {
     begun: AtomicU64,
     failed: Mutex<BTreeMap<Errno, u64>>,
     done_once: Mutex<BTreeSet<&'static str>>,
+    pub(super) edits: Mutex<edits::Model>,
 }
 
 impl Load {
@@ -38,6 +41,7 @@ impl Load {
             begun: AtomicU64::new(0),
             failed: Mutex::default(),
             done_once: Mutex::default(),
+            edits: Mutex::default(),
         })
     }
 
@@ -75,6 +79,16 @@ impl Load {
     /// Steps that were begun.
     pub fn begun(&self) -> u64 {
         self.begun.load(Ordering::Relaxed)
+    }
+
+    /// What the programs say of the tree that everybody left: whose, and what is wrong, if anything is.
+    pub(crate) fn left(&self, tree: &FinalTree) -> Vec<(String, Option<String>)> {
+        let wrong = |program: Program| match program {
+            Program::Edits => Some(lock(&self.edits).check(self.spec.root(), tree)),
+            _ => program.check(self.spec.root(), tree).map(Result::err),
+        };
+        let all = Program::ALL.into_iter().filter(|program| self.spec.programs.contains(program));
+        all.filter_map(|program| Some((program.name().to_owned(), wrong(program)?))).collect()
     }
 
     /// What steps failed with, and how often.

@@ -9,6 +9,7 @@ mod objects;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
+use super::programs::edits;
 use crate::base::{SimTime, lock};
 use crate::oracle::history::{Answer, Asker, BytesSeen, Call, Content, Operation, Outcome};
 use crate::oracle::observation::UfsVersion;
@@ -337,6 +338,7 @@ impl State {
         let change = match request {
             MasterRequest::Stat { path } => return Some(Call::Stat { path: path.clone() }),
             MasterRequest::List { path } => return Some(Call::List { path: path.clone() }),
+            MasterRequest::Change { change: Change::Posix(change), .. } => change.plain()?,
             MasterRequest::Change { change, .. } => change.clone(),
             _ => return None,
         };
@@ -350,7 +352,7 @@ impl State {
             }
             Change::Rename { from, to } => Call::Rename { from, to },
             Change::Delete { path, recursive } => Call::Delete { path, recursive },
-            Change::Mount { .. } | Change::Unmount { .. } | Change::Derive { .. } => return None,
+            Change::Mount { .. } | Change::Unmount { .. } | Change::Derive { .. } | Change::Posix(_) => return None,
         })
     }
 
@@ -360,6 +362,7 @@ impl State {
             (Call::Create { path }, MasterAnswer::Info(info)) => {
                 self.versions += 1;
                 self.contents.insert(info.id, Content { key: path.clone(), version: self.versions });
+                self.unknown.extend(edits::owns(path).then_some(info.id));
             }
             (Call::Complete { path, .. }, _) => self.is_there(path.clone()),
             (Call::Rename { from, to }, _) => {
@@ -375,6 +378,10 @@ impl State {
     }
 
     fn is_there(&mut self, path: String) {
+        // Other programs would rename or remove it.
+        if edits::owns(&path) {
+            return;
+        }
         self.recent.retain(|other| *other != path);
         self.recent.push_back(path);
         if self.recent.len() > RECENT_MAX {

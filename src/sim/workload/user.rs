@@ -2,16 +2,19 @@
 //!
 //! What they ask stands in the history by the recorder's hooks.
 
+use std::sync::{Arc, Mutex};
+
 use super::check::CheckedFile;
 use super::client::Load;
 use super::plan::LoadSpec;
-use super::programs::Program;
+use super::programs::{Program, edits};
 use super::record::Recorder;
 use crate::base::{self, Stream};
 use crate::oracle::history::Content;
 use crate::rt::time::{Duration, sleep};
 use crate::sim::outage::Access::{Read, Write};
 use crate::sim::outage::{Access, is_answer};
+use crate::stack::fuse::posix::Posix;
 use crate::stack::fuse::{Errno, Fuse, HandleId, NodeId};
 use crate::stack::wire::master::Change;
 
@@ -27,13 +30,25 @@ const MOUNTED_EVERY: Duration = Duration::from_secs(1);
 pub struct User<'a> {
     load: &'a Load,
     number: u32,
-    fuse: Fuse,
+    fuse: Arc<Fuse>,
+    posix: Posix,
     outside: Vec<String>,
 }
 
 impl<'a> User<'a> {
     pub(super) fn new(load: &'a Load, number: u32, fuse: Fuse) -> Self {
-        Self { load, number, fuse, outside: load.recorder().under_store_paths() }
+        let fuse = Arc::new(fuse);
+        let posix = Posix::new(fuse.clone(), edits::OWNER, "/tmp".into());
+        Self { load, number, fuse, posix, outside: load.recorder().under_store_paths() }
+    }
+
+    /// The mount as a kernel uses it.
+    pub(super) const fn posix(&self) -> &Posix {
+        &self.posix
+    }
+
+    pub(super) const fn edits(&self) -> &Mutex<edits::Model> {
+        &self.load.edits
     }
 
     /// Its number among the clients.

@@ -246,11 +246,12 @@ impl FileSystemClient {
         }
     }
 
-    /// The entries of a directory, by name.
+    /// The entries of a directory, by name. One that does not fit a frame is read in pages, which are not one snapshot.
     pub async fn list(&self, path: &str, deadline: Instant) -> FsResult<Vec<FileInfo>> {
-        match self.call(MasterRequest::List { path: path.into() }, deadline).await.answer()? {
-            MasterAnswer::Entries(entries) => Ok(entries),
-            other => Err(nonsense(&other)),
+        match self.call(MasterRequest::List { path: path.into() }, deadline).await.answer() {
+            Ok(MasterAnswer::Entries(entries)) => Ok(entries),
+            Err(error) if too_large(&error) => self.list_pages(path, |row, _| row.info).await,
+            other => Err(nonsense(&other?)),
         }
     }
 
@@ -264,9 +265,10 @@ impl FileSystemClient {
 
     /// What a listing shows of `path`, or with `entries` of all that it holds, by name.
     pub async fn describe(&self, path: &str, entries: bool, deadline: Instant) -> FsResult<Vec<Described>> {
-        match self.call(MasterRequest::Describe { path: path.into(), entries }, deadline).await.answer()? {
-            MasterAnswer::Described(found) => Ok(found),
-            other => Err(nonsense(&other)),
+        match self.call(MasterRequest::Describe { path: path.into(), entries }, deadline).await.answer() {
+            Ok(MasterAnswer::Described(found)) => Ok(found),
+            Err(error) if entries && too_large(&error) => self.list_pages(path, |row, _| row).await,
+            other => Err(nonsense(&other?)),
         }
     }
 
@@ -323,9 +325,10 @@ impl FileSystemClient {
 
     /// A backup of all metadata, as the content of a file; keep it as safe as a journal.
     pub async fn backup(&self, deadline: Instant) -> FsResult<Vec<u8>> {
-        match self.call(MasterRequest::Backup, deadline).await.answer()? {
-            MasterAnswer::Backup(file) => Ok(file.0),
-            other => Err(nonsense(&other)),
+        match self.call(MasterRequest::Backup, deadline).await.answer() {
+            Ok(MasterAnswer::Backup(file)) => Ok(file.0),
+            Err(FsError::NoSpace(_)) => self.backup_pages().await,
+            other => Err(nonsense(&other?)),
         }
     }
 
@@ -351,6 +354,10 @@ fn definite(leader: &Leader, error: &RpcError) -> FsError {
     FsError::Io(format!("{}: {error}", leader.address))
 }
 
-fn nonsense(answer: &MasterAnswer) -> FsError {
+fn too_large(error: &FsError) -> bool {
+    matches!(error, FsError::Io(why) if why.ends_with(&RpcError::TooLarge.to_string()))
+}
+
+pub(super) fn nonsense(answer: &impl std::fmt::Debug) -> FsError {
     FsError::Io(format!("the master answered another question: {answer:?}"))
 }

@@ -16,7 +16,7 @@ use crate::rt::chan;
 use crate::rt::chance;
 use crate::rt::time::{Duration, Instant, sleep_until, timeout_at};
 use crate::stack::wire::master::{MasterAnswer, MasterRequest};
-use crate::stack::wire::rpc::{Channel, MasterProtocol};
+use crate::stack::wire::rpc::{Channel, MasterProtocol, RpcError};
 use crate::stack::wire::{FsError, FsResult, Mark};
 
 /// How long a master may be silent before the next one is asked too.
@@ -241,6 +241,9 @@ impl LeaderFinder {
         let reply = match master.call(MasterRequest::WhoLeads { seen: self.seen() }, self.times.per_master).await {
             Ok(reply) => reply,
             Err(error) => {
+                if let RpcError::Protocol(why) = &error {
+                    lock(&self.state).why = Some(format!("{}: {why}", master.address()));
+                }
                 tracing::debug!(master = master.address(), %error, "does not say who leads");
                 return Asked::Nothing;
             }

@@ -4,11 +4,14 @@
 //! |---|---|
 //! | `leader` | finds the primary among the configured masters |
 //! | `core` | [`FileSystemClient`]: operation ids, retries, budgets |
+//! | `pages` | its calls whose answers come in pages |
 //! | `command/` | the caches' own programs: `goosefs fs ls /` |
 
 pub mod leader;
 
 pub mod core;
+
+mod pages;
 
 pub mod command;
 

@@ -72,15 +72,21 @@ impl AttrCache {
         if self.entries.is_empty() {
             return self.order.clear();
         }
-        let above = path.trim_end_matches('/');
-        let below = |other: &str| other.strip_prefix(above).is_some_and(|rest| rest.starts_with('/'));
+        let above = format!("{}/", path.trim_end_matches('/'));
+        let below =
+            self.entries.range(above.clone()..).map(|(other, _)| other).take_while(|other| other.starts_with(&above));
+        for other in below.cloned().collect::<Vec<_>>() {
+            self.entries.remove(&other);
+        }
         self.entries.remove(path);
-        self.entries.retain(|other, _| !below(other));
         if let Some(cut) = path.rfind('/') {
             self.entries.remove(&path[..cut.max(1)]);
         }
-        let entries = &self.entries;
-        self.order.retain(|path| entries.contains_key(path));
+        // Only once half of them are gone, so that a change costs the same however many are kept.
+        if self.order.len() >= 2 * self.entries.len() {
+            let entries = &self.entries;
+            self.order.retain(|path| entries.contains_key(path));
+        }
     }
 
     /// How many answers are kept, old ones included.

@@ -1,7 +1,7 @@
 //! The POSIX operations, as FUSE's low-level interface has them: nodes and handles in, answers or errnos out.
 //!
-//! Each is an async call that ends within the client's budget; calls may run side by side. A real mount and a simulated one
-//! both drive it. Rule: what the caller was told has been acknowledged by a master; attributes may be as old as the cache's
+//! Each is an async call that ends within the client's budget; calls may run side by side. Files are written once, from start to end;
+//! [`super::posix`] adds the rest. Rule: what the caller was told has been acknowledged by a master; attributes may be as old as the cache's
 //! bound. Permissions and owners are not kept.
 
 use std::sync::{Arc, Mutex};
@@ -20,8 +20,7 @@ use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::client::FileSystemClient;
-use crate::stack::ufs::bucket::Scheme;
-use crate::stack::ufs::{Mounted, UnderStore};
+use crate::stack::ufs::{Mounted, UnderStore, writable};
 use crate::stack::wire::master::{Change, MasterAnswer};
 use crate::stack::wire::{FileInfo, FsError, InodeId, MountInfo, WriteType};
 
@@ -157,6 +156,14 @@ impl Fuse {
     /// The client of the masters.
     pub fn client(&self) -> &Arc<FileSystemClient> {
         &self.data.client
+    }
+
+    pub(super) fn data(&self) -> &DataPath {
+        &self.data
+    }
+
+    pub(super) fn block_size(&self) -> u64 {
+        self.options.block_size
     }
 
     /// Bytes by where they came from.
@@ -409,7 +416,7 @@ impl Fuse {
         let mount = mounts.into_iter().filter(inside).max_by_key(|mount| mount.path.len());
         let gets_there = |mount: &MountInfo| {
             let write = mount.options.write_type();
-            !mount.read_only && Scheme::of(&mount.url).is_some() && write != WriteType::MustCache
+            !mount.read_only && writable::is(&mount.url) && write != WriteType::MustCache
         };
         if !mount.is_some_and(|mount| gets_there(&mount)) {
             return Ok(());

@@ -11,6 +11,7 @@
 //! | `data` | what readers and writers share |
 //! | `reader` | reads: workers, read-through, under-store |
 //! | `writer` | writes: blocks to workers, then the length |
+//! | `posix/` | what a kernel needs on top: attributes, links, and files that can be changed |
 
 pub mod attrs;
 pub mod data;
@@ -18,6 +19,7 @@ pub mod errno;
 pub mod fs;
 pub mod handles;
 pub mod nodes;
+pub mod posix;
 pub mod reader;
 pub mod workers;
 pub mod writer;

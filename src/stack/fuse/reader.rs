@@ -14,6 +14,7 @@ use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, timeout_at};
+use crate::stack::ufs::UfsError;
 use crate::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockId, BlockInfo, FileInfo, FsError, FsResult, UfsRef, WorkerAddress};
 
@@ -50,7 +51,7 @@ pub struct Piece {
 /// One file opened for reading.
 #[derive(Debug)]
 pub(super) struct Reader {
-    path: String,
+    pub path: String,
     pub info: FileInfo,
     /// A file that was written here may get a copy in its under-store while it is open.
     ufs: Mutex<Option<UfsRef>>,
@@ -141,7 +142,9 @@ impl Reader {
                     Err(error) => last = error,
                 }
             }
-            if Instant::now() >= give_up || !self.hope(data, &last, give_up).await {
+            // Its object was removed from outside, and the master knows no other.
+            let gone = || matches!(&last, FsError::NotFound(path) if *path == self.path) && *lock(&self.ufs) == ufs;
+            if Instant::now() >= give_up || !self.hope(data, &last, give_up).await || gone() {
                 tracing::warn!(path = %self.path, block = part.block.0, error = %last, "cannot read");
                 return Err(FsError::Io(last.to_string()));
             }
@@ -173,14 +176,25 @@ impl Reader {
         let block = UfsBlock { source: ufs.clone(), offset: part.start, length: part.block_length };
         let listed = deadline.min(Instant::now() + LIST_PATIENCE);
         let workers = data.workers.for_block(&data.client, part.block, listed).await.unwrap_or_default();
+        let mut told = None;
         for address in workers.iter().take(READ_THROUGH_TRIES) {
             match ask(data, part, address, Some(block.clone()), deadline).await {
                 Ok(found) => return Ok(found),
-                Err(error) => tracing::debug!(worker = %address, %error, "no read-through"),
+                Err(error) => {
+                    tracing::debug!(worker = %address, %error, "no read-through");
+                    told = Some(error);
+                }
             }
         }
         let read = data.store.read(&ufs.url, &ufs.fingerprint, part.start + part.offset, part.length);
         let bytes = match timeout_at(deadline, read).await {
+            // A client without the store's keys knows only what the worker told.
+            Ok(Err(error @ UfsError::Unsupported(_))) => {
+                return Err(match told {
+                    Some(FsError::NotFound(url)) if url == ufs.url => FsError::NotFound(self.path.clone()),
+                    told => told.unwrap_or_else(|| error.into()),
+                });
+            }
             Ok(read) => read?,
             Err(_) => return Err(FsError::Unavailable(format!("{} did not answer in time", ufs.url))),
         };

@@ -81,6 +81,11 @@ impl Layout {
         if self.first == self.next {
             (self.first, self.have_from) = (index, index);
         }
+        // Each against the one before: that keeps all of them in order.
+        debug_assert!(
+            self.places.back().is_none_or(|last| (last.segment, last.offset) <= (place.segment, place.offset)),
+            "out of order"
+        );
         self.places.push_back(place);
         self.next = index.saturating_add(1);
     }
@@ -123,7 +128,6 @@ impl Layout {
     fn verify(&self) {
         debug_assert!(self.first <= self.next, "{} {}", self.first, self.next);
         debug_assert!(self.places.len() as u64 <= self.next - self.first, "more entries than indexes");
-        debug_assert!(self.places.iter().is_sorted_by_key(|place| (place.segment, place.offset)), "out of order");
     }
 }
 

@@ -36,6 +36,10 @@ impl Service {
                 }
                 self.group.remove(id).await
             }
+            Admin::Reload { path } => self.reload(term, &path).await,
+            Admin::UpdateMount { path, options } => {
+                self.journal(term, Command::UpdateMount { path, options }).await?.result.map(drop)
+            }
             Admin::Checkpoint => self.group.checkpoint().await,
         }
     }

@@ -6,15 +6,17 @@
 use std::io;
 
 use super::service::Service;
-use super::state::{Command, State};
+use super::state::{Command, Part, State};
 use crate::base::planted::{Bug, planted};
 use crate::rt::{chance, fs};
 use crate::stack::wire::rpc::FRAME_MAX;
 use crate::stack::wire::{FsError, HiddenBytes};
 
 const MAGIC: [u8; 4] = *b"SGbk";
-/// A backup travels in one message, and one entry of the journal takes it over.
+/// A larger backup does not travel in one message, but in pages.
 const IMAGE_MAX: usize = FRAME_MAX / 2;
+/// Bytes of one page, and of one journal entry that takes a backup over.
+pub(super) const PART_BYTES: usize = 512 << 10;
 
 /// Why there is no beginning from a backup.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +41,7 @@ pub enum BackupError {
 }
 
 /// The content of a file for an image.
-fn seal(image: &[u8]) -> Vec<u8> {
+pub(super) fn seal(image: &[u8]) -> Vec<u8> {
     [&MAGIC[..], &crc32c::crc32c(image).to_le_bytes(), image].concat()
 }
 
@@ -71,7 +73,7 @@ pub async fn save(path: &str, content: &[u8]) -> io::Result<()> {
 pub(super) fn of(state: &State) -> Result<HiddenBytes, FsError> {
     let image = state.encode();
     if image.len() > IMAGE_MAX {
-        return Err(FsError::NoSpace(format!("the metadata is {} bytes, a backup at most {IMAGE_MAX}", image.len())));
+        return Err(FsError::NoSpace(format!("the metadata is {} bytes: ask for it in pages", image.len())));
     }
     Ok(HiddenBytes(seal(&image)))
 }
@@ -96,7 +98,17 @@ pub(super) async fn begin(service: &Service) -> Result<(), BackupError> {
         None => State::new(service.config.retry_cache),
     };
     state.number_anew(chance::stream("numbers").bits());
-    service.group.propose(Command::Restore { image: HiddenBytes(state.encode()) }).await?.result?;
+    let image = state.encode();
+    drop(state);
+    if image.len() <= PART_BYTES {
+        service.group.propose(Command::Restore { image: HiddenBytes(image) }).await?.result?;
+    } else {
+        for (offset, bytes) in (0..).step_by(PART_BYTES).zip(image.chunks(PART_BYTES)) {
+            let last = offset + bytes.len() == image.len();
+            let part = Part::Backup { offset: offset as u64, bytes: HiddenBytes(bytes.to_vec()), last };
+            service.group.propose(Command::Part(part)).await?.result?;
+        }
+    }
     if let Some(path) = path {
         tracing::info!(path, "begins from the backup");
     }

@@ -38,7 +38,7 @@ pub struct MasterConfig {
     pub retry_cache: usize,
     /// Block size of files found in under-stores, in bytes, at least 1. Alluxio: 64 MB.
     pub ufs_block_size: u64,
-    /// How long one listing of an under-store may take.
+    /// How long the listing, copy or deletion of one directory of an under-store may take. Each request has its own limit.
     pub ufs_timeout: Duration,
     /// The journal that all masters share, in place of one on the disk of each. None of Raft's times count then, but
     /// [`RaftTimes::snapshot_every`] does.
@@ -115,7 +115,7 @@ impl MasterConfig {
             registry: RegistryTimes::default(),
             retry_cache: RETRY_CACHE_SIZE,
             ufs_block_size: 64 << 20,
-            ufs_timeout: Duration::from_secs(60),
+            ufs_timeout: Duration::from_secs(3600),
             shared: None,
             init_from_backup: None,
         }

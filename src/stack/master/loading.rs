@@ -1,28 +1,28 @@
 //! Fills directories from their under-store when somebody first looks into them.
 //!
 //! The leader lists, journals what it found, and only then answers, so that all masters know the same files. One directory
-//! is listed by one request at a time; the others wait and find it loaded.
+//! is listed by one job at a time; other requests wait and find it loaded.
 
+use super::jobs::Job;
 use super::service::Service;
-use super::state::{Command, PERSISTENCE_DIR, UfsEntry, UfsListing, Unloaded};
+use super::state::{Command, PERSISTENCE_DIR, Part, Reply, UfsEntry, UfsListing, Unloaded};
 use super::term::Term;
 use crate::base::planted::{Bug, planted};
 use crate::base::sometimes;
 use crate::rt::time::{Duration, timeout};
 use crate::stack::ufs;
-use crate::stack::wire::rpc::FRAME_MAX;
+
 use crate::stack::wire::{FileInfo, FsError, FsResult, UfsRef};
 
 /// Directories on one path that are loaded for one request, at most.
 const DEPTH_MAX: usize = 256;
-/// A listing longer than this in the journal, in bytes, is refused: a journal entry must fit a frame.
-const LISTING_MAX: usize = FRAME_MAX / 2;
-
+/// Entries of a listing in one journal entry: some 200 KB, and 2 MB with the longest names.
+const LISTING_MAX: usize = 1500;
 /// How long an open waits to learn whether an object was replaced.
 const REVALIDATE_WITHIN: Duration = Duration::from_secs(1);
 
 impl Service {
-    /// Metadata sync: revalidates a file once its mount's interval has passed. Differs: directories are not listed again.
+    /// Metadata sync: revalidates a file once its mount's interval has passed. Differs: directories are listed again only by [`Self::reload`].
     pub(super) async fn sync(&self, term: &Term, path: &str) -> FsResult<()> {
         match self.replica.read(|state, _| Some((state.sync_interval(path)?, state.stat(path).ok()?))) {
             Some((interval, file)) if !file.dir && term.sync_is_due(file.id, interval) => {
@@ -44,7 +44,7 @@ impl Service {
             return Ok(());
         }
         // A rename of our own replaces the object before it is journaled: wait for it, and ask again.
-        let _turn = term.through.lock().await;
+        let _turn = term.through.exclusive().await;
         let Some(found) = replacement().await else { return Ok(()) };
         let dir = if dir.is_empty() { "/" } else { dir };
         let (now, parent) = self.replica.read(|state, _| (state.stat(path), state.stat(dir)));
@@ -53,7 +53,7 @@ impl Service {
         };
         tracing::info!(path, "replaced in the under-store");
         let found = ufs::UfsEntry { name: file.name.clone(), ..found };
-        let listing = self.listing(Unloaded { dir: dir.into(), url: parent.url }, vec![found])?;
+        let listing = self.listing(&Unloaded { dir: dir.into(), url: parent.url }, vec![(found, None)])?;
         self.journal(term, Command::LoadUfs(listing)).await.map(drop)
     }
 
@@ -71,35 +71,62 @@ impl Service {
     }
 
     async fn load(&self, term: &Term, path: &str, listing: bool, unloaded: Unloaded) -> FsResult<()> {
-        let turn = term.load_lock(&unloaded.dir);
-        let _turn = turn.lock().await;
+        let turn = term.load_lock(&unloaded.dir).exclusive().await;
         if self.replica.read(|state, _| state.unloaded(path, listing))?.as_ref() != Some(&unloaded) {
             return Ok(());
         }
-        let found = timeout(self.config.ufs_timeout, self.ufs.list(&unloaded.url)).await;
+        term.jobs.run(Job::Load(unloaded), turn).await?.result.map(drop)
+    }
+
+    /// Lists a directory again: what was added or replaced from outside becomes known. What was removed stays.
+    pub(super) async fn reload(&self, term: &Term, path: &str) -> FsResult<()> {
+        let asked = self.replica.read(|_, index| index);
+        self.loaded(term, path, true).await?;
+        // No rename or delete may come between the listing and its journal entry.
+        let turn = term.through.exclusive().await;
+        let dir = self.replica.read(|state, _| state.stat(path))?;
+        match dir.ufs {
+            _ if !dir.dir => Err(FsError::NotADirectory(path.into())),
+            // A listing ended while this request waited: an earlier attempt of it, or the first listing.
+            _ if term.listed_since(dir.id, asked) => Ok(()),
+            Some(UfsRef { url, .. }) => {
+                term.jobs.run(Job::Load(Unloaded { dir: path.into(), url }), turn).await?.result.map(drop)
+            }
+            None => Err(FsError::Invalid(format!("{path} was not listed from an under-store; load its parent first"))),
+        }
+    }
+
+    /// Lists a directory and journals what it holds.
+    pub(super) async fn list(&self, term: &Term, unloaded: Unloaded) -> FsResult<Reply> {
+        let found = timeout(self.config.ufs_timeout, self.ufs.list_dated(&unloaded.url)).await;
         sometimes!(!matches!(found, Ok(Ok(_))), ListingFailed);
         let found = match found {
             Err(_) | Ok(Err(_)) if planted(Bug::ListingErrorIsEmpty) => Vec::new(),
             Ok(found) => found?,
             Err(_) => return Err(FsError::Unavailable(format!("{} does not answer", unloaded.url))),
         };
-        let listing = self.listing(unloaded, found)?;
-        self.journal(term, Command::LoadUfs(listing)).await?.result.map(|_| ())
+        let mut found = found.into_iter();
+        loop {
+            let listing = self.listing(&unloaded, found.by_ref().take(LISTING_MAX).collect())?;
+            if found.len() == 0 {
+                let reply = self.journal(term, Command::LoadUfs(listing)).await?;
+                if let Ok(dir) = self.replica.read(|state, _| state.stat(&unloaded.dir)) {
+                    term.listed(dir.id, reply.index);
+                }
+                return Ok(reply);
+            }
+            self.journal(term, Command::Part(Part::Listing(listing))).await?.result?;
+        }
     }
 
-    fn listing(&self, unloaded: Unloaded, found: Vec<ufs::UfsEntry>) -> FsResult<UfsListing> {
-        let found = found.into_iter().filter(|entry| entry.name != PERSISTENCE_DIR);
-        let entries = found.map(|entry| {
-            let ufs::UfsEntry { name, dir, length, fingerprint } = entry;
+    fn listing(&self, unloaded: &Unloaded, found: Vec<ufs::Dated>) -> FsResult<UfsListing> {
+        let found = found.into_iter().filter(|(entry, _)| entry.name != PERSISTENCE_DIR);
+        let entries = found.map(|(ufs::UfsEntry { name, dir, length, fingerprint }, mtime_ms)| {
             let url = ufs::child_url(&unloaded.url, &name, dir)?;
-            Ok(UfsEntry { name, dir, length, ufs: UfsRef { url, fingerprint }, mtime_ms: None })
+            Ok(UfsEntry { name, dir, length, ufs: UfsRef { url, fingerprint }, mtime_ms })
         });
-        let entries: Vec<UfsEntry> = entries.collect::<FsResult<_>>()?;
-        let bytes: usize = entries.iter().map(|e| e.name.len() + e.ufs.url.len() + e.ufs.fingerprint.len() + 32).sum();
-        if bytes > LISTING_MAX {
-            return Err(FsError::Invalid(format!("{} has too many entries: {}", unloaded.url, entries.len())));
-        }
-        let Unloaded { dir, url } = unloaded;
+        let entries = entries.collect::<FsResult<_>>()?;
+        let Unloaded { dir, url } = unloaded.clone();
         Ok(UfsListing { dir, url, wall_ms: super::service::wall_ms(), block_size: self.config.ufs_block_size, entries })
     }
 }

@@ -14,7 +14,9 @@
 //! | `reads` | linearizable reads |
 //! | `loading` | directories from under-stores |
 //! | `lineage` | lost files that can be made again |
-//! | `persist` | files and changes to under-stores |
+//! | `persist`, `through` | files and changes to under-stores |
+//! | `jobs` | under-store work that outlasts a request |
+//! | `query` | reads with POSIX attributes, and in pages |
 //! | `term` | what a leader has for its term of office |
 //! | `workers` | the registry with clock, chance and state |
 //! | `report`, `screen` | operators' facts, and their screens |
@@ -23,11 +25,13 @@ mod admin;
 pub mod backup;
 pub mod config;
 mod group;
+mod jobs;
 mod lineage;
 mod loading;
 mod members;
 pub mod offline;
 mod persist;
+mod query;
 pub mod raft;
 mod reads;
 pub mod registry;
@@ -39,9 +43,11 @@ mod service;
 mod shared;
 pub mod state;
 mod term;
+mod through;
 mod workers;
 mod writes;
 
 pub use config::{MasterConfig, RaftTimes};
 pub use server::{Master, MasterError};
+pub(crate) use service::wall_ms;
 pub use shared::SharedJournal;

@@ -1,4 +1,4 @@
-//! Writes files to the under-stores of writable mounts, and takes changes through to them.
+//! Writes files to the under-stores of writable mounts.
 //!
 //! The leader looks every second for files that are wanted ([`super::state::Wanted`]), reads them from the workers, writes
 //! each under a temporary name, renames it into place and journals that it is there. What fails is tried again, after 1 s at
@@ -13,30 +13,32 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 
 use super::service::Service;
-use super::state::{Command, Effect, Wanted};
+use super::state::{Command, Wanted};
 use super::term::Term;
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
-use crate::stack::ufs::{UfsError, UfsResult};
+use crate::stack::ufs::{UfsResult, UfsWriter};
 use crate::stack::wire::master::BLOCK_LOST;
-use crate::stack::wire::master::Change;
+
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
 use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
-use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, UfsRef, WorkerAddress};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, WorkerAddress};
 
 /// How often wanted files are looked for: `alluxio.master.persistence.scheduler.interval`.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// First and last wait after a failure: `alluxio.master.persistence.initial.interval` and `.max.interval`.
 const WAITS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3600));
 /// Files written at once.
-const FILES_MAX: usize = 4;
+const FILES_MAX: usize = 16;
 /// Bytes asked of a worker at once.
 const CHUNK: u64 = 1 << 20;
 /// For one such question.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// For one piece of a file on its way up, and for each later step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
+/// A step that moves a whole file gets a second more for so many bytes.
+const SLOWEST: u64 = 1 << 20;
 
 /// How long one request to close a file waits for its under-store; less than a client waits for an attempt.
 const CLOSE_WITHIN: Duration = Duration::from_secs(2);
@@ -56,18 +58,20 @@ pub(super) async fn run(service: &Service, term: &Term) {
             later.remove(&file);
         }
         let mut due: Vec<InodeId> = service.replica.read(|state, _| {
-            later.retain(|file, _| state.wanted().any(|wanted| wanted == *file));
+            later.retain(|file, _| state.is_wanted(*file));
             let ready = |file: &InodeId| later.get(file).is_none_or(|later| later.at <= now);
             state.wanted().filter(ready).take(FILES_MAX + 1).collect()
         });
         due.truncate(Threshold::PersistBatch.limit(FILES_MAX, due.len()));
         let done = join_all(due.iter().map(|file| service.persist(term, *file))).await;
+        let progress = done.iter().any(Result::is_ok);
         for (file, done) in due.into_iter().zip(done) {
             match done {
                 Ok(()) => drop(later.remove(&file)),
                 Err(error) => {
                     let wait = later.get(&file).map_or(WAITS.0, |later| WAITS.1.min(later.wait * 2));
-                    tracing::info!(file = file.0, %error, ?wait, "not in the under-store yet");
+                    let path = service.replica.read(|state, _| state.path_of(file));
+                    tracing::warn!(file = file.0, path, %error, ?wait, "not in the under-store yet");
                     later.insert(file, Later { at: Instant::now() + wait, wait });
                 }
             }
@@ -75,7 +79,7 @@ pub(super) async fn run(service: &Service, term: &Term) {
         if service.replica.read(|state, _| state.wanted().next().is_none()) {
             // Only the completion of a file makes it wanted, and that is told.
             term.wanted.notified().await;
-        } else {
+        } else if !progress {
             let _ = timeout(INTERVAL, term.wanted.notified()).await;
         }
     }
@@ -110,55 +114,6 @@ impl Service {
         Ok(())
     }
 
-    /// Does in the under-store what a change needs there before it is journaled, and gives what that is. The caller has the turn.
-    ///
-    /// A renaming leaves the old name until the journal has the new one ([`Self::renamed`]): whether an under-store that does not
-    /// answer has moved a file nobody knows, and it would be looked for at the wrong place.
-    pub(super) async fn through(&self, change: &Change) -> FsResult<Option<Effect>> {
-        let effect = self.replica.read(|state, _| state.effect(change));
-        // A change that will be refused is refused by the journal, which remembers it.
-        let Ok(Some(effect)) = effect else { return Ok(None) };
-        let done = match &effect {
-            Effect::Delete { url, dir } => timeout(self.config.ufs_timeout, self.ufs.delete(url, *dir)).await,
-            Effect::Rename { from, to, dir } => {
-                let known = match change {
-                    Change::Rename { from, .. } if *dir => self.replica.read(|state, _| state.stored_below(from)),
-                    _ => Vec::new(),
-                };
-                timeout(self.config.ufs_timeout, self.copy(from, to, *dir, known)).await
-            }
-        };
-        match done {
-            Ok(done) => done?,
-            Err(_) => return Err(FsError::Unavailable(format!("the under-store does not answer: {effect:?}"))),
-        }
-        Ok(Some(effect))
-    }
-
-    /// Copies what is renamed. A listing may be older than the latest files, so that those that are `known` are looked for.
-    async fn copy(&self, from: &str, to: &str, dir: bool, known: Vec<UfsRef>) -> UfsResult<()> {
-        self.ufs.copy(from, to, dir).await?;
-        for file in known {
-            let Some(rest) = file.url.strip_prefix(from) else { continue };
-            let target = format!("{to}{rest}");
-            match self.ufs.stat(&target).await {
-                Ok(there) if there.fingerprint == file.fingerprint => {}
-                Ok(_) | Err(UfsError::NotFound(_)) => self.ufs.copy(&file.url, &target, false).await?,
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
-    }
-
-    /// Takes the old name of what was renamed out of the under-store. One that stays does no harm: nobody looks there any more.
-    pub(super) async fn renamed(&self, effect: &Effect) {
-        let Effect::Rename { from, dir, .. } = effect else { return };
-        let gone = timeout(self.config.ufs_timeout, self.ufs.delete(from, *dir)).await;
-        if !matches!(gone, Ok(Ok(()))) {
-            tracing::warn!(url = %from, ?gone, "the old name of what was renamed stays in the under-store");
-        }
-    }
-
     /// Writes one wanted file to its under-store.
     async fn persist(&self, term: &Term, file: InodeId) -> FsResult<()> {
         let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Ok(()) };
@@ -168,14 +123,14 @@ impl Service {
         if self.replica.read(|state, _| matches!(state.unloaded(&path, false), Ok(Some(_)))) {
             self.loaded(term, &path, false).await?;
         }
-        let _turn = term.through.lock().await;
+        let _turn = term.through.shared().await;
         self.confirm(term).await?;
         let Some(now) = self.replica.read(|state, _| state.wanted_file(file)) else {
             // It was removed meanwhile.
             return Ok(self.ufs.delete(&wanted.temporary, false).await?);
         };
-        step(self.ufs.rename(&wanted.temporary, &now.target, false)).await?;
-        let there = step(self.ufs.stat(&now.target)).await?;
+        step(now.length, self.ufs.rename(&wanted.temporary, &now.target, false)).await?;
+        let there = step(0, self.ufs.stat(&now.target)).await?;
         if there.length != now.length {
             return Err(FsError::Io(format!("{} has {} bytes, not {}", now.target, there.length, now.length)));
         }
@@ -186,19 +141,29 @@ impl Service {
     }
 
     async fn upload(&self, term: &Term, wanted: &Wanted) -> FsResult<()> {
+        let mut writer = step(0, self.ufs.create_sized(&wanted.temporary, wanted.length)).await?;
+        let written = Self::write(term, wanted, &mut *writer).await;
+        if written.is_err()
+            && let Err(error) = step(0, writer.abort()).await
+        {
+            tracing::info!(url = %wanted.temporary, %error, "the parts of a failed upload stay until the next try");
+        }
+        written
+    }
+
+    async fn write(term: &Term, wanted: &Wanted, writer: &mut dyn UfsWriter) -> FsResult<()> {
         let places = term.workers.locations(wanted.blocks.iter().map(|(block, _)| *block));
         let mut channels = BTreeMap::new();
-        let mut writer = step(self.ufs.create(&wanted.temporary)).await?;
         for ((block, length), places) in wanted.blocks.iter().zip(places) {
             let mut at = 0;
             while at < *length {
                 let part = (*block, at, Threshold::CopyChunk.piece(CHUNK, length - at));
                 let bytes = read(&mut channels, &places, part).await?;
                 at += bytes.len() as u64;
-                step(writer.write(bytes)).await?;
+                step(wanted.length / 10_000, writer.write(bytes)).await?;
             }
         }
-        let entry = step(writer.close()).await?;
+        let entry = step(wanted.length, writer.close()).await?;
         if entry.length != wanted.length {
             let why = format!("{} has {} bytes, not {}", wanted.temporary, entry.length, wanted.length);
             return Err(FsError::Io(why));
@@ -207,8 +172,9 @@ impl Service {
     }
 }
 
-async fn step<T>(call: impl Future<Output = UfsResult<T>>) -> FsResult<T> {
-    match timeout(STEP_TIMEOUT, call).await {
+/// A call that may move so many bytes.
+async fn step<T>(bytes: u64, call: impl Future<Output = UfsResult<T>>) -> FsResult<T> {
+    match timeout(STEP_TIMEOUT + Duration::from_secs(bytes / SLOWEST), call).await {
         Ok(done) => Ok(done?),
         Err(_) => Err(FsError::Unavailable("the under-store does not answer".into())),
     }

@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use super::state::{Command, Reply, State};
+use super::state::{Command, Part, Reply, State};
 use crate::base::{always, lock};
 use crate::stack::observe::{Applied, CarriedOut, EntryId, MOUNTS_CHANGED, NamespaceChange, NamespaceEvent, Observer};
 use crate::stack::wire::master::Change;
@@ -117,6 +117,7 @@ impl Replica {
     /// Tells the observer what the state knows of cluster and mounts.
     pub(super) fn tell(&self) {
         self.read(|state, _| {
+            self.shared.observer.count(state.inode_count(), state.wanted_count());
             self.shared.observer.update(|facts| {
                 facts.cluster = state.cluster();
                 if !facts.mounts.iter().eq(state.mounts().map(|(path, _)| path)) {
@@ -135,12 +136,14 @@ fn nothing(index: u64) -> Reply {
 /// What the observer is told if `command` takes effect on `state`.
 fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
     match command {
-        Command::Restore { .. } => vec![NamespaceChange::Bootstrapped],
+        Command::Restore { .. } | Command::Part(Part::Backup { last: true, .. }) => vec![NamespaceChange::Bootstrapped],
         Command::Change { change: Change::Mount { path, url, read_only, .. }, .. } => {
             vec![NamespaceChange::Mounted { path: path.clone(), url: url.clone(), read_only: *read_only }]
         }
         Command::Change { change: Change::Unmount { path }, .. } => vec![NamespaceChange::Unmounted(path.clone())],
-        Command::LoadUfs(listing) => state.replaced_by(listing).map(NamespaceChange::Revalidated).collect(),
+        Command::LoadUfs(listing) | Command::Part(Part::Listing(listing)) => {
+            state.replaced_by(listing).map(NamespaceChange::Revalidated).collect()
+        }
         _ => Vec::new(),
     }
 }

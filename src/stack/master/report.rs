@@ -2,8 +2,8 @@
 
 use super::service::Service;
 use super::term::Term;
-use crate::stack::wire::master::{ClusterReport, Described, MasterAnswer, QuorumInfo};
-use crate::stack::wire::{BlockId, FsError, FsResult};
+use crate::stack::wire::master::{ClusterReport, MasterAnswer, QuorumInfo};
+use crate::stack::wire::{FsError, FsResult};
 
 impl Service {
     /// `journal quorum info`. A member is available if it was heard of lately.
@@ -21,13 +21,7 @@ impl Service {
         term.past_safe_mode()?;
         self.loaded(term, path, entries).await?;
         let found = self.replica.read(|state, _| state.describe(path, entries))?;
-        let blocks = found.iter().flat_map(|(_, blocks)| blocks).map(|(block, _)| *block);
-        let mut places = term.workers.locations(blocks).into_iter();
-        let row = |(described, blocks): (Described, Vec<(BlockId, u64)>)| {
-            let held = blocks.iter().filter(|_| places.next().is_some_and(|workers| !workers.is_empty()));
-            Described { cached: held.map(|(_, length)| length).sum(), ..described }
-        };
-        Ok(MasterAnswer::Described(found.into_iter().map(row).collect()))
+        Ok(MasterAnswer::Described(term.workers.with_cached(found)))
     }
 
     /// `fs free`. The workers are told with their heartbeats; until then they go on serving.

@@ -10,11 +10,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::join;
+use futures_util::future::join3;
 
 use super::backup::{self, BackupError};
 use super::config::MasterConfig;
 use super::group::leads;
+use super::jobs;
 use super::lineage;
 use super::persist;
 use super::raft;
@@ -205,7 +206,7 @@ async fn take_office(service: Arc<Service>, term: u64) {
         sleep(CONFIRM_RETRY).await;
     }
     if let Some(term) = enter_office(&service, term) {
-        join(persist::run(&service, &term), lineage::run(&service, &term)).await;
+        join3(jobs::run(&service, &term), persist::run(&service, &term), lineage::run(&service, &term)).await;
     }
 }
 

@@ -17,7 +17,7 @@ use crate::base::{lock, reachable, sometimes};
 use crate::rt::time::{self, Duration, Instant};
 use crate::stack::observe::Observer;
 use crate::stack::ufs::UnderStore;
-use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest};
+use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, is_staged};
 use crate::stack::wire::{BlockId, BlockInfo, FsError, FsResult, Mark, OpId, TierUsage, WorkerId};
 
 /// What the rpc port's handlers share.
@@ -58,7 +58,10 @@ impl Service {
         let answered = match request {
             MasterRequest::Stat { path } => self.read(|state| state.stat(&path).map(MasterAnswer::Info)),
             MasterRequest::List { path } => self.read(|state| state.list(&path).map(MasterAnswer::Entries)),
-            _ => Ok((0, self.who_leads())),
+            // Without a mark: a standby's can make the leader refuse all service, which would hide the stale reads.
+            _ => {
+                Ok((0, MasterAnswer::Leader { address: self.rpc_address(), masters: self.rpc_addresses(), mark: None }))
+            }
         };
         let (index, result) = match answered {
             Ok((index, answer)) => (index, Ok(answer)),
@@ -77,6 +80,14 @@ impl Service {
             MasterRequest::Change { op, change: close @ Change::Complete { file, .. } } => {
                 let done = self.change(term, op, close).await?;
                 self.written_through(term, file).await?;
+                Ok(done)
+            }
+            MasterRequest::Change { op, change: Change::Rename { from, to } } if is_staged(&from) => {
+                let done = self.change(term, op, Change::Rename { from, to: to.clone() }).await?;
+                term.wanted.notify_one();
+                if let Ok(file) = self.replica.read(|state, _| state.stat(&to)) {
+                    self.written_through(term, file.id).await?;
+                }
                 Ok(done)
             }
             MasterRequest::Change { op, change } => self.change(term, op, change).await,
@@ -131,6 +142,7 @@ impl Service {
                 Ok((0, self.describe(term, &path, entries).await?))
             }
             MasterRequest::Free { path } => Ok((0, self.free(term, &path).await?)),
+            MasterRequest::Query(query) => self.query(term, query).await,
             MasterRequest::Admin(request) => Ok(self.admin(term, request).await.map(|()| (0, MasterAnswer::Done))?),
         }
     }
@@ -201,7 +213,10 @@ impl Service {
     }
 
     /// Looks at the state; the index is that of the state it saw. Call [`Self::confirm`] first.
-    fn read(&self, look: impl FnOnce(&State) -> FsResult<MasterAnswer>) -> Result<(u64, MasterAnswer), Refusal> {
+    pub(super) fn read(
+        &self,
+        look: impl FnOnce(&State) -> FsResult<MasterAnswer>,
+    ) -> Result<(u64, MasterAnswer), Refusal> {
         self.replica.read(|state, index| match look(state) {
             Ok(answer) => Ok((index, answer)),
             Err(error) => Err(Refusal { index, error }),
@@ -224,38 +239,26 @@ impl Service {
         }
         // A change that is journaled after a mount must see it, or it would bypass the under-store.
         let _mounting = Some(term.mounting.lock().await).filter(|_| matches!(change, Change::Mount { .. }));
-        let below = self.replica.read(|state, _| paths(&change).any(|path| state.goes_through(path)));
-        if !below {
-            for path in paths(&change) {
-                if self.replica.read(|state, _| matches!(state.unloaded(path, true), Ok(Some(_)))) {
-                    self.loaded(term, path, true).await?;
-                }
-            }
-            let (closes, derives) =
-                (matches!(change, Change::Complete { .. }), matches!(change, Change::Derive { .. }));
-            let done = answered(self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await?);
-            if closes {
-                term.wanted.notify_one();
-            }
-            if derives {
-                term.derived.notify_one();
-            }
-            return done;
-        }
-        self.replica.read(|state, _| state.storable(&change))?;
-        for path in paths(&change) {
-            self.loaded(term, path, true).await?;
-        }
-        let _turn = term.through.lock().await;
-        let through = self.through(&change).await?;
-        let wall_ms = wall_ms();
-        let Some(effect) = through else {
-            return answered(self.journal(term, Command::Change { op, wall_ms, change }).await?);
+        let plain = match &change {
+            Change::Posix(posix) => posix.plain(),
+            _ => None,
         };
-        // Not in the queue, where it would be given up with its request: it is done in the under-store.
-        let done = answered(self.group.propose(Command::Through { op, wall_ms, change }).await?)?;
-        self.renamed(&effect).await;
-        Ok(done)
+        let plain = plain.unwrap_or_else(|| change.clone());
+        if self.replica.read(|state, _| paths(&plain).any(|path| state.goes_through(path))) {
+            return answered(self.change_below_mount(term, op, change, &plain).await?);
+        }
+        for path in paths(&plain) {
+            if self.replica.read(|state, _| matches!(state.unloaded(path, true), Ok(Some(_)))) {
+                self.loaded(term, path, true).await?;
+            }
+        }
+        let done = answered(self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await?);
+        match plain {
+            Change::Complete { .. } => term.wanted.notify_one(),
+            Change::Derive { .. } => term.derived.notify_one(),
+            _ => {}
+        }
+        done
     }
 
     /// Journals a command of a term: ready when it is committed and applied here.
@@ -312,12 +315,16 @@ impl Service {
     }
 }
 
-/// The paths that a change is about; of a completion, none.
-fn paths(change: &Change) -> impl Iterator<Item = &str> + Send {
+/// The names that a change makes or removes.
+pub(super) fn paths(change: &Change) -> impl Iterator<Item = &str> + Send {
     let [first, second] = match change {
         Change::Mkdir { path, .. } | Change::Create { path, .. } | Change::Delete { path, .. } => [Some(path), None],
         Change::Rename { from, to } => [Some(from), Some(to)],
-        Change::Complete { .. } | Change::Mount { .. } | Change::Unmount { .. } | Change::Derive { .. } => [None, None],
+        Change::Complete { .. }
+        | Change::Mount { .. }
+        | Change::Unmount { .. }
+        | Change::Derive { .. }
+        | Change::Posix(_) => [None, None],
     };
     first.into_iter().chain(second).map(String::as_str)
 }
@@ -345,6 +352,6 @@ fn answered(reply: Reply) -> Result<(u64, MasterAnswer), Refusal> {
 }
 
 /// The host's wall clock, milliseconds since the epoch.
-pub(super) fn wall_ms() -> u64 {
+pub(crate) fn wall_ms() -> u64 {
     u64::try_from(time::wall().as_millis()).unwrap_or(u64::MAX)
 }

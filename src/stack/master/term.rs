@@ -8,12 +8,13 @@ use std::sync::{Arc, Mutex};
 
 use super::config::MasterConfig;
 use super::group::Group;
+use super::jobs::Jobs;
 use super::reads::Reads;
 use super::replica::Replica;
 use super::workers::Workers;
 use super::writes::Writes;
 use crate::base::lock;
-use crate::rt::chan::{self, Notify};
+use crate::rt::chan::{self, Notify, SharedLock};
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::stack::observe::{Observer, Role};
@@ -34,9 +35,14 @@ pub(super) struct Term {
     /// The workers.
     pub(super) workers: Arc<Workers>,
     /// Listings of under-stores under way, by directory, so that each is made once.
-    loads: Mutex<BTreeMap<String, Arc<chan::Mutex<()>>>>,
+    loads: Mutex<BTreeMap<String, SharedLock>>,
     /// Changes that go through to an under-store, and files that come into place there, take turns.
-    pub(super) through: chan::Mutex<()>,
+    pub(super) through: SharedLock,
+    pub(super) jobs: Jobs,
+    /// The directory that was listed last, and the journal index of that.
+    listed: Mutex<Option<(InodeId, u64)>>,
+    /// The backup that is being read in pages, and its journal index.
+    pub(super) backup: Mutex<Option<(u64, Arc<Vec<u8>>)>>,
     /// Held while a mount is being journaled.
     pub(super) mounting: chan::Mutex<()>,
     /// Another file may be wanted in an under-store.
@@ -105,7 +111,10 @@ impl Term {
             writes,
             workers,
             loads: Mutex::default(),
-            through: chan::Mutex::new(()),
+            through: SharedLock::default(),
+            jobs: Jobs::new(),
+            listed: Mutex::default(),
+            backup: Mutex::default(),
             mounting: chan::Mutex::new(()),
             wanted: Notify::new(),
             urgent: Mutex::default(),
@@ -182,12 +191,20 @@ impl Term {
         due
     }
 
+    pub(super) fn listed(&self, dir: InodeId, index: u64) {
+        *lock(&self.listed) = Some((dir, index));
+    }
+
+    pub(super) fn listed_since(&self, dir: InodeId, index: u64) -> bool {
+        lock(&self.listed).is_some_and(|(last, at)| last == dir && at > index)
+    }
+
     /// The lock under which `dir` is loaded from its under-store.
-    pub(super) fn load_lock(&self, dir: &str) -> Arc<chan::Mutex<()>> {
+    pub(super) fn load_lock(&self, dir: &str) -> SharedLock {
         let mut loads = lock(&self.loads);
         // Locks that nobody holds any more go whenever another is made.
         if !loads.contains_key(dir) {
-            loads.retain(|_, load| Arc::strong_count(load) > 1);
+            loads.retain(|_, load| load.in_use());
         }
         loads.entry(dir.to_owned()).or_default().clone()
     }

@@ -11,7 +11,7 @@ use crate::base::{Stream, lock};
 use crate::rt::chance;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::observe::Observer;
-use crate::stack::wire::master::{WorkerCommand, WorkerSummary};
+use crate::stack::wire::master::{Described, WorkerCommand, WorkerSummary};
 use crate::stack::wire::{BlockId, FsResult, TierUsage, WorkerAddress, WorkerId};
 
 /// The workers, as one term's leader knows them.
@@ -87,6 +87,17 @@ impl Workers {
     /// Where each of these blocks is.
     pub(super) fn locations(&self, blocks: impl Iterator<Item = BlockId>) -> Vec<Vec<WorkerAddress>> {
         self.with(|registry, _| blocks.map(|block| registry.locations(block)).collect())
+    }
+
+    /// Adds to each row how many bytes of its blocks the workers have.
+    pub(super) fn with_cached(&self, rows: Vec<(Described, Vec<(BlockId, u64)>)>) -> Vec<Described> {
+        let mut places =
+            self.locations(rows.iter().flat_map(|(_, blocks)| blocks).map(|(block, _)| *block)).into_iter();
+        let row = |(described, blocks): (Described, Vec<(BlockId, u64)>)| {
+            let held = blocks.iter().filter(|_| places.next().is_some_and(|workers| !workers.is_empty()));
+            Described { cached: held.map(|(_, length)| length).sum(), ..described }
+        };
+        rows.into_iter().map(row).collect()
     }
 
     /// Live and lost workers, each in address order.

@@ -1,8 +1,8 @@
 //! How an object store is reached, from the options of its mount.
 //!
 //! The options are those that users of JindoFS, GooseFS and Alluxio write. Keys may stand among the secret options, where
-//! they belong, or among the plain ones. A host without a scheme is spoken to in plain HTTP: TLS is outside the model.
-//! Differs: buckets are addressed in the path, never as a part of the host's name.
+//! they belong, or among the plain ones. A host without a scheme is spoken to in HTTPS if it is a public cloud's, else in plain HTTP.
+//! The clouds get the bucket's name in the host name, and other servers in the path, unless an option says otherwise.
 
 use super::bucket::Scheme;
 use super::{UfsError, UfsResult};
@@ -11,6 +11,15 @@ use crate::stack::wire::MountOptions;
 
 /// Region of those who need none.
 const REGION: &str = "us-east-1";
+/// Domains of the public clouds.
+const CLOUDS: [&str; 4] = [".aliyuncs.com", ".myqcloud.com", ".amazonaws.com", ".amazonaws.com.cn"];
+/// Options that hold the session token of a temporary key.
+const TOKEN: [&str; 4] =
+    ["fs.s3a.session.token", "aws.sessionToken", "fs.oss.securityToken", "fs.cosn.userinfo.sessionToken"];
+/// Options that put the bucket's name into the path if `true`, and into the host name if `false`.
+const PATH_STYLE: [&str; 2] = ["fs.s3a.path.style.access", "alluxio.underfs.s3.disable.dns.buckets"];
+/// With `true`, requests are not signed.
+pub const ANONYMOUS: &str = "fs.s3.anonymous";
 
 /// Names of options, in the order in which they are looked for.
 struct Names {
@@ -43,17 +52,31 @@ const S3: Names = Names {
 
 /// Whether an option names an account or proves it, and so belongs among the secrets of a mount.
 pub fn is_key(option: &str) -> bool {
-    [OSS, COSN, S3].iter().any(|names| names.key_id.contains(&option) || names.key.contains(&option))
+    TOKEN.contains(&option)
+        || [OSS, COSN, S3].iter().any(|names| names.key_id.contains(&option) || names.key.contains(&option))
+}
+
+/// Options that are written `name=value`, with the keys among the secrets.
+pub fn options_of<'a>(written: impl IntoIterator<Item = &'a str>) -> MountOptions {
+    let mut options = MountOptions::default();
+    for option in written {
+        let (name, value) = option.split_once('=').unwrap_or((option, ""));
+        match is_key(name) {
+            true => drop(options.secrets.insert(name.to_owned(), Secret::new(value))),
+            false => drop(options.options.insert(name.to_owned(), value.to_owned())),
+        }
+    }
+    options
 }
 
 /// Where to send requests, and what to sign them with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
-    /// Such as `http://oss-cn-beijing.aliyuncs.com`, without a path.
+    /// Such as `https://oss-cn-beijing.aliyuncs.com`, without a path.
     pub endpoint: String,
     /// Such as `cn-beijing`.
     pub region: String,
-    /// Names the account.
+    /// Names the account; empty for anonymous access.
     pub key_id: Secret,
     /// Proves it.
     pub key: Secret,
@@ -77,12 +100,21 @@ impl Access {
         let plain = |names: &[&str]| names.iter().find_map(|name| mount.options.get(*name)).filter(|v| !v.is_empty());
         let secret = |names: &[&str]| {
             let hidden = names.iter().find_map(|name| mount.secrets.get(*name)).cloned();
-            hidden.or_else(|| plain(names).map(Secret::new)).ok_or_else(|| missing(names))
+            match plain(&[ANONYMOUS]) {
+                Some(value) if value == "true" => Ok(Secret::default()),
+                _ => hidden.or_else(|| plain(names).map(Secret::new)).ok_or_else(|| missing(names)),
+            }
         };
         let region = plain(names.region).cloned();
         let endpoint = plain(names.endpoint).cloned().or_else(|| home(scheme, region.as_deref()));
         let endpoint = endpoint.ok_or_else(|| missing(names.endpoint))?;
-        let endpoint = if endpoint.contains("://") { endpoint } else { format!("http://{endpoint}") };
+        let endpoint = if endpoint.contains("://") {
+            endpoint
+        } else if is_cloud(&endpoint) {
+            format!("https://{endpoint}")
+        } else {
+            format!("http://{endpoint}")
+        };
         Ok(Self {
             endpoint: endpoint.trim_end_matches('/').to_owned(),
             region: region.unwrap_or_else(|| REGION.to_owned()),
@@ -95,6 +127,31 @@ impl Access {
     pub fn scrub(&self, text: &str) -> String {
         self.key.scrub(&self.key_id.scrub(text))
     }
+}
+
+/// What else a request to one bucket needs.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Dialect {
+    pub token: Option<Secret>,
+    /// The bucket, if its name goes into the host name.
+    pub virtual_host: Option<String>,
+}
+
+impl Dialect {
+    pub fn of(access: &Access, bucket: &str, mount: &MountOptions) -> Self {
+        let token = TOKEN
+            .iter()
+            .find_map(|name| mount.secrets.get(*name).cloned().or_else(|| mount.options.get(*name).map(Secret::new)));
+        // A certificate's wildcard does not cover a name with dots.
+        let by_default = is_cloud(&access.endpoint) && !bucket.contains('.');
+        let in_host =
+            PATH_STYLE.iter().find_map(|name| mount.options.get(*name)).map_or(by_default, |value| value == "false");
+        Self { token, virtual_host: in_host.then(|| bucket.to_owned()) }
+    }
+}
+
+fn is_cloud(endpoint: &str) -> bool {
+    CLOUDS.iter().any(|domain| endpoint.trim_end_matches('/').trim_end_matches(":443").ends_with(domain))
 }
 
 /// The operator's own host for a region.
@@ -127,7 +184,7 @@ mod tests {
                 Scheme::Oss,
                 vec![(oss.1, "oss-cn-beijing.aliyuncs.com")],
                 &oss.0,
-                "http://oss-cn-beijing.aliyuncs.com",
+                "https://oss-cn-beijing.aliyuncs.com",
                 REGION,
             ),
             (Scheme::Oss, vec![(oss.1, "http://store:9000/")], &oss.0, "http://store:9000", REGION),
@@ -135,11 +192,11 @@ mod tests {
                 Scheme::Cosn,
                 vec![("fs.cosn.bucket.region", "ap-beijing")],
                 &cosn,
-                "http://cos.ap-beijing.myqcloud.com",
+                "https://cos.ap-beijing.myqcloud.com",
                 "ap-beijing",
             ),
             (Scheme::S3, vec![("alluxio.underfs.s3.endpoint", "minio:9000")], &s3, "http://minio:9000", REGION),
-            (Scheme::S3, vec![], &s3, "http://s3.us-east-1.amazonaws.com", REGION),
+            (Scheme::S3, vec![], &s3, "https://s3.us-east-1.amazonaws.com", REGION),
         ] {
             let got = Access::of(scheme, &mount(&options, secrets)).unwrap();
             assert_eq!((&*got.endpoint, &*got.region), (endpoint, region));

@@ -11,15 +11,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::stream;
+use http::header::CONTENT_LENGTH;
 use http::response::Parts;
 use http::{Method, Request, Response, StatusCode};
 use opendal::raw::{parse_content_range, parse_into_metadata};
 use opendal::{Buffer, Error, ErrorKind, HttpBody, HttpTransport, Metadata};
 
-use super::access::Access;
+use super::access::{Access, Dialect};
 use super::http::{Call, HttpClient, HttpError};
 use super::location::Location;
+use super::retry::Retry;
 use super::sign::sign;
+use super::web::failed;
 use crate::base::percent::{decode, encode};
 
 /// Longest body that is read of an answer that says how something stands, in bytes.
@@ -71,27 +74,81 @@ pub struct Fence {
     client: Arc<HttpClient>,
     expected: Option<Expected>,
     access: Option<Arc<Access>>,
+    dialect: Arc<Dialect>,
+    /// Repeats single requests.
+    retry: Option<Arc<Retry>>,
 }
 
 impl Fence {
     /// Lets answers through that fit `expected`; all of them if there is none (a HEAD).
     pub fn new(client: Arc<HttpClient>, expected: Option<Expected>) -> Self {
-        Self { client, expected, access: None }
+        Self { client, expected, access: None, dialect: Arc::default(), retry: None }
     }
 
     /// Signs requests.
     pub fn signed(self, access: Arc<Access>) -> Self {
         Self { access: Some(access), ..self }
     }
+
+    pub(super) fn speaking(self, dialect: Arc<Dialect>) -> Self {
+        Self { dialect, ..self }
+    }
+
+    /// Gives each request its own time and retries, as a listing of many pages needs.
+    pub(super) fn repeating(self, retry: Arc<Retry>) -> Self {
+        Self { retry: Some(retry), ..self }
+    }
+
+    /// Sends a request whose path begins with the bucket, if it is for one.
+    pub(super) async fn send(&self, mut call: Call) -> opendal::Result<Response<Bytes>> {
+        if let Some(bucket) = &self.dialect.virtual_host {
+            let Location { host, path, .. } = &mut call.location;
+            let key = path.get(1 + bucket.len()..).filter(|key| !key.is_empty()).unwrap_or("/");
+            (*host, *path) = (format!("{bucket}.{host}"), key.to_owned());
+        }
+        if let Some(access) = &self.access {
+            sign(&mut call, access, self.dialect.token.as_ref());
+        }
+        let Some(retry) = &self.retry else { return self.send_once(call).await };
+        let url = call.location.to_string();
+        let once = || async {
+            match self.send_once(call.clone()).await {
+                Ok(answer) if answer.status().is_server_error() || answer.status() == StatusCode::TOO_MANY_REQUESTS => {
+                    Err(super::UfsError::Unavailable { url: url.clone(), reason: answer.status().to_string() })
+                }
+                Err(error) if error.is_temporary() => Err(failed(&url, error)),
+                answer => Ok(answer),
+            }
+        };
+        retry
+            .run(&url, once)
+            .await
+            .map_err(|error| Error::new(ErrorKind::Unexpected, error.to_string()).set_temporary())?
+    }
+
+    async fn send_once(&self, call: Call) -> opendal::Result<Response<Bytes>> {
+        let path = call.location.path.clone();
+        let judge = |parts: &Parts| match &self.expected {
+            _ if !parts.status.is_success() => Ok(ERROR_BODY_BYTES_MAX),
+            Some(expected) => check(&path, parts, expected).map_err(Failure),
+            None => Ok(TEXT_BYTES_MAX),
+        };
+        self.client.send::<Failure>(call, judge).await.map_err(|failure| failure.0)
+    }
 }
 
 /// Names one version of a file: its ETag, else its length and modification time, else its length alone.
 pub fn fingerprint(metadata: &Metadata) -> String {
     match (metadata.etag(), metadata.last_modified()) {
-        (Some(etag), _) => etag.to_owned(),
+        (Some(etag), _) => strong(etag).to_owned(),
         (None, Some(modified)) => format!("len={};mtime={modified}", metadata.content_length()),
         (None, None) => format!("len={}", metadata.content_length()),
     }
+}
+
+/// Apache marks an ETag as weak for a second after a change; the version is the same.
+pub(super) fn strong(etag: &str) -> &str {
+    etag.strip_prefix("W/").unwrap_or(etag)
 }
 
 /// The value for `If-Match`, if the fingerprint is a strong ETag.
@@ -109,22 +166,21 @@ impl HttpTransport for Fence {
         let query = query.map(opened_query).transpose()?;
         let mut headers = request.headers;
         if let Some(source) = headers.get_mut(COPY_SOURCE) {
-            let name = opened_value(source.to_str().unwrap_or_default())?;
+            let text = source.to_str().unwrap_or_default();
+            let (name, version) = text.split_at(text.find("?versionId=").unwrap_or(text.len()));
+            let name = opened_value(name)? + version;
             *source = name.parse().map_err(|e| Error::new(ErrorKind::Unexpected, format!("{e}")))?;
         }
         let head = request.method == Method::HEAD;
-        let path = location.path.clone();
-        let mut call = Call { method: request.method, location, query, headers, body: body.to_bytes(), once: false };
-        if let Some(access) = &self.access {
-            sign(&mut call, access);
+        let call = Call { method: request.method, location, query, headers, body: body.to_bytes(), once: false };
+        let as_get = head.then(|| Call { method: Method::GET, ..call.clone() });
+        let (mut parts, body) = self.send(call).await?.into_parts();
+        // Apache gives no length for an empty file. Only its body tells that from a page that is made on request.
+        if let Some(get) = as_get.filter(|_| parts.status.is_success() && !parts.headers.contains_key(CONTENT_LENGTH)) {
+            let whole;
+            (parts, whole) = self.send(get).await?.into_parts();
+            parts.headers.insert(CONTENT_LENGTH, whole.len().into());
         }
-        let judge = |parts: &Parts| match &self.expected {
-            _ if !parts.status.is_success() => Ok(ERROR_BODY_BYTES_MAX),
-            Some(expected) => check(&path, parts, expected).map_err(Failure),
-            None => Ok(TEXT_BYTES_MAX),
-        };
-        let sent = self.client.send::<Failure>(call, judge).await;
-        let (parts, body) = sent.map_err(|failure| failure.0)?.into_parts();
         if let (Some(expected), true) = (&self.expected, parts.status.is_success())
             && body.len() as u64 != expected.length
         {
@@ -145,7 +201,7 @@ fn chunks(body: Bytes) -> Option<opendal::Result<Buffer>> {
 fn check(path: &str, parts: &Parts, expected: &Expected) -> opendal::Result<u64> {
     let metadata = parse_into_metadata(path, &parts.headers)?;
     let got = fingerprint(&metadata);
-    if got != expected.fingerprint {
+    if got != strong(&expected.fingerprint) {
         let why = format!("version {got} where {} was asked for", expected.fingerprint);
         return Err(Error::new(ErrorKind::ConditionNotMatch, why));
     }

@@ -1,23 +1,24 @@
 //! HTTP/1.1 requests over [`crate::rt::net`]: hyper's protocol core, and a small pool of idle connections.
 //!
 //! A request that met a connection closed by the server is sent again on a fresh one: all that under-stores are asked for
-//! may be repeated, fails loudly when it is (the end of a multipart upload), or is marked ([`Call::once`]). Only what has neither query nor body is
+//! may be repeated, fails loudly when it is (the end of a multipart upload), or is marked ([`Call::once`]). Only what has no query, body or signature is
 //! redirected. Nothing here waits with a deadline; whoever asks drops the future, and with it the connection.
-//! `https` is spoken as plain HTTP on port 443 where the configuration says that TLS is outside the model, and refused
-//! otherwise.
+//! `https` is spoken as plain HTTP on port 443 where the configuration says that TLS is outside the model.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use bytes::{Bytes, BytesMut};
-use http::header::{HOST, LOCATION};
+use http::header::{AUTHORIZATION, HOST, LOCATION};
 use http::response::Parts;
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::location::Location;
+use super::{REQUESTS_AT_ONCE, tls};
 use crate::base::lock;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::net;
@@ -31,7 +32,7 @@ const REDIRECTS_MAX: usize = 5;
 const IDLE_MAX: Duration = Duration::from_secs(4);
 
 /// Idle connections kept for one server.
-const IDLE_PER_SERVER_MAX: usize = 4;
+const IDLE_PER_SERVER_MAX: usize = REQUESTS_AT_ONCE;
 
 /// Why a request got no answer.
 #[derive(Debug, thiserror::Error)]
@@ -48,8 +49,8 @@ pub enum HttpError {
     /// Redirected too often, or to nowhere.
     #[error("redirected {0}")]
     Redirect(String),
-    /// `https` where TLS is not part of the model.
-    #[error("{0}: live https is not supported yet; use an http:// mirror")]
+    /// The server does not speak TLS, or its certificate is not trusted.
+    #[error("TLS with {0}; for a private certificate authority, set SSL_CERT_FILE")]
     Tls(String),
     /// The request cannot be written.
     #[error("cannot ask for it: {0}")]
@@ -131,14 +132,15 @@ impl HttpClient {
         mut call: Call,
         judge: impl FnOnce(&Parts) -> Result<u64, E>,
     ) -> Result<Response<Bytes>, E> {
-        let fixed = call.query.is_some() || !call.body.is_empty();
+        // A signature covers the host, and a session token is for no other.
+        let fixed = call.query.is_some() || !call.body.is_empty() || call.headers.contains_key(AUTHORIZATION);
         for _ in 0..=REDIRECTS_MAX {
             let (response, connection) = self.exchange(&call).await?;
             let (parts, body) = response.into_parts();
             if fixed || !is_redirect(parts.status) {
                 let limit = judge(&parts)?;
                 let body = collect(body, limit).await?;
-                self.keep(call.location.authority(), connection);
+                self.keep(call.location.origin(), connection);
                 return Ok(Response::from_parts(parts, body));
             }
             call.location = redirected(&call.location, parts.headers.get(LOCATION))?;
@@ -149,15 +151,12 @@ impl HttpClient {
     /// One request, without following redirections.
     async fn exchange(&self, call: &Call) -> Result<(Response<Incoming>, Connection), HttpError> {
         let location = &call.location;
-        if location.secure && !self.plain_https {
-            return Err(HttpError::Tls(location.to_string()));
-        }
-        let server = location.authority();
+        let server = location.origin();
         loop {
             let idle = if call.once { None } else { self.take_idle(&server) };
             let (mut connection, reused) = match idle {
                 Some(connection) => (connection, true),
-                None => (connect(&server).await?, false),
+                None => (connect(location, location.secure && !self.plain_https).await?, false),
             };
             let request = request(call)?;
             let sent = match connection.sender.ready().await {
@@ -190,8 +189,13 @@ impl HttpClient {
     }
 }
 
-async fn connect(server: &str) -> Result<Connection, HttpError> {
-    let stream = net::connect(server).await.map_err(|error| HttpError::Connect(server.to_owned(), error))?;
+async fn connect(to: &Location, encrypted: bool) -> Result<Connection, HttpError> {
+    let server = to.authority();
+    let stream = net::connect(&server).await.map_err(|error| HttpError::Connect(server, error))?;
+    if encrypted { Box::pin(async { begin(tls::connect(stream, to).await?).await }).await } else { begin(stream).await }
+}
+
+async fn begin(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<Connection, HttpError> {
     let (sender, connection) = http1::handshake(HyperIo::new(stream)).await?;
     let task = task::spawn("ufs-http", async move {
         if let Err(error) = connection.await {
@@ -212,7 +216,8 @@ fn request(call: &Call) -> Result<Request<Full<Bytes>>, HttpError> {
 }
 
 async fn collect(mut body: Incoming, limit: u64) -> Result<Bytes, HttpError> {
-    let mut all = BytesMut::new();
+    let told = hyper::body::Body::size_hint(&body).lower();
+    let mut all = BytesMut::with_capacity(told.min(limit) as usize);
     while let Some(frame) = body.frame().await {
         if let Ok(data) = frame?.into_data() {
             if (all.len() + data.len()) as u64 > limit {

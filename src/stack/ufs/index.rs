@@ -51,7 +51,8 @@ pub fn parse(page: &str) -> Option<Vec<Link>> {
 
 /// Name and kind of the child that a link leads to, if it does.
 fn child(href: &str) -> Option<(String, bool)> {
-    let href = href.trim().strip_prefix("./").unwrap_or(href.trim());
+    let dotted = href.trim().strip_prefix("./");
+    let href = dotted.unwrap_or(href.trim());
     if href.contains(['?', '#', '\\']) || href.starts_with('/') {
         return None;
     }
@@ -59,8 +60,8 @@ fn child(href: &str) -> Option<(String, bool)> {
         Some(part) => (part, true),
         None => (href, false),
     };
-    // A colon before any slash makes a scheme (RFC 3986, 4.2).
-    if part.contains([':', '/']) {
+    // A colon before any slash makes a scheme (RFC 3986, 4.2), so Apache writes `./a:b`.
+    if part.contains('/') || part.contains(':') && dotted.is_none() {
         return None;
     }
     let name = decode(part)?;

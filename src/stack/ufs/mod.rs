@@ -8,6 +8,9 @@
 //! | `index.rs` | reads the index pages of Apache and its kind |
 //! | `http.rs` | HTTP/1.1 requests over [`crate::rt::net`] |
 //! | `sign.rs` | signs requests for object stores |
+//! | `tls.rs` | HTTPS |
+//! | `upload.rs` | an object on its way up |
+//! | `writable.rs` | URLs of what can be written |
 //! | `fence.rs` | refuses an answer that is not of the version or range asked for |
 //! | `retry.rs` | tries again, with back-off and a budget |
 //! | `web.rs` | the `http://` and `https://` under-store |
@@ -30,7 +33,10 @@ pub mod object;
 pub mod retry;
 mod sign;
 pub mod stores;
+mod tls;
+mod upload;
 pub mod web;
+pub mod writable;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -49,10 +55,26 @@ pub type UfsFuture<'a, T> = Pin<Box<dyn Future<Output = UfsResult<T>> + Send + '
 /// Result of an under-store call.
 pub type UfsResult<T> = Result<T, UfsError>;
 
+/// An entry, and its modification time in milliseconds since the epoch if the under-store tells it.
+pub type Dated = (UfsEntry, Option<u64>);
+
+/// Requests that the work on one directory has under way at once.
+pub(crate) const REQUESTS_AT_ONCE: usize = 16;
+
 /// Something outside that holds files.
 pub trait UnderStore: Send + Sync {
     /// The entries of a directory, by name.
     fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>>;
+
+    /// As [`Self::list`], with modification times.
+    fn list_dated<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<Dated>> {
+        Box::pin(async move { Ok(self.list(dir).await?.into_iter().map(|entry| (entry, None)).collect()) })
+    }
+
+    /// Whether the directory can be listed, without listing all of it.
+    fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(async move { self.list(dir).await.map(drop) })
+    }
 
     /// One file.
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry>;
@@ -66,6 +88,17 @@ pub trait UnderStore: Send + Sync {
     /// Begins to make a file, or to replace one. Nobody sees anything of it before its writer is closed.
     fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
         Box::pin(async move { Err(UfsError::read_only(url)) })
+    }
+
+    /// As [`Self::create`], for a file whose length is known.
+    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        let _ = length;
+        self.create(url)
+    }
+
+    /// Makes an empty directory. One that is there is made already.
+    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(async move { self.create(url).await?.close().await.map(drop) })
     }
 
     /// Removes a file, or with `dir` a directory and all below. One that is not there is removed already.
@@ -112,6 +145,11 @@ pub trait UfsWriter: Send {
 
     /// The file is whole: gives what is there now.
     fn close(&mut self) -> UfsFuture<'_, UfsEntry>;
+
+    /// Gives up, and frees what was sent.
+    fn abort(&mut self) -> UfsFuture<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// One file or directory of an under-store.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
+use super::{Dated, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
 use crate::stack::wire::MountInfo;
 
 /// Knows the mounts, secret options included.
@@ -55,6 +55,22 @@ fn may_be_keys(error: &UfsError) -> bool {
 impl UnderStore for Mounted {
     fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
         Box::pin(self.call(dir, move || self.store.list(dir)))
+    }
+
+    fn list_dated<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<Dated>> {
+        Box::pin(self.call(dir, move || self.store.list_dated(dir)))
+    }
+
+    fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(dir, move || self.store.probe(dir)))
+    }
+
+    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        Box::pin(self.call(url, move || self.store.create_sized(url, length)))
+    }
+
+    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(url, move || self.store.make_dir(url)))
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {

@@ -6,32 +6,37 @@
 //! goes where its directory goes.
 //! Differs: OSS and COS are spoken to in Amazon's protocol, which both offer beside their own.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use opendal::options::{ListOptions, ReadOptions, StatOptions, WriteOptions};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use opendal::options::{DeleteOptions, ListOptions, ReadOptions, StatOptions};
 use opendal::services::S3;
 use opendal::{Executor, HttpTransporter, OperationContext, Operator};
 
-use super::access::Access;
+use super::access::{Access, Dialect};
 use super::bucket::{BucketUrl, KEY_BYTES_MAX, Scheme, is_part};
-use super::fence::{Expected, Fence, fingerprint, if_match, sealed};
+use super::fence::{Expected, Fence, if_match, sealed};
 use super::http::HttpClient;
 use super::retry::Retry;
-use super::web::{Tasks, WebOptions, failed};
-use super::{UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
+use super::upload::Upload;
+use super::web::{Tasks, WebOptions, dated, failed};
+use super::{Dated, REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
+use crate::rt::time::Duration;
+use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::MountInfo;
 
-/// Longest part of an upload, in bytes; a file that is longer goes up in several.
-const PART_BYTES: usize = 8 << 20;
+/// A copy gets a second more for so many bytes.
+const SLOWEST_COPY: u64 = 4 << 20;
+/// Versions of one temporary object that are removed for good; each failed try to persist a file leaves one.
+const VERSIONS_MAX: usize = 16;
 
 /// All object stores of the mounts it was told.
 pub struct ObjectStore {
     client: Arc<HttpClient>,
-    retry: Retry,
+    retry: Arc<Retry>,
     mounts: Mutex<Vec<Known>>,
 }
 
@@ -44,17 +49,18 @@ struct Known {
 
 /// One bucket, with the keys of one mount.
 #[derive(Clone)]
-struct Bucket {
+pub(super) struct Bucket {
     operator: Operator,
     client: Arc<HttpClient>,
-    access: Arc<Access>,
+    pub access: Arc<Access>,
+    dialect: Arc<Dialect>,
 }
 
 impl ObjectStore {
     /// Knows no mount.
     pub fn new(options: WebOptions) -> Self {
         let client = Arc::new(HttpClient::new(options.plain_https));
-        Self { client, retry: Retry::new(options.retry), mounts: Mutex::default() }
+        Self { client, retry: Arc::new(Retry::new(options.retry)), mounts: Mutex::default() }
     }
 
     /// Whether a mount is known that has keys for it.
@@ -88,27 +94,46 @@ impl ObjectStore {
         }
     }
 
-    async fn list_all(&self, url: &str) -> UfsResult<Vec<UfsEntry>> {
+    /// Every key below a directory, its own mark included, or only its entries. Each page has its own time and retries.
+    async fn pages(&self, bucket: &Bucket, dir: &BucketUrl, recursive: bool) -> UfsResult<Vec<opendal::Entry>> {
+        let options = ListOptions { recursive, limit: page_limit(), ..ListOptions::default() };
+        let operator = bucket.operator(bucket.fence(None).repeating(self.retry.clone()));
+        let listed = operator.list_options(&sealed(&dir.key), options).await;
+        let mut listed = listed.map_err(|error| bucket.failed(&dir.to_string(), error))?;
+        if listed.len() > page_limit().unwrap_or(PAGE_KEYS) {
+            Threshold::ListingPage.crossed();
+        }
+        listed.retain(|entry| entry.path() != "/");
+        Ok(listed)
+    }
+
+    async fn list_all(&self, url: &str) -> UfsResult<Vec<Dated>> {
         let dir = url.parse::<BucketUrl>()?.into_dir();
-        let bucket = self.bucket(&dir)?;
-        let listed = self.retry.run(url, || bucket.list(&dir, false)).await?;
+        let entry = |entry: opendal::Entry| {
+            let rest = entry.path().strip_prefix(&dir.key)?;
+            Some(rest.strip_suffix('/').unwrap_or(rest))
+                .filter(|name| is_part(name))
+                .map(|name| dated(name, entry.metadata()))
+        };
+        let mut entries: Vec<Dated> =
+            self.pages(&self.bucket(&dir)?, &dir, false).await?.into_iter().filter_map(entry).collect();
         // A directory hides an object of its name.
-        let by_name = |dir| listed.iter().filter(move |entry| entry.dir == dir).map(|entry| (&entry.name, entry));
-        let entries: BTreeMap<_, _> = by_name(false).chain(by_name(true)).collect();
-        Ok(entries.into_values().cloned().collect())
+        entries.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name).then(b.dir.cmp(&a.dir)));
+        entries.dedup_by(|(later, _), (first, _)| later.name == first.name);
+        Ok(entries)
     }
 
     async fn remove(&self, url: &str, dir: bool) -> UfsResult<()> {
         let place: BucketUrl = url.parse()?;
-        let bucket = self.bucket(&place)?;
+        let bucket = &self.bucket(&place)?;
         let keys = match dir {
             false => vec![place.key],
-            true => self.keys_below(&bucket, place).await?,
+            true => {
+                self.pages(bucket, &place.into_dir(), true).await?.iter().map(|entry| entry.path().to_owned()).collect()
+            }
         };
-        for key in keys {
-            self.retry.run(url, || bucket.delete(url, &key)).await?;
-        }
-        Ok(())
+        let delete = |key: String| async move { self.retry.run(url, || bucket.delete(url, &key, None)).await };
+        stream::iter(keys).map(delete).buffered(REQUESTS_AT_ONCE).try_collect().await
     }
 
     /// Copies all, and with `remove` takes each away from where it was.
@@ -117,53 +142,84 @@ impl ObjectStore {
         if (source.scheme, &source.bucket) != (target.scheme, &target.bucket) {
             return Err(UfsError::Unsupported(format!("{from} and {to} lie in two buckets")));
         }
-        let bucket = self.bucket(&target)?;
-        let moves = match dir {
-            false => vec![(source.key, target.key)],
-            true => {
-                let (source, target) = (source.into_dir(), target.into_dir());
-                let keys = self.keys_below(&bucket, source.clone()).await?;
-                let moved = |key: String| {
-                    let rest = key.strip_prefix(&source.key)?.to_owned();
-                    Some((key, format!("{}{rest}", target.key)))
-                };
-                keys.into_iter().filter_map(moved).collect()
-            }
+        let bucket = &self.bucket(&target)?;
+        let mut version = None;
+        let moves = if dir {
+            let (source, target) = (source.clone().into_dir(), target.into_dir());
+            let moved = |entry: opendal::Entry| {
+                let rest = entry.path().strip_prefix(&source.key)?;
+                Some((entry.path().to_owned(), format!("{}{rest}", target.key), entry.metadata().content_length()))
+            };
+            self.pages(bucket, &source, true).await?.into_iter().filter_map(moved).collect()
+        } else {
+            let entry;
+            (entry, version) = self.retry.run(from, || bucket.stat(&source)).await?;
+            vec![(source.key.clone(), target.key, entry.length)]
         };
         // Before the first is moved: half a directory is in neither place.
-        if let Some((_, target)) = moves.iter().find(|(_, target)| target.len() > KEY_BYTES_MAX) {
+        if let Some((_, target, _)) = moves.iter().find(|(_, target, _)| target.len() > KEY_BYTES_MAX) {
             return Err(UfsError::Unsupported(format!(
                 "a key of {} bytes is longer than {KEY_BYTES_MAX}",
                 target.len()
             )));
         }
-        for (source, target) in moves {
-            self.retry.run(from, || bucket.copy(from, &source, &target)).await?;
-            if remove {
-                self.retry.run(from, || bucket.delete(from, &source)).await?;
-            }
+        let version = version.filter(|_| remove && source.key.contains(PERSISTENCE_DIR));
+        let (remove, place) = (remove && version.is_none(), &source);
+        let one = |(source, target, length): (String, String, u64)| async move {
+            let more = Duration::from_secs(length / SLOWEST_COPY);
+            self.retry.run_longer(from, more, || bucket.copy(from, &source, &target)).await?;
+            if remove { self.retry.run(from, || bucket.delete(from, &source, None)).await } else { Ok(()) }
+        };
+        stream::iter(moves).map(one).buffered(REQUESTS_AT_ONCE).try_collect::<()>().await?;
+        match version {
+            Some(version) => self.purge(bucket, place, version).await,
+            None => Ok(()),
         }
-        Ok(())
     }
 
-    /// Keys of all objects below a directory, its own mark included.
-    async fn keys_below(&self, bucket: &Bucket, dir: BucketUrl) -> UfsResult<Vec<String>> {
-        let dir = dir.into_dir();
-        let listed = self.retry.run(&dir.to_string(), || bucket.keys(&dir)).await?;
-        Ok(listed)
+    /// Removes a temporary object with its versions: behind a delete marker a bucket would keep every file twice.
+    async fn purge(&self, bucket: &Bucket, place: &BucketUrl, mut version: String) -> UfsResult<()> {
+        let url = place.to_string();
+        for _ in 0..VERSIONS_MAX {
+            match self.retry.run(&url, || bucket.delete(&url, &place.key, Some(&version))).await {
+                // The account may not delete versions.
+                Err(UfsError::Refused { .. }) => break,
+                deleted => deleted?,
+            }
+            match self.retry.run(&url, || bucket.stat(place)).await {
+                Err(UfsError::NotFound(_)) => return Ok(()),
+                older => version = older?.1.unwrap_or_else(|| "null".into()),
+            }
+        }
+        self.retry.run(&url, || bucket.delete(&url, &place.key, None)).await
     }
 }
 
 impl UnderStore for ObjectStore {
     fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
+        Box::pin(async move { Ok(self.list_all(dir).await?.into_iter().map(|(entry, _)| entry).collect()) })
+    }
+
+    fn list_dated<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<Dated>> {
         Box::pin(self.list_all(dir))
+    }
+
+    fn probe<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(async move {
+            let dir = url.parse::<BucketUrl>()?.into_dir();
+            let bucket = self.bucket(&dir)?;
+            let operator = bucket.operator(bucket.fence(None).repeating(self.retry.clone()));
+            let options = ListOptions { limit: Some(1), ..ListOptions::default() };
+            let first = async { operator.lister_options(&sealed(&dir.key), options).await?.try_next().await };
+            first.await.map(drop).map_err(|error| bucket.failed(url, error))
+        })
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {
         Box::pin(async move {
             let place: BucketUrl = url.parse()?;
             let bucket = self.bucket(&place)?;
-            self.retry.run(url, || bucket.stat(&place)).await
+            Ok(self.retry.run(url, || bucket.stat(&place)).await?.0)
         })
     }
 
@@ -180,14 +236,18 @@ impl UnderStore for ObjectStore {
     }
 
     fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        self.create_sized(url, 0)
+    }
+
+    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
         Box::pin(async move {
             let place: BucketUrl = url.parse()?;
-            let bucket = self.bucket(&place)?;
-            let options = WriteOptions { chunk: Some(PART_BYTES), ..WriteOptions::default() };
-            let opened = bucket.operator(None).writer_options(&sealed(&place.key), options).await;
-            let writer = opened.map_err(|error| bucket.failed(url, error))?;
-            Ok(Box::new(ObjectWriter { bucket, place, writer }) as Box<dyn UfsWriter>)
+            Ok(Box::new(Upload::begin(self.bucket(&place)?, place, length).await?) as Box<dyn UfsWriter>)
         })
+    }
+
+    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.retry.run(url, move || async move { self.create(url).await?.close().await.map(drop) }))
     }
 
     fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
@@ -234,56 +294,36 @@ impl Bucket {
             .disable_ec2_metadata()
             .skip_signature();
         let operator = Operator::new(service).map_err(|error| failed(&place.to_string(), error))?;
-        Ok(Self { operator, client: client.clone(), access: Arc::new(access) })
+        let dialect = Arc::new(Dialect::of(&access, &place.bucket, &mount.options));
+        Ok(Self { operator, client: client.clone(), access: Arc::new(access), dialect })
     }
 
-    /// opendal's view of the bucket, with a fence of its own.
-    fn operator(&self, expected: Option<Expected>) -> Operator {
-        let fence = Fence::new(self.client.clone(), expected).signed(self.access.clone());
+    pub fn fence(&self, expected: Option<Expected>) -> Fence {
+        Fence::new(self.client.clone(), expected).signed(self.access.clone()).speaking(self.dialect.clone())
+    }
+
+    /// opendal's view of the bucket, through a fence.
+    pub fn operator(&self, fence: Fence) -> Operator {
         let context = OperationContext::from_parts(HttpTransporter::new(fence), Executor::with(Tasks));
         self.operator.clone().with_context(context)
     }
 
-    fn failed(&self, url: &str, error: opendal::Error) -> UfsError {
+    pub fn failed(&self, url: &str, error: opendal::Error) -> UfsError {
+        let scrub = |text: &str| self.access.scrub(&self.dialect.token.clone().unwrap_or_default().scrub(text));
         match failed(url, error) {
-            UfsError::Refused { url, reason } => UfsError::Refused { url, reason: self.access.scrub(&reason) },
-            UfsError::Malformed { url, reason } => UfsError::Malformed { url, reason: self.access.scrub(&reason) },
-            UfsError::Unavailable { url, reason } => UfsError::Unavailable { url, reason: self.access.scrub(&reason) },
-            UfsError::Unsupported(reason) => UfsError::Unsupported(self.access.scrub(&reason)),
+            UfsError::Refused { url, reason } => UfsError::Refused { url, reason: scrub(&reason) },
+            UfsError::Malformed { url, reason } => UfsError::Malformed { url, reason: scrub(&reason) },
+            UfsError::Unavailable { url, reason } => UfsError::Unavailable { url, reason: scrub(&reason) },
+            UfsError::Unsupported(reason) => UfsError::Unsupported(scrub(&reason)),
             other => other,
         }
     }
 
-    async fn list(&self, dir: &BucketUrl, recursive: bool) -> UfsResult<Vec<UfsEntry>> {
-        let options = ListOptions { recursive, limit: page_limit(), ..ListOptions::default() };
-        let listed = self.operator(None).list_options(&sealed(&dir.key), options).await;
-        let listed = listed.map_err(|error| self.failed(&dir.to_string(), error))?;
-        if listed.len() > page_limit().unwrap_or(PAGE_KEYS) {
-            Threshold::ListingPage.crossed();
-        }
-        let entries = listed.into_iter().filter_map(|entry| {
-            let (rest, metadata) = (entry.path().strip_prefix(&dir.key)?, entry.metadata());
-            let name = rest.strip_suffix('/').unwrap_or(rest);
-            let dir = metadata.is_dir();
-            let fingerprint = if dir { String::new() } else { fingerprint(metadata) };
-            let length = if dir { 0 } else { metadata.content_length() };
-            is_part(name).then(|| UfsEntry { name: name.to_owned(), dir, length, fingerprint })
-        });
-        Ok(entries.collect())
-    }
-
-    async fn keys(&self, dir: &BucketUrl) -> UfsResult<Vec<String>> {
-        let options = ListOptions { recursive: true, limit: page_limit(), ..ListOptions::default() };
-        let listed = self.operator(None).list_options(&sealed(&dir.key), options).await;
-        let listed = listed.map_err(|error| self.failed(&dir.to_string(), error))?;
-        Ok(listed.into_iter().map(|entry| entry.path().to_owned()).filter(|key| key != "/").collect())
-    }
-
-    async fn stat(&self, place: &BucketUrl) -> UfsResult<UfsEntry> {
-        let found = self.operator(None).stat_options(&sealed(&place.key), StatOptions::default()).await;
+    /// An object, and its version ID in a bucket with versioning.
+    pub async fn stat(&self, place: &BucketUrl) -> UfsResult<(UfsEntry, Option<String>)> {
+        let found = self.operator(self.fence(None)).stat_options(&sealed(&place.key), StatOptions::default()).await;
         let metadata = found.map_err(|error| self.failed(&place.to_string(), error))?;
-        let name = place.name().to_owned();
-        Ok(UfsEntry { name, dir: false, length: metadata.content_length(), fingerprint: fingerprint(&metadata) })
+        Ok((dated(place.name(), &metadata).0, metadata.version().map(str::to_owned)))
     }
 
     async fn read(&self, place: &BucketUrl, expected: Expected) -> UfsResult<Bytes> {
@@ -293,7 +333,7 @@ impl Bucket {
             ..ReadOptions::default()
         };
         let length = expected.length;
-        let read = self.operator(Some(expected)).read_options(&sealed(&place.key), options).await;
+        let read = self.operator(self.fence(Some(expected))).read_options(&sealed(&place.key), options).await;
         let bytes = read.map_err(|error| self.failed(&place.to_string(), error))?.to_bytes();
         if bytes.len() as u64 != length {
             let reason = format!("{} bytes where {length} were asked for", bytes.len());
@@ -303,35 +343,16 @@ impl Bucket {
     }
 
     async fn copy(&self, url: &str, from: &str, to: &str) -> UfsResult<()> {
-        let copied = self.operator(None).copy(&sealed(from), &sealed(to)).await;
+        let copied = self.operator(self.fence(None)).copy(&sealed(from), &sealed(to)).await;
         copied.map(drop).map_err(|error| self.failed(url, error))
     }
 
-    async fn delete(&self, url: &str, key: &str) -> UfsResult<()> {
-        self.operator(None).delete(&sealed(key)).await.map_err(|error| self.failed(url, error))
-    }
-}
-
-/// A file on its way up.
-struct ObjectWriter {
-    bucket: Bucket,
-    place: BucketUrl,
-    writer: opendal::Writer,
-}
-
-impl UfsWriter for ObjectWriter {
-    fn write(&mut self, bytes: Bytes) -> UfsFuture<'_, ()> {
-        Box::pin(async move {
-            self.writer.write(bytes).await.map_err(|error| self.bucket.failed(&self.place.to_string(), error))
-        })
-    }
-
-    fn close(&mut self) -> UfsFuture<'_, UfsEntry> {
-        Box::pin(async move {
-            let closed = self.writer.close().await;
-            closed.map_err(|error| self.bucket.failed(&self.place.to_string(), error))?;
-            self.bucket.stat(&self.place).await
-        })
+    async fn delete(&self, url: &str, key: &str, version: Option<&str>) -> UfsResult<()> {
+        let options = DeleteOptions { version: version.map(str::to_owned), ..DeleteOptions::default() };
+        self.operator(self.fence(None))
+            .delete_options(&sealed(key), options)
+            .await
+            .map_err(|error| self.failed(url, error))
     }
 }
 

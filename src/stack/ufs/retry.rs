@@ -53,16 +53,29 @@ impl Retry {
     ///
     /// # Errors
     /// The last attempt's; [`UfsError::Unavailable`] if that ran out of time.
-    pub async fn run<T, F>(&self, url: &str, mut attempt: impl FnMut() -> F) -> UfsResult<T>
+    pub async fn run<T, F>(&self, url: &str, attempt: impl FnMut() -> F) -> UfsResult<T>
     where
         F: Future<Output = UfsResult<T>>,
     {
-        let end = Instant::now() + self.policy.total;
+        self.run_longer(url, Duration::ZERO, attempt).await
+    }
+
+    /// As [`Self::run`], with `more` time for each try.
+    pub(super) async fn run_longer<T, F>(
+        &self,
+        url: &str,
+        more: Duration,
+        mut attempt: impl FnMut() -> F,
+    ) -> UfsResult<T>
+    where
+        F: Future<Output = UfsResult<T>>,
+    {
+        let end = Instant::now() + self.policy.total + more;
         let mut wait = self.policy.base;
         let mut tries = 0;
         loop {
             tries += 1;
-            let deadline = end.min(Instant::now() + self.policy.per_try);
+            let deadline = end.min(Instant::now() + self.policy.per_try + more);
             let result = timeout_at(deadline, attempt()).await.unwrap_or_else(|_| {
                 Err(UfsError::Unavailable { url: url.to_owned(), reason: "no answer in time".to_owned() })
             });

@@ -8,14 +8,22 @@ use http::{HeaderMap, HeaderValue};
 
 use super::access::Access;
 use super::http::Call;
+use crate::base::Secret;
 use crate::base::sigv4::{ALGORITHM, Signed, amz_date, payload_hash};
 use crate::rt::time;
 
 const AMZ_DATE: HeaderName = HeaderName::from_static("x-amz-date");
+const AMZ_TOKEN: HeaderName = HeaderName::from_static("x-amz-security-token");
 const AMZ_CONTENT: HeaderName = HeaderName::from_static("x-amz-content-sha256");
 
 /// Adds date, digest and signature to a request.
-pub(super) fn sign(call: &mut Call, access: &Access) {
+pub(super) fn sign(call: &mut Call, access: &Access, token: Option<&Secret>) {
+    if access.key_id.expose().is_empty() {
+        return;
+    }
+    if let Some(token) = token {
+        put(&mut call.headers, AMZ_TOKEN, token.expose(), true);
+    }
     let date = amz_date(time::wall().as_secs());
     let payload = payload_hash(&call.body);
     put(&mut call.headers, AMZ_DATE, &date, false);

@@ -7,7 +7,7 @@ use super::hdfs::{HdfsStore, HdfsUrl};
 use super::location::Location;
 use super::object::ObjectStore;
 use super::web::{WebOptions, WebStore};
-use super::{UfsEntry, UfsFuture, UfsResult, UfsWriter, UnderStore};
+use super::{Dated, UfsEntry, UfsFuture, UfsResult, UfsWriter, UnderStore, writable};
 use crate::stack::wire::MountInfo;
 
 /// Web servers, object stores and HDFS.
@@ -37,6 +37,9 @@ impl Stores {
 /// # Errors
 /// [`super::UfsError::Unsupported`] if `url` is of no known kind.
 pub fn child_url(url: &str, name: &str, dir: bool) -> UfsResult<String> {
+    if let Some(path) = writable::local_path(url) {
+        return path.map(|_| writable::below(url, name, dir).unwrap_or_default());
+    }
     match Scheme::of(url) {
         Some(_) => url.parse::<BucketUrl>().map(|place| place.child(name, dir).to_string()),
         None if HdfsUrl::is(url) => url.parse::<HdfsUrl>().map(|place| place.child(name).to_string()),
@@ -47,6 +50,22 @@ pub fn child_url(url: &str, name: &str, dir: bool) -> UfsResult<String> {
 impl UnderStore for Stores {
     fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
         self.store(dir).list(dir)
+    }
+
+    fn list_dated<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<Dated>> {
+        self.store(dir).list_dated(dir)
+    }
+
+    fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
+        self.store(dir).probe(dir)
+    }
+
+    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        self.store(url).create_sized(url, length)
+    }
+
+    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        self.store(url).make_dir(url)
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {

@@ -1,12 +1,14 @@
 //! The `http://` and `https://` under-store: a web server's index pages as a read-only file tree.
 //!
 //! Listing is our own (opendal cannot list index pages); stat and ranged reads go through opendal's http service, over
-//! [`Fence`] and our HTTP client. A listing is not atomic: a file that goes while it is being listed is left out.
-//! In a world, `https` is plain HTTP on port 443, since TLS is outside the model; live it is refused with that reason.
+//! [`Fence`] and our HTTP client. A listing is not atomic: a file that goes while it is being listed is left out, and so is
+//! one that the server refuses.
+//! In a world, `https` is plain HTTP on port 443, since TLS is outside the model.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use http::response::Parts;
 use http::{Method, StatusCode};
 use opendal::options::{ReadOptions, StatOptions};
@@ -14,12 +16,12 @@ use opendal::raw::BoxedStaticFuture;
 use opendal::services::Http;
 use opendal::{ErrorKind, Execute, Executor, HttpTransporter, OperationContext, Operator};
 
-use super::fence::{Expected, Fence, fingerprint, if_match, sealed};
+use super::fence::{Expected, Fence, fingerprint, sealed};
 use super::http::{Call, HttpClient, HttpError};
 use super::index;
 use super::location::Location;
 use super::retry::{Retry, RetryPolicy};
-use super::{UfsEntry, UfsError, UfsFuture, UfsResult, UnderStore};
+use super::{Dated, REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsFuture, UfsResult, UnderStore};
 use crate::rt::task;
 
 /// Longest index page that is read, in bytes.
@@ -54,22 +56,17 @@ impl WebStore {
         Ok(operator.with_context(OperationContext::from_parts(fence, Executor::with(Tasks))))
     }
 
-    async fn stat_once(&self, location: &Location) -> UfsResult<UfsEntry> {
+    async fn stat_once(&self, location: &Location) -> UfsResult<Dated> {
         let operator = self.operator(location, None)?;
         let found = operator.stat_options(&path(location), StatOptions::default()).await;
         let metadata = found.map_err(|error| failed(&location.to_string(), error))?;
-        Ok(UfsEntry {
-            name: location.name().to_owned(),
-            dir: false,
-            length: metadata.content_length(),
-            fingerprint: fingerprint(&metadata),
-        })
+        Ok(dated(location.name(), &metadata))
     }
 
     async fn read_once(&self, location: &Location, expected: Expected) -> UfsResult<Bytes> {
         let options = ReadOptions {
             range: (expected.offset..expected.offset.saturating_add(expected.length)).into(),
-            if_match: if_match(&expected.fingerprint),
+            // No `If-Match`, which fails while the ETag is weak: the fence checks the answer.
             ..ReadOptions::default()
         };
         let length = expected.length;
@@ -91,39 +88,53 @@ impl WebStore {
         Ok(String::from_utf8_lossy(&page).into_owned())
     }
 
-    async fn list_all(&self, url: &str) -> UfsResult<Vec<UfsEntry>> {
+    async fn links(&self, url: &str) -> UfsResult<(Location, Vec<index::Link>)> {
         let dir = url.parse::<Location>()?.into_dir();
         let page = self.retry.run(url, || self.page_once(&dir)).await?;
         let links = index::parse(&page).ok_or_else(|| UfsError::Malformed {
             url: url.to_owned(),
             reason: "it is not an index page; check that the mount point is a directory listing".to_owned(),
         })?;
-        let mut entries = Vec::with_capacity(links.len());
-        for link in links {
-            let location = dir.child(&link.name, link.dir);
-            if link.dir {
-                entries.push(UfsEntry { name: link.name, dir: true, length: 0, fingerprint: String::new() });
-                continue;
-            }
-            match self.retry.run(url, || self.stat_once(&location)).await {
-                Ok(entry) => entries.push(entry),
-                Err(UfsError::NotFound(_)) => {}
-                Err(error) => return Err(error),
-            }
+        Ok((dir, links))
+    }
+
+    async fn entry(&self, url: &str, dir: &Location, link: index::Link) -> UfsResult<Option<Dated>> {
+        if link.dir {
+            return Ok(Some((UfsEntry { name: link.name, dir: true, length: 0, fingerprint: String::new() }, None)));
         }
-        Ok(entries)
+        let location = dir.child(&link.name, false);
+        match self.retry.run(url, || self.stat_once(&location)).await {
+            Err(UfsError::NotFound(_)) => Ok(None),
+            Err(error @ UfsError::Refused { .. }) => {
+                tracing::warn!(%error, "left out of its directory");
+                Ok(None)
+            }
+            found => found.map(Some),
+        }
     }
 }
 
 impl UnderStore for WebStore {
     fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
-        Box::pin(self.list_all(dir))
+        Box::pin(async move { Ok(self.list_dated(dir).await?.into_iter().map(|(entry, _)| entry).collect()) })
+    }
+
+    fn list_dated<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Vec<Dated>> {
+        Box::pin(async move {
+            let (dir, links) = self.links(url).await?;
+            let entries = stream::iter(links).map(|link| self.entry(url, &dir, link)).buffered(REQUESTS_AT_ONCE);
+            Ok(entries.try_collect::<Vec<_>>().await?.into_iter().flatten().collect())
+        })
+    }
+
+    fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(async move { self.links(dir).await.map(drop) })
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {
         Box::pin(async move {
             let location = url.parse()?;
-            self.retry.run(url, || self.stat_once(&location)).await
+            Ok(self.retry.run(url, || self.stat_once(&location)).await?.0)
         })
     }
 
@@ -137,6 +148,14 @@ impl UnderStore for WebStore {
             self.retry.run(url, || self.read_once(&location, expected.clone())).await
         })
     }
+}
+
+pub(super) fn dated(name: &str, metadata: &opendal::Metadata) -> Dated {
+    let dir = metadata.is_dir();
+    let (length, fingerprint) =
+        if dir { (0, String::new()) } else { (metadata.content_length(), fingerprint(metadata)) };
+    let mtime_ms = metadata.last_modified().and_then(|at| u64::try_from(at.into_inner().as_millisecond()).ok());
+    (UfsEntry { name: name.to_owned(), dir, length, fingerprint }, mtime_ms)
 }
 
 /// opendal's name of a file: it puts the first slash before it.

@@ -4,8 +4,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    BlockId, BlockInfo, FileInfo, FsResult, HiddenBytes, InodeId, Mark, MountInfo, MountOptions, OpId, TierUsage,
-    WorkerAddress, WorkerId,
+    Attributes, BlockId, BlockInfo, FileInfo, FsResult, HiddenBytes, InodeId, Mark, MountInfo, MountOptions, OpId,
+    TierUsage, WorkerAddress, WorkerId,
 };
 
 /// A request to a master's rpc port.
@@ -49,6 +49,32 @@ pub enum MasterRequest {
     Free { path: String },
     /// An operator's request.
     Admin(Admin),
+    /// A read whose answer is a [`Page`].
+    Query(Query),
+}
+
+/// Reads with POSIX attributes, and reads of what may not fit one frame.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Query {
+    /// One file or directory.
+    Stat { path: String },
+    /// The entries of a directory whose names follow `after`. Pages are not one snapshot of it.
+    List { path: String, after: String },
+    /// Part of a backup. An offset of 0 takes a new one, and the answer gives its `id`.
+    Backup { id: u64, offset: u64 },
+}
+
+/// The answer to a [`Query`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Page {
+    /// To `Stat`.
+    Inode(FileInfo, Attributes),
+    /// To `List`, by name.
+    Entries { entries: Vec<(Described, Attributes)>, more: bool },
+    /// To `Backup`: the next bytes of `length` in all.
+    Backup { id: u64, length: u64, bytes: HiddenBytes },
 }
 
 /// Why a write-through `close` is unavailable and not worth a retry. The file is complete, so this is not a refusal.
@@ -66,6 +92,10 @@ pub enum Admin {
     Checkpoint,
     /// `journal quorum remove`: take the unavailable master at this journal address out of the quorum. Answered when that is committed.
     Remove { address: String },
+    /// `fs loadMetadata`: list a directory of an under-store again. Answered when what is new there is known.
+    Reload { path: String },
+    /// `fs updateMount`: set these options of a mount, such as new keys. Answered when that is committed.
+    UpdateMount { path: String, options: MountOptions },
 }
 
 /// A change that goes through the journal.
@@ -87,6 +117,40 @@ pub enum Change {
     Unmount { path: String },
     /// Notes that a whole file is no more than these others, one after the other: it can be made again.
     Derive { path: String, inputs: Vec<String> },
+    /// A change with POSIX attributes.
+    Posix(PosixChange),
+}
+
+/// A change with POSIX attributes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum PosixChange {
+    /// As [`Change::Create`]; without a block size, as [`Change::Mkdir`]. A symbolic link is a file that stays incomplete.
+    Make { path: String, block_size: Option<u64>, attributes: Attributes },
+    /// Sets the mode, owner and time that are given. The inode keeps its version.
+    Set { path: String, attributes: Attributes, mtime_ms: Option<u64> },
+}
+
+impl PosixChange {
+    /// What it does to names, without the attributes.
+    pub fn plain(&self) -> Option<Change> {
+        match self {
+            Self::Make { path, block_size: Some(block_size), .. } => {
+                Some(Change::Create { path: path.clone(), block_size: *block_size })
+            }
+            Self::Make { path, .. } => Some(Change::Mkdir { path: path.clone(), recursive: false }),
+            Self::Set { .. } => None,
+        }
+    }
+}
+
+/// A file whose name begins so is the next content of another file. It is not persisted, and when it is renamed it takes over the
+/// attributes of the file that it replaces.
+pub const STAGING_PREFIX: &str = ".stormglass-new.";
+
+/// Whether a name, or the last part of a path, begins with [`STAGING_PREFIX`].
+pub fn is_staged(path: &str) -> bool {
+    path.rsplit('/').next().is_some_and(|name| name.starts_with(STAGING_PREFIX))
 }
 
 /// What comes back.
@@ -131,6 +195,8 @@ pub enum MasterAnswer {
     Backup(HiddenBytes),
     /// To `Describe`, by name.
     Described(Vec<Described>),
+    /// To `Query`.
+    Page(Page),
 }
 
 /// What a master tells a worker to do.

@@ -153,6 +153,9 @@ impl MountOptions {
     /// JindoFS's option for the same: `WRITE_AROUND`, `WRITE_THROUGH` or `CACHE_ONLY`.
     pub const WRITE_POLICY: &str = "writePolicy";
 
+    /// With `true`, `mkdir` also makes the directory in the under-store.
+    pub const STORE_DIRECTORIES: &str = "alluxio.underfs.object.store.breadcrumbs.enabled";
+
     /// The write type of files below; the default if the options name none.
     pub fn write_type(&self) -> WriteType {
         let named = Self::WRITE_TYPE.iter().find_map(|name| self.options.get(*name));
@@ -205,6 +208,26 @@ pub struct FileInfo {
     pub mtime_ms: u64,
     /// The under-store's copy, if there is one; of a directory its location, with an empty fingerprint.
     pub ufs: Option<UfsRef>,
+}
+
+/// POSIX attributes of an inode. A mount shows defaults for those that were never set.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Attributes {
+    /// Permission bits.
+    pub mode: Option<u16>,
+    /// Owner.
+    pub uid: Option<u32>,
+    /// Group.
+    pub gid: Option<u32>,
+    /// The target of a symbolic link.
+    pub link: Option<String>,
+}
+
+impl Attributes {
+    /// Takes over the mode, owner and group that `other` has.
+    pub fn update(&mut self, other: &Self) {
+        (self.mode, self.uid, self.gid) = (other.mode.or(self.mode), other.uid.or(self.uid), other.gid.or(self.gid));
+    }
 }
 
 /// One block of a file and where it is cached now.

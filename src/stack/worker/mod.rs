@@ -19,7 +19,7 @@ pub mod store;
 mod writes;
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use self::config::WorkerConfig;
@@ -27,6 +27,7 @@ use self::fetch::Fetcher;
 use self::session::Session;
 use self::store::{Found, Store};
 use self::writes::Writes;
+use super::observe::WorkerFacts;
 use super::ufs::{Mounted, Stores, UnderStore};
 use super::wire::rpc::{self, Context, WorkerProtocol};
 use super::wire::worker::{UfsBlock, WorkerAnswer, WorkerReply, WorkerRequest};
@@ -74,6 +75,18 @@ impl Worker {
     /// # Errors
     /// [`WorkerError`].
     pub async fn run_with(config: WorkerConfig, ufs: Arc<dyn UnderStore>) -> Result<(), WorkerError> {
+        Self::run_observed(config, ufs, Arc::default()).await
+    }
+
+    /// As [`Self::run_with`], and keeps `facts` up to date.
+    ///
+    /// # Errors
+    /// [`WorkerError`].
+    pub async fn run_observed(
+        config: WorkerConfig,
+        ufs: Arc<dyn UnderStore>,
+        facts: Arc<Mutex<WorkerFacts>>,
+    ) -> Result<(), WorkerError> {
         let store = Arc::new(Store::open(config.levels.clone()).await.map_err(WorkerError::Storage)?);
         let listener = TcpListener::bind(config.listen).await.map_err(WorkerError::Listen)?;
         let session = Session::new(&config, store.clone());
@@ -89,7 +102,7 @@ impl Worker {
         scope.spawn("worker-expire", async move { writes.expire().await });
         let handler = move |request, context| worker.clone().answer(request, context);
         scope.spawn("worker-serve", rpc::serve::<WorkerProtocol>(listener, handler));
-        session.run().await
+        session.run(&facts).await
     }
 
     async fn answer(self: Arc<Self>, request: WorkerRequest, context: Context) -> WorkerReply {

@@ -4,16 +4,18 @@
 //! that failed is said again; another leader, another term or the command to register starts from the beginning. A reply of an
 //! older term than already seen comes from a deposed leader and is not obeyed.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use super::WorkerError;
 use super::config::WorkerConfig;
 use super::store::Store;
+use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::base::thresholds::Threshold;
 use crate::rt::chan::{Notify, watch};
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::client::{Leader, LeaderFinder};
+use crate::stack::observe::WorkerFacts;
 use crate::stack::ufs::{MountSource, UfsError, UfsFuture};
 use crate::stack::wire::master::{MasterAnswer, MasterRequest, WorkerCommand};
 use crate::stack::wire::{BlockId, FsError, FsResult, MountInfo, WorkerAddress, WorkerId};
@@ -72,7 +74,7 @@ impl Session {
     ///
     /// # Errors
     /// [`WorkerError::NoMaster`] when no master answered for too long.
-    pub async fn run(&self) -> Result<(), WorkerError> {
+    pub async fn run(&self, facts: &Mutex<WorkerFacts>) -> Result<(), WorkerError> {
         let mut heard = Instant::now();
         let mut before: Option<Standing> = None;
         loop {
@@ -87,7 +89,8 @@ impl Session {
             match standing {
                 Ok(standing) => {
                     self.standing.send_replace(Some(standing.clone()));
-                    let over = self.beat(&standing, &mut heard).await;
+                    let over = self.beat(&standing, &mut heard, facts).await;
+                    lock(facts).registered = false;
                     self.standing.send_replace(None);
                     if let Over::Lost = over {
                         self.finder.forget(&leader);
@@ -132,9 +135,10 @@ impl Session {
     }
 
     /// Heartbeats until the registration is over.
-    async fn beat(&self, standing: &Standing, heard: &mut Instant) -> Over {
+    async fn beat(&self, standing: &Standing, heard: &mut Instant, facts: &Mutex<WorkerFacts>) -> Over {
         let mut asked = None;
         for beats in 0u64.. {
+            *lock(facts) = WorkerFacts { registered: true, tiers: self.store.usage() };
             if timeout(self.heartbeat, self.unknown.notified()).await.is_ok() {
                 return Over::Again;
             }

@@ -67,6 +67,10 @@ impl<'a> Connection<'a> {
         let until = begun + session.timeout / 3;
         let connected = timeout_at(until, net::connect(server)).await;
         let stream = connected.map_err(|_| lost("no connection in time"))?.map_err(lost)?;
+        // An ensemble that was rebuilt turns away whoever has seen more than it has, and would never tell that the session is over.
+        if session.heard.is_some_and(|heard| heard.elapsed() > session.timeout) {
+            session.seen = 0;
+        }
         let mut connection = Self { session, stream, input: BytesMut::new(), xid: 0, pinged: None, changed: false };
         let Session { identity, timeout, seen, .. } = &*connection.session;
         let hello = wire::connect(identity, *timeout, *seen);

@@ -40,15 +40,23 @@ const MACROS: [&str; 3] = ["always", "sometimes", "reachable"];
 const LAB: &str = "src/lab/";
 
 /// Packages on top of the lab, which are no layers of the program.
-const APART: [&str; 2] = ["src/guest/", "src/pods/"];
+const APART: [&str; 3] = ["src/guest/", "src/pods/", "src/serve/"];
 
 /// Crates that come in by one door, and where it is. Of tokio its I/O traits are everybody's.
 const DOORS: [(&str, &[&str]); 11] = [
     (
         "stormglass_lab::",
-        &["src/lib.rs", "src/base/", "src/guest/", "src/kube/lib.rs", "src/kube/quantity.rs", "src/stack/lib.rs"],
+        &[
+            "src/lib.rs",
+            "src/base/",
+            "src/guest/",
+            "src/kube/lib.rs",
+            "src/kube/quantity.rs",
+            "src/serve/lib.rs",
+            "src/stack/lib.rs",
+        ],
     ),
-    ("tokio::", &["src/lab/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/"]),
+    ("tokio::", &["src/lab/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/", "src/serve/"]),
     ("openraft::", &["src/lab/rt/raft.rs", "src/stack/master/"]),
     ("opendal::", &["src/stack/ufs/"]),
     (
@@ -62,12 +70,13 @@ const DOORS: [(&str, &[&str]); 11] = [
             "src/kube/apiserver/",
             "src/kube/client/",
             "src/kube/kubelet/server.rs",
+            "src/serve/status.rs",
             "src/sim/kubernetes/machine/http.rs",
         ],
     ),
-    ("tracing_subscriber::", &["src/lab/rt/log.rs", "src/sim/mod.rs"]),
+    ("tracing_subscriber::", &["src/lab/rt/log.rs", "src/serve/process.rs", "src/sim/mod.rs"]),
     ("rand_xoshiro::", &["src/lab/base/seed.rs"]),
-    ("clap::", &["src/cli/", "src/kube/kubectl/"]),
+    ("clap::", &["src/cli/", "src/kube/kubectl/", "src/serve/"]),
     ("indicatif::", &["src/cli/"]),
     ("rustyline::", &["src/cli/shell/typist.rs"]),
     ("signal_hook::", &["src/cli/os.rs"]),

@@ -9,7 +9,7 @@ pub mod oneshot;
 mod sync;
 pub mod watch;
 
-pub use sync::{Mutex, MutexGuard, Notify, Semaphore};
+pub use sync::{Mutex, MutexGuard, Notify, Semaphore, SharedLock, SharedLockGuard};
 pub use tokio::sync::{OwnedSemaphorePermit, SemaphorePermit};
 
 /// Runs `program` on tokio's threads, a minute at most.

@@ -28,6 +28,34 @@ impl<T> Mutex<T> {
     }
 }
 
+/// A lock that many may share or one may hold alone, across an await. Fair. Its guards borrow nothing.
+#[derive(Debug, Default, Clone)]
+pub struct SharedLock(Arc<tokio::sync::RwLock<()>>);
+
+/// Holds a [`SharedLock`] until it is dropped.
+#[derive(Debug)]
+pub struct SharedLockGuard {
+    _shared: Option<tokio::sync::OwnedRwLockReadGuard<()>>,
+    _exclusive: Option<tokio::sync::OwnedRwLockWriteGuard<()>>,
+}
+
+impl SharedLock {
+    /// Waits until nobody holds it alone.
+    pub async fn shared(&self) -> SharedLockGuard {
+        SharedLockGuard { _shared: Some(waiting("a lock", self.0.clone().read_owned()).await), _exclusive: None }
+    }
+
+    /// Waits until nobody holds it.
+    pub async fn exclusive(&self) -> SharedLockGuard {
+        SharedLockGuard { _shared: None, _exclusive: Some(waiting("a lock", self.0.clone().write_owned()).await) }
+    }
+
+    /// Whether there is a clone or a guard of it.
+    pub fn in_use(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+}
+
 /// Wakes waiting tasks; `notify_one` is remembered if nobody waits.
 #[derive(Debug, Default)]
 pub struct Notify(tokio::sync::Notify);

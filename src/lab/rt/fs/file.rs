@@ -129,6 +129,21 @@ impl File {
         Ok(())
     }
 
+    /// Exactly `length` bytes from an offset. Saves a copy over [`Self::read_exact_at`].
+    ///
+    /// # Errors
+    /// `UnexpectedEof`, `EIO`.
+    pub async fn read_to_vec(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+        let mut content = vec![0; length];
+        match &self.0 {
+            Kind::World(_) => self.read_exact_at(offset, &mut content).await.map(|()| content),
+            Kind::Live(file) => {
+                let file = file.clone();
+                live::call(move || file.read_exact_at(&mut content, offset).map(|()| content)).await
+            }
+        }
+    }
+
     /// Writes all of `data` at an offset; at the end if opened for append. Zeros fill a gap.
     ///
     /// # Errors

@@ -39,6 +39,8 @@ impl TcpListener {
         match &self.0 {
             Kind::Live(listener) => {
                 let (stream, peer) = listener.accept().await?;
+                // As on the connecting side. It fails only if the peer is gone, which the first read tells.
+                let _ = stream.set_nodelay(true);
                 Ok((TcpStream::live(stream), peer))
             }
             Kind::World(key) => {

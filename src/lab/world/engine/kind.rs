@@ -30,10 +30,12 @@ pub enum EngineKind {
     Turmoil,
     /// RisingWave's madsim.
     Madsim,
+    /// No simulator: real processes on this machine. Only the program's `run` and `compare` have it.
+    Live,
 }
 
 impl EngineKind {
-    /// All, the default first.
+    /// All simulators, the default first.
     pub const ALL: [Self; 3] = [Self::Glass, Self::Turmoil, Self::Madsim];
 
     /// As written on a command line.
@@ -42,6 +44,7 @@ impl EngineKind {
             Self::Glass => "glass",
             Self::Turmoil => "turmoil",
             Self::Madsim => "madsim",
+            Self::Live => "live",
         }
     }
 
@@ -51,6 +54,7 @@ impl EngineKind {
             Self::Glass => glass::CAPABILITIES,
             Self::Turmoil => super::opinions::TURMOIL,
             Self::Madsim => super::opinions::MADSIM,
+            Self::Live => &[],
         }
     }
 
@@ -61,6 +65,7 @@ impl EngineKind {
     pub const fn available(self) -> Result<(), Unavailable> {
         match self {
             Self::Glass => Ok(()),
+            Self::Live => Err(Unavailable::NotBuilt(self)),
             _ if !cfg!(feature = "second-opinions") => Err(Unavailable::NotBuilt(self)),
             _ if !cfg!(madsim) || !cfg!(tokio_unstable) => Err(Unavailable::NoFlags(self)),
             _ => Ok(()),
@@ -83,8 +88,8 @@ impl FromStr for EngineKind {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let found = Self::ALL.into_iter().find(|kind| kind.name() == text);
-        found.ok_or_else(|| format!("`{text}` is no engine: use glass, turmoil or madsim"))
+        let found = Self::ALL.into_iter().chain([Self::Live]).find(|kind| kind.name() == text);
+        found.ok_or_else(|| format!("`{text}` is no engine: use glass, turmoil, madsim or live"))
     }
 }
 
@@ -92,7 +97,10 @@ impl FromStr for EngineKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     /// The build has no second opinions.
-    #[error("{0} is not in this build: use `cargo run --features second-opinions -- ...`")]
+    #[error("{}", match .0 {
+        EngineKind::Live => "live is no simulator: only `stormglass run` and `stormglass compare` have it".into(),
+        other => format!("{other} is not in this build: use `cargo run --features second-opinions -- ...`"),
+    })]
     NotBuilt(EngineKind),
     /// The build lacks the flags of `.cargo/config.toml`.
     #[error(
@@ -128,7 +136,6 @@ pub fn build(kind: EngineKind, plan: Plan) -> Result<Rc<dyn World>, Unavailable>
         EngineKind::Turmoil => Ok(Rc::new(Turmoil::new(seed, super::turmoil::TICK, budget, trace))),
         #[cfg(all(feature = "second-opinions", madsim))]
         EngineKind::Madsim => Ok(Rc::new(Madsim::new(seed, budget, trace))),
-        #[cfg(not(all(feature = "second-opinions", madsim)))]
         other => Err(Unavailable::NotBuilt(other)),
     }
 }

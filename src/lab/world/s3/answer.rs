@@ -1,7 +1,7 @@
 //! One request and the buckets in, one answer out. No I/O.
 //!
 //! GetObject (one byte range, `If-Match`, `If-None-Match`), HeadObject, PutObject, CopyObject, DeleteObject, ListObjectsV2,
-//! uploads in parts. What else S3 offers is answered `NotImplemented`.
+//! uploads in parts and their list, version IDs. What else S3 offers is answered `NotImplemented`.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +21,11 @@ use crate::world::web::page::http_date;
 
 /// Most objects and prefixes of one page: Amazon's.
 const PAGE_MAX: usize = 1000;
+/// Most parts of an upload.
+const PARTS_MAX: u32 = 10_000;
+/// The largest object that one request copies, in bytes.
+const COPY_BYTES_MAX: u64 = 5 << 30;
+const VERSION_ID: HeaderName = HeaderName::from_static("x-amz-version-id");
 
 const COPY_SOURCE: HeaderName = HeaderName::from_static("x-amz-copy-source");
 const COPY_IF_MATCH: HeaderName = HeaderName::from_static("x-amz-copy-source-if-match");
@@ -75,6 +80,9 @@ pub fn answer(buckets: &mut Buckets, asked: Asked<'_>) -> Answer {
     };
     let mut answer = match (asked.method, key) {
         (&Method::GET, "") if asked.param("list-type").as_deref() == Some("2") => list(bucket, asked, name),
+        (&Method::GET, "") if asked.param("uploads").is_some() => {
+            said(StatusCode::OK, xml::uploads(bucket.uploads_below(&asked.param("prefix").unwrap_or_default())))
+        }
         (&Method::HEAD, "") => bare(StatusCode::OK),
         (&Method::GET | &Method::HEAD, key) if !key.is_empty() => match bucket.get(key) {
             Some(object) => get(object, asked),
@@ -85,6 +93,9 @@ pub fn answer(buckets: &mut Buckets, asked: Asked<'_>) -> Answer {
         (&Method::DELETE, key) if !key.is_empty() => delete(bucket, asked, key),
         _ => asked.error(StatusCode::NOT_IMPLEMENTED, "NotImplemented", "This server does not know the operation"),
     };
+    if answer.status.is_success() && !key.is_empty() {
+        answer.headers.extend(bucket.version_id(key).map(|id| (VERSION_ID, id.to_string())));
+    }
     if *asked.method == Method::HEAD {
         answer.body = AnswerBody::Text(String::new());
     }
@@ -101,6 +112,11 @@ pub fn refused(asked: Asked<'_>, why: Refusal) -> Answer {
         Refusal::AccessDenied => (StatusCode::FORBIDDEN, "Access Denied"),
     };
     asked.error(status, &format!("{why:?}"), message)
+}
+
+/// What OSS and COS answer when the bucket is in the path.
+pub(super) fn path_style_refused(asked: Asked<'_>) -> Answer {
+    asked.error(StatusCode::FORBIDDEN, "SecondLevelDomainForbidden", "Please use virtual hosted style to access")
 }
 
 /// `503 SlowDown`: too many requests.
@@ -162,6 +178,9 @@ fn get(object: &Object, asked: Asked<'_>) -> Answer {
 fn put(bucket: &mut Bucket, asked: Asked<'_>, key: &str) -> Answer {
     let number = |name: &str| asked.param(name).and_then(|text| text.parse::<u64>().ok());
     let tag = match (number("uploadId"), number("partNumber").and_then(|part| u32::try_from(part).ok())) {
+        (Some(_), Some(part)) if !(1..=PARTS_MAX).contains(&part) => {
+            return asked.error(StatusCode::BAD_REQUEST, "InvalidArgument", "Part number must be between 1 and 10000");
+        }
         (Some(upload), Some(part)) => match bucket.part(upload, part, asked.body.clone()) {
             Some(tag) => tag,
             None => return no_such_upload(asked),
@@ -189,11 +208,17 @@ fn put(bucket: &mut Bucket, asked: Asked<'_>, key: &str) -> Answer {
 }
 
 fn copy(buckets: &mut Buckets, asked: Asked<'_>, source: &str, name: &str, key: &str) -> Answer {
+    let (source, version) = source.split_once("?versionId=").map_or((source, None), |(source, id)| (source, Some(id)));
     let source = decode(source.trim_start_matches('/')).unwrap_or_default();
     let (from, from_key) = source.split_once('/').unwrap_or_default();
-    let Some(object) = buckets.get(from).and_then(|bucket| bucket.get(from_key)).cloned() else {
-        return no_such_key(asked);
-    };
+    let object = buckets.get(from).and_then(|bucket| match version {
+        Some(id) => bucket.get_version(from_key, id.parse().ok()?),
+        None => bucket.get(from_key),
+    });
+    let Some(object) = object.cloned() else { return no_such_key(asked) };
+    if object.length > COPY_BYTES_MAX {
+        return asked.error(StatusCode::BAD_REQUEST, "InvalidRequest", "The copy source is larger than 5 GiB");
+    }
     if asked.header(COPY_IF_MATCH).is_some_and(|tag| tag != object.etag) {
         return asked.error(StatusCode::PRECONDITION_FAILED, "PreconditionFailed", "The object is another one");
     }
@@ -216,6 +241,9 @@ fn post(bucket: &mut Bucket, asked: Asked<'_>, name: &str, key: &str) -> Answer 
     let Some(parts) = xml::parts(&String::from_utf8_lossy(asked.body)) else {
         return asked.error(StatusCode::BAD_REQUEST, "MalformedXML", "The list of parts cannot be read");
     };
+    if !bucket.parts_fit(upload, &parts) {
+        return asked.error(StatusCode::BAD_REQUEST, "EntityTooSmall", "A part other than the last is below 5 MiB");
+    }
     match bucket.end(upload, &parts, asked.epoch_s) {
         Some(object) => said(StatusCode::OK, xml::ended(name, key, object)),
         None => no_such_upload(asked),
@@ -227,7 +255,10 @@ fn delete(bucket: &mut Bucket, asked: Asked<'_>, key: &str) -> Answer {
         Some(id) if !id.parse().is_ok_and(|upload| bucket.abort(upload)) => no_such_upload(asked),
         Some(_) => bare(StatusCode::NO_CONTENT),
         None => {
-            bucket.remove(key);
+            match asked.param("versionId").and_then(|id| id.parse().ok()) {
+                Some(id) => bucket.remove_version(key, id),
+                None => drop(bucket.remove(key)),
+            }
             bare(StatusCode::NO_CONTENT)
         }
     }
@@ -311,8 +342,10 @@ mod tests {
         }
         assert_eq!(ask(&mut all, "HEAD /b/k", &[], "").0, 404);
         let parts = "<PartNumber>1</PartNumber><PartNumber>2</PartNumber>";
+        assert_eq!(ask(&mut all, &format!("POST /b/k?uploadId={id}"), &[], parts).0, 400, "only the last may be small");
+        assert_eq!(ask(&mut all, &format!("PUT /b/k?partNumber=1&uploadId={id}"), &[], &"a".repeat(5 << 20)).0, 200);
         assert_eq!(ask(&mut all, &format!("POST /b/k?uploadId={id}"), &[], parts).0, 200);
-        assert_eq!(all["b"].get("k").map(|object| object.length), Some(4));
+        assert_eq!(all["b"].get("k").map(|object| object.length), Some((5 << 20) + 2));
         assert_eq!(ask(&mut all, &format!("POST /b/k?uploadId={id}"), &[], parts).0, 404, "a second time");
     }
 }

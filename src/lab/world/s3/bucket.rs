@@ -27,6 +27,12 @@ pub struct Object {
     pub version: u64,
 }
 
+/// A version ID and its object.
+type Version = (u64, Option<Object>);
+
+/// The smallest part of an upload other than the last, in bytes.
+const PART_BYTES_MIN: usize = 5 << 20;
+
 /// An upload in parts that was not ended.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Upload {
@@ -41,6 +47,10 @@ pub struct Bucket {
     uploads: BTreeMap<u64, Upload>,
     /// Objects and uploads made so far.
     made: u64,
+    /// With versioning, the versions of each key that was changed, oldest first. A delete marker has no object.
+    versions: Option<BTreeMap<String, Vec<Version>>>,
+    /// Whether anybody may read it.
+    public: bool,
 }
 
 /// Part of a listing.
@@ -73,7 +83,7 @@ impl Bucket {
         let version = self.objects.get(key).map_or(1, |old| old.version + 1);
         let bytes = FileBytes::Seeded(Content::of(&format!("/{bucket}/{key}"), version));
         let etag = format!("\"{length:x}-{mtime_s:x}-{version:x}\"");
-        self.objects.insert(key.to_owned(), Object { length, etag, mtime_s, bytes, version });
+        self.store(key, Object { length, etag, mtime_s, bytes, version });
     }
 
     /// Replaces a seeded object by another one of the same length, a minute newer.
@@ -93,18 +103,89 @@ impl Bucket {
         self.made += 1;
         let version = self.objects.get(key).map_or(1, |old| old.version + 1);
         let object = Object { length: bytes.len() as u64, etag, mtime_s, bytes: FileBytes::Written(bytes), version };
+        self.store(key, object)
+    }
+
+    fn store(&mut self, key: &str, object: Object) -> &Object {
+        self.push_version(key, Some(&object));
         self.objects.entry(key.to_owned()).insert_entry(object).into_mut()
     }
 
-    /// Copies an object, from this bucket or another.
+    fn push_version(&mut self, key: &str, object: Option<&Object>) {
+        let Some(versions) = &mut self.versions else { return };
+        self.made += 1;
+        let unversioned = || self.objects.get(key).map(|old| (0, Some(old.clone()))).into_iter().collect();
+        versions.entry(key.to_owned()).or_insert_with(unversioned).push((self.made, object.cloned()));
+    }
+
+    /// Keeps every version from now on.
+    pub fn enable_versioning(&mut self) {
+        self.versions.get_or_insert_default();
+    }
+
+    /// The ID of the current version of an object, in a bucket with versioning.
+    pub fn version_id(&self, key: &str) -> Option<u64> {
+        Some(self.versions.as_ref()?.get(key).and_then(|all| all.last()).map_or(0, |(id, _)| *id))
+    }
+
+    /// One version of an object.
+    pub fn get_version(&self, key: &str, id: u64) -> Option<&Object> {
+        match self.versions.as_ref()?.get(key) {
+            Some(all) => all.iter().find(|(own, _)| *own == id)?.1.as_ref(),
+            None => self.get(key).filter(|_| id == 0),
+        }
+    }
+
+    /// Removes one version for good. The one before it becomes current.
+    pub fn remove_version(&mut self, key: &str, id: u64) {
+        let Some(all) = self.versions.as_mut().and_then(|versions| versions.get_mut(key)) else { return };
+        all.retain(|(own, _)| *own != id);
+        match all.last().and_then(|(_, object)| object.clone()) {
+            Some(object) => self.objects.insert(key.to_owned(), object),
+            None => self.objects.remove(key),
+        };
+    }
+
+    /// How many versions that hold bytes there are below a prefix.
+    pub fn versions_below(&self, prefix: &str) -> usize {
+        let below = self.versions.iter().flatten().filter(|(key, _)| key.starts_with(prefix));
+        below.flat_map(|(_, all)| all).filter(|(_, object)| object.is_some()).count()
+    }
+
+    /// Lets anybody read it without a signature.
+    pub fn make_public(&mut self) {
+        self.public = true;
+    }
+
+    pub(super) fn is_public(&self) -> bool {
+        self.public
+    }
+
+    /// Whether all of these parts of an upload but the last are large enough.
+    pub(super) fn parts_fit(&self, upload: u64, parts: &[u32]) -> bool {
+        let length = |part| self.uploads.get(&upload)?.parts.get(part).map(Bytes::len);
+        parts.iter().rev().skip(1).filter_map(length).all(|length| length >= PART_BYTES_MIN)
+    }
+
+    /// Key and ID of the unfinished uploads below a prefix.
+    pub(super) fn uploads_below<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, u64)> {
+        self.uploads.iter().map(|(id, upload)| (&*upload.key, *id)).filter(move |(key, _)| key.starts_with(prefix))
+    }
+
+    /// Copies an object, from this bucket or another. The copy has one part, so an entity tag of several parts changes. Seeded
+    /// objects count as uploaded in parts.
     pub fn put_copy(&mut self, key: &str, mut object: Object, mtime_s: u64) -> &Object {
         object.mtime_s = mtime_s;
         object.version = self.objects.get(key).map_or(1, |old| old.version + 1);
-        self.objects.entry(key.to_owned()).insert_entry(object).into_mut()
+        if object.etag.contains('-') {
+            object.etag = format!("\"{}\"", &payload_hash(object.etag.as_bytes())[..32]);
+        }
+        self.store(key, object)
     }
 
-    /// Removes an object.
+    /// Removes an object; with versioning, by a delete marker.
     pub fn remove(&mut self, key: &str) -> Option<Object> {
+        self.push_version(key, None);
         self.objects.remove(key)
     }
 

@@ -10,7 +10,7 @@
 //!
 //! It is a program on a host of the world, as the mirror of `web/` is. Listings are consistent, as Amazon's are since 2020,
 //! unless the fault plan says otherwise.
-//! Differs: buckets are in the path only; no versions, access lists, encryption or tags; entity tags are no MD5.
+//! Differs: old versions cannot be read or listed; no access lists, encryption or tags; entity tags are no MD5.
 
 pub mod answer;
 pub mod auth;

@@ -15,11 +15,11 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 
-use super::answer::{Asked, Buckets, answer, internal_error, refused, slow_down};
-use super::auth::{self, Keys, verify};
+use super::answer::{Asked, Buckets, answer, internal_error, path_style_refused, refused, slow_down};
+use super::auth::{self, Keys, Refusal, verify};
 use super::bucket::Bucket;
 use crate::base::percent::decode;
-use crate::base::{Content, Stream, lock};
+use crate::base::{Content, Secret, Stream, lock};
 use crate::rt::chance;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
@@ -33,6 +33,8 @@ use crate::world::web::body::WebBody;
 
 /// Longest body that is taken, in bytes; Amazon takes 5 GiB.
 const BODY_BYTES_MAX: usize = 256 << 20;
+/// Services that take a bucket's name only in the host name.
+const VIRTUAL_HOSTS_ONLY: [&str; 2] = [".aliyuncs.com", ".myqcloud.com"];
 
 /// How the server misbehaves. The default is not at all.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -87,6 +89,8 @@ pub struct S3Server {
 struct State {
     buckets: Buckets,
     keys: Keys,
+    /// Session tokens of the keys that are temporary.
+    tokens: Keys,
     faults: S3Faults,
     counters: S3Counters,
     /// What stale listings show.
@@ -102,6 +106,11 @@ impl S3Server {
     /// Who may come in from now on.
     pub fn set_keys(&self, keys: Keys) {
         lock(&self.state).keys = keys;
+    }
+
+    /// Makes a key temporary: it is valid only with this session token.
+    pub fn set_session_token(&self, key_id: &str, token: Secret) {
+        lock(&self.state).tokens.insert(key_id.to_owned(), token);
     }
 
     /// From now on.
@@ -214,12 +223,17 @@ impl S3Server {
         chance: &mut Stream,
     ) -> io::Result<(Answer, Option<u64>)> {
         let mut state = lock(&self.state);
-        let State { buckets, keys, faults, counters, old } = &mut *state;
+        let State { buckets, keys, tokens, faults, counters, old } = &mut *state;
         let mut drawn = |odds: Ratio| chance.ratio(odds.num, odds.den);
         let (error, throttle) = (drawn(faults.errors), drawn(faults.throttle));
         let (truncate, lose) = (drawn(faults.truncate), drawn(faults.lose_answer));
         let at = chance.bits();
-        let path = decode(parts.uri.path()).unwrap_or_default();
+        let sent_path = decode(parts.uri.path()).unwrap_or_default();
+        let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let host = header("host").split(':').next().unwrap_or_default();
+        let in_host = |name: &&String| host.strip_prefix(name.as_str()).is_some_and(|rest| rest.starts_with('.'));
+        let virtual_bucket = buckets.keys().rfind(in_host).cloned();
+        let path = virtual_bucket.as_ref().map_or_else(|| sent_path.clone(), |name| format!("/{name}{sent_path}"));
         let query = parts.uri.query().unwrap_or_default();
         let epoch_s = wall().as_secs();
         let asked = Asked {
@@ -239,12 +253,24 @@ impl S3Server {
             counters.errors += 1;
             return Ok((internal_error(asked), None));
         }
-        let signed = auth::Request { method: parts.method.as_str(), path: &path, query, headers: &parts.headers, body };
-        if let Err(why) = verify(signed, keys, epoch_s) {
+        if virtual_bucket.is_none() && VIRTUAL_HOSTS_ONLY.iter().any(|domain| host.ends_with(domain)) {
+            counters.refused += 1;
+            return Ok((path_style_refused(asked), None));
+        }
+        let reads = matches!(parts.method, Method::GET | Method::HEAD);
+        let public = path.split('/').nth(1).and_then(|name| buckets.get(name)).is_some_and(Bucket::is_public);
+        let signed =
+            auth::Request { method: parts.method.as_str(), path: &sent_path, query, headers: &parts.headers, body };
+        let has_token = |id| tokens.get(id).map_or("", Secret::expose) == header("x-amz-security-token");
+        let refusal = match verify(signed, keys, epoch_s) {
+            Ok(id) => (!has_token(id)).then_some(Refusal::InvalidAccessKeyId),
+            Err(_) if public && reads && header("authorization").is_empty() => None,
+            Err(why) => Some(why),
+        };
+        if let Some(why) = refusal {
             counters.refused += 1;
             return Ok((refused(asked, why), None));
         }
-        let reads = matches!(parts.method, Method::GET | Method::HEAD);
         let mut found = answer(buckets, asked);
         if query.contains("list-type=2") && reads {
             counters.listings += 1;

@@ -63,6 +63,12 @@ pub fn begun(bucket: &str, key: &str, upload: u64) -> String {
     )
 }
 
+/// `ListMultipartUploadsResult`.
+pub fn uploads<'a>(all: impl Iterator<Item = (&'a str, u64)>) -> String {
+    let one = |(key, id)| format!("<Upload><Key>{}</Key><UploadId>{id}</UploadId></Upload>", escape(key));
+    format!("{HEAD}<ListMultipartUploadsResult>{}</ListMultipartUploadsResult>", all.map(one).collect::<String>())
+}
+
 /// `CompleteMultipartUploadResult`.
 pub fn ended(bucket: &str, key: &str, object: &Object) -> String {
     format!(

@@ -10,7 +10,7 @@ const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Au
 const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
 
 /// Marks that stand for themselves in a link.
-const KEPT: &[u8] = b"/-_.~+";
+const KEPT: &[u8] = b"/-_.~+:";
 
 /// Width of the name column, mod_autoindex's default `NameWidth`.
 const NAME_WIDTH: usize = 23;
@@ -38,7 +38,9 @@ pub fn render(tree: &WebTree, dir: &str) -> Option<String> {
             WebEntry::File(file) => ("unknown.gif\" alt=\"[   ]", "", page_date(file.mtime_s), rounded(file.length)),
         };
         let pad = NAME_WIDTH.saturating_sub(name.chars().count() + slash.len());
-        let (href, name) = (percent::encode(name, KEPT), escape(name));
+        // A colon in the first segment would read as a scheme.
+        let dot = if name.contains(':') { "./" } else { "" };
+        let (href, name) = (format!("{dot}{}", percent::encode(name, KEPT)), escape(name));
         let _ = writeln!(
             page,
             "<img src=\"/icons/{icon}\"> <a href=\"{href}{slash}\">{name}{slash}</a>{:pad$} {time}  {size}  ",

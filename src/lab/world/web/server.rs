@@ -3,13 +3,15 @@
 //! Faults are drawn from the server process's own stream, so they move no other draw. Each counts its effects: a fault
 //! that had none is a finding.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use http::{Request, Response, StatusCode};
+use http::header::{CONTENT_LENGTH, ETAG, IF_MATCH};
+use http::{Method, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -17,13 +19,17 @@ use hyper::service::service_fn;
 use super::answer::{Answer, AnswerBody, answer, text};
 use super::body::WebBody;
 use super::tree::WebTree;
+use crate::base::percent::decode;
 use crate::base::{Stream, lock};
 use crate::rt::chance;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
 use crate::rt::net::{TcpListener, TcpStream};
 use crate::rt::task::Scope;
-use crate::rt::time::sleep;
+use crate::rt::time::{Instant, sleep};
+
+/// Apache's entity tag of a file is weak for so long after a change.
+const WEAK_FOR: Duration = Duration::from_secs(1);
 
 /// `num` of `den` requests; none if `den` is 0.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -72,18 +78,28 @@ struct State {
     etags: bool,
     faults: WebFaults,
     counters: WebCounters,
+    /// Files that the server may not read.
+    forbidden: BTreeSet<String>,
+    /// The version of each replaced file, and when it was first asked for: the tree has no clock to tell when it changed.
+    replaced: BTreeMap<String, (u64, Instant)>,
 }
 
 impl WebServer {
     /// A healthy server that sends entity tags.
     pub fn new(tree: WebTree) -> Arc<Self> {
-        let state = State { tree, etags: true, faults: WebFaults::default(), counters: WebCounters::default() };
+        let (faults, counters, forbidden, replaced) = Default::default();
+        let state = State { tree, etags: true, faults, counters, forbidden, replaced };
         Arc::new(Self { state: Mutex::new(state) })
     }
 
     /// Whether answers carry entity tags; without them versions are told apart by length and time only.
     pub fn set_etags(&self, on: bool) {
         lock(&self.state).etags = on;
+    }
+
+    /// Answers `403 Forbidden` for a file, which the index page still lists.
+    pub fn forbid(&self, path: &str) {
+        lock(&self.state).forbidden.insert(path.to_owned());
     }
 
     /// From now on.
@@ -169,7 +185,7 @@ impl WebServer {
     /// The answer, and after how many bytes of its body the connection breaks.
     fn decide(&self, request: &Request<Incoming>, chance: &mut Stream) -> (Answer, Option<u64>) {
         let mut state = lock(&self.state);
-        let State { tree, etags, faults, counters } = &mut *state;
+        let State { tree, etags, faults, counters, forbidden, replaced } = &mut *state;
         let unavailable = chance.ratio(faults.unavailable.num, faults.unavailable.den);
         let truncate = chance.ratio(faults.truncate.num, faults.truncate.den);
         let at = chance.bits();
@@ -178,7 +194,26 @@ impl WebServer {
             return (text(StatusCode::SERVICE_UNAVAILABLE, "text/plain", "try again later\n".to_owned()), None);
         }
         let path = request.uri().path_and_query().map_or("/", |p| p.as_str());
-        let answer = answer(tree, *etags, request.method(), path, request.headers());
+        let file = decode(request.uri().path()).unwrap_or_default();
+        if forbidden.contains(&file) {
+            return (text(StatusCode::FORBIDDEN, "text/html", String::new()), None);
+        }
+        let weak = tree.file(&file).filter(|found| *etags && found.version > 1).is_some_and(|found| {
+            let seen = replaced.entry(file).or_insert((0, Instant::now()));
+            if seen.0 != found.version {
+                *seen = (found.version, Instant::now());
+            }
+            seen.1.elapsed() < WEAK_FOR
+        });
+        if weak && request.headers().contains_key(IF_MATCH) {
+            return (text(StatusCode::PRECONDITION_FAILED, "text/html", String::new()), None);
+        }
+        let mut answer = answer(tree, *etags, request.method(), path, request.headers());
+        answer.headers.iter_mut().filter(|(name, _)| weak && name == ETAG).for_each(|(_, tag)| tag.insert_str(0, "W/"));
+        // Apache gives no length for the HEAD of an empty file.
+        answer
+            .headers
+            .retain(|(name, value)| !(request.method() == Method::HEAD && name == CONTENT_LENGTH && value == "0"));
         match answer.body {
             AnswerBody::Part { length, .. } => {
                 counters.file_bytes += length;

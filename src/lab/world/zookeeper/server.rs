@@ -61,6 +61,13 @@ impl Ensemble {
         Arc::new(Self { state: Mutex::default(), members })
     }
 
+    /// Loses all nodes and sessions, as an ensemble that is set up again on empty disks. Its clients are disconnected.
+    pub fn wipe(&self) {
+        let mut state = lock(&self.state);
+        state.tree = Tree::default();
+        state.clients.clear();
+    }
+
     /// Sessions that expired so far.
     pub fn expired(&self) -> u64 {
         lock(&self.state).expired
@@ -164,7 +171,8 @@ impl Member {
         let (mut input, mut output) = stream.into_split();
         let mut bytes = BytesMut::new();
         let Some(hello) = frame(&mut input, &mut bytes).await.and_then(wire::hello) else { return };
-        if !self.serves() {
+        // A client that has seen more than this server is sent away, to try another.
+        if !self.serves() || hello.seen > lock(&self.ensemble.state).tree.zxid {
             return;
         }
         let timeout = hello.timeout.clamp(2 * TICK, 20 * TICK);

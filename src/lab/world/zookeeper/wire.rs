@@ -9,6 +9,8 @@ use super::tree::{Code, Event, Node, Tree, Watcher};
 /// The first message of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Hello {
+    /// The last transaction that it has seen.
+    pub(super) seen: i64,
     pub(super) timeout: Duration,
     /// The session that it goes on with; 0 for a new one.
     pub(super) session: i64,
@@ -56,9 +58,9 @@ fn buffer(out: &mut BytesMut, bytes: &[u8]) {
 pub(super) fn hello(frame: Bytes) -> Option<Hello> {
     let mut fields = Fields(frame);
     let _version = fields.int()?;
-    let _seen = fields.long()?;
+    let seen = fields.long()?;
     let timeout = Duration::from_millis(u64::try_from(fields.int()?).ok()?);
-    Some(Hello { timeout, session: fields.long()? })
+    Some(Hello { seen, timeout, session: fields.long()? })
 }
 
 /// The answer to a hello; a timeout of 0 says that the session is over.

@@ -5,6 +5,7 @@
 
 mod copies;
 mod crowd;
+pub(super) mod edits;
 mod jobs;
 mod mix;
 mod reads;
@@ -98,6 +99,8 @@ registry! {
     Reads = "reads" in reads,
     /// Only writes new files, into a directory of its own.
     Writes = "writes" in writes,
+    /// Appends, overwrites, truncates, links and renames as the kernel does it, and compares what it reads with a model.
+    Edits = "edits" in edits,
 }
 
 /// The names directly in the directory `dir`, from a tree of everything.

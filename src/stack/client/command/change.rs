@@ -5,12 +5,12 @@
 
 use super::admin::mount_table;
 use super::session::Session;
-use crate::base::Secret;
+
 use crate::stack::fuse::FuseOptions;
-use crate::stack::ufs::access::is_key;
-use crate::stack::ufs::bucket::Scheme;
-use crate::stack::wire::master::Change;
-use crate::stack::wire::{FsError, FsResult, MountOptions};
+use crate::stack::ufs::access::options_of;
+use crate::stack::ufs::writable;
+use crate::stack::wire::master::{Admin, Change};
+use crate::stack::wire::{FsError, FsResult};
 
 /// `fs mkdir`.
 pub(super) async fn mkdir(at: &mut Session) -> FsResult<()> {
@@ -63,18 +63,19 @@ pub(super) async fn mount(at: &mut Session) -> FsResult<()> {
         [path, url] => (path.clone(), url.clone()),
         _ => return Err(FsError::Invalid("Command mount takes 0 or 2 arguments, not 1".into())),
     };
-    let mut options = MountOptions::default();
-    for option in at.args.values("--option") {
-        let (name, value) = option.split_once('=').unwrap_or((option, ""));
-        match is_key(name) {
-            true => drop(options.secrets.insert(name.to_owned(), Secret::new(value))),
-            false => drop(options.options.insert(name.to_owned(), value.to_owned())),
-        }
-    }
+    let options = options_of(at.args.values("--option"));
     // A web under-store cannot be written.
-    let read_only = at.args.has("--readonly") || Scheme::of(&url).is_none();
+    let read_only = at.args.has("--readonly") || !writable::is(&url);
     at.change(Change::Mount { path: path.clone(), url: url.clone(), read_only, options }).await?;
     at.line(&format!("Mounted {url} at {path}"));
+    Ok(())
+}
+
+/// `fs updateMount`.
+pub(super) async fn update_mount(at: &mut Session) -> FsResult<()> {
+    let (path, options) = (at.path(), options_of(at.args.values("--option")));
+    at.client.admin(Admin::UpdateMount { path: path.clone(), options }, at.deadline()).await?;
+    at.line(&format!("Updated mount point options at {path}"));
     Ok(())
 }
 

@@ -78,6 +78,19 @@ pub(super) async fn load(at: &mut Session) -> FsResult<()> {
     Ok(())
 }
 
+/// `fs loadMetadata`: lists a directory of an under-store again, as Alluxio does with `-F`.
+pub(super) async fn load_metadata(at: &mut Session) -> FsResult<()> {
+    let mut dirs = vec![at.path()];
+    while let Some(path) = dirs.pop() {
+        at.client.admin(Admin::Reload { path: path.clone() }, at.deadline()).await?;
+        if at.args.has("-R") {
+            let entries = at.below(&path, false).await?.into_iter();
+            dirs.extend(entries.filter(|(_, entry)| entry.info.dir && entry.info.ufs.is_some()).map(|(path, _)| path));
+        }
+    }
+    Ok(())
+}
+
 /// `fs free`: the workers drop what the under-store has too. Looks again after each heartbeat, as Alluxio does: what a worker
 /// had cached just before is told only then.
 pub(super) async fn free(at: &mut Session) -> FsResult<()> {

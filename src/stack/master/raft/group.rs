@@ -37,7 +37,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long one confirmation may take. Heartbeats are repeated meanwhile.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Snapshots kept, the newest included, as Alluxio keeps.
-const SNAPSHOTS_KEPT: usize = 2;
+const SNAPSHOTS_KEPT: usize = 3;
 
 /// One master's part in the group.
 struct RaftGroup {

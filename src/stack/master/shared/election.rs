@@ -51,7 +51,7 @@ impl Candidate {
         self.ballot.send_modify(|ballot| (ballot.leads, ballot.leader) = (false, None));
         // Without this the others would wait for the session's end.
         for server in &self.config.zookeeper {
-            if let Ok(connection) = Connection::open(server, &mut session).await
+            if let Ok(connection) = Connection::open(without_chroot(server).0, &mut session).await
                 && connection.close().await.is_ok()
             {
                 break;
@@ -64,7 +64,7 @@ impl Candidate {
         let servers = &self.config.zookeeper;
         let mut turn = chance::stream("zookeeper").range(0..=servers.len().saturating_sub(1) as u64) as usize;
         loop {
-            let opened = Connection::open(&servers[turn % servers.len()], session).await;
+            let opened = Connection::open(without_chroot(&servers[turn % servers.len()]).0, session).await;
             let ended = match opened {
                 Ok(connection) => {
                     let Err(error) = self.take_part(connection).await;
@@ -84,7 +84,8 @@ impl Candidate {
 
     /// Takes part over one connection, until that ends.
     async fn take_part(&self, mut zookeeper: Connection<'_>) -> Result<Infallible, ZkError> {
-        let root = self.config.election.as_str();
+        let chroot = self.config.zookeeper.last().map_or("", |last| without_chroot(last).1);
+        let root = &format!("{chroot}{}", self.config.election);
         for (at, _) in root.match_indices('/').skip(1).chain([(root.len(), "")]) {
             match zookeeper.create(&root[..at], b"", Create::Persistent).await {
                 Ok(_) | Err(ZkError::Refused(Code::NodeExists)) => {}
@@ -140,4 +141,10 @@ impl Candidate {
 /// The number that ZooKeeper gave a node, at the end of its name.
 fn number(name: &str) -> &str {
     name.rsplit('-').next().unwrap_or(name)
+}
+
+/// `host:port` and the path after it, which a connect string has after its last server.
+fn without_chroot(server: &str) -> (&str, &str) {
+    let (address, chroot) = server.split_at(server.find('/').unwrap_or(server.len()));
+    (address, chroot.trim_end_matches('/'))
 }

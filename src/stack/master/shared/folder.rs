@@ -22,13 +22,15 @@ use crate::base::planted::{Bug, planted};
 use crate::base::reachable;
 use crate::base::thresholds::Threshold;
 use crate::rt::chance;
-use crate::rt::time::{Duration, sleep};
+use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::ufs::hdfs::{Hdfs, HdfsError, HdfsUrl};
 
 /// Most of a checkpoint that is read at once.
 const READ_BYTES: u64 = 8 << 20;
 /// Between two looks whether somebody still writes.
 const LEASE_RETRY: Duration = Duration::from_secs(1);
+/// Then the takeover fails, and another master tries. HDFS ends the lease of a dead writer after 60 s.
+const LEASE_WAIT: Duration = Duration::from_secs(90);
 
 /// What becomes of a log, as its name ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -225,9 +227,10 @@ impl Folder {
         };
         let last = contents.logs.last_key_value().map(|(_, last)| last);
         if let Some(last) = last.filter(|_| !planted(Bug::LastWriteMissed) && !planted(Bug::DeposedWriter)) {
+            let since = Instant::now();
             // A write that found the file under its old name goes on. HDFS lets nobody else append before it has ended.
             while let Err(error) = self.hdfs.append(&self.place(last, Stage::Log), Bytes::new()).await {
-                if !error.is_leased() {
+                if !error.is_leased() || since.elapsed() >= LEASE_WAIT {
                     return Err(error);
                 }
                 tracing::info!(log = last.number, "waits for a write that is under way");

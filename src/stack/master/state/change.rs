@@ -9,8 +9,9 @@ use super::mounts::Mount;
 use super::path::{FsPath, PATH_MAX};
 use super::tree::{Kind, Stamp, block_count, block_length, blocks_fit};
 use crate::base::planted::{Bug, planted};
-use crate::stack::wire::master::Change;
-use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, UfsRef};
+use crate::stack::ufs::access::{ANONYMOUS, is_key};
+use crate::stack::wire::master::{Change, is_staged};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, MountOptions, UfsRef};
 
 /// What a renaming does.
 pub(super) struct Moving {
@@ -37,6 +38,7 @@ impl State {
             }
             Change::Unmount { path } => self.unmount(at, FsPath::parse(path)?, freed),
             Change::Derive { path, inputs } => self.derive(FsPath::parse(path)?, inputs).map(|()| Outcome::Done),
+            Change::Posix(change) => self.change_posix(at, change, freed),
         }
     }
 
@@ -115,12 +117,16 @@ impl State {
         };
         let source_parent = self.tree.get(source).map_or(target_parent, |inode| inode.parent);
         let name = to.split().map_or("", |(_, name)| name);
+        self.inherit(source, from, replaced);
         if let Some(target) = replaced {
             self.forget(target, freed);
         }
         self.tree.relocate(source, target_parent, name, at);
         self.tree.touch(source_parent, at);
         self.tree.touch(target_parent, at);
+        if is_staged(from.as_str()) {
+            self.want(source);
+        }
         Ok(Outcome::Done)
     }
 
@@ -218,6 +224,22 @@ impl State {
         Ok(Outcome::Done)
     }
 
+    pub(super) fn update_mount(&mut self, path: &str, new: &MountOptions) -> FsResult<Outcome> {
+        let point = FsPath::parse(path)?;
+        let mut mount =
+            self.mounts.get(point).cloned().ok_or_else(|| FsError::Invalid(format!("{path} is not a mount point")))?;
+        let MountOptions { options, secrets } = &mut mount.options;
+        // A new key replaces all of the old credentials: their session token would spoil it.
+        let credential = |name: &String| is_key(name) || name == ANONYMOUS;
+        let new_key = new.options.keys().chain(new.secrets.keys()).any(credential);
+        options.retain(|name, _| !(new.secrets.contains_key(name) || new_key && credential(name)));
+        secrets.retain(|name, _| !(new.options.contains_key(name) || new_key && credential(name)));
+        options.extend(new.options.clone());
+        secrets.extend(new.secrets.clone());
+        self.mounts.insert(point, mount);
+        Ok(Outcome::Done)
+    }
+
     fn unmount(&mut self, at: Stamp, path: FsPath<'_>, freed: &mut Vec<BlockId>) -> FsResult<Outcome> {
         if self.mounts.get(path).is_none() || path.is_root() {
             return Err(FsError::Invalid(format!("{} is not a mount point that can be detached", path.as_str())));
@@ -235,17 +257,18 @@ impl State {
 
     /// Removes an inode with all below, and their blocks.
     pub(super) fn forget(&mut self, id: InodeId, freed: &mut Vec<BlockId>) {
-        let (blocks, wanted) = (&mut self.blocks, &mut self.wanted);
+        let (blocks, wanted, extras) = (&mut self.blocks, &mut self.wanted, &mut self.extras);
         let (derives, mut gone) = (!self.lineages.is_empty(), Vec::new());
         self.tree.remove(id, |file| {
             wanted.remove(file);
+            extras.remove(file);
             blocks.free(file, 0, freed);
             gone.extend(derives.then_some(file));
         });
         self.lineages.remove(gone, &self.tree);
     }
 
-    fn writable(&self, path: FsPath<'_>) -> FsResult<()> {
+    pub(super) fn writable(&self, path: FsPath<'_>) -> FsResult<()> {
         match self.mounts.resolve(path) {
             Some((_, Mount { read_only: true, .. })) => Err(FsError::ReadOnly(path.as_str().into())),
             _ => Ok(()),

@@ -33,6 +33,7 @@ impl State {
         self.retries.check(self.applied).map_err(Broken)?;
         self.offices.check(self.applied).map_err(Broken)?;
         self.check_wanted().map_err(Broken)?;
+        self.extras.check(&self.tree).map_err(Broken)?;
         self.check_lineages().map_err(Broken)
     }
 

@@ -8,7 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply};
-use crate::stack::wire::{BlockId, FileInfo, FsResult, HiddenBytes, InodeId, OpId, UfsRef};
+use crate::stack::wire::{BlockId, FileInfo, FsResult, HiddenBytes, InodeId, MountOptions, OpId, UfsRef};
 
 /// One entry of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +70,34 @@ pub enum Command {
         /// Which.
         file: InodeId,
     },
+    /// A piece of work that may not fit one entry.
+    Part(Part),
+    /// Sets options of a mount; its others stay. Repeating it is harmless.
+    UpdateMount {
+        /// The mount point.
+        path: String,
+        /// The options.
+        options: MountOptions,
+    },
+}
+
+/// A piece of work that may not fit one entry. Repeating one is harmless.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Part {
+    /// Some entries of a directory. It counts as listed with the [`Command::LoadUfs`] that has the last ones.
+    Listing(UfsListing),
+    /// Copies of objects that a rename has made, and whose fingerprints differ. They count once the rename is journaled.
+    Copies(Vec<(InodeId, UfsRef)>),
+    /// Bytes of an image, as in [`Command::Restore`].
+    Backup {
+        /// How many came before; 0 begins again.
+        offset: u64,
+        /// The bytes.
+        bytes: HiddenBytes,
+        /// Whether the image is whole with them.
+        last: bool,
+    },
 }
 
 impl Command {
@@ -81,9 +109,11 @@ impl Command {
             Self::CommitBlock { .. }
             | Self::LoadUfs(_)
             | Self::Office { .. }
+            | Self::Part(_)
             | Self::Persisted { .. }
             | Self::Renumber { .. }
             | Self::Restore { .. }
+            | Self::UpdateMount { .. }
             | Self::Want { .. } => None,
         }
     }
@@ -166,6 +196,10 @@ impl fmt::Display for Command {
             Self::Office { name } => write!(f, "Office {name:x}"),
             Self::Renumber { name } => write!(f, "Renumber {name:x}"),
             Self::Want { file } => write!(f, "Want {}", file.0),
+            Self::Part(Part::Listing(listing)) => write!(f, "{} entries of {}", listing.entries.len(), listing.dir),
+            Self::Part(Part::Copies(copies)) => write!(f, "{} copies", copies.len()),
+            Self::Part(Part::Backup { offset, bytes, .. }) => write!(f, "Restore {bytes:?} at {offset}"),
+            Self::UpdateMount { path, .. } => write!(f, "UpdateMount {path}"),
             Self::Restore { image } => write!(f, "Restore {image:?}"),
             Self::LoadUfs(listing) => write!(f, "LoadUfs {} with {} entries", listing.dir, listing.entries.len()),
         }

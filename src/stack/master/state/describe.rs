@@ -1,10 +1,12 @@
 //! What the operators' listings show beyond `stat`. Nothing is replicated for it, and nothing of it is promised.
 
+use std::ops::Bound;
+
 use super::State;
 use super::path::FsPath;
 use super::tree::Inode;
 use crate::stack::wire::master::Described;
-use crate::stack::wire::{BlockId, FsResult};
+use crate::stack::wire::{Attributes, BlockId, FsError, FsResult};
 
 /// One row, and the blocks of which some may be cached.
 type Row = (Described, Vec<(BlockId, u64)>);
@@ -19,6 +21,16 @@ impl State {
             }
             None => vec![self.describe_one(inode)],
         })
+    }
+
+    /// At most `most` entries of a directory whose names follow `after`.
+    pub(crate) fn describe_page(&self, path: &str, after: &str, most: usize) -> FsResult<Vec<(Row, Attributes)>> {
+        let children =
+            self.tree.walk(FsPath::parse(path)?)?.children().ok_or_else(|| FsError::NotADirectory(path.into()))?;
+        let inodes = children
+            .range::<str, _>((Bound::Excluded(after), Bound::Unbounded))
+            .filter_map(|(_, id)| self.tree.get(*id));
+        Ok(inodes.take(most).map(|inode| (self.describe_one(inode), self.extras.attributes(inode.id))).collect())
     }
 
     fn describe_one(&self, inode: &Inode) -> Row {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::blocks::BlockMap;
+use super::extras::{Extra, Extras};
 use super::lineage::Lineages;
 use super::mounts::{Mount, MountTable};
 use super::offices::{Office, Offices};
@@ -24,7 +25,9 @@ const MAGIC: [u8; 4] = *b"SGst";
 /// Without lineages.
 const PLAIN: u16 = 2;
 /// With them, after all else.
-const VERSION: u16 = 3;
+const WITH_LINEAGES: u16 = 3;
+/// Then also the extras of inodes, and the parts of a backup. A state is written in the oldest version that holds it.
+const VERSION: u16 = 4;
 
 /// Why bytes are not a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -105,13 +108,14 @@ impl State {
             },
             wanted: self.wanted.iter().collect(),
         };
-        let written = match self.lineages.is_empty() {
-            // An older program reads it too.
-            true => postcard::to_stdvec(&(MAGIC, PLAIN.to_le_bytes(), image)),
-            false => {
-                let lineages: Vec<(InodeId, &Vec<InodeId>)> = self.lineages.iter().collect();
-                postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages))
-            }
+        let lineages: Vec<(InodeId, &Vec<InodeId>)> = self.lineages.iter().collect();
+        let extras: Vec<(InodeId, &Extra)> = self.extras.iter().collect();
+        let written = if !extras.is_empty() || !self.restoring.is_empty() {
+            postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages, extras, &self.restoring))
+        } else if !lineages.is_empty() {
+            postcard::to_stdvec(&(MAGIC, WITH_LINEAGES.to_le_bytes(), image, lineages))
+        } else {
+            postcard::to_stdvec(&(MAGIC, PLAIN.to_le_bytes(), image))
         };
         match written {
             Ok(bytes) => bytes,
@@ -124,17 +128,24 @@ impl State {
         let body = bytes.strip_prefix(&MAGIC).ok_or(DecodeError::Foreign)?;
         let (version, body) = body.split_first_chunk().ok_or(DecodeError::Foreign)?;
         let version = u16::from_le_bytes(*version);
-        if ![PLAIN, VERSION].contains(&version) {
+        if !(PLAIN..=VERSION).contains(&version) {
             return Err(DecodeError::Version(version));
         }
         let malformed = |what: &str| DecodeError::Malformed(what.into());
         let (image, mut rest) = postcard::take_from_bytes::<Image<'_>>(body).map_err(|e| malformed(&e.to_string()))?;
         let mut lineages = Lineages::default();
-        if version == VERSION {
+        if version >= WITH_LINEAGES {
             let (all, more) = postcard::take_from_bytes::<Vec<(InodeId, Vec<InodeId>)>>(rest)
                 .map_err(|e| malformed(&e.to_string()))?;
             all.into_iter().for_each(|(file, inputs)| lineages.insert(file, inputs));
             rest = more;
+        }
+        let (mut extras, mut restoring) = (Extras::default(), Vec::new());
+        if version == VERSION {
+            let ((all, parts), more) = postcard::take_from_bytes::<(Vec<(InodeId, Extra)>, Vec<u8>)>(rest)
+                .map_err(|e| malformed(&e.to_string()))?;
+            all.into_iter().for_each(|(id, extra)| extras.edit(id, |own| *own = extra));
+            (restoring, rest) = (parts, more);
         }
         if !rest.is_empty() {
             return Err(malformed("bytes follow its end"));
@@ -155,7 +166,18 @@ impl State {
         let offices = Offices::of(cluster, list, forgot);
         let mut wanted = WantedFiles::default();
         image.wanted.into_iter().for_each(|file| wanted.insert(file));
-        let state = Self { tree, mounts, blocks, retries, offices, wanted, lineages, applied: image.applied };
+        let state = Self {
+            tree,
+            mounts,
+            blocks,
+            retries,
+            offices,
+            wanted,
+            lineages,
+            extras,
+            restoring,
+            applied: image.applied,
+        };
         state.check()?;
         Ok(state)
     }

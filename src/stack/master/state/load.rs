@@ -21,8 +21,14 @@ enum Verdict {
 }
 
 impl State {
-    /// Applies a listing, adding blocks of replaced files to `freed`. An error has changed nothing.
-    pub(super) fn load(&mut self, index: u64, listing: &UfsListing, freed: &mut Vec<BlockId>) -> FsResult<Outcome> {
+    /// Applies a listing, adding blocks of replaced files to `freed`. With `last` it is whole. An error has changed nothing.
+    pub(super) fn load(
+        &mut self,
+        index: u64,
+        listing: &UfsListing,
+        last: bool,
+        freed: &mut Vec<BlockId>,
+    ) -> FsResult<Outcome> {
         let path = FsPath::parse(&listing.dir)?;
         let dir = self.tree.walk(path)?;
         let id = dir.id;
@@ -42,7 +48,7 @@ impl State {
         }
         self.tree.edit(id, |inode| {
             if let Kind::Dir { loaded, .. } = &mut inode.kind {
-                *loaded = true;
+                *loaded |= last;
             }
             if changed {
                 inode.version = index;

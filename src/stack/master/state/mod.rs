@@ -9,6 +9,7 @@ mod change;
 mod check;
 mod command;
 mod describe;
+mod extras;
 mod hash;
 mod image;
 mod lineage;
@@ -24,7 +25,7 @@ mod through;
 mod tree;
 
 pub use check::Broken;
-pub use command::{Command, Outcome, Reply, UfsEntry, UfsListing};
+pub use command::{Command, Outcome, Part, Reply, UfsEntry, UfsListing};
 pub use image::DecodeError;
 pub use mounts::Mount;
 pub use offices::Standing;
@@ -33,6 +34,7 @@ pub use retry::{RETRY_CACHE_SIZE, Recorded};
 pub use through::{Effect, PERSISTENCE_DIR, Wanted};
 
 use blocks::BlockMap;
+use extras::Extras;
 use lineage::Lineages;
 use mounts::MountTable;
 use offices::Offices;
@@ -53,6 +55,9 @@ pub struct State {
     offices: Offices,
     wanted: WantedFiles,
     lineages: Lineages,
+    extras: Extras,
+    /// The parts of a backup that have been journaled so far.
+    restoring: Vec<u8>,
     applied: u64,
 }
 
@@ -85,6 +90,8 @@ impl State {
             offices: Offices::default(),
             wanted: WantedFiles::default(),
             lineages: Lineages::default(),
+            extras: Extras::default(),
+            restoring: Vec::new(),
             applied: 0,
         }
     }
@@ -110,7 +117,10 @@ impl State {
                 result
             }
             Command::CommitBlock { block, length } => self.commit_block(*block, *length, &mut freed),
-            Command::LoadUfs(listing) => self.load(index, listing, &mut freed),
+            Command::LoadUfs(listing) => self.load(index, listing, true, &mut freed),
+            Command::Part(Part::Listing(listing)) => self.load(index, listing, false, &mut freed),
+            Command::Part(Part::Copies(copies)) => Ok(self.copied(copies)),
+            Command::Part(Part::Backup { offset, bytes, last }) => self.restore_part(index, (*offset, &bytes.0), *last),
             Command::Persisted { file, url, fingerprint } => self.persist(*file, url, fingerprint, &mut freed),
             Command::Office { name } => {
                 self.offices.take(index, *name);
@@ -120,6 +130,7 @@ impl State {
                 self.renumber(index, *name);
                 Ok(Outcome::Done)
             }
+            Command::UpdateMount { path, options } => self.update_mount(path, options),
             Command::Want { file } => self.want_anyway(*file),
             Command::Restore { image } => self.restore(index, &image.0),
         };
@@ -257,6 +268,8 @@ impl State {
         ];
         let all = hash::of(&(self.applied, self.tree.next(), self.retries.capacity(), parts));
         all.wrapping_add(self.lineages.hash())
+            .wrapping_add(self.extras.hash())
+            .wrapping_add(self.restoring.len() as u128)
     }
 
     fn commit_block(&mut self, block: BlockId, length: u64, freed: &mut Vec<BlockId>) -> FsResult<Outcome> {

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::hash::SetHash;
 use super::path::FsPath;
 use crate::base::Secret;
+use crate::stack::ufs::access::is_key;
 use crate::stack::wire::{MountInfo, MountOptions};
 
 /// One under-store in the namespace.
@@ -28,6 +29,12 @@ impl Mount {
         let mut options = self.options.clone();
         if !secrets {
             options.secrets.values_mut().for_each(|value| *value = Secret::default());
+            // Keys may also stand among the plain options.
+            options
+                .options
+                .iter_mut()
+                .filter(|(name, _)| is_key(name))
+                .for_each(|(_, value)| *value = Secret::MASK.into());
         }
         MountInfo { path: path.into(), url: self.url.clone(), read_only: self.read_only, options }
     }

@@ -40,6 +40,20 @@ impl State {
         self.offices.take(index, name);
     }
 
+    /// Collects a part of an image, and takes the image over with the last one.
+    pub(super) fn restore_part(&mut self, index: u64, (offset, bytes): (u64, &[u8]), last: bool) -> FsResult<Outcome> {
+        if !self.is_fresh() || offset > self.restoring.len() as u64 {
+            return Err(FsError::Invalid("this part of a backup is out of turn".into()));
+        }
+        self.restoring.truncate(offset as usize);
+        self.restoring.extend_from_slice(bytes);
+        if !last {
+            return Ok(Outcome::Done);
+        }
+        let image = std::mem::take(&mut self.restoring);
+        self.restore(index, &image)
+    }
+
     /// Takes over what an image of another state holds. Offices and retries stay: they are this group's own. Every inode
     /// counts as changed now, since the index of its last change means nothing here.
     ///
@@ -49,11 +63,11 @@ impl State {
         if !self.is_fresh() {
             return Err(FsError::Invalid("a backup can be taken over by masters without metadata only".into()));
         }
-        let Self { mut tree, mounts, blocks, wanted, lineages, .. } =
+        let Self { mut tree, mounts, blocks, wanted, lineages, extras, .. } =
             Self::decode(image).map_err(|error| FsError::Invalid(error.to_string()))?;
         tree.stamp_all(index);
         (self.tree, self.mounts, self.blocks) = (tree, mounts, blocks);
-        (self.wanted, self.lineages) = (wanted, lineages);
+        (self.wanted, self.lineages, self.extras, self.restoring) = (wanted, lineages, extras, Vec::new());
         Ok(Outcome::Done)
     }
 }

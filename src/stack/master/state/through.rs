@@ -1,6 +1,6 @@
 //! How files below a writable mount reach its under-store, and what a change does there.
 //!
-//! A file that is completed below a writable mount of an object store is wanted there, by the mount's write type, until
+//! A file that is completed below a writable mount is wanted there, by the mount's write type, until
 //! the leader has written it; it is in the replicated state, so a new leader goes on with what the old one left. Removing
 //! and renaming go through to the under-store first and into the journal after it.
 //! A file that is wanted keeps its inode's version when it gets there: its content is the same.
@@ -12,9 +12,9 @@ use super::hash::SetHash;
 use super::path::FsPath;
 use super::tree::{Inode, Kind};
 use super::{Mount, State};
-use crate::stack::ufs::bucket::{BucketUrl, Scheme};
-use crate::stack::wire::master::Change;
-use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, UfsRef, WriteType};
+use crate::stack::ufs::writable;
+use crate::stack::wire::master::{Change, is_staged};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, MountOptions, UfsRef, WriteType};
 
 /// Where files lie in the under-store while they are being written there, below the mount.
 pub const PERSISTENCE_DIR: &str = ".alluxio_ufs_persistence";
@@ -96,14 +96,34 @@ impl State {
         self.wanted.iter()
     }
 
+    /// How many there are.
+    pub(crate) fn wanted_count(&self) -> usize {
+        self.wanted.files.len()
+    }
+
+    /// Whether a file is one of them.
+    pub(crate) fn is_wanted(&self, file: InodeId) -> bool {
+        self.wanted.contains(file)
+    }
+
+    /// The directory that a `mkdir` is to make in the under-store, if it would succeed and the mount asks for that.
+    pub(crate) fn directory_to_store(&self, change: &Change) -> Option<String> {
+        let Change::Mkdir { path, recursive } = change else { return None };
+        let path = FsPath::parse(path).ok()?;
+        self.through(path)?.1.options.options.get(MountOptions::STORE_DIRECTORIES).filter(|value| *value == "true")?;
+        let (_, missing) = self.tree.descend(path).ok()?;
+        self.target_of(path, true).filter(|_| !missing.is_empty() && (*recursive || !missing.contains('/')))
+    }
+
     /// What a wanted file's writing needs; none if it is not wanted any more.
     pub fn wanted_file(&self, file: InodeId) -> Option<Wanted> {
         let inode = self.tree.get(file).filter(|_| self.wanted.contains(file))?;
         let Kind::File { length, .. } = inode.kind else { return None };
         let path = self.tree.path_of(file);
         let (_, mount) = self.through(FsPath::parse(&path).ok()?)?;
-        let root: BucketUrl = mount.url.parse().ok()?;
-        let temporary = root.child(PERSISTENCE_DIR, true).child(&format!("{:010x}", file.0), false).to_string();
+        // Another cluster may write to the same store.
+        let name = format!("{PERSISTENCE_DIR}/{:x}-{:x}", self.offices.cluster().unwrap_or_default(), file.0);
+        let temporary = writable::below(&mount.url, &name, false)?;
         let blocks = self.blocks(&path).ok()?.1;
         let write = mount.options.write_type();
         Some(Wanted { temporary, target: self.target(file)?, blocks, length, write })
@@ -145,8 +165,7 @@ impl State {
                 "{PERSISTENCE_DIR} is kept for files on their way to the under-store"
             )));
         }
-        url.parse::<BucketUrl>()?;
-        Ok(())
+        Ok(writable::check(&url)?)
     }
 
     /// What `change` does in an under-store.
@@ -158,7 +177,8 @@ impl State {
             Change::Delete { path, recursive } => {
                 let path = FsPath::parse(path)?;
                 let id = self.may_delete(path, *recursive)?;
-                let stored = self.tree.get(id).filter(|inode| self.through(path).is_some() && stored(inode));
+                let has_object = |inode: &&Inode| stored(inode) || self.extras.shadows(id);
+                let stored = self.tree.get(id).filter(has_object).filter(|_| self.through(path).is_some());
                 let Some(inode) = stored else { return Ok(None) };
                 // What an empty directory has below by now is not known here, and stays.
                 let dir = inode.is_dir() && *recursive;
@@ -167,6 +187,9 @@ impl State {
             Change::Rename { from, to } => {
                 let (from, to) = (FsPath::parse(from)?, FsPath::parse(to)?);
                 let Some(moving) = self.may_rename(from, to)? else { return Ok(None) };
+                if self.extras.shadows(moving.source) {
+                    return Ok(self.target(moving.source).map(|url| Effect::Delete { url, dir: false }));
+                }
                 let stored = self.tree.get(moving.source).filter(|inode| self.through(to).is_some() && stored(inode));
                 let Some(inode) = stored else { return Ok(None) };
                 let urls = self.target(moving.source).zip(self.target_of(to, inode.is_dir()));
@@ -178,12 +201,17 @@ impl State {
 
     /// Where the files are that are known at `path` and below and stand in an under-store, and of which version.
     pub fn stored_below(&self, path: &str) -> Vec<UfsRef> {
+        self.stored_files(path).into_iter().map(|(_, ufs)| ufs).collect()
+    }
+
+    /// The same, with their inodes.
+    pub(crate) fn stored_files(&self, path: &str) -> Vec<(InodeId, UfsRef)> {
         let top = FsPath::parse(path).ok().and_then(|path| self.tree.walk(path).ok());
         let (mut open, mut found) = (Vec::from_iter(top), Vec::new());
         while let Some(inode) = open.pop() {
             match inode.children() {
                 Some(children) => open.extend(children.values().filter_map(|id| self.tree.get(*id))),
-                None => found.extend(inode.ufs.as_deref().cloned()),
+                None => found.extend(inode.ufs.as_deref().map(|ufs| (inode.id, ufs.clone()))),
             }
         }
         found
@@ -206,6 +234,7 @@ impl State {
         let ufs = UfsRef { url: url.into(), fingerprint: fingerprint.into() };
         self.tree.edit(file, |inode| inode.ufs = Some(Box::new(ufs)));
         self.wanted.remove(file);
+        self.extras.edit(file, |extra| extra.shadows = false);
         if wanted.write == WriteType::Through {
             self.blocks.free(file, 0, freed);
         }
@@ -216,7 +245,9 @@ impl State {
     pub(super) fn want(&mut self, file: InodeId) {
         let path = self.tree.path_of(file);
         let through = FsPath::parse(&path).ok().and_then(|path| self.through(path));
-        if through.is_some_and(|(_, mount)| mount.options.write_type() != WriteType::MustCache) {
+        let ready = |inode: &Inode| inode.ufs.is_none() && matches!(inode.kind, Kind::File { completed: true, .. });
+        let ready = self.tree.get(file).is_some_and(ready) && !is_staged(&path);
+        if ready && through.is_some_and(|(_, mount)| mount.options.write_type() != WriteType::MustCache) {
             self.wanted.insert(file);
         }
     }
@@ -225,7 +256,7 @@ impl State {
     pub(super) fn want_anyway(&mut self, file: InodeId) -> FsResult<Outcome> {
         let inode = self.tree.get(file).ok_or_else(|| FsError::NotFound(format!("file {}", file.0)))?;
         let storable =
-            self.target(file).is_some_and(|url| url.parse::<BucketUrl>().is_ok() && !url.contains(PERSISTENCE_DIR));
+            self.target(file).is_some_and(|url| writable::check(&url).is_ok() && !url.contains(PERSISTENCE_DIR));
         match inode.kind {
             Kind::File { completed: true, .. } if inode.ufs.is_some() => {}
             Kind::File { completed: true, .. } if storable => self.wanted.insert(file),
@@ -242,6 +273,14 @@ impl State {
         self.mounts.resolve(FsPath::parse(path).ok()?)?.1.options.sync_interval()
     }
 
+    /// Notes the copies that a rename has made.
+    pub(super) fn copied(&mut self, copies: &[(InodeId, UfsRef)]) -> Outcome {
+        for (file, copy) in copies.iter().filter(|(file, _)| self.tree.get(*file).is_some()) {
+            self.extras.edit(*file, |extra| extra.copy = Some(copy.clone()));
+        }
+        Outcome::Done
+    }
+
     /// What was renamed, and all below, lies at other places of the under-store now.
     pub(super) fn moved(&mut self, to: &str) {
         let top = FsPath::parse(to).and_then(|path| self.tree.walk(path)).map(|inode| inode.id);
@@ -254,18 +293,19 @@ impl State {
             }
             let has = self.tree.get(id).is_some_and(|inode| inode.ufs.is_some());
             if let Some(url) = target.filter(|_| has) {
+                let copy = self.extras.edit(id, |extra| extra.copy.take()).filter(|copy| copy.url == url);
                 self.tree.edit(id, |inode| {
                     if let Some(ufs) = &mut inode.ufs {
-                        ufs.url = url;
+                        **ufs = copy.unwrap_or_else(|| UfsRef { url, fingerprint: ufs.fingerprint.clone() });
                     }
                 });
             }
         }
     }
 
-    /// The writable mount of an object store that `path` lies on.
+    /// The writable mount that `path` lies on.
     fn through(&self, path: FsPath<'_>) -> Option<(&str, &Mount)> {
-        self.mounts.resolve(path).filter(|(_, mount)| !mount.read_only && Scheme::of(&mount.url).is_some())
+        self.mounts.resolve(path).filter(|(_, mount)| !mount.read_only && writable::is(&mount.url))
     }
 
     /// Where an inode belongs in its under-store.
@@ -277,12 +317,8 @@ impl State {
 
     fn target_of(&self, path: FsPath<'_>, dir: bool) -> Option<String> {
         let (point, mount) = self.through(path)?;
-        let root: BucketUrl = mount.url.parse().ok()?;
         let rest = path.as_str().strip_prefix(point.trim_end_matches('/'))?.trim_start_matches('/');
-        match rest {
-            "" => Some(root.into_dir().to_string()),
-            rest => Some(root.child(rest, dir).to_string()),
-        }
+        writable::below(&mount.url, rest, dir)
     }
 }
 

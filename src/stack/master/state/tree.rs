@@ -248,17 +248,17 @@ impl Tree {
         });
     }
 
-    /// Removes an inode and all below; hands each file to `removed`.
+    /// Removes an inode and all below; hands each to `removed`.
     pub fn remove(&mut self, id: InodeId, mut removed: impl FnMut(InodeId)) {
         self.leave(id);
         let mut stack = vec![id];
         while let Some(id) = stack.pop() {
             let Some(inode) = self.inodes.remove(&id) else { continue };
             self.hash.remove(&inode);
-            match inode.kind {
-                Kind::Dir { children, .. } => stack.extend(children.into_values()),
-                Kind::File { .. } => removed(id),
+            if let Kind::Dir { children, .. } = inode.kind {
+                stack.extend(children.into_values());
             }
+            removed(id);
         }
     }
 

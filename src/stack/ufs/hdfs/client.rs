@@ -25,7 +25,7 @@ const TIMEOUT_PER_BYTE: Duration = Duration::from_micros(1);
 /// Why an operation did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HdfsError {
-    /// HDFS refuses, and nothing was done.
+    /// HDFS refuses. Only a datanode may have written a part before it did.
     #[error("{exception}: {message}")]
     Refused {
         /// Java's name of it, without its package.
@@ -46,7 +46,11 @@ impl HdfsError {
 
     /// Whether somebody else writes the file, or did until a moment ago.
     pub fn is_leased(&self) -> bool {
-        self.is("AlreadyBeingCreatedException") || self.is("RecoveryInProgressException")
+        // HttpFS wraps it in another exception, whose message names it.
+        let says = |text: &str| matches!(self, Self::Refused { message, .. } if message.contains(text));
+        self.is("AlreadyBeingCreatedException")
+            || self.is("RecoveryInProgressException")
+            || self.is("RemoteException") && (says("lease") || says("already being created"))
     }
 
     fn is(&self, name: &str) -> bool {
@@ -210,7 +214,9 @@ impl Hdfs {
         let answer = self.send(ask, ANSWER_MAX).await?;
         if answer.status() != StatusCode::TEMPORARY_REDIRECT {
             // A file that is empty has no datanode, and a namenode that refuses names none.
-            return judged(answer).map(Response::into_body);
+            let body = judged(answer)?.into_body();
+            let unsent = || HdfsError::Silent("the namenode named no datanode, so nothing was written".into());
+            return if method == Method::GET { Ok(body) } else { Err(unsent()) };
         }
         let to = answer.headers().get(LOCATION).and_then(|to| to.to_str().ok()).unwrap_or_default();
         let (place, query) = to.split_once('?').unwrap_or((to, ""));

@@ -17,10 +17,11 @@ use tokio::io::AsyncReadExt;
 
 use super::frame::{self, Cutter};
 use super::link::Link;
-use super::{FrameError, Protocol, RpcError};
+use super::transport::{Halves, Reader};
+use super::{FrameError, Protocol, RpcError, secure};
 use crate::base::lock;
 use crate::rt::chan;
-use crate::rt::net::{self, OwnedReadHalf};
+use crate::rt::net;
 use crate::rt::task::{self, JoinHandle};
 use crate::rt::time::{Duration, Instant, Sleep, sleep_until, timeout_at};
 
@@ -99,7 +100,17 @@ impl<P: Protocol> Channel<P> {
             Ok(Err(error)) => return Err(failed(error.to_string())),
             Ok(Ok(stream)) => stream,
         };
-        let (reader, writer) = stream.into_split();
+        let Halves(reader, writer) = match secure::installed() {
+            None => Halves::plain(stream),
+            Some(security) => match timeout_at(deadline, Box::pin(security.connect::<P>(stream))).await {
+                Ok(Ok(halves)) => halves,
+                Ok(Err(error)) if error.kind() == std::io::ErrorKind::PermissionDenied => {
+                    return Err(RpcError::Protocol(error.to_string()));
+                }
+                Ok(Err(error)) => return Err(failed(error.to_string())),
+                Err(_) => return Err(failed("no handshake in time".into())),
+            },
+        };
         let connection = Arc::new(Connection::start_up(reader, Link::new(writer)));
         *lock(&self.shared.current) = Some(Arc::clone(&connection));
         Ok(connection)
@@ -134,7 +145,7 @@ enum EntryState<R> {
 }
 
 impl<P: Protocol> Connection<P> {
-    fn start_up(reader: OwnedReadHalf, link: Link) -> Self {
+    fn start_up(reader: Reader, link: Link) -> Self {
         let link = Arc::new(link);
         let table = Arc::new(Mutex::new(Table { next_id: 0, calls: BTreeMap::new(), armed: None }));
         let greeted = link.send(|out| {
@@ -233,7 +244,7 @@ impl<P: Protocol> Drop for Call<P> {
 
 /// The connection's task: flushes what callers could not send, reads replies, watches the earliest deadline.
 struct Reading<P: Protocol> {
-    reader: OwnedReadHalf,
+    reader: Reader,
     received: BytesMut,
     cutter: Cutter,
     greeted: bool,

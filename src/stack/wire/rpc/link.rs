@@ -4,17 +4,15 @@
 //! connection's task. What the socket does not take stays in the buffer and the connection's task carries on with it.
 //! Lock order: this lock is a leaf; nothing is called under it but the socket and wakers.
 
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{Buf, BytesMut};
-use tokio::io::AsyncWrite;
 
 use super::RpcError;
+use super::transport::Writer;
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
-use crate::rt::net::OwnedWriteHalf;
 
 /// Buffers that grew beyond this are given back once they are empty.
 const KEEP_BYTES: usize = 64 << 10;
@@ -25,7 +23,7 @@ pub(super) struct Link {
 
 struct State {
     /// `None` once the connection is closed.
-    socket: Option<OwnedWriteHalf>,
+    socket: Option<Writer>,
     out: BytesMut,
     /// Wakes the connection's task.
     owner: Option<Waker>,
@@ -40,7 +38,7 @@ struct State {
 }
 
 impl Link {
-    pub(super) fn new(socket: OwnedWriteHalf) -> Self {
+    pub(super) fn new(socket: Writer) -> Self {
         Self {
             state: Mutex::new(State {
                 socket: Some(socket),
@@ -66,7 +64,7 @@ impl Link {
         if let Err(error) = append(&mut state.out) {
             return Ok(Err(error));
         }
-        if !state.blocked && (state.write(&mut Context::from_waker(Waker::noop())).is_err() || !state.out.is_empty()) {
+        if !state.blocked && !matches!(state.write(&mut Context::from_waker(Waker::noop())), Poll::Ready(Ok(()))) {
             // The owner registers its own waker with the socket, or finds its error.
             state.blocked = true;
             state.wake();
@@ -85,12 +83,9 @@ impl Link {
         if let Some(why) = &state.closed {
             return Poll::Ready(Err(why.clone()));
         }
-        state.blocked = false;
-        if let Err(error) = state.write(cx) {
-            return Poll::Ready(Err(RpcError::Closed(error.to_string())));
-        }
-        state.blocked = !state.out.is_empty();
-        if state.blocked { Poll::Pending } else { Poll::Ready(Ok(())) }
+        let written = state.write(cx).map_err(|error| RpcError::Closed(error.to_string()));
+        state.blocked = written.is_pending();
+        written
     }
 
     /// Notes the owner's waker; later senders and finishers wake it.
@@ -138,20 +133,18 @@ impl Link {
 }
 
 impl State {
-    fn write(&mut self, cx: &mut Context<'_>) -> std::io::Result<()> {
-        let Some(socket) = &mut self.socket else { return Ok(()) };
+    fn write(&mut self, cx: &mut Context<'_>) -> Poll<std::io::Result<()>> {
+        let Some(socket) = &mut self.socket else { return Poll::Ready(Ok(())) };
         while !self.out.is_empty() {
-            match Pin::new(&mut *socket).poll_write(cx, &self.out) {
-                Poll::Ready(Ok(0)) => return Err(std::io::ErrorKind::WriteZero.into()),
-                Poll::Ready(Ok(n)) => self.out.advance(n),
-                Poll::Ready(Err(error)) => return Err(error),
-                Poll::Pending => return Ok(()),
+            match ready!(socket.poll_write(cx, &self.out))? {
+                0 => return Poll::Ready(Err(std::io::ErrorKind::WriteZero.into())),
+                n => self.out.advance(n),
             }
         }
         if Threshold::KeptBuffer.exceeded(KEEP_BYTES, self.out.capacity()) {
             self.out = BytesMut::new();
         }
-        Ok(())
+        socket.poll_flush(cx)
     }
 
     fn wake(&self) {

@@ -12,23 +12,31 @@
 //! | `link` | the write side that both ends share |
 //! | `client` | [`Channel`] |
 //! | `server` | [`serve`] |
+//! | `keys`, `secure`, `transport` | authentication and TLS: [`secure()`] |
 
 mod client;
 mod frame;
+mod keys;
 mod link;
+mod secure;
 mod server;
 mod spare;
+mod transport;
 #[cfg(test)]
 mod tests;
 
 pub use client::Channel;
 pub use frame::FrameError;
+pub use keys::{Credentials, Role};
+pub(crate) use secure::crypto;
+pub use secure::{PREAMBLE_BYTES, secure, sender};
 pub use server::{Context, Handler, Limits, serve, serve_with};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::master::{MasterReply, MasterRequest};
+use super::FsError;
+use super::master::{Admin, Change, MasterReply, MasterRequest, Query};
 use super::worker::{WorkerReply, WorkerRequest};
 
 /// Longest frame that either side accepts, in bytes, without its length field.
@@ -40,10 +48,20 @@ pub trait Protocol: Send + Sync + 'static {
     const NAME: &'static str;
     /// Raised with every change of the encoding; both sides must have the same.
     const VERSION: u16;
+    /// Whether a client's key cannot even connect.
+    const SERVERS_ONLY: bool = false;
+    /// Whether a connection on loopback goes without TLS. It authenticates all the same.
+    const PLAIN_ON_LOOPBACK: bool = false;
     /// What a client asks.
     type Request: Serialize + DeserializeOwned + Send + 'static;
     /// What a server answers.
     type Response: Serialize + DeserializeOwned + Send + 'static;
+
+    /// The answer to a request that a client's key does not permit.
+    fn refuse_client(request: &Self::Request) -> Option<Self::Response> {
+        let _ = request;
+        None
+    }
 }
 
 /// Clients, workers and operators to a master's rpc port.
@@ -55,6 +73,33 @@ impl Protocol for MasterProtocol {
     const VERSION: u16 = 1;
     type Request = MasterRequest;
     type Response = MasterReply;
+
+    fn refuse_client(request: &MasterRequest) -> Option<MasterReply> {
+        use MasterRequest as R;
+        let permitted = match request {
+            R::Change { change, .. } => !matches!(change, Change::Mount { .. } | Change::Unmount { .. }),
+            R::Mounts { secrets } => !secrets,
+            R::Admin(admin) => matches!(admin, Admin::Persist { .. } | Admin::Reload { .. }),
+            R::Query(query) => !matches!(query, Query::Backup { .. }),
+            R::WhoLeads { .. }
+            | R::Stat { .. }
+            | R::List { .. }
+            | R::Blocks { .. }
+            | R::Describe { .. }
+            | R::Free { .. }
+            | R::Workers
+            | R::QuorumInfo
+            | R::Report => true,
+            R::WorkerId { .. }
+            | R::Register { .. }
+            | R::Heartbeat { .. }
+            | R::CommitBlock { .. }
+            | R::Persisted { .. }
+            | R::Backup => false,
+        };
+        let refusal = || FsError::Invalid("permission denied: this needs the servers' key".into());
+        (!permitted).then(|| MasterReply { index: 0, term: 0, result: Err(refusal()) })
+    }
 }
 
 /// Clients to a worker's rpc port.
@@ -63,6 +108,7 @@ pub struct WorkerProtocol;
 
 impl Protocol for WorkerProtocol {
     const NAME: &'static str = "worker";
+    const PLAIN_ON_LOOPBACK: bool = true;
     const VERSION: u16 = 1;
     type Request = WorkerRequest;
     type Response = WorkerReply;

@@ -19,13 +19,16 @@ use super::client::READ_BYTES;
 use super::frame::{self, Cutter};
 use super::link::{Busy, Link};
 use super::spare::{Held, Spare};
-use super::{Protocol, RpcError};
-use crate::rt::net::{OwnedReadHalf, TcpListener, TcpStream};
+use super::transport::{Halves, Reader};
+use super::{Protocol, Role, RpcError, secure};
+use crate::rt::net::TcpListener;
 use crate::rt::task::Scope;
-use crate::rt::time::{Duration, Instant, Sleep, sleep, sleep_until, timeout_at};
+use crate::rt::time::{Duration, Instant, Sleep, sleep, sleep_until, timeout, timeout_at};
 
 /// How long to wait after a failed accept (out of file descriptors, usually) before the next.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+/// How long a peer may take to authenticate.
+const HANDSHAKE: Duration = Duration::from_secs(10);
 /// Replies that may wait for a slow reader before its requests are no longer read, in bytes.
 const UNSENT_MAX: usize = 1 << 20;
 
@@ -85,8 +88,19 @@ pub async fn serve_with<P: Protocol>(listener: TcpListener, handler: impl Handle
     loop {
         match listener.accept().await {
             Ok((stream, peer)) => {
-                let serving = Serving::new(stream, peer, handler.clone(), spare.clone(), limits);
-                let _detached = scope.spawn("rpc-server", serving.run());
+                let (handler, spare) = (handler.clone(), spare.clone());
+                let Some(security) = secure::installed() else {
+                    let serving = Serving::new((Halves::plain(stream), Role::Server), peer, handler, spare, limits);
+                    let _detached = scope.spawn("rpc-server", serving.run());
+                    continue;
+                };
+                let _detached = scope.spawn("rpc-server", async move {
+                    match timeout(HANDSHAKE, security.accept::<P>(stream)).await {
+                        Ok(Ok(accepted)) => Serving::new(accepted, peer, handler, spare, limits).run().await,
+                        Ok(Err(error)) => tracing::warn!(protocol = P::NAME, %peer, %error, "connection refused"),
+                        Err(_) => tracing::warn!(protocol = P::NAME, %peer, "connection refused: no handshake in time"),
+                    }
+                });
             }
             Err(error) => {
                 tracing::warn!(protocol = P::NAME, %error, "cannot accept");
@@ -97,7 +111,8 @@ pub async fn serve_with<P: Protocol>(listener: TcpListener, handler: impl Handle
 }
 
 struct Serving<P: Protocol, H: Handler<P>> {
-    reader: OwnedReadHalf,
+    reader: Reader,
+    role: Role,
     received: BytesMut,
     cutter: Cutter,
     greeted: bool,
@@ -124,10 +139,11 @@ struct Waiting<F> {
 }
 
 impl<P: Protocol, H: Handler<P>> Serving<P, H> {
-    fn new(stream: TcpStream, peer: SocketAddr, handler: H, spare: Spare<H::Future>, limits: Limits) -> Self {
-        let (reader, writer) = stream.into_split();
+    fn new(accepted: (Halves, Role), peer: SocketAddr, handler: H, spare: Spare<H::Future>, limits: Limits) -> Self {
+        let (Halves(reader, writer), role) = accepted;
         Self {
             reader,
+            role,
             received: BytesMut::new(),
             cutter: Cutter::new(),
             greeted: false,
@@ -216,6 +232,11 @@ impl<P: Protocol, H: Handler<P>> Serving<P, H> {
 
     /// Begins to answer a request of this id, by this deadline.
     fn answer(&mut self, (id, deadline): (u64, Instant), request: P::Request, cx: &mut Cx<'_>) -> Result<(), RpcError> {
+        if self.role == Role::Client
+            && let Some(refusal) = P::refuse_client(&request)
+        {
+            return self.reply(id, &refusal);
+        }
         let mut answer = self.spare.hold(self.handler.handle(request, Context { peer: self.peer, deadline }));
         if let Poll::Ready(response) = Pin::new(&mut answer).poll(cx) {
             return self.reply(id, &response);

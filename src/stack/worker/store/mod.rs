@@ -189,9 +189,9 @@ impl Store {
         let first = offset / CHUNK_BYTES;
         let from = first * CHUNK_BYTES;
         let to = (end.div_ceil(CHUNK_BYTES) * CHUNK_BYTES).min(meta.length);
-        let mut data = vec![0; (to - from) as usize];
+
         let file = File::open(&block_path(&self.paths[dir], block)).await?;
-        file.read_exact_at(HEADER_BYTES as u64 + from, &mut data).await?;
+        let mut data = file.read_to_vec(HEADER_BYTES as u64 + from, (to - from) as usize).await?;
         format::verify(block, &meta.table, first, &data)?;
         data.truncate((end - from) as usize);
         data.drain(..(offset - from) as usize);
@@ -353,7 +353,7 @@ impl Store {
                 Err(error) => tracing::warn!(block = leaving.block.0, %error, "cannot remove a block"),
             }
         }
-        debug_assert_eq!(lock(&self.inner).plan.check(), Ok(()));
+        debug_assert_eq!(lock(&self.inner).plan.check_amortised(), Ok(()));
     }
 
     fn leaving(&self) -> Vec<Leaving> {

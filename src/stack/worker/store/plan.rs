@@ -133,6 +133,8 @@ pub struct Plan {
     /// Those that are to go.
     going: BTreeSet<BlockId>,
     clock: u64,
+    /// Calls of [`Plan::check_amortised`] since it last checked.
+    unchecked: usize,
 }
 
 impl Plan {
@@ -153,7 +155,7 @@ impl Plan {
             .enumerate()
             .flat_map(|(level, l)| l.quotas.iter().map(move |quota| Space::new(level, *quota)))
             .collect();
-        Self { levels, dirs, slots: BTreeMap::new(), going: BTreeSet::new(), clock: 0 }
+        Self { levels, dirs, slots: BTreeMap::new(), going: BTreeSet::new(), clock: 0, unchecked: 0 }
     }
 
     /// Takes over a whole block found on disk; false if the block is known already.
@@ -333,6 +335,16 @@ impl Plan {
         usage.collect()
     }
 
+    /// [`Self::check`] at a constant cost for each call: every time up to 32 blocks, and less often the more there are.
+    pub(super) fn check_amortised(&mut self) -> Result<(), String> {
+        self.unchecked += 1;
+        if self.unchecked * 32 < self.slots.len() {
+            return Ok(());
+        }
+        self.unchecked = 0;
+        self.check()
+    }
+
     /// The facts that always hold: what is counted is what there is, the clock is ahead of every use, uses are told apart.
     pub fn check(&self) -> Result<(), String> {
         let mut slots: Vec<(BlockId, &Slot)> = self.slots.iter().map(|(block, slot)| (*block, slot)).collect();
@@ -344,7 +356,7 @@ impl Plan {
         if last > self.clock || slots.windows(2).any(|pair| pair[0].1.used_at == pair[1].1.used_at) {
             return Err("two blocks were used at once, or one in the future".to_owned());
         }
-        // This runs after every sweep of a debug build: by their last use, idle blocks are compared without another map.
+        // By their last use, idle blocks are compared without another map.
         let mut found: Vec<_> = self.dirs.iter().map(|dir| (0, 0, dir.idle.iter())).collect();
         for (block, slot) in &slots {
             let (used, going, idle) = &mut found[slot.dir];

@@ -2,6 +2,7 @@
 
 mod model;
 mod random;
+mod samples;
 
 use super::*;
 use crate::stack::wire::FsError::*;
@@ -421,4 +422,21 @@ fn every_part_of_the_state_shows_in_its_hash() {
     hashes.dedup();
     assert_eq!(hashes.len(), states.len());
     assert_eq!(after(1, 1, mkdir("/d")).state_hash(), states[0].state_hash());
+}
+
+#[test]
+fn a_new_key_replaces_all_old_credentials() {
+    let mut bench = Bench::new();
+    bench.mount("/m", false).unwrap();
+    for (given, kept) in [
+        (&["fs.s3.accessKeyId=a", "fs.s3a.session.token=t"][..], &["fs.s3.accessKeyId", "fs.s3a.session.token"][..]),
+        (&["fs.s3.region=r"], &["fs.s3.region", "fs.s3.accessKeyId", "fs.s3a.session.token"]),
+        (&["fs.s3.anonymous=true"], &["fs.s3.anonymous", "fs.s3.region"]),
+        (&["aws.accessKeyId=b"], &["fs.s3.region", "aws.accessKeyId"]),
+    ] {
+        let options = crate::stack::ufs::access::options_of(given.iter().copied());
+        bench.command(&Command::UpdateMount { path: s("/m"), options }).result.unwrap();
+        let now = &bench.state.mounts.get(FsPath::parse("/m").unwrap()).unwrap().options;
+        assert_eq!(Vec::from_iter(now.options.keys().chain(now.secrets.keys())), kept);
+    }
 }

@@ -80,7 +80,11 @@ impl Model {
             Command::LoadUfs(listing) => self.load(index, listing),
             Command::Office { .. } => Ok(Outcome::Done),
             // Its tests stand beside it.
-            Command::Restore { .. } | Command::Renumber { .. } | Command::Want { .. } => {
+            Command::Restore { .. }
+            | Command::Renumber { .. }
+            | Command::Want { .. }
+            | Command::Part { .. }
+            | Command::UpdateMount { .. } => {
                 unreachable!("no plan of these tests holds one")
             }
             // No mount of the tests is that of an object store.
@@ -163,6 +167,7 @@ impl Model {
             Change::Mount { path, url, read_only, .. } => self.mount(at, path, url, *read_only),
             Change::Unmount { path } => self.unmount(at, path),
             Change::Derive { .. } => Err(FsError::Invalid("the model knows no lineage".into())),
+            Change::Posix(_) => unreachable!("no plan of these tests holds one"),
         }
     }
 

@@ -1,0 +1,118 @@
+//! Whose a data directory is. One that is in use, or somebody else's, is refused before anything in it changes.
+
+use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, Result};
+
+const IDENTITY: &str = "identity.json";
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identity {
+    pub cluster: String,
+    /// Such as `worker`, or `master 1 at node-1:19998`: the journal knows a master by its address.
+    pub member: String,
+}
+
+/// A directory that this process has locked.
+pub struct DataDir {
+    path: PathBuf,
+    identity: Identity,
+    _lock: File,
+}
+
+/// Makes a directory that only its owner can enter.
+pub fn create(dir: &Path) -> Result {
+    DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(Error::at(dir))
+}
+
+/// Holds a directory until the file is closed.
+pub fn lock(dir: &Path) -> Result<File> {
+    create(dir)?;
+    let file = File::open(dir).map_err(Error::at(dir))?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(Error::Refused(format!(
+            "{} is in use by another process; stop that, or name another --data",
+            dir.display()
+        ))),
+        Err(TryLockError::Error(error)) => Err(Error::at(dir)(error)),
+    }
+}
+
+/// Refuses a directory that holds anything but these names.
+pub fn require_only(dir: &Path, own: &[&str]) -> Result {
+    for entry in fs::read_dir(dir).map_err(Error::at(dir))? {
+        let name = entry.map_err(Error::at(dir))?.file_name().to_string_lossy().into_owned();
+        if !own.contains(&&*name) && name != "lost+found" && !name.ends_with(".json.new") {
+            return Err(Error::Refused(format!(
+                "{} holds `{name}`, which is not the cache's; name an empty --data",
+                dir.display()
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Writes JSON with mode 0600, whole or not at all.
+pub fn write_secret(path: &Path, value: &impl Serialize) -> Result {
+    let write = || {
+        let aside = path.with_extension("json.new");
+        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&aside)?;
+        file.write_all(format!("{}\n", serde_json::to_string_pretty(value)?).as_bytes())?;
+        file.sync_all()?;
+        fs::rename(aside, path)?;
+        File::open(std::path::absolute(path)?.parent().unwrap_or(path))?.sync_all()
+    };
+    write().map_err(Error::at(path))
+}
+
+impl DataDir {
+    /// A directory without an identity may hold only the names in `own`: a program on the library wrote them.
+    pub fn open(path: &Path, identity: Identity, own: &[&str]) -> Result<Self> {
+        let lock = lock(path)?;
+        let (file, shown) = (path.join(IDENTITY), path.display());
+        match fs::read(&file).map(|text| serde_json::from_slice::<Identity>(&text)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => require_only(path, own)?,
+            Err(error) => return Err(Error::at(&file)(error)),
+            Ok(Err(error)) => {
+                return Err(Error::Refused(format!(
+                    "{} is damaged: {error}; restore it, or name an empty --data",
+                    file.display()
+                )));
+            }
+            Ok(Ok(found)) if found.cluster != identity.cluster => {
+                return Err(Error::Refused(format!(
+                    "{shown} belongs to cluster {}, and the configuration to {}; use that cluster's file, or name an empty --data",
+                    found.cluster, identity.cluster
+                )));
+            }
+            Ok(Ok(found)) if found != identity => {
+                return Err(Error::Refused(format!(
+                    "{shown} belongs to {}, not to {}; start it as before, or name an empty --data",
+                    found.member, identity.member
+                )));
+            }
+            Ok(Ok(_)) => {}
+        }
+        Ok(Self { path: fs::canonicalize(path).map_err(Error::at(path))?, identity, _lock: lock })
+    }
+
+    /// The absolute path.
+    pub fn path(&self) -> Result<String> {
+        self.path
+            .to_str()
+            .map(str::to_owned)
+            .ok_or_else(|| Error::Refused(format!("{} is not UTF-8", self.path.display())))
+    }
+
+    /// Writes the identity, if there is none.
+    pub fn claim(&self) -> Result {
+        let file = self.path.join(IDENTITY);
+        if file.exists() { Ok(()) } else { write_secret(&file, &self.identity) }
+    }
+}

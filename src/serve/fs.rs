@@ -1,0 +1,88 @@
+//! `stormglass fs`: the cache's own commands, with Alluxio's words and screens.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::config::Source;
+use crate::stack::client::{FileSystemClient, OperatorCommand, Printed, run_words};
+use crate::stack::ufs::access::options_of;
+use crate::stack::ufs::writable;
+use crate::stack::wire::MountInfo;
+use crate::{Error, Result, stores};
+
+/// How long a command looks for a leader before it begins.
+const FIND_LEADER: Duration = Duration::from_secs(15);
+
+fn help() -> String {
+    let own = |command: String| Some(command.strip_prefix("alluxio fs")?.trim_start().to_owned());
+    let all: Vec<String> = OperatorCommand::all().filter_map(own).collect();
+    format!(
+        "Commands: {}\n\nExamples:\n  stormglass fs ls /\n  stormglass fs admin report\n  \
+         stormglass fs mount --readonly /hbase https://archive.apache.org/dist/hbase/",
+        all.join(", ")
+    )
+}
+
+/// Run one of the cache's own commands on a real cluster.
+#[derive(Debug, clap::Args)]
+#[command(after_help = help())]
+pub struct Fs {
+    #[command(flatten)]
+    source: Source,
+    /// The command and its arguments.
+    #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true, value_name = "COMMAND")]
+    words: Vec<String>,
+}
+
+impl Fs {
+    /// # Errors
+    /// A mistake in the command or the configuration, or no leader.
+    pub async fn run(&self) -> Result<Printed> {
+        let (group, rest) = match self.words.split_first() {
+            Some((first, rest)) if first == "admin" => ("fsadmin", rest),
+            _ => ("fs", &self.words[..]),
+        };
+        let mut words: Vec<String> =
+            ["alluxio", group].into_iter().map(str::to_owned).chain(rest.iter().cloned()).collect();
+        OperatorCommand::parse(&words).map_err(|error| match error {
+            crate::stack::client::CommandError::Unknown { .. } => {
+                Error::Refused(format!("`{}` is no command; `stormglass fs --help` lists them", self.words[0]))
+            }
+            other => Error::Refused(other.to_string()),
+        })?;
+        let config = self.source.read()?;
+        config.authenticate("fs")?;
+        if let Some(mut mount) = mount_of(&words) {
+            stores::complete(&mut mount);
+            stores::probe(&mount).await?;
+            let secrets = mount.options.secrets.iter().map(|(name, value)| (name, value.expose()));
+            let all = mount.options.options.iter().map(|(name, value)| (name, &**value)).chain(secrets);
+            words.extend(all.map(|(name, value)| format!("--option={name}={value}")));
+        }
+        let client = Arc::new(FileSystemClient::new(config.client_options()));
+        let found = client.leader(crate::rt::time::Instant::now() + FIND_LEADER).await;
+        found.map_err(|error| Error::Failed(format!("{error}; asked {}", client.options().masters.join(", "))))?;
+        Ok(run_words(&words, &client).await)
+    }
+}
+
+/// The under-store that a well-formed `fs mount` names.
+fn mount_of(words: &[String]) -> Option<MountInfo> {
+    let (mut words, mut options, mut operands) =
+        (words.strip_prefix(&["alluxio", "fs", "mount"].map(str::to_owned))?.iter(), Vec::new(), Vec::new());
+    while let Some(word) = words.next() {
+        match word.strip_prefix("--option") {
+            Some("") => options.extend(words.next().map(String::as_str)),
+            Some(joined) => options.push(&joined[1..]),
+            None => operands.push(word),
+        }
+    }
+    let read_only = operands.extract_if(.., |word| *word == "--readonly").count() > 0;
+    let [path, url] = operands[..] else { return None };
+    Some(MountInfo {
+        path: path.clone(),
+        url: url.clone(),
+        read_only: read_only || !writable::is(url),
+        options: options_of(options),
+    })
+}

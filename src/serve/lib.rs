@@ -1,0 +1,68 @@
+//! The cache as real processes: what `stormglass up`, `serve`, `mount` and `fs` run. Internal to the program.
+//!
+//! | file | what |
+//! |---|---|
+//! | `config` | the file that names a cluster's masters and holds its key |
+//! | `data_dir` | whose a data directory is |
+//! | `process` | signals, logs and the runtime of one process |
+//! | `status` | health, metrics and facts over HTTP |
+//! | `servers` | a master and a worker |
+//! | `mount`, `kernel` | the kernel mount |
+//! | `stores`, `local` | under-stores, and a directory as one |
+//! | `fs` | the cache's own commands |
+//! | `up`, `child` | a whole cluster on one machine |
+//!
+//! Nothing here is simulated, so nothing here decides about data: that is the stack's.
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "this package is the real side of the cache")]
+
+use stormglass_base::base;
+use stormglass_lab::rt;
+use stormglass_stack::stack;
+
+pub mod child;
+pub mod config;
+mod data_dir;
+pub mod fs;
+#[cfg(target_os = "linux")]
+mod kernel;
+mod local;
+pub mod mount;
+pub mod process;
+pub mod servers;
+pub mod status;
+pub mod stores;
+pub mod up;
+
+/// Why a command ended early.
+#[derive(Debug)]
+pub enum Error {
+    /// It cannot work as it was given; starting it again would not help.
+    Refused(String),
+    /// It failed under way.
+    Failed(String),
+}
+
+/// The result of a command.
+pub type Result<T = ()> = std::result::Result<T, Error>;
+
+impl Error {
+    /// The exit code of a refusal.
+    pub const REFUSED: u8 = 2;
+
+    /// The exit code.
+    pub const fn code(&self) -> u8 {
+        if matches!(self, Self::Refused(_)) { Self::REFUSED } else { 1 }
+    }
+
+    /// Refuses with an error about a path.
+    fn at(path: &std::path::Path) -> impl Fn(std::io::Error) -> Self {
+        move |error| Self::Refused(format!("{}: {error}", path.display()))
+    }
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (Self::Refused(text) | Self::Failed(text)) = self;
+        f.write_str(text)
+    }
+}

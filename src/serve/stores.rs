@@ -1,0 +1,176 @@
+//! The under-stores of a real process: the stack's, and directories of this machine.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use bytes::Bytes;
+
+use crate::base::{Secret, lock};
+use crate::local::LocalStore;
+use crate::stack::ufs::access::is_key;
+use crate::stack::ufs::location::Location;
+use crate::stack::ufs::{Dated, Stores, UfsEntry, UfsError, UfsFuture, UfsWriter, UnderStore, WebOptions, writable};
+use crate::stack::wire::{MountInfo, MountOptions};
+use crate::{Error, Result};
+
+/// Options, and the variables that Amazon's tools take them from.
+const FROM_ENVIRONMENT: [(&str, &str); 5] = [
+    ("fs.s3.accessKeyId", "AWS_ACCESS_KEY_ID"),
+    ("fs.s3.accessKeySecret", "AWS_SECRET_ACCESS_KEY"),
+    ("fs.s3a.session.token", "AWS_SESSION_TOKEN"),
+    ("fs.s3.endpoint", "AWS_ENDPOINT_URL"),
+    ("fs.s3.region", "AWS_REGION"),
+];
+
+/// Chooses by the URL's scheme.
+pub struct AllStores {
+    remote: Stores,
+    local: LocalStore,
+    /// The web servers of the mounts. A client names the URL that a worker reads, and must not send it elsewhere.
+    origins: Mutex<BTreeSet<String>>,
+}
+
+fn origin(url: &str) -> Option<String> {
+    url.parse::<Location>().ok().map(|place| place.origin())
+}
+
+impl Default for AllStores {
+    fn default() -> Self {
+        Self { remote: Stores::new(WebOptions::default()), local: LocalStore::default(), origins: Mutex::default() }
+    }
+}
+
+impl AllStores {
+    fn of(&self, url: &str) -> &dyn UnderStore {
+        if writable::local_path(url).is_some() { &self.local } else { &self.remote }
+    }
+}
+
+macro_rules! forward {
+    ($($name:ident($url:ident $(, $more:ident: $kind:ty)*) -> $out:ty;)+) => {
+        $(fn $name<'a>(&'a self, $url: &'a str $(, $more: $kind)*) -> UfsFuture<'a, $out> {
+            self.of($url).$name($url $(, $more)*)
+        })+
+    };
+}
+
+impl UnderStore for AllStores {
+    forward! {
+        list(url) -> Vec<UfsEntry>;
+        list_dated(url) -> Vec<Dated>;
+        probe(url) -> ();
+        stat(url) -> UfsEntry;
+
+        create(url) -> Box<dyn UfsWriter>;
+        create_sized(url, length: u64) -> Box<dyn UfsWriter>;
+        make_dir(url) -> ();
+        delete(url, dir: bool) -> ();
+        rename(url, to: &'a str, dir: bool) -> ();
+        copy(url, to: &'a str, dir: bool) -> ();
+    }
+
+    fn read<'a>(&'a self, url: &'a str, fingerprint: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes> {
+        if !self.knows(url) {
+            return Box::pin(async {
+                Err(UfsError::Refused { url: url.into(), reason: "it lies below no mount".into() })
+            });
+        }
+        self.of(url).read(url, fingerprint, offset, length)
+    }
+
+    fn knows(&self, url: &str) -> bool {
+        if writable::is(url) {
+            return self.of(url).knows(url);
+        }
+        origin(url).is_some_and(|origin| lock(&self.origins).contains(&origin))
+    }
+
+    fn needs_mounts(&self, url: &str) -> bool {
+        self.of(url).needs_mounts(url)
+    }
+
+    fn learn(&self, mounts: &[MountInfo]) -> bool {
+        *lock(&self.origins) = mounts.iter().filter_map(|mount| origin(&mount.url)).collect();
+        self.local.learn(mounts) | self.remote.learn(mounts)
+    }
+}
+
+/// Adds what the environment says of an `s3://` mount, and has directories stored. What was given stays.
+pub(crate) fn complete(mount: &mut MountInfo) {
+    let MountOptions { options, secrets } = &mut mount.options;
+    if writable::is(&mount.url) && !mount.read_only {
+        options.entry(MountOptions::STORE_DIRECTORIES.into()).or_insert_with(|| "true".into());
+    }
+    let has_keys = options.keys().chain(secrets.keys()).any(|name| is_key(name));
+    for (option, variable) in FROM_ENVIRONMENT.into_iter().filter(|_| mount.url.starts_with("s3://")) {
+        match std::env::var(variable) {
+            Ok(value) if is_key(option) && !has_keys => drop(secrets.insert(option.into(), Secret::new(value))),
+            Ok(value) if !is_key(option) => drop(options.entry(option.into()).or_insert(value)),
+            _ => {}
+        }
+    }
+}
+
+/// Refuses a mount whose under-store cannot be listed from here.
+pub(crate) async fn probe(mount: &MountInfo) -> Result {
+    if !writable::is(&mount.url) && origin(&mount.url).is_none() {
+        let known = "file://, s3://, oss://, cosn://, http:// or https://";
+        return Err(Error::Refused(format!("cannot mount {}: write a URL that begins with {known}", mount.url)));
+    }
+    let stores = AllStores::default();
+    stores.learn(std::slice::from_ref(mount));
+    stores.probe(&mount.url).await.map_err(|error| {
+        let hint = match &error {
+            UfsError::Unsupported(why) if why.contains("needs the option") => {
+                "; add --option NAME=VALUE. For s3:// set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --option fs.s3.anonymous=true"
+            }
+            _ => "",
+        };
+        Error::Refused(format!("cannot mount {}: {error}{hint}", mount.url))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    fn run<T>(work: impl Future<Output = T>) -> T {
+        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
+    }
+
+    #[test]
+    fn nothing_outside_the_mounts_is_changed_or_fetched() {
+        let dir = tempfile::tempdir().unwrap();
+        let at = |name: &str| dir.path().join(name);
+        let url = |name: &str| format!("file://{}", at(name).display());
+        for file in ["store/v2", "outside/file"] {
+            fs::create_dir(at(file).parent().unwrap()).unwrap();
+            fs::write(at(file), "kept").unwrap();
+        }
+        symlink("v2", at("store/latest")).unwrap();
+        symlink("../outside", at("store/linked")).unwrap();
+        let stores = AllStores::default();
+        stores.learn(&[MountInfo {
+            path: "/".into(),
+            url: url("store"),
+            read_only: false,
+            options: MountOptions::default(),
+        }]);
+        run(stores.copy(&url("store/latest"), &url("store/v2"), false)).unwrap();
+        for refused in [
+            run(stores.delete(&url("store/linked/file"), false)),
+            run(stores.delete(&url("store/linked"), true)),
+            run(stores.copy(&url("store/v2"), &url("store/linked/file"), false)),
+            run(stores.read(&url("outside/file"), "", 0, 1)).map(drop),
+            run(stores.read("http://127.0.0.1:1/file", "", 0, 1)).map(drop),
+        ] {
+            assert!(matches!(refused, Err(UfsError::Refused { .. })), "{refused:?}");
+        }
+        for file in ["store/v2", "outside/file"] {
+            assert_eq!(fs::read(at(file)).unwrap(), b"kept");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Calls whose answers come in pages. Each page has the client's whole budget.
+
+use super::core::{FileSystemClient, nonsense};
+use crate::stack::wire::master::{Described, MasterAnswer, MasterRequest, Page, Query};
+use crate::stack::wire::{Attributes, FileInfo, FsResult};
+
+impl FileSystemClient {
+    async fn query(&self, query: Query) -> FsResult<Page> {
+        match self.call(MasterRequest::Query(query), self.deadline()).await.answer()? {
+            MasterAnswer::Page(page) => Ok(page),
+            other => Err(nonsense(&other)),
+        }
+    }
+
+    /// `stat`, with the POSIX attributes.
+    pub async fn stat_posix(&self, path: &str) -> FsResult<(FileInfo, Attributes)> {
+        match self.query(Query::Stat { path: path.into() }).await? {
+            Page::Inode(info, attributes) => Ok((info, attributes)),
+            other => Err(nonsense(&other)),
+        }
+    }
+
+    /// What `keep` takes from each entry of a directory of any size, by name.
+    pub async fn list_pages<T>(&self, path: &str, keep: impl Fn(Described, Attributes) -> T) -> FsResult<Vec<T>> {
+        let (mut all, mut after) = (Vec::new(), String::new());
+        loop {
+            let (entries, more) = match self.query(Query::List { path: path.into(), after }).await? {
+                Page::Entries { entries, more } => (entries, more),
+                other => return Err(nonsense(&other)),
+            };
+            let next = entries.last().filter(|_| more).map(|(row, _)| row.info.name.clone());
+            all.extend(entries.into_iter().map(|(row, attributes)| keep(row, attributes)));
+            let Some(next) = next else { return Ok(all) };
+            after = next;
+        }
+    }
+
+    pub(super) async fn backup_pages(&self) -> FsResult<Vec<u8>> {
+        let (mut file, mut id) = (Vec::new(), 0);
+        loop {
+            match self.query(Query::Backup { id, offset: file.len() as u64 }).await? {
+                Page::Backup { id: own, length, bytes } if !bytes.0.is_empty() => {
+                    id = own;
+                    file.extend_from_slice(&bytes.0);
+                    if file.len() as u64 >= length {
+                        return Ok(file);
+                    }
+                }
+                other => return Err(nonsense(&other)),
+            }
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! Open files: open, read, write, truncate, flush and release. All handles of one node share its content.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::source::Source;
+use super::spool::Spool;
+use super::{Kind, Owner, Posix, Stat};
+use crate::base::lock;
+
+use crate::rt::chan::{self, SharedLock, SharedLockGuard};
+use crate::stack::fuse::data::CHUNK;
+use crate::stack::fuse::{Errno, NodeId};
+use crate::stack::master::wall_ms;
+use crate::stack::wire::{FileInfo, FsError};
+
+/// The largest file that can be written, in bytes: the largest object of S3.
+const SIZE_MAX: u64 = 5 << 40;
+
+/// The largest open file that stays readable after it is removed, in bytes. It has to be copied to the spool first.
+const KEPT_MAX: u64 = 1 << 30;
+
+#[derive(Default)]
+pub(super) struct OpenFile {
+    pub content: chan::Mutex<Content>,
+    /// Shared while the file is published, and held alone while its own name changes.
+    pub name: SharedLock,
+}
+
+/// When changes are published at the latest.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Due {
+    #[default]
+    Never,
+    /// It was only created or emptied. A shell closes a duplicate of the descriptor before it writes.
+    AtRelease,
+    AtFlush,
+}
+
+#[derive(Default)]
+pub(super) struct Content {
+    source: Option<Arc<Source>>,
+    /// All of the content, once it was changed or unlinked.
+    pub spool: Option<Spool>,
+    pub due: Due,
+    /// The inode that `create` made, until the first attempt to publish.
+    pub fresh: Option<FileInfo>,
+    /// A time that was set since the last write.
+    pub mtime_ms: Option<u64>,
+}
+
+impl Content {
+    /// Whether the time is kept for the next publication.
+    pub fn defer_time(&mut self, mtime_ms: u64) -> bool {
+        if self.due != Due::Never {
+            (self.mtime_ms, self.due) = (Some(mtime_ms), Due::AtFlush);
+        }
+        self.due != Due::Never
+    }
+}
+
+impl Posix {
+    /// Makes a file and opens it; `EEXIST` if the name is taken.
+    pub async fn create(&self, parent: NodeId, name: &str, mode: u16, owner: Owner) -> Result<Stat, Errno> {
+        let (stat, info) = self.make((parent, name), Kind::File, self.attributes(Kind::File, mode, owner)).await?;
+        let file = lock(&self.table).open(stat.node)?;
+        let mut content = file.content.lock().await;
+        (content.spool, content.fresh) = (Some(Spool::default()), Some(info));
+        self.changed(stat.node, &mut content, Due::AtRelease)?;
+        Ok(stat)
+    }
+
+    /// `flags` are Linux's. `ESTALE` if the name is another file's by now: the kernel then looks it up again.
+    pub async fn open(&self, node: NodeId, flags: i32) -> Result<(), Errno> {
+        let file = lock(&self.table).open(node)?;
+        let opened = async {
+            let mut content = file.content.lock().await;
+            if content.spool.is_none() {
+                content.source = Some(self.source(node).await?);
+            }
+            if content.spool.is_none() && flags & (libc::O_ACCMODE | libc::O_TRUNC) != libc::O_RDONLY {
+                self.require_writable(node).await?;
+            }
+            if flags & libc::O_TRUNC != 0 {
+                content.spool = Some(Spool::default());
+                self.changed(node, &mut content, Due::AtRelease)?;
+            }
+            Ok(())
+        };
+        opened.await.inspect_err(|_| lock(&self.table).close(node))
+    }
+
+    async fn require_writable(&self, node: NodeId) -> Result<(), Errno> {
+        let path = lock(&self.table).path(node, None)?;
+        let mounts = self.client().mounts(false, self.client().deadline()).await?;
+        let above = mounts.iter().filter(|mount| path.starts_with(&format!("{}/", mount.path.trim_end_matches('/'))));
+        if above.max_by_key(|mount| mount.path.len()).is_some_and(|mount| mount.read_only) {
+            Err(Errno::EROFS)
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn source(&self, node: NodeId) -> Result<Arc<Source>, Errno> {
+        let (path, _guard) = self.path(node, None).await?;
+        let found = self.client().blocks(&path, self.client().deadline()).await;
+        let mut table = lock(&self.table);
+        let known = table.get(node)?;
+        match found {
+            Ok((info, blocks)) if known.is(info.id) => {
+                known.update(&info, None);
+                Ok(Arc::new(Source::new(path, info, blocks)?))
+            }
+            Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_) | FsError::IsADirectory(_)) => {
+                Err(Errno::ESTALE)
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// The file's source under its present path: a rename moves its object in the under-store too.
+    async fn current(&self, node: NodeId, content: &mut Content) -> Result<Arc<Source>, Errno> {
+        let path = lock(&self.table).path(node, None).ok();
+        match &content.source {
+            Some(source) if path.is_none_or(|path| path == source.path() && !source.unfinished) => Ok(source.clone()),
+            _ => Ok(content.source.insert(self.source(node).await?).clone()),
+        }
+    }
+
+    fn file(&self, node: NodeId) -> Result<Arc<OpenFile>, Errno> {
+        lock(&self.table).file(node).ok_or(Errno::EBADF)
+    }
+
+    /// At most `size` bytes; fewer only at the end of the file.
+    pub async fn read(&self, node: NodeId, offset: u64, size: u64) -> Result<Bytes, Errno> {
+        let (file, mut failed) = (self.file(node)?, None::<(Arc<Source>, Errno)>);
+        loop {
+            let mut content = file.content.lock().await;
+            if let Some(spool) = &content.spool {
+                return spool.read(offset, size).await;
+            }
+            let source = self.current(node, &mut content).await?;
+            drop(content);
+            // Once more only if the file was renamed or unlinked meanwhile.
+            if let Some((_, errno)) = failed.filter(|(tried, _)| source.unfinished || Arc::ptr_eq(tried, &source)) {
+                return Err(errno);
+            }
+            match source.read(self.fuse.data(), offset, size).await {
+                Err(errno) => failed = Some((source, errno)),
+                read => return read,
+            }
+        }
+    }
+
+    /// The spool, which is first filled with at most `keep` bytes of the file.
+    async fn spool<'c>(&self, node: NodeId, content: &'c mut Content, keep: u64) -> Result<&'c mut Spool, Errno> {
+        if content.spool.is_none() {
+            let (source, mut spool) = (self.current(node, content).await?, Spool::default());
+            let length = source.length().min(keep);
+            while spool.length() < length {
+                let bytes = source.read(self.fuse.data(), spool.length(), CHUNK.min(length - spool.length())).await?;
+                spool.write(&self.spool_dir, spool.length(), &bytes).await?;
+            }
+            (content.spool, content.source) = (Some(spool), None);
+        }
+        Ok(content.spool.get_or_insert_default())
+    }
+
+    fn changed(&self, node: NodeId, content: &mut Content, due: Due) -> Result<(), Errno> {
+        (content.due, content.mtime_ms) = (content.due.max(due), None);
+        let mut table = lock(&self.table);
+        let known = table.get(node)?;
+        (known.changed, known.size, known.mtime_ms) =
+            (true, content.spool.as_ref().map_or(0, Spool::length), wall_ms());
+        Ok(())
+    }
+
+    /// Writes at any offset. Nothing leaves this machine before `flush` or `fsync`.
+    pub async fn write(&self, node: NodeId, offset: u64, bytes: &[u8]) -> Result<(), Errno> {
+        if offset.saturating_add(bytes.len() as u64) > SIZE_MAX {
+            return Err(Errno(libc::EFBIG));
+        }
+        let file = self.file(node)?;
+        let mut content = file.content.lock().await;
+        self.spool(node, &mut content, u64::MAX).await?.write(&self.spool_dir, offset, bytes).await?;
+        self.changed(node, &mut content, Due::AtFlush)
+    }
+
+    pub(super) async fn truncate(&self, node: NodeId, size: u64) -> Result<(), Errno> {
+        if size > SIZE_MAX {
+            return Err(Errno(libc::EFBIG));
+        }
+        self.open(node, libc::O_WRONLY).await?;
+        let file = self.file(node)?;
+        let cut = async {
+            let mut content = file.content.lock().await;
+            self.spool(node, &mut content, size).await?.set_length(&self.spool_dir, size).await?;
+            self.changed(node, &mut content, Due::AtFlush)
+        };
+        cut.await.and(self.release(node).await)
+    }
+
+    /// Keeps an open file from being published until the guard goes. With `keep`, its content is saved first, for its name is about
+    /// to go.
+    pub(super) async fn hold(&self, node: Option<NodeId>, keep: bool) -> Option<SharedLockGuard> {
+        let (node, file) = node.and_then(|node| Some((node, lock(&self.table).file(node)?)))?;
+        let mut content = file.content.lock().await;
+        let small = content.source.as_ref().is_none_or(|source| source.length() <= KEPT_MAX);
+        if keep
+            && small
+            && let Err(errno) = self.spool(node, &mut content, u64::MAX).await
+        {
+            tracing::warn!(%errno, "an open file that is being removed cannot be kept");
+        }
+        Some(file.name.exclusive().await)
+    }
+
+    /// Each `close` of a descriptor. What was written is durable when it returns.
+    pub async fn flush(&self, node: NodeId) -> Result<(), Errno> {
+        self.publish_if(node, Due::AtFlush).await
+    }
+
+    /// The file as it is now is on a worker's disk, and in the journal of a majority of the masters.
+    pub async fn fsync(&self, node: NodeId) -> Result<(), Errno> {
+        self.publish_if(node, Due::AtRelease).await
+    }
+
+    /// The last `close` of a handle. With the last handle, what cannot be published is lost.
+    pub async fn release(&self, node: NodeId) -> Result<(), Errno> {
+        let file = self.file(node)?;
+        let mut content = file.content.lock().await;
+        let last = lock(&self.table).get(node)?.file.as_ref().is_some_and(|(_, users)| *users == 1);
+        // An emptied file does not wait for a reader such as `tail -f`.
+        let due = content.due == Due::AtRelease || last && content.due == Due::AtFlush;
+        let published = if due { self.publish(node, &file, &mut content).await } else { Ok(()) };
+        lock(&self.table).close(node);
+        published
+    }
+
+    /// Publishes every open file, before the mount ends.
+    pub async fn sync_all(&self) -> Result<(), Errno> {
+        let (open, mut all) = (lock(&self.table).open_nodes(), Ok(()));
+        for node in open {
+            all = all
+                .and(self.fsync(node).await.or_else(|errno| if errno == Errno::EBADF { Ok(()) } else { Err(errno) }));
+        }
+        all
+    }
+
+    async fn publish_if(&self, node: NodeId, due: Due) -> Result<(), Errno> {
+        let file = self.file(node)?;
+        let mut content = file.content.lock().await;
+        if content.due >= due { self.publish(node, &file, &mut content).await } else { Ok(()) }
+    }
+}

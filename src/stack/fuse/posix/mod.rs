@@ -1,0 +1,141 @@
+//! The calls of the kernel's FUSE protocol, with POSIX semantics. The kernel mount passes its requests straight here.
+//!
+//! Files of the cache are written once, so a file that is changed is copied to a local spool. `flush` and `fsync` publish the spool as a
+//! new file that replaces the old one atomically. Between mounts, the last one to publish wins.
+//!
+//! | file | what |
+//! |---|---|
+//! | `table` | the nodes that the kernel knows |
+//! | `names` | lookup, attributes, directories, rename and removal |
+//! | `file` | open, read, write, flush and release |
+//! | `publish` | from the spool to the cache |
+//! | `spool` | the local content of a changed file |
+//! | `source` | reads from the cache, with read-ahead |
+//!
+//! Lock order: a file's content, then `paths`, then the table.
+
+mod file;
+mod names;
+mod publish;
+mod source;
+mod spool;
+mod table;
+
+use std::sync::{Arc, Mutex};
+
+use self::table::Table;
+use super::{Errno, Fuse, NodeId};
+use crate::base::lock;
+use crate::rt::chan::{SharedLock, SharedLockGuard};
+use crate::stack::client::FileSystemClient;
+use crate::stack::wire::FsResult;
+use crate::stack::wire::master::{Change, MasterAnswer};
+
+/// A user and a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Owner {
+    /// User ID.
+    pub uid: u32,
+    /// Group ID.
+    pub gid: u32,
+}
+
+/// What an inode is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// A regular file.
+    File,
+    /// A directory.
+    Dir,
+    /// A symbolic link.
+    Link,
+}
+
+impl Kind {
+    /// The mode of an inode that was given none.
+    const fn mode(self) -> u16 {
+        match self {
+            Self::File => 0o644,
+            Self::Dir => 0o755,
+            Self::Link => 0o777,
+        }
+    }
+}
+
+/// What `stat` tells.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Stat {
+    /// The node, which is also the inode number.
+    pub node: NodeId,
+    /// What it is.
+    pub kind: Kind,
+    /// Bytes.
+    pub size: u64,
+    /// Permission bits.
+    pub mode: u16,
+    /// Whose it is.
+    pub owner: Owner,
+    /// Last change, in milliseconds since the epoch.
+    pub mtime_ms: u64,
+    /// Whether it still has a name.
+    pub linked: bool,
+}
+
+/// What `setattr` changes.
+#[derive(Debug, Clone, Copy, Default)]
+#[expect(missing_docs, reason = "the fields of `Stat`")]
+pub struct SetAttr {
+    pub mode: Option<u16>,
+    pub uid: Option<u32>,
+    pub gid: Option<u32>,
+    pub size: Option<u64>,
+    pub mtime_ms: Option<u64>,
+}
+
+/// One mount. A node stands for its file handles too: each `open` or `create` needs one `release`.
+pub struct Posix {
+    fuse: Arc<Fuse>,
+    /// Owns what was given no owner.
+    owner: Owner,
+    spool_dir: String,
+    table: Mutex<Table>,
+    /// Shared while a path is in use, and held alone while a directory is renamed.
+    paths: SharedLock,
+}
+
+impl Posix {
+    /// Changed files of more than 256 KiB are kept in `spool_dir`, as files without a name.
+    pub fn new(fuse: Arc<Fuse>, owner: Owner, spool_dir: String) -> Self {
+        Self { fuse, owner, spool_dir, table: Mutex::new(Table::new()), paths: SharedLock::default() }
+    }
+
+    /// The client underneath.
+    pub fn fuse(&self) -> &Fuse {
+        &self.fuse
+    }
+
+    /// How many nodes the kernel knows, and how many of them are open.
+    pub fn nodes(&self) -> (usize, usize) {
+        lock(&self.table).counts()
+    }
+
+    fn client(&self) -> &FileSystemClient {
+        self.fuse.client()
+    }
+
+    async fn change(&self, change: Change) -> FsResult<MasterAnswer> {
+        self.client().change(change, self.client().deadline()).await.answer()
+    }
+
+    /// The path of a node, or of a name in it. No directory above is renamed here while the guard lives.
+    async fn path(&self, node: NodeId, name: Option<&str>) -> Result<(String, SharedLockGuard), Errno> {
+        let guard = self.paths.shared().await;
+        Ok((lock(&self.table).path(node, name)?, guard))
+    }
+
+    /// What is known of a node, without asking.
+    fn known(&self, node: NodeId) -> Result<Stat, Errno> {
+        Ok(lock(&self.table).get(node)?.stat(node, self.owner))
+    }
+}

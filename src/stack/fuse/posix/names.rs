@@ -1,0 +1,206 @@
+//! Lookup, attributes, directories, symbolic links, rename and removal.
+
+use super::table::{Place, kind, node_of};
+use super::{Kind, Owner, Posix, SetAttr, Stat};
+use crate::base::lock;
+use crate::stack::fuse::{Errno, NodeId};
+use crate::stack::master::wall_ms;
+use crate::stack::wire::master::{Change, MasterAnswer, PosixChange, is_staged};
+use crate::stack::wire::{Attributes, FileInfo, FsError};
+
+/// A staged file of this age was left by a mount that died: a day.
+const ABANDONED_AFTER_MS: u64 = 24 * 3600 * 1000;
+
+impl Posix {
+    /// Finds a name. It counts as a lookup, as does every call that makes one.
+    pub async fn lookup(&self, parent: NodeId, name: &str) -> Result<Stat, Errno> {
+        let (path, _guard) = self.path(parent, Some(name)).await?;
+        loop {
+            let moves = lock(&self.table).moves;
+            let (info, attributes) = self.client().stat_posix(&path).await?;
+            let mut table = lock(&self.table);
+            // Otherwise the answer may be older than a rename through this mount.
+            if table.moves == moves || !table.would_move(parent, name, info.id) {
+                let node = table.enter(parent, name, &info, attributes);
+                return Ok(table.get(node)?.stat(node, self.owner));
+            }
+        }
+    }
+
+    /// Takes lookups back.
+    pub fn forget(&self, node: NodeId, lookups: u64) {
+        lock(&self.table).forget(node, lookups);
+    }
+
+    /// An open file keeps its attributes when its name is gone.
+    pub async fn getattr(&self, node: NodeId) -> Result<Stat, Errno> {
+        if !self.known(node)?.linked || lock(&self.table).get(node)?.changed {
+            return self.known(node);
+        }
+        let (path, _guard) = self.path(node, None).await?;
+        let found = self.client().stat_posix(&path).await;
+        let mut table = lock(&self.table);
+        let known = table.get(node)?;
+        match found {
+            Ok((info, attributes)) if known.is(info.id) => known.update(&info, Some(attributes)),
+            Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_)) if known.file.is_some() => {}
+            // The kernel then looks the name up again.
+            Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_)) => return Err(Errno::ESTALE),
+            Err(error) => return Err(error.into()),
+        }
+        Ok(known.stat(node, self.owner))
+    }
+
+    /// `chmod`, `chown`, `truncate` and `utimens`.
+    pub async fn setattr(&self, node: NodeId, set: SetAttr) -> Result<Stat, Errno> {
+        if let Some(size) = set.size {
+            self.truncate(node, size).await?;
+        }
+        let file = lock(&self.table).file(node);
+        let mut content = match &file {
+            Some(file) => Some(file.content.lock().await),
+            None => None,
+        };
+        // Publishing sets the time, so one that is given before has to be set after.
+        let deferred = set.mtime_ms.is_some_and(|at| content.as_mut().is_some_and(|content| content.defer_time(at)));
+        let mtime_ms = set.mtime_ms.filter(|_| !deferred);
+        let attributes = Attributes { mode: set.mode, uid: set.uid, gid: set.gid, link: None };
+        if (mtime_ms.is_some() || attributes != Attributes::default())
+            && lock(&self.table).get(node)?.place != Place::Unlinked
+        {
+            let (path, _guard) = self.path(node, None).await?;
+            self.change(Change::Posix(PosixChange::Set { path, attributes: attributes.clone(), mtime_ms })).await?;
+        }
+        let mut table = lock(&self.table);
+        let known = table.get(node)?;
+        known.attributes.update(&attributes);
+        known.mtime_ms = set.mtime_ms.unwrap_or(known.mtime_ms);
+        Ok(known.stat(node, self.owner))
+    }
+
+    /// Name, kind and node of each entry of a directory, by name. These are no lookups.
+    pub async fn readdir(&self, node: NodeId) -> Result<Vec<(String, Kind, NodeId)>, Errno> {
+        let (path, _guard) = self.path(node, None).await?;
+        let mut entries = self.entries(&path).await?;
+        for (name, .., mtime_ms) in entries.extract_if(.., |(name, ..)| is_staged(name)).collect::<Vec<_>>() {
+            if wall_ms().saturating_sub(mtime_ms) > ABANDONED_AFTER_MS {
+                let _next_time = self.delete(format!("{}/{name}", path.trim_end_matches('/'))).await;
+            }
+        }
+        let table = lock(&self.table);
+        let with_node = |(name, kind, first, _): (String, Kind, NodeId, u64)| {
+            let known = table.at(node, &name).unwrap_or(first);
+            (name, kind, known)
+        };
+        Ok(entries.into_iter().map(with_node).collect())
+    }
+
+    async fn entries(&self, path: &str) -> Result<Vec<(String, Kind, NodeId, u64)>, FsError> {
+        let entry =
+            |info: FileInfo, attributes| (info.name, kind(info.dir, &attributes), node_of(info.id), info.mtime_ms);
+        self.client().list_pages(path, |row, attributes| entry(row.info, attributes)).await
+    }
+
+    /// Makes a directory.
+    pub async fn mkdir(&self, parent: NodeId, name: &str, mode: u16, owner: Owner) -> Result<Stat, Errno> {
+        Ok(self.make((parent, name), Kind::Dir, self.attributes(Kind::Dir, mode, owner)).await?.0)
+    }
+
+    /// Makes a symbolic link. It is kept by the masters alone.
+    pub async fn symlink(&self, parent: NodeId, name: &str, target: &str, owner: Owner) -> Result<Stat, Errno> {
+        let attributes =
+            Attributes { link: Some(target.into()), ..self.attributes(Kind::Link, Kind::Link.mode(), owner) };
+        Ok(self.make((parent, name), Kind::Link, attributes).await?.0)
+    }
+
+    /// The target of a symbolic link.
+    pub fn readlink(&self, node: NodeId) -> Result<String, Errno> {
+        lock(&self.table).get(node)?.attributes.link.clone().ok_or(Errno::EINVAL)
+    }
+
+    /// Only what differs from the defaults, so that most inodes need none.
+    pub(super) fn attributes(&self, kind: Kind, mode: u16, owner: Owner) -> Attributes {
+        let (uid, gid) =
+            ((owner.uid != self.owner.uid).then_some(owner.uid), (owner.gid != self.owner.gid).then_some(owner.gid));
+        Attributes { mode: (mode != kind.mode()).then_some(mode), uid, gid, link: None }
+    }
+
+    pub(super) async fn make(
+        &self,
+        (parent, name): (NodeId, &str),
+        kind: Kind,
+        attributes: Attributes,
+    ) -> Result<(Stat, FileInfo), Errno> {
+        let (path, _guard) = self.path(parent, Some(name)).await?;
+        let info = self.make_at(path, kind, attributes.clone()).await?;
+        let node = lock(&self.table).enter(parent, name, &info, attributes);
+        Ok((self.known(node)?, info))
+    }
+
+    pub(super) async fn make_at(&self, path: String, kind: Kind, attributes: Attributes) -> Result<FileInfo, Errno> {
+        let block_size = (kind != Kind::Dir).then(|| self.fuse.block_size());
+        match self.change(Change::Posix(PosixChange::Make { path, block_size, attributes })).await? {
+            MasterAnswer::Info(info) => Ok(info),
+            _ => Err(Errno::EIO),
+        }
+    }
+
+    pub(super) async fn delete(&self, path: String) -> Result<(), FsError> {
+        self.change(Change::Delete { path, recursive: false }).await.map(drop)
+    }
+
+    /// Removes a file or a link. A file that is open is first copied to the spool, and stays usable.
+    pub async fn unlink(&self, parent: NodeId, name: &str) -> Result<(), Errno> {
+        let node = lock(&self.table).at(parent, name);
+        let _held = self.hold(node, true).await;
+        let (path, _guard) = self.path(parent, Some(name)).await?;
+        self.delete(path).await?;
+        self.removed(parent, name);
+        Ok(())
+    }
+
+    /// Removes a directory that holds nothing but what dead mounts have staged.
+    pub async fn rmdir(&self, parent: NodeId, name: &str) -> Result<(), Errno> {
+        let (path, _guard) = self.path(parent, Some(name)).await?;
+        match self.delete(path.clone()).await {
+            Err(FsError::NotEmpty(_)) => {
+                let entries = self.entries(&path).await?;
+                if !entries.iter().all(|(name, ..)| is_staged(name)) {
+                    return Err(Errno::ENOTEMPTY);
+                }
+                for (name, ..) in entries {
+                    self.delete(format!("{path}/{name}")).await?;
+                }
+                self.delete(path).await?;
+            }
+            deleted => deleted?,
+        }
+        self.removed(parent, name);
+        Ok(())
+    }
+
+    fn removed(&self, parent: NodeId, name: &str) {
+        let mut table = lock(&self.table);
+        table.moves += 1;
+        table.at(parent, name).into_iter().for_each(|node| table.relocate(node, Place::Unlinked));
+    }
+
+    /// Renames, over a file or an empty directory that has the new name.
+    pub async fn rename(&self, from: (NodeId, &str), to: (NodeId, &str)) -> Result<(), Errno> {
+        let [source, target] = [from, to].map(|(parent, name)| lock(&self.table).at(parent, name));
+        if from == to {
+            return Ok(());
+        }
+        // The kernel locks both inodes, so no other rename takes these two in the other order.
+        let _held = (self.hold(source, false).await, self.hold(target, true).await);
+        let is_dir = source.is_none_or(|node| self.known(node).is_ok_and(|stat| stat.kind == Kind::Dir));
+        let _guard = if is_dir { self.paths.exclusive().await } else { self.paths.shared().await };
+        let [old, new] = [from, to].map(|(parent, name)| lock(&self.table).path(parent, Some(name)));
+        self.change(Change::Rename { from: old?, to: new? }).await?;
+        let mut table = lock(&self.table);
+        table.moves += 1;
+        target.into_iter().for_each(|node| table.relocate(node, Place::Unlinked));
+        source.into_iter().for_each(|node| table.link(node, to, Place::Unlinked));
+        Ok(())
+    }
+}

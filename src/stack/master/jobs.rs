@@ -1,0 +1,80 @@
+//! Under-store work that may outlast a request: listing a directory, copying or deleting a tree.
+//!
+//! A job runs for as long as the term does, whether or not its client still waits. It holds a lock that a retry waits for, after
+//! which the retry finds the work done.
+
+use std::sync::Mutex;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
+use super::service::Service;
+use super::state::{Effect, Reply, Unloaded};
+use super::term::Term;
+use crate::base::lock;
+use crate::rt::chan::{Notify, SharedLockGuard, oneshot};
+use crate::rt::{Either, select2};
+use crate::stack::wire::master::Change;
+use crate::stack::wire::{FsError, FsResult, OpId};
+
+pub(super) enum Job {
+    /// Lists a directory and journals its entries.
+    Load(Unloaded),
+    /// Makes a change in the under-store, then in the journal.
+    Through(OpId, Change, Effect),
+}
+
+type Queued = (Job, SharedLockGuard, oneshot::Sender<FsResult<Reply>>);
+
+/// The jobs of one term.
+pub(super) struct Jobs {
+    /// None once the term is over.
+    queue: Mutex<Option<Vec<Queued>>>,
+    more: Notify,
+}
+
+impl Jobs {
+    pub fn new() -> Self {
+        Self { queue: Mutex::new(Some(Vec::new())), more: Notify::new() }
+    }
+
+    /// Starts a job, which holds `turn` until it ends, and waits for it.
+    pub async fn run(&self, job: Job, turn: SharedLockGuard) -> FsResult<Reply> {
+        let (reply, replied) = oneshot::channel();
+        let queued = (job, turn, reply);
+        match &mut *lock(&self.queue) {
+            Some(queue) => queue.push(queued),
+            None => drop(queued),
+        }
+        self.more.notify_one();
+        replied.await.unwrap_or(Err(FsError::NotLeader { hint: None }))
+    }
+}
+
+struct Closing<'a>(&'a Jobs);
+
+impl Drop for Closing<'_> {
+    fn drop(&mut self) {
+        let queued = lock(&self.0.queue).take();
+        drop(queued);
+    }
+}
+
+/// Runs jobs until it is dropped with the term.
+pub(super) async fn run(service: &Service, term: &Term) {
+    let (_closing, mut running) = (Closing(&term.jobs), FuturesUnordered::new());
+    loop {
+        let queued = lock(&term.jobs.queue).as_mut().map(std::mem::take).unwrap_or_default();
+        running.extend(queued.into_iter().map(|(job, turn, reply)| async move {
+            let done = match job {
+                Job::Load(unloaded) => service.list(term, unloaded).await,
+                Job::Through(op, change, effect) => service.through(term, op, change, effect).await,
+            };
+            drop(turn);
+            let _gone = reply.send(done);
+        }));
+        if let Either::Right(None) = select2(term.jobs.more.notified(), running.next()).await {
+            term.jobs.more.notified().await;
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Stored samples of the state `SGst` 4, and of the journal entries that came with it.
+
+use super::*;
+use crate::stack::wire::master::PosixChange;
+use crate::stack::wire::{Attributes, HiddenBytes};
+
+fn link() -> Attributes {
+    Attributes { mode: Some(0o777), uid: Some(1), gid: Some(2), link: Some(s("target")) }
+}
+
+fn entries() -> Vec<Command> {
+    let change = |seq, change| Command::Change { op: OpId { client: 1, seq }, wall_ms: 1000, change };
+    let object = |name: &str| UfsRef { url: format!("s3://b/{name}"), fingerprint: s("etag") };
+    let listing = |name: &str| {
+        let entry = UfsEntry { name: s(name), dir: false, length: 3, ufs: object(name), mtime_ms: Some(5) };
+        UfsListing { dir: s("/m"), url: s("s3://b/"), wall_ms: 1000, block_size: 10, entries: vec![entry] }
+    };
+    let mode = Attributes { mode: Some(0o600), ..Attributes::default() };
+    let options = MountOptions { options: [(s("fs.s3.region"), s("north"))].into(), ..MountOptions::default() };
+    vec![
+        Command::Part(Part::Backup { offset: 0, bytes: HiddenBytes(b"SGst".to_vec()), last: false }),
+        change(
+            1,
+            Change::Mount { path: s("/m"), url: s("s3://b/"), read_only: false, options: MountOptions::default() },
+        ),
+        Command::UpdateMount { path: s("/m"), options },
+        Command::Part(Part::Listing(listing("a"))),
+        Command::LoadUfs(listing("b")),
+        Command::Part(Part::Copies(vec![(InodeId(3), object("copy"))])),
+        change(2, Change::Posix(PosixChange::Make { path: s("/l"), block_size: Some(10), attributes: link() })),
+        change(3, Change::Posix(PosixChange::Set { path: s("/m/a"), attributes: mode, mtime_ms: Some(7) })),
+    ]
+}
+
+#[test]
+fn stored_entries_and_the_stored_state_open_whole() {
+    let mut bench = Bench::new();
+    for entry in &entries() {
+        assert!(bench.command(entry).result.is_ok(), "{entry}");
+    }
+    assert_eq!(postcard::from_bytes::<Vec<Command>>(include_bytes!("posix.entries")).unwrap(), entries());
+    let stored = State::decode(include_bytes!("version-4.state")).unwrap();
+    assert_eq!(stored.state_hash(), bench.state.state_hash());
+    assert_eq!(bench.names("/m"), ["a", "b"]);
+    assert_eq!(stored.stat_posix("/l").unwrap().1, link());
+    let (info, attributes) = stored.stat_posix("/m/a").unwrap();
+    assert_eq!((info.mtime_ms, attributes.mode), (7, Some(0o600)));
+}

@@ -1,0 +1,96 @@
+//! The commands of a real cluster, and the live engine. What needs FUSE or an outside server is in `tests/real`.
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]
+
+mod up;
+
+use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
+use std::io::{Read, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use self::up::{Up, stdout, stormglass, until};
+
+const SECRET: &str = "not-a-real-key-7f3a";
+
+fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let below =
+        |path: PathBuf| if path.is_dir() { files(&path) } else { [(path.clone(), fs::read(path).unwrap())].into() };
+    fs::read_dir(dir).unwrap().flat_map(|entry| below(entry.unwrap().path())).collect()
+}
+
+fn holds(bytes: &[u8], text: &str) -> bool {
+    bytes.windows(text.len()).any(|window| window == text.as_bytes())
+}
+
+fn fails(dir: &Path, line: &str, code: i32, why: &str) {
+    let output = stormglass(dir, &line.split(' ').collect::<Vec<_>>()).output().unwrap();
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.code() == Some(code) && said.contains(why), "{line}: {}\n{said}", output.status);
+}
+
+#[test]
+fn a_cluster_outlives_its_leader_and_guards_its_data() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, data) = (dir.path(), dir.path().join("stormglass-data"));
+    let run = |line: &str| stdout(&mut stormglass(dir, &line.split(' ').collect::<Vec<_>>()));
+    fs::create_dir(dir.join("store")).unwrap();
+    fs::write(dir.join("store/old"), "from the store\n").unwrap();
+    let up = Up::start(dir, &["--store", "store", "--option", &format!("fs.s3.accessKeySecret={SECRET}")]);
+    assert_eq!(run("fs cat /old"), "from the store\n");
+    run("fs mkdir /kept");
+    up.kill(up.leader());
+    assert!(run("fs ls /").contains("/kept"));
+    for name in ["master-1", "master-2", "master-3", "worker-1"] {
+        until("health", || up.get(name, "/health").filter(|answer| answer.ends_with("\nok\n")));
+    }
+
+    let config: serde_json::Value = serde_json::from_slice(&fs::read(data.join("server.json")).unwrap()).unwrap();
+    let mut stranger = std::net::TcpStream::connect(config["masters"][0].as_str().unwrap()).unwrap();
+    stranger.write_all(&[0xff; 256]).unwrap();
+    let mut answer = Vec::new();
+    let _reset = stranger.read_to_end(&mut answer);
+    assert!(answer.len() < 256, "a peer without the key is dropped");
+    assert!(run("fs --config stormglass-data/client.json ls /").contains("/kept"));
+    assert!(!run("fs mount").contains(SECRET));
+    // A backup holds the keys of the under-stores.
+    fails(dir, "fs --config stormglass-data/client.json admin backup /nowhere --local", 255, "the servers' key");
+    let master = "serve master --id 1 --data stormglass-data/master-1";
+    fails(dir, master, 2, "in use");
+    fails(dir, "up", 2, "in use");
+    up.stop();
+    assert!(dir.join("store/kept").is_dir());
+
+    for (path, bytes) in files(&data) {
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o077, 0, "{}", path.display());
+        assert!(!(path.starts_with(data.join("logs")) && holds(&bytes, SECRET)), "{}", path.display());
+    }
+
+    run("serve init --masters 127.0.0.1:19998 other");
+    let (journal, mut bytes) = files(&data.join("master-1/log")).pop_first().unwrap();
+    bytes[60] ^= 1;
+    fs::write(journal, bytes).unwrap();
+    let before = files(&data);
+    for (line, why) in [
+        (master, "start this one empty"),
+        (&format!("{master} --config other/server.json"), "belongs to cluster"),
+        ("serve master --id 2 --data stormglass-data/master-1", "belongs to master 1"),
+        ("serve worker --data stormglass-data/master-2", "belongs to master 2"),
+        ("serve worker --data stormglass-data/logs", "not the cache's"),
+        ("serve worker --data stormglass-data/worker-1 --config other/client.json", "a client's file"),
+        ("serve worker --data stormglass-data/worker-1 --address node-1:29998", "--listen"),
+        ("serve master --id 1 --data new --plant standby-reads", "--plant"),
+    ] {
+        fails(dir, line, 2, why);
+        assert!(files(&data) == before, "{line} changed the data directory");
+    }
+    fs::set_permissions(data.join("server.json"), Permissions::from_mode(0o644)).unwrap();
+    fails(dir, "fs ls /", 2, "chmod 600");
+}
+
+#[test]
+fn what_cannot_run_live_is_refused() {
+    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    fails(here, "run goosefs-storm-on-kubernetes --engine live", 2, "it uses Kubernetes");
+    fails(here, "run planted-standby-reads --engine live", 2, "no planted bugs");
+}

@@ -1,0 +1,15 @@
+//! Tests that need more than a compiler, so `cargo test` leaves them out. They fail where they cannot run.
+//!
+//! ```sh
+//! cargo test --test real mount::              # needs FUSE; `.ci/run` runs it
+//! .ci/servers cargo test --test real stores:: # needs MinIO and Apache; `.ci/nightly real` runs it
+//! ```
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]
+#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
+
+mod mount;
+mod stores;
+#[path = "../it/stores/table.rs"]
+mod table;
+#[path = "../it/serve/up.rs"]
+mod up;
