@@ -115,6 +115,7 @@ enum Command {
     Schema(schema::Args),
     Up(real::Up),
     Serve(real::Serve),
+    #[command(after_help = real::MOUNT)]
     Mount(real::Mount),
     Fs(real::Fs),
 }

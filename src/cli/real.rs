@@ -22,6 +22,17 @@ Examples:
   AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=... stormglass up --mount ./mnt --store s3://bucket/path
   stormglass up --mount ./mnt dataset.yaml runtime.yaml";
 
+const SERVE: &str = "\
+Examples:
+  stormglass serve init --masters a:19998,b:19998,c:19998 conf
+  stormglass serve master --config conf/server.json --id 1 --data master --listen 0.0.0.0
+  stormglass serve worker --config conf/server.json --address d:29998 --data worker --listen 0.0.0.0";
+
+pub const MOUNT: &str = "\
+Examples:
+  stormglass mount ./mnt
+  stormglass mount --config conf/client.json --allow-other /mnt/cache";
+
 /// Run a real cache cluster on this machine.
 #[derive(Debug, clap::Args)]
 #[command(after_help = UP)]
@@ -36,6 +47,7 @@ pub struct Up {
 
 /// Run one server of a real cache cluster on several machines.
 #[derive(Debug, clap::Args)]
+#[command(after_help = SERVE)]
 pub struct Serve {
     #[command(subcommand)]
     role: Role,
