@@ -25,7 +25,7 @@ pub struct Active {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Then {
-    Mend,
+    Heal,
     Thaw,
     Start,
     /// The grace of this start is over.
@@ -81,7 +81,7 @@ impl Run<'_> {
                     active.then == Then::Thaw && active.members.iter().any(|own| members.contains(own))
                 }),
                 _ => self.finish(|active| {
-                    matches!(active.then, Then::Thaw | Then::Mend)
+                    matches!(active.then, Then::Thaw | Then::Heal)
                         && active.members.iter().any(|own| members.contains(own))
                 }),
             };
@@ -180,7 +180,7 @@ impl Run<'_> {
             return Err("links to under-stores pass no proxy");
         }
         lock(&self.cluster.network.0).insert(self.record.faults.len(), Rule { ways, latency, hits: 0 });
-        self.later(from, fault.lasting().map(|span| self.now() + span.0), Then::Mend);
+        self.later(from, fault.lasting().map(|span| self.now() + span.0), Then::Heal);
         Ok(("segments held back", 0))
     }
 
@@ -223,7 +223,7 @@ impl Run<'_> {
         {
             match (then, &members[..]) {
                 (Then::Start, _) => self.start(&members),
-                (Then::Mend, _) => {
+                (Then::Heal, _) => {
                     self.record.faults[number].effects =
                         lock(&self.cluster.network.0).remove(&number).map_or(0, |rule| rule.hits)
                 }

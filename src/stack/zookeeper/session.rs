@@ -67,7 +67,7 @@ impl<'a> Connection<'a> {
         let until = begun + session.timeout / 3;
         let connected = timeout_at(until, net::connect(server)).await;
         let stream = connected.map_err(|_| lost("no connection in time"))?.map_err(lost)?;
-        // An ensemble that was rebuilt turns away whoever has seen more than it has, and would never tell that the session is over.
+        // A rebuilt ensemble refuses a client that has seen a later zxid, and never reports that its session has expired.
         if session.heard.is_some_and(|heard| heard.elapsed() > session.timeout) {
             session.seen = 0;
         }
