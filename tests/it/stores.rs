@@ -67,7 +67,7 @@ fn buckets_with_and_without_versioning_keep_the_table() {
         holds(buckets().1, async move {
             let store = stores();
             store.learn(&[mount(root, &[("fs.s3.endpoint", "store")], &KEYS)]);
-            table::writable(&store, root, false).await
+            table::writable(&store, root).await
         });
     }
 }

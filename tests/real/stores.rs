@@ -32,10 +32,10 @@ fn keys<'a>(id: &'a str, key: &'a str) -> [(&'a str, &'a str); 2] {
 #[test]
 fn buckets_with_and_without_versioning_keep_the_table() {
     let [endpoint, id, key] = ["AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].map(variable);
-    for (root, ghosts) in [("s3://plain/work", false), ("s3://versioned/work", true)] {
+    for root in ["s3://plain/work", "s3://versioned/work"] {
         let store = stores();
         store.learn(&[mount(root, &[("fs.s3.endpoint", &endpoint)], &keys(&id, &key))]);
-        holds(table::writable(&store, root, ghosts));
+        holds(table::writable(&store, root));
     }
 }
 

@@ -6,10 +6,11 @@
 //! goes where its directory goes.
 //! Differs: OSS and COS are spoken to in Amazon's protocol, which both offer beside their own.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use http::Method;
 use opendal::options::{DeleteOptions, ListOptions, ReadOptions, StatOptions};
 use opendal::services::S3;
 use opendal::{Executor, HttpTransporter, OperationContext, Operator};
@@ -17,14 +18,15 @@ use opendal::{Executor, HttpTransporter, OperationContext, Operator};
 use super::access::{Access, Dialect};
 use super::bucket::{BucketUrl, KEY_BYTES_MAX, Scheme, is_part};
 use super::fence::{Expected, Fence, if_match, sealed};
-use super::http::HttpClient;
+use super::http::{Call, HttpClient};
+use super::location::Location;
 use super::retry::Retry;
 use super::upload::Upload;
 use super::web::{Tasks, WebOptions, dated, failed};
 use super::{Dated, REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
-use crate::rt::time::Duration;
+use crate::rt::time::{Duration, timeout};
 use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::MountInfo;
 
@@ -32,6 +34,8 @@ use crate::stack::wire::MountInfo;
 const SLOWEST_COPY: u64 = 4 << 20;
 /// Versions of one temporary object that are removed for good; each failed try to persist a file leaves one.
 const VERSIONS_MAX: usize = 16;
+/// How long a listing waits to learn whether its bucket has versioning.
+const ASK_VERSIONING: Duration = Duration::from_secs(5);
 
 /// All object stores of the mounts it was told.
 pub struct ObjectStore {
@@ -54,6 +58,8 @@ pub(super) struct Bucket {
     client: Arc<HttpClient>,
     pub access: Arc<Access>,
     dialect: Arc<Dialect>,
+    /// Whether it has had versioning, once it was asked.
+    versioned: Arc<OnceLock<bool>>,
 }
 
 impl ObjectStore {
@@ -115,12 +121,43 @@ impl ObjectStore {
                 .filter(|name| is_part(name))
                 .map(|name| dated(name, entry.metadata()))
         };
-        let mut entries: Vec<Dated> =
-            self.pages(&self.bucket(&dir)?, &dir, false).await?.into_iter().filter_map(entry).collect();
+        let bucket = &self.bucket(&dir)?;
+        let mut entries: Vec<Dated> = self.pages(bucket, &dir, false).await?.into_iter().filter_map(entry).collect();
+        // MinIO lists a prefix that holds only delete markers.
+        if entries.iter().any(|(entry, _)| entry.dir) && self.is_versioned(bucket, &dir).await? {
+            let dir = &dir;
+            let existing = |dated: Dated| async move {
+                let below = BucketUrl { key: format!("{}{}/", dir.key, dated.0.name), ..dir.clone() };
+                Ok::<_, UfsError>((!dated.0.dir || self.has_entry(bucket, &below, true).await?).then_some(dated))
+            };
+            let checked: Vec<_> = stream::iter(entries).map(existing).buffered(REQUESTS_AT_ONCE).try_collect().await?;
+            entries = checked.into_iter().flatten().collect();
+        }
         // A directory hides an object of its name.
         entries.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name).then(b.dir.cmp(&a.dir)));
         entries.dedup_by(|(later, _), (first, _)| later.name == first.name);
         Ok(entries)
+    }
+
+    async fn has_entry(&self, bucket: &Bucket, dir: &BucketUrl, recursive: bool) -> UfsResult<bool> {
+        let operator = bucket.operator(bucket.fence(None).repeating(self.retry.clone()));
+        let options = ListOptions { recursive, limit: Some(1), ..ListOptions::default() };
+        let first = async { operator.lister_options(&sealed(&dir.key), options).await?.try_next().await };
+        first.await.map(|entry| entry.is_some()).map_err(|error| bucket.failed(&dir.to_string(), error))
+    }
+
+    /// A bucket that refuses the question counts as one without versioning. Without a clear answer it may have it.
+    async fn is_versioned(&self, bucket: &Bucket, place: &BucketUrl) -> UfsResult<bool> {
+        if let Some(known) = bucket.versioned.get() {
+            return Ok(*known);
+        }
+        let location = Location { path: format!("/{}/", place.bucket), ..bucket.access.endpoint.parse()? };
+        let call = Call { query: Some("versioning=".into()), ..Call::new(Method::GET, location) };
+        let answer = timeout(ASK_VERSIONING, bucket.fence(None).send(call)).await.ok().and_then(Result::ok);
+        let clear = answer.filter(|answer| matches!(answer.status().as_u16(), 200 | 403 | 405 | 501));
+        Ok(clear.is_none_or(|answer| {
+            *bucket.versioned.get_or_init(|| String::from_utf8_lossy(answer.body()).contains("<Status>"))
+        }))
     }
 
     async fn remove(&self, url: &str, dir: bool) -> UfsResult<()> {
@@ -207,11 +244,7 @@ impl UnderStore for ObjectStore {
     fn probe<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move {
             let dir = url.parse::<BucketUrl>()?.into_dir();
-            let bucket = self.bucket(&dir)?;
-            let operator = bucket.operator(bucket.fence(None).repeating(self.retry.clone()));
-            let options = ListOptions { limit: Some(1), ..ListOptions::default() };
-            let first = async { operator.lister_options(&sealed(&dir.key), options).await?.try_next().await };
-            first.await.map(drop).map_err(|error| bucket.failed(url, error))
+            self.has_entry(&self.bucket(&dir)?, &dir, false).await.map(drop)
         })
     }
 
@@ -295,7 +328,7 @@ impl Bucket {
             .skip_signature();
         let operator = Operator::new(service).map_err(|error| failed(&place.to_string(), error))?;
         let dialect = Arc::new(Dialect::of(&access, &place.bucket, &mount.options));
-        Ok(Self { operator, client: client.clone(), access: Arc::new(access), dialect })
+        Ok(Self { operator, client: client.clone(), access: Arc::new(access), dialect, versioned: Arc::default() })
     }
 
     pub fn fence(&self, expected: Option<Expected>) -> Fence {

@@ -53,25 +53,12 @@ async fn names(store: &dyn UnderStore, url: &str) -> UfsResult<Vec<String>> {
     Ok(store.list(url).await?.into_iter().map(|entry| entry.name).collect())
 }
 
-/// Whether the directory is gone. With `ghosts` it may still be listed, but holds no file.
-async fn is_gone(store: &dyn UnderStore, root: &str, name: &str, ghosts: bool) -> UfsResult<bool> {
-    if !ghosts {
-        return Ok(!names(store, root).await?.iter().any(|own| own == name));
-    }
-    let mut dirs = vec![format!("{root}/{name}")];
-    while let Some(dir) = dirs.pop() {
-        for entry in store.list(&dir).await? {
-            if !entry.dir {
-                return Ok(false);
-            }
-            dirs.push(format!("{dir}/{}", entry.name));
-        }
-    }
-    Ok(true)
+async fn is_gone(store: &dyn UnderStore, root: &str, name: &str) -> UfsResult<bool> {
+    Ok(!names(store, root).await?.iter().any(|own| own == name))
 }
 
-/// A writable store whose directory `root` is empty. `ghosts`: it lists prefixes that hold only delete markers, as MinIO does.
-pub async fn writable(store: &dyn UnderStore, root: &str, ghosts: bool) -> Failed {
+/// A writable store whose directory `root` is empty.
+pub async fn writable(store: &dyn UnderStore, root: &str) -> Failed {
     let (mut table, at) = (Failed::default(), |name: &str| format!("{root}/{name}"));
     let odd_names = async {
         let odd = [" lead", "a b+%c", "q?versionId=1", "trail ", "x:y&z=#", "é"];
@@ -83,7 +70,7 @@ pub async fn writable(store: &dyn UnderStore, root: &str, ghosts: bool) -> Faile
         for name in odd {
             whole &= get(store, &at(&format!("moved/{name}"))).await? == bytes(name, 10);
         }
-        Ok(whole && is_gone(store, root, "odd", ghosts).await?)
+        Ok(whole && is_gone(store, root, "odd").await?)
     };
     table.row("odd names survive the rename of their directory", odd_names).await;
     let rename = async {
@@ -119,7 +106,7 @@ pub async fn writable(store: &dyn UnderStore, root: &str, ghosts: bool) -> Faile
         put(store, &at("tree/a/b"), bytes("b", 1)).await?;
         store.delete(&at("tree/"), true).await?;
         store.delete(&at("never"), false).await?;
-        is_gone(store, root, "tree", ghosts).await
+        is_gone(store, root, "tree").await
     };
     table.row("a tree and a missing file are deleted", delete).await;
     table

@@ -1,7 +1,7 @@
 //! One request and the buckets in, one answer out. No I/O.
 //!
 //! GetObject (one byte range, `If-Match`, `If-None-Match`), HeadObject, PutObject, CopyObject, DeleteObject, ListObjectsV2,
-//! uploads in parts and their list, version IDs. What else S3 offers is answered `NotImplemented`.
+//! uploads in parts and their list, version IDs, GetBucketVersioning. What else S3 offers is answered `NotImplemented`.
 
 use std::collections::BTreeMap;
 
@@ -82,6 +82,9 @@ pub fn answer(buckets: &mut Buckets, asked: Asked<'_>) -> Answer {
         (&Method::GET, "") if asked.param("list-type").as_deref() == Some("2") => list(bucket, asked, name),
         (&Method::GET, "") if asked.param("uploads").is_some() => {
             said(StatusCode::OK, xml::uploads(bucket.uploads_below(&asked.param("prefix").unwrap_or_default())))
+        }
+        (&Method::GET, "") if asked.param("versioning").is_some() => {
+            said(StatusCode::OK, xml::versioning(bucket.is_versioned()))
         }
         (&Method::HEAD, "") => bare(StatusCode::OK),
         (&Method::GET | &Method::HEAD, key) if !key.is_empty() => match bucket.get(key) {

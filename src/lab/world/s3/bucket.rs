@@ -123,6 +123,10 @@ impl Bucket {
         self.versions.get_or_insert_default();
     }
 
+    pub(super) const fn is_versioned(&self) -> bool {
+        self.versions.is_some()
+    }
+
     /// The ID of the current version of an object, in a bucket with versioning.
     pub fn version_id(&self, key: &str) -> Option<u64> {
         Some(self.versions.as_ref()?.get(key).and_then(|all| all.last()).map_or(0, |(id, _)| *id))
@@ -236,19 +240,30 @@ impl Bucket {
         self.uploads.len()
     }
 
-    /// A page of a listing.
+    /// Keys in order, with their objects. A key behind a delete marker has none.
+    fn keys_from<'a>(&'a self, from: Bound<&str>) -> impl Iterator<Item = (&'a String, Option<&'a Object>)> + use<'a> {
+        let mut live = self.objects.range::<str, _>((from, Bound::Unbounded)).peekable();
+        let changed = self.versions.as_ref().map(|versions| versions.range::<str, _>((from, Bound::Unbounded)));
+        let mut marked =
+            changed.into_iter().flatten().filter(|(_, all)| matches!(all.last(), Some((_, None)))).peekable();
+        std::iter::from_fn(move || match marked.next_if(|(key, _)| live.peek().is_none_or(|(next, _)| key < next)) {
+            Some((key, _)) => Some((key, None)),
+            None => live.next().map(|(key, object)| (key, Some(object))),
+        })
+    }
+
+    /// A page of a listing. As on MinIO, it has the prefixes that hold only delete markers.
     pub fn list(&self, query: Query<'_>) -> Page<'_> {
         let Query { prefix, delimiter, after, max } = query;
         let mut page = Page::default();
         let mut last = "";
         let begins = after.is_empty() || after < prefix;
         let from = if begins { Bound::Included(prefix) } else { Bound::Excluded(after) };
-        let below = self.objects.range::<str, _>((from, Bound::Unbounded));
-        for (key, object) in below.take_while(|(key, _)| key.starts_with(prefix)) {
+        for (key, object) in self.keys_from(from).take_while(|(key, _)| key.starts_with(prefix)) {
             let cut = if delimiter.is_empty() { None } else { key[prefix.len()..].find(delimiter) };
             let group = cut.map(|at| &key[..prefix.len() + at + delimiter.len()]);
             // A group that was listed already, on this page or as the end of the one before.
-            if group.is_some_and(|group| group == after || page.prefixes.last() == Some(&group)) {
+            if group.map_or(object.is_none(), |group| group == after || page.prefixes.last() == Some(&group)) {
                 continue;
             }
             if page.objects.len() + page.prefixes.len() >= max {
@@ -257,7 +272,7 @@ impl Bucket {
             }
             match group {
                 Some(group) => page.prefixes.push(group),
-                None => page.objects.push((key, object)),
+                None => page.objects.extend(object.map(|object| (&**key, object))),
             }
             last = group.unwrap_or(key);
         }
@@ -275,6 +290,15 @@ mod tests {
         let mut bucket = Bucket::default();
         keys.iter().for_each(|key| bucket.seed("b", key, 1, 0));
         bucket
+    }
+
+    #[test]
+    fn a_prefix_with_only_delete_markers_is_listed_and_its_keys_are_not() {
+        let mut bucket = bucket(&["a", "b/x", "c/y", "d"].map(String::from));
+        bucket.enable_versioning();
+        assert!(bucket.remove("a").and(bucket.remove("b/x")).is_some());
+        assert_eq!(all(&bucket, "", "/", 1), (vec!["d".into()], vec!["b/".into(), "c/".into()]));
+        assert_eq!(all(&bucket, "b/", "", 1), (vec![], vec![]));
     }
 
     /// The whole listing, page by page.

@@ -69,6 +69,12 @@ pub fn uploads<'a>(all: impl Iterator<Item = (&'a str, u64)>) -> String {
     format!("{HEAD}<ListMultipartUploadsResult>{}</ListMultipartUploadsResult>", all.map(one).collect::<String>())
 }
 
+/// `VersioningConfiguration`.
+pub fn versioning(enabled: bool) -> String {
+    let status = if enabled { "<Status>Enabled</Status>" } else { "" };
+    format!("{HEAD}<VersioningConfiguration>{status}</VersioningConfiguration>")
+}
+
 /// `CompleteMultipartUploadResult`.
 pub fn ended(bucket: &str, key: &str, object: &Object) -> String {
     format!(
