@@ -413,6 +413,17 @@ mod tests {
     }
 
     #[test]
+    fn two_clusters_on_one_store_use_different_temporary_names() {
+        let [a, b] = [1, 2].map(|cluster| {
+            let mut bench = Bench::new("ASYNC_THROUGH", false);
+            let file = bench.file("/m/f");
+            bench.state.offices.take(1, cluster);
+            (file, bench.state.wanted_file(file).unwrap().temporary)
+        });
+        assert!(a.0 == b.0 && a.1 != b.1, "{a:?} {b:?}");
+    }
+
+    #[test]
     fn a_file_is_persisted_where_it_belongs_and_once() {
         let mut bench = Bench::new("ASYNC_THROUGH", false);
         let file = bench.file("/m/f");
