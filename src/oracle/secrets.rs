@@ -88,7 +88,8 @@ impl Needles {
             if search.exposed.iter().any(|found| found.secret == needle.secret) {
                 continue;
             }
-            if let Some(at) = text.find(&needle.text) {
+            // `contains` needs no setup for short texts, and `find` does.
+            if let Some(at) = text.contains(&needle.text).then(|| text.find(&needle.text)).flatten() {
                 let around = self.around(text, at, needle.text.len());
                 search.exposed.push(Exposure { secret: needle.secret.clone(), form: needle.form.into(), around });
             }

@@ -61,5 +61,5 @@ pub(super) fn overtake(store: &mut Store, route: &Route) {
     let Some((kind, key)) = contested(route, store) else { return };
     let patch = Patch::Merge(json!({"metadata": {"annotations": {TOUCHED: (store.revision() + 1).to_string()}}}));
     let touched = store.patch(kind, key, &patch, Part::Whole, Validation::Ignore);
-    debug_assert!(touched.is_ok(), "every object takes an annotation: {touched:?}");
+    assert!(touched.is_ok(), "every object takes an annotation: {touched:?}");
 }

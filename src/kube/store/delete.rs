@@ -118,7 +118,7 @@ impl Store {
         if let Deleted::Gone(object) = &deleted {
             self.finish_namespace(&object.key.namespace);
         }
-        self.settle();
+        self.count_budgets();
         Ok(deleted)
     }
 

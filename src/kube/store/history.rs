@@ -18,7 +18,7 @@ pub struct History {
 impl History {
     /// Adds an event, and forgets the oldest beyond `max`.
     pub fn push(&mut self, event: Event, max: usize) {
-        debug_assert!(self.events.back().is_none_or(|last| last.version < event.version), "versions only grow");
+        assert!(self.events.back().is_none_or(|last| last.version < event.version), "versions only grow");
         self.events.push_back(event);
         while self.events.len() > max {
             self.forget_first();

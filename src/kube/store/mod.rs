@@ -111,7 +111,7 @@ impl Store {
             for name in NAMESPACES {
                 let namespace = json!({"metadata": {"name": name}});
                 let made = store.create(kind, "", namespace, Validation::Warn, now);
-                debug_assert!(made.is_ok(), "{name} is a good name");
+                assert!(made.is_ok(), "{name} is a good name");
             }
         }
         store
@@ -188,18 +188,6 @@ impl Store {
         self.tables.iter_mut().for_each(|table| table.history.compact(revision));
     }
 
-    /// Ends a write: updates the disruption budgets, and checks the facts that always hold.
-    fn settle(&mut self) {
-        self.count_budgets();
-        if cfg!(debug_assertions) {
-            for table in &self.tables {
-                if let Some(object) = table.objects.values().find(|object| object.version > self.revision) {
-                    unreachable!("{object:?} is of a revision that has not been, {}", self.revision);
-                }
-            }
-        }
-    }
-
     /// A new version of an object, or a new object.
     fn put(&mut self, kind: KindId, meta: meta::Meta, body: Body) -> Arc<Object> {
         self.revision += 1;
@@ -231,6 +219,7 @@ impl Store {
     }
 
     fn note(&mut self, kind: KindId, event: Event) {
+        assert!(event.object.version <= self.revision, "{:?} is of a future revision", event.object);
         if !BACKGROUND.contains(&self.kinds.get(kind).kind.as_str()) {
             self.decisive = event.version;
         }

@@ -105,7 +105,7 @@ impl Store {
         validate::labels(kind, &key.name, &meta)?;
         validate::object(kind, &key.name, &body)?;
         let object = self.put(kind_id, meta, body);
-        self.settle();
+        self.count_budgets();
         Ok(object)
     }
 
@@ -235,7 +235,7 @@ impl Store {
         if over {
             self.finish_namespace(&object.key.namespace);
         }
-        self.settle();
+        self.count_budgets();
         object
     }
 

@@ -31,11 +31,14 @@ pub(super) fn keep_freed() {
     unsafe { mi::mi_option_set(PURGE_DELAY, -1) };
 }
 
+/// Not with `WORKS.set`, which is a call: twice for each block, that took 4 % of a storm.
 fn at_work<T>(work: impl FnOnce() -> T) -> T {
-    WORKS.set(true);
-    let done = work();
-    WORKS.set(false);
-    done
+    WORKS.with(|works| {
+        works.set(true);
+        let done = work();
+        works.set(false);
+        done
+    })
 }
 
 /// Whether every block is aligned enough: all start at whole words. To ask for no more than that is the shorter way.

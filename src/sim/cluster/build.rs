@@ -43,7 +43,7 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
     for member in members.iter_mut().filter(|member| member.plan.role == Role::Worker) {
         member.store = programs.store_dirs().map(blocks_dir).collect();
     }
-    debug_assert!(members.is_sorted_by_key(|member| member.plan.role), "roles stand together");
+    assert!(members.is_sorted_by_key(|member| member.plan.role), "roles stand together");
     let first = |role: Role| members.partition_point(|member| member.plan.role < role);
     let past = |role: Role| members.partition_point(|member| member.plan.role <= role);
     let roles = Role::ALL.map(|role| first(role)..past(role));
@@ -101,7 +101,7 @@ fn disk_config(scenario: &Scenario, stream: &mut Stream) -> DiskConfig {
 fn disk(lab: &Lab, host: HostId, config: DiskConfig) -> DiskId {
     let disk = lab.disks.add_disk(config);
     let mounted = lab.disks.mount(host, DATA, disk);
-    debug_assert!(mounted.is_ok(), "a new disk on a new host: {mounted:?}");
+    assert!(mounted.is_ok(), "a new disk on a new host: {mounted:?}");
     disk
 }
 

@@ -143,7 +143,7 @@ impl Kubernetes {
             let memory = lab.disks.add_disk(memory(None));
             for (at, disk) in [("/", root), ("/dev/shm", memory)] {
                 let mounted = lab.disks.mount(host, at, disk);
-                debug_assert!(mounted.is_ok(), "a new disk on a new host: {mounted:?}");
+                assert!(mounted.is_ok(), "a new disk on a new host: {mounted:?}");
             }
             let zone = config.zone.clone().unwrap_or_default();
             cloud.with(|disks, _| disks.add_machine(name, &zone));

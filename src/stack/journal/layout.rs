@@ -82,7 +82,7 @@ impl Layout {
             (self.first, self.have_from) = (index, index);
         }
         // Each against the one before: that keeps all of them in order.
-        debug_assert!(
+        assert!(
             self.places.back().is_none_or(|last| (last.segment, last.offset) <= (place.segment, place.offset)),
             "out of order"
         );
@@ -126,8 +126,8 @@ impl Layout {
     }
 
     fn verify(&self) {
-        debug_assert!(self.first <= self.next, "{} {}", self.first, self.next);
-        debug_assert!(self.places.len() as u64 <= self.next - self.first, "more entries than indexes");
+        assert!(self.first <= self.next, "{} {}", self.first, self.next);
+        assert!(self.places.len() as u64 <= self.next - self.first, "more entries than indexes");
     }
 }
 

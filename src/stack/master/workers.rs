@@ -112,7 +112,7 @@ impl Workers {
             for lost in self.change(|registry, now| registry.detect(now)) {
                 tracing::warn!(worker = lost.0, "worker is lost");
             }
-            debug_assert_eq!(lock(&self.registry).check(), Ok(()));
+            assert_eq!(lock(&self.registry).check(), Ok(()));
         }
     }
 

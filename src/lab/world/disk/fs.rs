@@ -519,7 +519,7 @@ impl FileSystem {
         self.unbind(path, inode)?;
         let (seq, name) = (self.seq, name.to_owned());
         self.persist_dir(dir, seq);
-        debug_assert!(self.dir(dir).is_ok_and(|dir| !dir.durable.contains_key(&name)));
+        assert!(self.dir(dir).is_ok_and(|dir| !dir.durable.contains_key(&name)));
         Ok(())
     }
 }

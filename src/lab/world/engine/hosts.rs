@@ -129,12 +129,12 @@ impl Host {
 
     /// Changes drift and offset from now on; the monotonic clock goes on from where it is.
     pub fn set_clock(&mut self, clock: Clock, world: SimTime) {
-        debug_assert!(PPM.checked_add_signed(clock.drift_ppm) > Some(0), "a clock that stands still or runs back");
+        assert!(PPM.checked_add_signed(clock.drift_ppm) > Some(0), "a clock that stands still or runs back");
         if clock.drift_ppm != self.clock.drift_ppm {
             self.since = (world, self.monotonic(world));
         }
         self.clock = clock;
-        debug_assert!(nanos(self.wall(world)) > 0);
+        assert!(nanos(self.wall(world)) > 0);
     }
 }
 

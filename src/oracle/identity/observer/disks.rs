@@ -68,7 +68,7 @@ impl DiskUses {
                 }
             }
         }
-        debug_assert!(self.open.iter().all(|open| kubernetes.volumes().get(&open.on.disk) == Some(&open.disk)));
+        assert!(self.open.iter().all(|open| kubernetes.volumes().get(&open.on.disk) == Some(&open.disk)));
     }
 
     /// All of them.

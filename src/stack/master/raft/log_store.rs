@@ -320,10 +320,10 @@ impl State {
     }
 
     fn verify(&self) {
-        debug_assert!(self.first <= self.next, "{} {}", self.first, self.next);
-        debug_assert!(self.cache.entries.len() as u64 <= self.next - self.first, "the cache holds what is gone");
+        assert!(self.first <= self.next, "{} {}", self.first, self.next);
+        assert!(self.cache.entries.len() as u64 <= self.next - self.first, "the cache holds what is gone");
         let newest = self.cache.entries.back().map(|cached| cached.entry.log_id());
-        debug_assert!(newest.is_none() || newest == self.last, "{newest:?} {:?}", self.last);
+        assert!(newest.is_none() || newest == self.last, "{newest:?} {:?}", self.last);
     }
 }
 

@@ -152,7 +152,7 @@ impl<P: Protocol> Connection<P> {
             frame::append_greeting::<P>(out);
             Ok::<(), FrameError>(())
         });
-        debug_assert!(greeted.is_ok(), "a new link is open");
+        assert!(greeted.is_ok(), "a new link is open");
         let reading = Reading::<P> {
             reader,
             received: BytesMut::new(),

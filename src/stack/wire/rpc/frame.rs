@@ -117,7 +117,7 @@ fn take<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Fram
 /// Appends this side's greeting.
 pub(super) fn append_greeting<P: Protocol>(out: &mut BytesMut) {
     let appended = append(out, &(MAGIC, P::NAME, P::VERSION));
-    debug_assert!(appended.is_ok(), "a greeting is short");
+    assert!(appended.is_ok(), "a greeting is short");
 }
 
 /// Checks the other side's greeting.

@@ -353,7 +353,7 @@ impl Store {
                 Err(error) => tracing::warn!(block = leaving.block.0, %error, "cannot remove a block"),
             }
         }
-        debug_assert_eq!(lock(&self.inner).plan.check_amortised(), Ok(()));
+        assert_eq!(lock(&self.inner).plan.check_amortised(), Ok(()));
     }
 
     fn leaving(&self) -> Vec<Leaving> {

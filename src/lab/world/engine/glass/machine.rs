@@ -262,7 +262,7 @@ impl World for Glass {
     }
 
     fn run_until(&self, until: SimTime) -> Stop {
-        debug_assert!(self.current.get().is_none(), "the harness runs the world, not a task");
+        assert!(self.current.get().is_none(), "the harness runs the world, not a task");
         self.run(until)
     }
 

@@ -71,7 +71,7 @@ impl Glass {
     /// Moves time to the next event that is due by `until`, and fires all events of that moment.
     fn next_event(&self, until: SimTime) -> bool {
         let Some((at, due)) = self.queue.borrow_mut().pop_due(until) else { return false };
-        debug_assert!(at >= self.now.get(), "time went back");
+        assert!(at >= self.now.get(), "time went back");
         self.now.set(at.max(self.now.get()));
         self.fire(due);
         loop {

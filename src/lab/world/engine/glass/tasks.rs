@@ -90,7 +90,7 @@ impl Tasks {
     /// Frees the slot of a task that ended; its future comes back to be dropped where nothing is borrowed.
     pub fn remove(&mut self, index: u32) -> Option<BoxFuture> {
         let slot = &mut self.slots[index as usize];
-        debug_assert!(slot.live);
+        assert!(slot.live);
         slot.live = false;
         slot.generation = slot.generation.wrapping_add(1);
         if slot.queued {

@@ -43,7 +43,7 @@ pub(super) fn waker(task: TaskId) -> Waker {
 
 /// Hands over the tasks woken since the last call, in order, by swapping the lists.
 pub(super) fn drain(into: &mut Vec<TaskId>) {
-    debug_assert!(into.is_empty());
+    assert!(into.is_empty());
     let _ = WOKEN.try_with(|woken| std::mem::swap(&mut *woken.borrow_mut(), into));
 }
 

@@ -62,7 +62,7 @@ impl State {
             let alarm = Waker::from(Arc::new(Alarm(key)));
             let sleep = pin!(self.time.sleep(at.since(self.elapsed())));
             let due = sleep.poll(&mut Context::from_waker(&alarm));
-            debug_assert!(due.is_pending(), "madsim sleeps for a millisecond at least");
+            assert!(due.is_pending(), "madsim sleeps for a millisecond at least");
         }
         key
     }

@@ -296,7 +296,7 @@ impl World for Turmoil {
     }
 
     fn run_until(&self, until: SimTime) -> Stop {
-        debug_assert!(self.core.current.get().is_none(), "the harness runs the world, not a task");
+        assert!(self.core.current.get().is_none(), "the harness runs the world, not a task");
         self.run(until)
     }
 

@@ -13,7 +13,7 @@ pub async fn cp(own: &mut Program<'_>, args: &[String]) {
     for source in &sources {
         let to = if into { join(&target, split(&own.shell.path(source)).1) } else { target.clone() };
         let done = copy(own, source, &to, recursive, args.has('v')).await;
-        debug_assert!(done.is_ok(), "what fails is said");
+        assert!(done.is_ok(), "what fails is said");
     }
 }
 
@@ -29,7 +29,7 @@ pub async fn mv(own: &mut Program<'_>, args: &[String]) {
             Err(Errno::EXDEV) => {
                 let before = std::mem::take(&mut own.code);
                 let done = copy(own, source, &to, true, false).await;
-                debug_assert!(done.is_ok(), "what fails is said");
+                assert!(done.is_ok(), "what fails is said");
                 if own.code == 0 {
                     remove(own, source, true, false).await;
                 }

@@ -51,7 +51,7 @@ pub async fn remove(own: &mut Program<'_>, name: &str, recursive: bool, force: b
         Ok(stat) if stat.dir && !recursive => own.refused(&format!("cannot remove '{name}'"), Errno::EISDIR).await,
         Ok(stat) => {
             let done = below(own, name, stat.dir).await;
-            debug_assert!(done.is_ok(), "what fails is said");
+            assert!(done.is_ok(), "what fails is said");
         }
         Err(Errno::ENOENT) if force => {}
         Err(errno) => own.refused(&format!("cannot remove '{name}'"), errno).await,

@@ -213,10 +213,10 @@ impl Flow {
 
     /// The ordered facts; only our own bug breaks them.
     pub fn check(&self) {
-        debug_assert!(self.read <= self.written && self.read <= self.delivered, "{self:?}");
-        debug_assert!(self.acked <= self.delivered && self.delivered <= self.sent, "{self:?}");
-        debug_assert!(self.sent <= self.total(), "{self:?}");
-        debug_assert_eq!(self.ring.len() as u64, self.written - self.read);
-        debug_assert!(self.inflight.back().is_none_or(|s| s.end <= self.sent), "{self:?}");
+        assert!(self.read <= self.written && self.read <= self.delivered, "{self:?}");
+        assert!(self.acked <= self.delivered && self.delivered <= self.sent, "{self:?}");
+        assert!(self.sent <= self.total(), "{self:?}");
+        assert_eq!(self.ring.len() as u64, self.written - self.read);
+        assert!(self.inflight.back().is_none_or(|s| s.end <= self.sent), "{self:?}");
     }
 }
