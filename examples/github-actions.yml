@@ -1,4 +1,6 @@
-# Copy to `.github/workflows/storms.yml`: ten minutes of storms every night. What failed stands on the job's page and in its artifact.
+# Copy to `.github/workflows/storms.yml` in any repository: ten minutes of storms every night, each starting from the last one's corpus.
+# Set the repository variables STORMGLASS_GIT to the URL of Stormglass's repository, and STORMGLASS_REV to a commit of it.
+# Failures are on the job's page and in its artifact. To hunt in your own scenarios, name them after `hunt`.
 name: storms
 on:
   schedule: [{cron: "17 2 * * *"}]
@@ -8,10 +10,26 @@ jobs:
   hunt:
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    env:
+      STORMGLASS_GIT: ${{ vars.STORMGLASS_GIT }}
+      STORMGLASS_REV: ${{ vars.STORMGLASS_REV }}
     steps:
       - uses: actions/checkout@v4
-      - run: cargo build --release
-      - run: target/release/stormglass hunt --for 10m --quiet --format markdown >> "$GITHUB_STEP_SUMMARY"
-      - uses: actions/upload-artifact@v4
-        if: always()
+      - id: program
+        uses: actions/cache/restore@v4
+        with: {path: ~/.cargo/bin/stormglass, key: "stormglass-${{ vars.STORMGLASS_REV }}"}
+      - if: steps.program.outputs.cache-hit != 'true'
+        run: cargo install --locked --git "${STORMGLASS_GIT:?}" --rev "${STORMGLASS_REV:?}" stormglass
+      - if: steps.program.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v4
+        with: {path: ~/.cargo/bin/stormglass, key: "stormglass-${{ vars.STORMGLASS_REV }}"}
+      - uses: actions/cache/restore@v4
+        with: {path: corpus, key: "corpus-${{ github.run_id }}-${{ github.run_attempt }}", restore-keys: corpus-}
+      - run: stormglass hunt --for 10m --corpus corpus --quiet --format markdown >> "$GITHUB_STEP_SUMMARY"
+      # Also after a night that found a failure.
+      - if: always()
+        uses: actions/cache/save@v4
+        with: {path: corpus, key: "corpus-${{ github.run_id }}-${{ github.run_attempt }}"}
+      - if: always()
+        uses: actions/upload-artifact@v4
         with: {name: failures, path: failures}

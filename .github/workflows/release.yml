@@ -9,8 +9,8 @@ permissions:
 
 jobs:
   program:
-    # The oldest runner: the program asks for its C library or a newer one.
-    runs-on: ubuntu-22.04
+    # The oldest supported runner: the program asks for its C library or a newer one.
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4

@@ -1,4 +1,4 @@
-# 16 parts of one hunt as an indexed Job. Each takes its place from the Job; how many there are it must be told.
+# 16 shards of one hunt as an indexed Job. The Job gives each pod its index; the number of shards is in `args`.
 # Once all are done: `stormglass merge /found --into /found/all` in a pod with the same volume.
 apiVersion: batch/v1
 kind: Job
@@ -9,13 +9,21 @@ spec:
   completions: 16
   parallelism: 16
   backoffLimitPerIndex: 1
+  podFailurePolicy:
+    rules:
+      # A disruption is no failure of the shard. `merge` names a shard that was stopped early and not resumed.
+      - action: Ignore
+        onPodConditions: [{type: DisruptionTarget, status: "True"}]
+      # A hunt that ended with a verdict or refused its input would do the same again. The other shards go on.
+      - action: FailIndex
+        onExitCodes: {containerName: hunt, operator: In, values: [2, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20]}
   template:
     spec:
       restartPolicy: Never
       containers:
         - name: hunt
-          image: stormglass:latest # yours: the program and the folder `scenarios`
-          args: [hunt, --seeds, "0..100000", --for, 1h, --shard, auto/16, --failures, /found, --quiet]
+          image: stormglass:latest # your image with the program
+          args: [hunt, --for, 1h, --shard, auto/16, --corpus, /found/corpus, --failures, /found, --quiet]
           resources:
             requests: {cpu: "2", memory: 4Gi}
           volumeMounts:

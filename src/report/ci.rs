@@ -63,7 +63,7 @@ impl Case {
             let again = format!("{program} run {folder}/{name}/{name}.yaml");
             case(name.clone(), Some(Failure { kind: name.clone(), text, again }))
         });
-        let well = campaign.runs - campaign.failed();
+
         let blind = format!("the planted bug was caught in none of {} runs", campaign.canaries.0);
         let inert = campaign.inert().into_iter().map(|kind| format!("`{kind}` never had an effect"));
         let doubts: Vec<String> = campaign.blind().then_some(blind).into_iter().chain(inert).collect();
@@ -72,7 +72,7 @@ impl Case {
             text: doubts.join("\n"),
             again: format!("{program} hunt --plant standby-reads --until-failures 1"),
         });
-        failed.chain([case(format!("{well} storms without a failure"), hollow)]).collect()
+        failed.chain([case("storms without a failure".into(), hollow)]).collect()
     }
 }
 

@@ -1,6 +1,6 @@
 //! A trace for Perfetto and other viewers of Chrome's format: hosts are processes, tasks are threads.
 //!
-//! The array of events is left open at its end, which the format allows: a trace that was cut short opens too.
+//! The array of events is closed when the writer is dropped. The format allows an open one, so a trace that was cut short opens too.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -13,12 +13,30 @@ use super::written::{Line, Lines};
 const WORLD: &str = "world";
 
 /// Gives a writer that takes the lines of a trace, and writes them to `out` in that format.
-pub fn perfetto(mut out: Box<dyn Write>) -> Box<dyn Write> {
-    let mut hosts = Hosts::default();
+pub fn perfetto(out: Box<dyn Write>) -> Box<dyn Write> {
+    let (mut hosts, mut array) = (Hosts::default(), Array { out, begun: false });
     Box::new(Lines::new(move |line: &str| {
         let Some(line) = Line::read(line) else { return Ok(()) };
-        hosts.events(&line).iter().try_for_each(|event| hosts.put(&mut out, event))
+        hosts.events(&line).iter().try_for_each(|event| array.put(event))
     }))
+}
+
+struct Array {
+    out: Box<dyn Write>,
+    begun: bool,
+}
+
+impl Array {
+    fn put(&mut self, event: &Value) -> io::Result<()> {
+        let before = if std::mem::replace(&mut self.begun, true) { ",\n" } else { "[\n" };
+        write!(self.out, "{before}{event}")
+    }
+}
+
+impl Drop for Array {
+    fn drop(&mut self) {
+        let _still_valid = self.out.write_all(if self.begun { b"\n]\n" } else { b"[]\n" });
+    }
 }
 
 /// Hosts by their numbers.
@@ -28,15 +46,9 @@ struct Hosts {
     /// Tasks that have not ended, by their numbers as threads.
     open: BTreeMap<String, u64>,
     tasks: u64,
-    begun: bool,
 }
 
 impl Hosts {
-    fn put(&mut self, out: &mut dyn Write, event: &Value) -> io::Result<()> {
-        let before = if std::mem::replace(&mut self.begun, true) { ",\n" } else { "[\n" };
-        write!(out, "{before}{event}")
-    }
-
     /// A line as events, with the names of what it is the first to speak of.
     fn events(&mut self, line: &Line<'_>) -> Vec<Value> {
         let host = line.host.unwrap_or(WORLD);
@@ -120,8 +132,8 @@ mod tests {
         ] {
             writeln!(out, "{line}").unwrap();
         }
-        let text = String::from_utf8(text.borrow().clone()).unwrap();
-        let events: Vec<Value> = serde_json::from_str(&format!("{text}]")).unwrap();
+        drop(out);
+        let events: Vec<Value> = serde_json::from_slice(&text.borrow()).unwrap();
         let of = |phase: &str| events.iter().filter(|event| event["ph"] == phase).cloned().collect::<Vec<_>>();
         let named: Vec<_> = of("M").iter().map(|event| event["args"]["name"].clone()).collect();
         assert_eq!(named, ["master-0", "main", "fuse", "world"]);

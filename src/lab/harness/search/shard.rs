@@ -49,9 +49,25 @@ impl Shard {
         let place = if place == "auto" {
             match (known("SLURM_ARRAY_TASK_ID"), known("JOB_COMPLETION_INDEX")) {
                 (Some(id), _) => {
-                    of = of.or_else(|| known("SLURM_ARRAY_TASK_COUNT"));
-                    let first = known("SLURM_ARRAY_TASK_MIN").unwrap_or(0);
-                    id.saturating_sub(first) / known("SLURM_ARRAY_TASK_STEP").unwrap_or(1).max(1)
+                    let array = |name: &str| known(&format!("SLURM_ARRAY_TASK_{name}"));
+                    let (first, step, count) =
+                        (array("MIN").unwrap_or(0), array("STEP").unwrap_or(1).max(1), array("COUNT"));
+                    // Slurm describes only the tasks that were submitted, so a task that is run again looks like the first.
+                    let has_gaps = array("MAX")
+                        .zip(count)
+                        .is_some_and(|(last, count)| last.saturating_sub(first) / step + 1 != count);
+                    let is_part = of
+                        .zip(count)
+                        .map_or(count == Some(1) && id > 1, |(of, count)| of != count && (first > 1 || step > 1));
+                    if has_gaps || is_part {
+                        let of = of.map_or_else(|| "N".into(), |of| of.to_string());
+                        return Err(format!(
+                            "this job is only a part of a Slurm array, so `auto` cannot tell the shard of task {id}; if the tasks \
+                             count from 1, write {id}/{of}, or $SLURM_ARRAY_TASK_ID/{of} in the script"
+                        ));
+                    }
+                    of = of.or(count);
+                    id.saturating_sub(first) / step
                 }
                 (None, Some(index)) => index,
                 (None, None) => {
@@ -88,15 +104,27 @@ mod tests {
 
     #[test]
     fn the_place_is_written_or_that_of_the_job() {
-        let slurm = [("ID", "13"), ("MIN", "5"), ("STEP", "4"), ("COUNT", "3")]
-            .map(|(k, v)| (format!("SLURM_ARRAY_TASK_{k}"), v));
+        let array = |values: [&'static str; 5]| -> Vec<_> {
+            ["ID", "MIN", "MAX", "STEP", "COUNT"]
+                .map(|name| format!("SLURM_ARRAY_TASK_{name}"))
+                .into_iter()
+                .zip(values)
+                .collect()
+        };
+        let (slurm, again, list) =
+            (array(["13", "5", "13", "4", "3"]), array(["7", "7", "7", "1", "1"]), array(["9", "3", "9", "1", "3"]));
         let kubernetes = [("JOB_COMPLETION_INDEX".to_owned(), "2")];
         type Row<'a> = (&'a str, &'a [(String, &'a str)], Option<(u64, u64)>);
-        let rows: [Row<'_>; 13] = [
+        let rows: [Row<'_>; 18] = [
             ("3/16", &[], Some((2, 16))),
             ("16/16", &slurm, Some((15, 16))),
             ("auto", &slurm, Some((2, 3))),
-            ("auto/4", &slurm, Some((2, 4))),
+            ("auto/3", &slurm, Some((2, 3))),
+            ("auto/4", &slurm, None),
+            ("auto/16", &again, None),
+            ("auto", &again, None),
+            ("7/16", &again, Some((6, 16))),
+            ("auto", &list, None),
             ("auto/4", &kubernetes, Some((2, 4))),
             ("auto", &kubernetes, None),
             ("auto/2", &kubernetes, None),
