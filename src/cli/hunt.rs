@@ -17,12 +17,14 @@ use crate::report::run as report;
 use crate::search::hunt::{Event, Request, hunt};
 use crate::search::results::FailOn;
 use crate::sim::scenario::{Scenario, Span, planted};
+use crate::sim::storm;
 
 const EXAMPLES: &str = "\
 A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. Without scenarios it runs the built-in storms. Each failure signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
 
 Examples:
   stormglass hunt --for 10m
+  stormglass hunt --for 8h --corpus corpus
   stormglass hunt goosefs-storm --seeds 0..1000 --jobs 8
   stormglass hunt --until-failures 1 --failures /tmp/failures
   stormglass hunt --seeds 0..100000 --shard 3/16 --failures /shared/found
@@ -30,6 +32,8 @@ Examples:
 
 /// The storms that come with the program.
 const STORMS: &str = "scenarios/storms";
+/// The bugs that they have found.
+const REGRESSIONS: &str = "scenarios/regress";
 /// How long a hunt goes on that is told no end.
 const USUAL: Span = Span::secs(600);
 
@@ -64,6 +68,10 @@ pub struct Args {
     /// Output folder for failures and the hunt's log.
     #[arg(long, value_name = "DIR", default_value = "failures")]
     failures: PathBuf,
+    /// Keep the runs that show new behaviour in this folder, and run variations of them. Later hunts and other shards
+    /// can use the same folder.
+    #[arg(long, value_name = "DIR")]
+    corpus: Option<PathBuf>,
     /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
     #[arg(long, value_enum, value_name = "VERDICT")]
     fail_on: Option<FailOn>,
@@ -95,6 +103,7 @@ pub fn run(args: &Args) -> u8 {
         return BAD_INPUT;
     }
     let Some(canary_scenarios) = canary_scenarios(args, &scenarios) else { return BAD_INPUT };
+    let Some(regressions) = regressions(args) else { return BAD_INPUT };
     let folder = args.shard.map_or_else(|| args.failures.clone(), |shard| args.failures.join(shard.folder()));
     let lasting = args.lasting.or((args.seeds.is_none() && args.until_failures.is_none()).then_some(USUAL));
     let seeds = args.seeds.map(|seeds| seeds.all().len() as u64);
@@ -110,6 +119,8 @@ pub fn run(args: &Args) -> u8 {
         jobs: args.jobs.unwrap_or_else(os::cores),
         timeout: Duration::from_secs(args.patience),
         folder: &folder,
+        corpus: args.corpus.as_deref(),
+        regressions: &regressions,
     };
     let bar = bar(lasting, runs.map(|runs| args.shard.map_or(runs, |shard| shard.count(runs))), args.quiet);
     let interrupted = os::interrupts();
@@ -117,13 +128,15 @@ pub fn run(args: &Args) -> u8 {
         Event::Resumed(..) if args.quiet => {}
         Event::Resumed(runs, log) => os::err(&format!("resuming after {runs} runs of {}\n", log.display())),
         Event::Unwritten(path, error) => bar.suspend(|| os::lost(&path.to_string_lossy(), &error)),
+        Event::Warning(text) => os::err(&format!("warning: {text}\n")),
         Event::Ran { run, outcome, results, spent } => {
             if args.format == Format::Json {
                 os::json(run);
             }
             if let Some(name) = run.record.failure.as_ref().filter(|_| !run.record.canary && !args.quiet) {
+                let varied = if run.variation.is_empty() { "" } else { ", in a variation" };
                 let line = report::headline(outcome, os::err_paint());
-                bar.suspend(|| os::err_painted(&format!("{line}: {name}\n")));
+                bar.suspend(|| os::err_painted(&format!("{line}{varied}: {name}\n")));
             }
             let campaign = &results.campaign;
             bar.set_position(if runs.is_some() { campaign.runs } else { spent.as_secs() });
@@ -132,12 +145,25 @@ pub fn run(args: &Args) -> u8 {
     });
     bar.finish_and_clear();
     let Some((found, spent)) = os::or_error(ended) else { return BAD_INPUT };
+    results::write_page(&found, spent, &folder);
     results::conclude(&found, args.format, spent, &folder.to_string_lossy())
 }
 
 /// What is hunted in.
 fn scenarios(args: &Args) -> Option<Vec<Scenario>> {
     if args.scenarios.is_empty() { storms() } else { scenario::open_all(&args.scenarios) }
+}
+
+/// The regression scenarios that seed a corpus; none if the command names its scenarios.
+fn regressions(args: &Args) -> Option<Vec<Scenario>> {
+    let wanted = args.corpus.is_some() && args.scenarios.is_empty();
+    let files = wanted.then(|| scenario::yaml_files(REGRESSIONS).ok()).flatten().unwrap_or_default();
+    let all: Vec<Scenario> = files
+        .iter()
+        .filter(|path| !scenario::is_manifest(path))
+        .map(|path| scenario::open(path))
+        .collect::<Option<_>>()?;
+    Some(all.into_iter().filter(storm::can_vary).collect())
 }
 
 /// The storms that come with the program; says so if there are none.

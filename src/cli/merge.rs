@@ -39,5 +39,6 @@ pub fn run(args: &Args) -> u8 {
     if args.format == Format::Json {
         merged.records.iter().for_each(os::json);
     }
+    args.into.iter().for_each(|into| results::write_page(&merged.results, merged.took, into));
     results::conclude(&merged.results, args.format, merged.took, &folder.unwrap_or_default())
 }

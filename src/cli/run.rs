@@ -16,6 +16,7 @@ use super::{BAD_INPUT, scenario, sweep};
 use crate::base::Seed;
 use crate::base::planted::Bug;
 use crate::harness::search::files;
+use crate::harness::variation::Branch;
 use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
 use crate::report::page::{self, Film};
@@ -95,6 +96,9 @@ pub struct Args {
     /// Wall-clock seconds after which one run of a range is killed and counts as over budget.
     #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
     pub patience: u64,
+    /// For the child processes of a hunt with a corpus: a variation of the storm, as JSON.
+    #[arg(long, hide = true, conflicts_with = "seeds")]
+    variation: Option<String>,
 }
 
 /// How outcomes are printed.
@@ -140,6 +144,9 @@ pub fn run(args: &Args) -> u8 {
     if args.engine == EngineKind::Live && (args.trace.is_some() || args.report.is_some() || args.failures.is_some()) {
         os::err("error: a live run has no trace and cannot be replayed; leave out --trace, --report and --failures\n");
         return BAD_INPUT;
+    }
+    if let ([scenario], Some(variation)) = (&*scenarios, &args.variation) {
+        return varied(scenario, variation, args);
     }
     match (&*scenarios, args.seeds) {
         ([scenario], None) => one(scenario, args),
@@ -221,6 +228,22 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         Format::Junit => os::out(&ci::junit_with(&cases, &totals)),
         Format::Markdown => os::out(&(ci::markdown(&cases) + &ci::coverage(&totals))),
     }
+    outcome.verdict.exit_code()
+}
+
+/// Prints the outcome and the feedback, a line each.
+fn varied(scenario: &Scenario, variation: &str, args: &Args) -> u8 {
+    let read = serde_json::from_str::<Vec<Branch>>(variation).map_err(|error| format!("--variation: {error}"));
+    let Some(variation) = os::or_error(read) else { return BAD_INPUT };
+    let (trial, mut feedback) = (Trial { scenario, engine: args.engine, seed: args.seed.unwrap_or_default() }, None);
+    let outcome = guarded(&trial, || {
+        let (outcome, own) =
+            sim::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace: None }, &variation);
+        feedback = Some(own);
+        Outcome { plant: args.plant.map(|bug| bug.name().to_owned()), ..outcome }
+    });
+    os::json(&outcome);
+    os::json(&feedback);
     outcome.verdict.exit_code()
 }
 

@@ -120,6 +120,7 @@
 //! | `STORMGLASS_REPORT=FILE` | write the HTML timeline of that single run |
 //! | `STORMGLASS_SEEDS=1000..2000` | override the test's range of seeds |
 //! | `STORMGLASS_FOR=10m` | hunt: run new seeds for this wall-clock time, and continue after failures |
+//! | `STORMGLASS_CORPUS=DIR` | keep the runs that show new behaviour, and run variations of their storms |
 //! | `STORMGLASS_SHARD=3/16` | run one shard of the seeds |
 //! | `STORMGLASS_FAILURES=DIR` | write failure folders here instead of `target/stormglass` |
 //! | `STORMGLASS_JUNIT=DIR` | write JUnit XML into this folder |

@@ -86,7 +86,8 @@ pub fn declare(name: &'static str) {
 #[derive(Default)]
 #[cfg_attr(not(feature = "sim"), expect(dead_code, reason = "only a simulation reads it"))]
 pub(crate) struct Notes {
-    pub reached: BTreeMap<&'static str, u64>,
+    /// For each marker: when it was first reached, and how often.
+    pub reached: BTreeMap<&'static str, (SimTime, u64)>,
     pub violated: Vec<(SimTime, Option<HostId>, String)>,
     /// The operations of the histories that were checked, if a report wants them.
     pub operations: Option<Vec<Shown>>,
@@ -123,7 +124,7 @@ pub(crate) fn with<R>(f: impl FnOnce(&mut Notes) -> R) -> Option<R> {
 #[inline]
 pub fn reach(name: &'static str) {
     if cfg!(feature = "sim") {
-        in_world(|| with(|notes| *notes.reached.entry(name).or_default() += 1));
+        in_world(|| with(|notes| notes.reached.entry(name).or_insert_with(|| (world_now(), 0)).1 += 1));
     }
 }
 

@@ -6,18 +6,20 @@ use std::time::Duration;
 use super::Paint;
 use super::table::{render, table};
 use crate::base::thresholds::Threshold;
+use crate::harness::report::hunt::{Learning, Report, Section};
 use crate::hunt::campaign::Campaign;
 use crate::hunt::totals::Totals;
-use crate::sim::outcome::crossing;
+use crate::sim::outcome::{Table, crossing};
 
 /// From so many storms on it is worth a word what none of them reached.
 const MANY: u64 = 100;
 
 /// Points of the code that storms should have led it to, and none did.
 pub(super) fn never_reached(campaign: &Campaign) -> Vec<String> {
-    if campaign.runs < MANY {
-        return Vec::new();
-    }
+    if campaign.runs < MANY { Vec::new() } else { missed(campaign) }
+}
+
+fn missed(campaign: &Campaign) -> Vec<String> {
     let thresholds = Threshold::ALL.iter().copied().map(crossing).filter(|name| !campaign.reached.contains_key(name));
     campaign.missed().into_iter().map(str::to_owned).chain(thresholds).collect()
 }
@@ -49,24 +51,62 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
         let _ = writeln!(out, "\nnever reached: {point}");
     }
     out += &super::coverage::tables(totals);
-    let shortfalls = totals.shortfalls();
-    for why in &shortfalls {
-        let _ = writeln!(out, "\n{}", paint.bad(&crate::base::visible_line(why)));
+    for why in problems(campaign, totals) {
+        let _ = writeln!(out, "\n{}", paint.bad(&crate::base::visible_line(&why)));
     }
-    for kind in campaign.inert() {
-        let _ =
-            writeln!(out, "\n{}", paint.bad(&format!("`{kind}` never had an effect, so this hunt did not test it")));
-    }
-    let (planted, caught) = campaign.canaries;
-    if campaign.blind() {
-        let text = format!("the planted bug was caught in none of {planted} runs: this hunt proves nothing");
-        let _ = writeln!(out, "\n{}", paint.bad(&text));
-    } else if planted > 0 {
+    if let (planted @ 1.., caught) = campaign.canaries
+        && !campaign.blind()
+    {
         let _ = writeln!(out, "\nself-test: a planted bug was detected in {caught} of {planted} runs (one is enough)");
     }
+    format!("{out}\n{}\n", headline(campaign, totals, took, paint))
+}
+
+/// The HTML report.
+pub(crate) fn page<'a>(campaign: &'a Campaign, totals: &Totals, learning: &'a Learning, took: Duration) -> Report<'a> {
+    let all = campaign.faults.values().fold((0, 0), |all, (injected, acted)| (all.0 + injected, all.1 + acted));
+    let faults = campaign.faults.iter().map(|(kind, counts)| (kind.as_str(), *counts)).chain([("all", all)]);
+    let faults = faults.filter(|(_, (injected, _))| *injected > 0).map(|(kind, (injected, acted))| {
+        vec![kind.into(), injected.to_string(), acted.to_string(), format!("{} %", 100 * acted / injected)]
+    });
+    let reached = campaign
+        .reached
+        .iter()
+        .map(|(marker, (runs, times))| vec![marker.clone(), runs.to_string(), times.to_string()]);
+    let verdicts = campaign.verdicts.iter().map(|(verdict, runs)| vec![verdict.to_string(), runs.to_string()]);
+    let mut sections = vec![
+        Section::new("Markers never reached", &["MARKER"], missed(campaign).into_iter().map(|marker| vec![marker])),
+        Section::new("Verdicts", &["VERDICT", "STORMS"], verdicts),
+        Section::new("Faults that acted", &["FAULT", "INJECTED", "ACTED", "SHARE"], faults),
+    ];
+    sections.extend(super::coverage::titled(totals).map(|Table { title, columns, rows }| Section {
+        title,
+        columns,
+        rows,
+    }));
+    sections.push(Section::new("Markers reached", &["MARKER", "STORMS", "TIMES"], reached));
+    Report {
+        headline: headline(campaign, totals, took, Paint::PLAIN),
+        problems: problems(campaign, totals),
+        failures: campaign.failures.iter().map(|(signature, (runs, ..))| (signature.as_str(), *runs)).collect(),
+        learning,
+        sections,
+    }
+}
+
+/// Why a hunt proves less than it should.
+fn problems(campaign: &Campaign, totals: &Totals) -> Vec<String> {
+    let inert =
+        campaign.inert().into_iter().map(|kind| format!("`{kind}` never had an effect, so this hunt did not test it"));
+    let blind = format!("the planted bug was caught in none of {} runs: this hunt proves nothing", campaign.canaries.0);
+    totals.shortfalls().into_iter().chain(inert).chain(campaign.blind().then_some(blind)).collect()
+}
+
+fn headline(campaign: &Campaign, totals: &Totals, took: Duration, paint: Paint) -> String {
     let (runs, failed, kinds) = (campaign.runs, campaign.failed(), campaign.failures.len());
     let word = match failed {
-        0 if !shortfalls.is_empty() => paint.bad("vacuous"),
+        0 if !totals.shortfalls().is_empty() => paint.bad("vacuous"),
+        0 if runs == 0 => paint.bad("vacuous; give this hunt or shard more seeds or time"),
         0 if totals.refused_losses > 0 => paint.bad("failed on data loss"),
         0 => paint.good("no failure"),
         _ => {
@@ -78,6 +118,5 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
         .get(&crate::oracle::Verdict::DataLoss)
         .map(|runs| format!("; {runs} lost data by design"))
         .unwrap_or_default();
-    let _ = writeln!(out, "\n{runs} storms in {} s: {word}{lost}", took.as_secs());
-    out
+    format!("{runs} storms in {} s: {word}{lost}", took.as_secs())
 }

@@ -6,6 +6,7 @@ use super::table::{render, table};
 use crate::hunt::totals::{Facts, Sum, Totals};
 use crate::oracle::coverage::{LossKind, Reason, Skipped};
 use crate::oracle::judge::ORACLES;
+use crate::sim::outcome::Table;
 
 /// Such as `3 blocked, 1 not-due`.
 pub(super) fn reasons(skipped: &Skipped) -> String {
@@ -14,6 +15,14 @@ pub(super) fn reasons(skipped: &Skipped) -> String {
 
 /// The tables that have rows, each after an empty line.
 pub(crate) fn tables(totals: &Totals) -> String {
+    titled(totals)
+        .iter()
+        .filter(|table| !table.rows.is_empty())
+        .map(|table| format!("\n{}", render(table, 0)))
+        .collect()
+}
+
+pub(super) fn titled(totals: &Totals) -> [Table; 5] {
     let all = totals.overall();
     let oracles = ORACLES.iter().filter_map(|oracle| {
         let facts = all.oracles.get(oracle.id).filter(|facts| **facts != Facts::default())?;
@@ -46,14 +55,13 @@ pub(crate) fn tables(totals: &Totals) -> String {
         "VIOLATED",
         "SKIPPED",
     ];
-    let tables = [
-        table("oracles", &["ORACLE", "CHECKED", "VIOLATED", "SKIPPED"], oracles.collect()),
-        table("skipped", &["SKIPPED AS", "RUNS", "FACTS", "MEANING"], skips(false)),
-        table("hazards", &["UPSTREAM HAZARD", "RUNS", "FACTS", "MEANING"], skips(true)),
-        table("losses", &["LOST BY DESIGN TO", "JOURNALS", "FILES"], losses.collect()),
-        table("coverage", &columns, totals.scenarios.iter().map(scenario_row).collect()),
-    ];
-    tables.iter().filter(|table| !table.rows.is_empty()).map(|table| format!("\n{}", render(table, 0))).collect()
+    [
+        table("Oracle coverage", &["ORACLE", "CHECKED", "VIOLATED", "SKIPPED"], oracles.collect()),
+        table("Skipped checks", &["SKIPPED AS", "RUNS", "FACTS", "MEANING"], skips(false)),
+        table("Upstream hazards", &["UPSTREAM HAZARD", "RUNS", "FACTS", "MEANING"], skips(true)),
+        table("Data lost by design", &["LOST BY DESIGN TO", "JOURNALS", "FILES"], losses.collect()),
+        table("Coverage by scenario", &columns, totals.scenarios.iter().map(scenario_row).collect()),
+    ]
 }
 
 fn scenario_row((path, sum): (&String, &Sum)) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Runs a scenario in a child process.
 //!
 //! The protocol is `stormglass run SCENARIO --seed N --engine E --format json --quiet`: one outcome as one line of JSON on
-//! standard output. A child that ends without one has crashed.
+//! standard output. With `--variation`, a second line has the feedback. A child that ends without an outcome has crashed.
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -10,6 +10,8 @@ use std::time::Duration;
 use crate::base::{ByteSize, Seed, lock};
 use crate::harness::search::child::{self, Ended, Killed, MEMORY_LIMIT, Surroundings};
 use crate::harness::search::files;
+use crate::harness::search::probe::Feedback;
+use crate::harness::variation::Branch;
 use crate::oracle::{Verdict, Violation};
 use crate::sim::outcome::Outcome;
 use crate::sim::scenario::Scenario;
@@ -51,6 +53,16 @@ pub fn run_with(
     around: &Surroundings,
     limit: Duration,
 ) -> Outcome {
+    start(trial, more, trace, around, limit).0
+}
+
+fn start(
+    trial: &Trial<'_>,
+    more: Vec<String>,
+    trace: Option<&Path>,
+    around: &Surroundings,
+    limit: Duration,
+) -> (Outcome, Option<Feedback>) {
     let Trial { scenario, engine, seed } = *trial;
     // What comes with the program is found from anywhere.
     let elsewhere = around.dir.is_some() && files::exists(&scenario.path);
@@ -64,14 +76,29 @@ pub fn run_with(
         args.extend(["--trace".into(), trace.to_string_lossy().into_owned()]);
     }
     match child::run(&args, around, limit) {
-        Ok(ended) => outcome(trial, &ended, limit),
-        Err(error) => died(trial, Verdict::Crash, format!("the run could not be started: {error}")),
+        Ok(mut ended) => {
+            let second =
+                ended.out.split_off(ended.out.iter().position(|byte| *byte == b'\n').unwrap_or(ended.out.len()));
+            (outcome(trial, &ended, limit), serde_json::from_slice(&second).ok())
+        }
+        Err(error) => (died(trial, Verdict::Crash, format!("the run could not be started: {error}")), None),
     }
 }
 
 /// As [`run`], for runs that nobody watches: memory has a limit too.
 pub fn run_unwatched(trial: &Trial<'_>, more: Vec<String>, limit: Duration) -> Outcome {
-    run_with(trial, more, None, &Surroundings { memory: Some(MEMORY_LIMIT), ..Surroundings::default() }, limit)
+    run_varied(trial, more, None, limit).0
+}
+
+/// As [`run_unwatched`]; with a variation, it gives feedback too.
+pub fn run_varied(
+    trial: &Trial<'_>,
+    mut more: Vec<String>,
+    variation: Option<&[Branch]>,
+    limit: Duration,
+) -> (Outcome, Option<Feedback>) {
+    more.extend(variation.map(|variation| format!("--variation={}", serde_json::json!(variation))));
+    start(trial, more, None, &Surroundings { memory: Some(MEMORY_LIMIT), ..Surroundings::default() }, limit)
 }
 
 /// What a child left behind.

@@ -10,6 +10,7 @@ use crate::base::Seed;
 use crate::base::planted::Bug;
 use crate::harness::search::failures::{self, REPORT, Seen, Store};
 use crate::harness::search::files;
+use crate::harness::variation::Branch;
 use crate::report::failure;
 use crate::sim::outcome::Outcome;
 use crate::sim::scenario::{ExpectedVerdict, Planted, Scenario, load};
@@ -39,20 +40,39 @@ impl Failures {
         (scenario, seed, plant): (&Scenario, Seed, Option<Bug>),
         outcome: &Outcome,
     ) -> io::Result<()> {
+        self.keep_varied(signature, (scenario, seed, plant), &[], outcome)
+    }
+
+    /// As [`Self::keep`], for a run with a variation.
+    pub(super) fn keep_varied(
+        &mut self,
+        signature: &str,
+        (scenario, seed, plant): (&Scenario, Seed, Option<Bug>),
+        variation: &[Branch],
+        outcome: &Outcome,
+    ) -> io::Result<()> {
         let mut scenario = scenario.clone();
         scenario.spec.planted = plant.map(Planted).or(scenario.spec.planted);
         scenario.spec.seed = Some(seed);
+        // First, for a variation needs the verdict that the run had.
+        let mut plan = storm::varied(&scenario, seed, variation).ok().flatten().unwrap_or(scenario);
         // A file with a planted bug loads only if it expects a violation.
-        if plant.is_some()
-            && !matches!(scenario.spec.verdict, ExpectedVerdict::ByBudget | ExpectedVerdict::Violation(_))
-        {
+        if plant.is_some() && !matches!(plan.spec.verdict, ExpectedVerdict::ByBudget | ExpectedVerdict::Violation(_)) {
             let first = outcome.violations.first().map(|found| ExpectedVerdict::Violation(vec![found.name().into()]));
-            scenario.spec.verdict = first.unwrap_or(ExpectedVerdict::ByBudget);
+            plan.spec.verdict = first.unwrap_or(ExpectedVerdict::ByBudget);
         }
-        let plan = storm::plan(&scenario, seed).ok().flatten().unwrap_or(scenario);
-        let seen = Seen { scenario: outcome.path.clone(), seed };
+        let seen = Seen {
+            scenario: outcome.path.clone(),
+            seed,
+            variation: (!variation.is_empty()).then(|| serde_json::json!(variation).to_string()),
+        };
+        let mut outcome = outcome.clone();
+        if !variation.is_empty() {
+            outcome.path = format!("{signature}.yaml");
+            outcome.notes.push("this is a variation of the seed's storm: only the plan file reproduces it".into());
+        }
         self.store.keep(signature, seen, plan.spec.steps.len(), |folder| {
-            for (path, text) in failure::files(signature, &plan, outcome, &program()) {
+            for (path, text) in failure::files(signature, &plan, &outcome, &program()) {
                 files::write(&folder.join(path), &text)?;
             }
             rerun(&failures::plan(folder), folder, self.timeout);

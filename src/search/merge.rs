@@ -27,7 +27,7 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
     for folder in folders {
         hunts.extend(parts(folder).map_err(|why| format!("{}: {why}", folder.display()))?);
     }
-    let (mut records, mut took) = (Vec::<Logged>::new(), Duration::ZERO);
+    let (mut records, mut took) = (Vec::new(), Duration::ZERO);
     let (mut results, mut shards) = (Results::default(), BTreeSet::new());
     for hunt in &hunts {
         let part = logged(hunt).ok_or_else(|| format!("{}: not a hunt log", hunt.join(LOG).display()))?;
@@ -37,6 +37,9 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
                 .totals
                 .gaps
                 .insert(format!("{hunt} did not do {missing} of its runs; run its hunt again, to the end"));
+        }
+        if part.cut_short {
+            results.totals.gaps.insert(format!("{} was interrupted; run its hunt again, to the end", hunt.display()));
         }
         shards.extend(part.shard.map(|shard| (part.seeds, shard)));
         records.extend(part.runs);
@@ -51,10 +54,13 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
         let gap = |shard: Shard| format!("{} is missing{range}; run it, or name its folder too", shard.folder());
         results.totals.gaps.extend(missing.map(gap));
     }
-    let key = |run: &Logged| (run.record.scenario.clone(), run.record.seed, run.record.canary);
+    let key = |(run, _): &(Logged, Duration)| {
+        (run.record.scenario.clone(), run.record.seed, run.record.canary, serde_json::json!(run.variation).to_string())
+    };
     records.sort_by_cached_key(key);
     records.dedup_by_key(|run| key(run));
-    records.iter().for_each(|run| results.add(run));
+    records.iter().for_each(|(run, at)| results.add(run, *at));
+    let records: Vec<Logged> = records.into_iter().map(|(run, _)| run).collect();
     if fail_on == Some(FailOn::DataLoss) {
         let lost = |run: &&Logged| run.record.verdict == Verdict::DataLoss && run.record.failure.is_none();
         results.totals.refused_losses = records.iter().filter(lost).filter(|run| !run.record.canary).count();
@@ -71,25 +77,29 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
 
 /// A hunt or one of its shards.
 struct Part {
-    runs: Vec<Logged>,
+    /// Each with the time at which it ended.
+    runs: Vec<(Logged, Duration)>,
     spent: Duration,
     shard: Option<Shard>,
     /// The first seed and how many, if it was given a range.
     seeds: Option<(Seed, u64)>,
     /// How many runs of that range it did not do.
     missing: u64,
+    /// Whether a shard without a range ended before its time was over.
+    cut_short: bool,
 }
 
 fn logged(folder: &Path) -> Option<Part> {
     let hunt = last::<Header, Logged>(folder)?;
     let Header { base, seeds, shard, scenarios, .. } = hunt.header;
+    let cut_short = shard.is_some() && seeds.is_none() && !hunt.ended;
     // Logs of older releases do not name their shard.
     let shard = shard.or_else(|| Shard::of_folder(folder.file_name()?.to_str()?));
-    let runs: Vec<Logged> = hunt.runs.into_iter().map(|(_, run)| run).collect();
+    let runs: Vec<_> = hunt.runs.into_iter().map(|(_, run)| run).zip(hunt.times).collect();
     let all = seeds.unwrap_or(0) * scenarios.len() as u64;
-    let done = runs.iter().filter(|run| !run.record.canary).count() as u64;
+    let done = runs.iter().filter(|(run, _)| !run.record.canary).count() as u64;
     let missing = shard.map_or(all, |shard| shard.count(all)).saturating_sub(done);
-    Some(Part { runs, spent: hunt.spent, shard, seeds: seeds.map(|count| (base, count)), missing })
+    Some(Part { runs, spent: hunt.spent, shard, seeds: seeds.map(|count| (base, count)), missing, cut_short })
 }
 
 /// The hunts in a folder: its own, or those of its parts.

@@ -1,7 +1,12 @@
 //! The results of a hunt, or of several merged, added up.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
+use crate::harness::report::hunt::Learning;
+use crate::harness::search::guide::Novelty;
+use crate::harness::variation::Branch;
 use crate::hunt::campaign::{Campaign, Record};
 use crate::hunt::totals::{Sum, Totals};
 use crate::oracle::Verdict;
@@ -34,16 +39,25 @@ pub struct Logged {
     /// Logs of older releases have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) coverage: Option<Sum>,
+    /// If there is one, the seed alone does not reproduce the run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variation: Vec<Branch>,
+    /// With a corpus: the behaviours that no run before it had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new: Option<Novelty>,
 }
 
 #[derive(Default)]
 pub struct Results {
     pub campaign: Campaign,
     pub(crate) totals: Totals,
+    pub learning: Learning,
 }
 
 impl Results {
-    pub fn add(&mut self, run: &Logged) {
+    /// Counts a run that ended at this time of its hunt.
+    pub fn add(&mut self, run: &Logged, at: Duration) {
+        self.learning.runs.extend(run.new.clone().map(|new| (at, new)));
         self.campaign.add(&run.record);
         if let Some(coverage) = run.coverage.as_ref().filter(|_| !run.record.canary) {
             self.totals.add(&run.record.scenario, coverage);

@@ -20,6 +20,7 @@ pub mod story;
 #[doc(hidden)]
 pub mod storm;
 
+mod feedback;
 pub(crate) mod live;
 pub(crate) mod outage;
 pub mod outcome;
@@ -41,10 +42,12 @@ use self::story::Story;
 use crate::base::Seed;
 use crate::base::planted::plant;
 use crate::base::{points, thresholds};
+use crate::harness::search::probe::{Feedback, Probe};
+use crate::harness::variation::Branch;
 use crate::oracle::Violation;
 use crate::rt::interpose;
 use crate::rt::log::WorldLog;
-use crate::trace::Recorder;
+use crate::trace::{Recorder, Tap};
 use crate::world::engine::{Budget, EngineKind, Plan, Schedule, build};
 use crate::world::lab::Lab;
 
@@ -62,7 +65,17 @@ pub struct Options {
 /// Runs a scenario once in this process. Only the first run of a process is guaranteed to be reproducible, because
 /// libraries keep state in statics.
 pub fn run(scenario: &Scenario, options: Options, progress: &mut dyn Progress) -> Outcome {
-    go(scenario, options, progress, None)
+    go(scenario, options, progress, None, None)
+}
+
+/// As [`run`], with a variation of the storm; also gives the feedback for a corpus.
+pub(crate) fn run_varied(scenario: &Scenario, options: Options, variation: &[Branch]) -> (Outcome, Feedback) {
+    let probe = Probe::default();
+    let outcome = go(scenario, options, &mut feedback::Probing(probe.clone()), None, Some((variation, probe.tap())));
+    outcome.reached.iter().for_each(|(name, count)| probe.marker(outcome.ended, name, *count));
+    let feedback = probe.finish(outcome.events);
+    let length = if storm::can_vary(scenario) { feedback.length } else { std::time::Duration::ZERO };
+    (outcome, Feedback { length, ..feedback })
 }
 
 /// As [`run`], with the steps that `prompt` asks for in place of the scenario's own.
@@ -72,12 +85,19 @@ pub fn run_interactively(
     progress: &mut dyn Progress,
     prompt: &mut dyn Prompt,
 ) -> Outcome {
-    go(scenario, options, progress, Some(prompt))
+    go(scenario, options, progress, Some(prompt), None)
 }
 
-fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, prompt: Option<&mut dyn Prompt>) -> Outcome {
+fn go(
+    scenario: &Scenario,
+    options: Options,
+    progress: &mut dyn Progress,
+    prompt: Option<&mut dyn Prompt>,
+    varied: Option<(&[Branch], Tap)>,
+) -> Outcome {
+    let (variation, tap) = varied.unzip();
     // A storm is a plain scenario from here on.
-    let plan = match storm::plan(scenario, options.seed) {
+    let plan = match storm::varied(scenario, options.seed, variation.unwrap_or_default()) {
         Ok(plan) => plan,
         Err(why) => {
             let why = format!("the storm's plan is not a valid scenario: {why}");
@@ -104,7 +124,7 @@ fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, prompt
         trace_bytes: spec.limits.trace.get(),
         polls_at_once: spec.limits.events_per_second,
     };
-    let world = match build(engine, Plan { seed, schedule, budget, trace: Recorder::new(trace) }) {
+    let world = match build(engine, Plan { seed, schedule, budget, trace: Recorder::new(trace).tapped(tap) }) {
         Ok(world) => world,
         Err(why) => return unrun(scenario, seed, engine, why.to_string()),
     };

@@ -7,6 +7,7 @@ mod cli;
 mod client;
 mod conformance;
 mod deadlock;
+mod corpus;
 mod determinism;
 mod docs;
 mod elsewhere;

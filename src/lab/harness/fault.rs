@@ -84,6 +84,25 @@ fn is_default(direction: &Direction) -> bool {
 }
 
 impl Step {
+    /// Whom the fault hits; of a link, the `from` side.
+    pub const fn target(&self) -> Option<&String> {
+        match self {
+            Self::Kill { target, .. }
+            | Self::PowerLoss { target, .. }
+            | Self::Freeze { target, .. }
+            | Self::Partition { from: target, .. }
+            | Self::Degrade { from: target, .. }
+            | Self::ResetConnections { from: target, .. }
+            | Self::DiskStall { target, .. }
+            | Self::DeletePod { target }
+            | Self::RollingUpdate { target }
+            | Self::Drain { target, .. }
+            | Self::Taint { target, .. }
+            | Self::RestoreVolumes { target, .. } => Some(target),
+            Self::Wait(_) | Self::NextStorm {} => None,
+        }
+    }
+
     /// How long the fault lasts, if it is one that lasts.
     pub const fn lasting_mut(&mut self) -> Option<&mut Span> {
         match self {

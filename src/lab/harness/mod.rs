@@ -4,9 +4,9 @@
 //! |---|---|
 //! | [`value`], [`link`] | durations, probabilities and link properties as plans write them |
 //! | [`fault`], [`layers`] | faults on named hosts, as data; link rules that overlap |
-//! | [`storm`] | the storm generator |
-//! | [`search`] | child processes, hunts, the failure store, shrinking and explaining, behind [`search::System`] |
-//! | [`report`] | the HTML timeline and JUnit XML |
+//! | [`storm`], [`variation`] | the storm generator, and storms that share their beginning |
+//! | [`search`] | child processes, hunts, the corpus, the failure store, shrinking and explaining, behind [`search::System`] |
+//! | [`report`] | the HTML reports of a run and of a hunt, and JUnit XML |
 //!
 //! It is public for the `stormglass` package only, and may change in any release.
 
@@ -17,3 +17,4 @@ pub mod report;
 pub mod search;
 pub mod storm;
 pub mod value;
+pub mod variation;

@@ -18,6 +18,8 @@ const CALMS: u64 = 2;
 const LASTS: (u64, u64) = (5, 15);
 /// The highest power in a stretched storm: up to nine minutes.
 const LASTS_STRETCHED: u64 = 18;
+/// The highest power for brief faults: up to four seconds.
+const LASTS_BRIEF: u64 = 11;
 /// One fault in so many is followed by a power loss, after 2 to one of these powers of milliseconds.
 const FOLLOWED: (u64, RangeInclusive<u64>) = (10, 3..=13);
 const POWER_LOSS: &str = "power_loss";
@@ -43,6 +45,8 @@ pub struct Generator<'a> {
     pub density: u32,
     /// Above 1, faults come so many times more seldom and may last minutes, to reach long timeouts.
     pub stretch: u32,
+    /// Faults last seconds at most, so that many of them still leave the system time to work.
+    pub brief: bool,
 }
 
 /// A fault and its time.
@@ -100,8 +104,9 @@ impl Generator<'_> {
         self.kinds.iter().copied().filter(enabled)
     }
 
-    fn duration(&self, rng: &mut Stream) -> Span {
-        let power = rng.range(LASTS.0..=if self.stretch > 1 { LASTS_STRETCHED } else { LASTS.1 });
+    pub(super) fn duration(&self, rng: &mut Stream) -> Span {
+        let longest = if self.stretch > 1 { LASTS_STRETCHED } else { LASTS.1 };
+        let power = rng.range(LASTS.0..=if self.brief { LASTS_BRIEF } else { longest });
         self.scaled(rng.range(1 << power..=2 << power))
     }
 
@@ -139,7 +144,8 @@ mod tests {
     use super::*;
 
     fn drawn(seed: u64, kinds: &[&'static str], lasting: Duration) -> Vec<(Duration, String)> {
-        let generator = Generator { seed: Seed(seed), lasting, kinds, second: lasting / 120, density: 1, stretch: 1 };
+        let generator =
+            Generator { seed: Seed(seed), lasting, kinds, second: lasting / 120, density: 1, stretch: 1, brief: false };
         let faults = generator.faults(|kind, _, _| Some(kind.to_owned()));
         faults.into_iter().map(|drawn| (drawn.at, drawn.fault)).collect()
     }

@@ -13,12 +13,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::env::{self, ANSWER, REPORT, TRACE};
+use super::env::{self, ANSWER, REPORT, TRACE, VARIATION};
 use crate::base::{Seed, SimTime, visible_line};
 use crate::harness::fault::Step;
 use crate::harness::report::page::{Summary, Violation, page};
 use crate::harness::report::timeline::Timeline;
 use crate::harness::search::files;
+use crate::harness::search::probe::{Feedback, Probe};
 use crate::markers;
 use crate::rt::interpose;
 use crate::rt::log::{Targets, WorldLog};
@@ -56,6 +57,7 @@ pub(super) struct Answer {
     /// The user's assertion that failed, as `file:line`.
     pub location: Option<String>,
     pub warnings: BTreeSet<String>,
+    pub feedback: Option<Feedback>,
 }
 
 impl Answer {
@@ -131,12 +133,18 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         (None, true) => Some(timeline.trace()),
         (file, false) => file,
     };
-    let mut sim = match Sim::new(EngineKind::Glass, Plan { seed, trace: Recorder::new(trace), ..Plan::default() }) {
+    let variation = env::text(VARIATION)
+        .map(|text| serde_json::from_str(&text).unwrap_or_else(|error| mistake(&format!("{VARIATION}: {error}"))));
+    let probe = variation.is_some().then(Probe::default);
+    let trace = Recorder::new(trace).tapped(probe.as_ref().map(Probe::tap));
+    let mut sim = match Sim::new(EngineKind::Glass, Plan { seed, trace, ..Plan::default() }) {
         Ok(sim) => sim,
         Err(error) => fail(&error.to_string()),
     };
     (sim.timeline, sim.alone) = (timeline, true);
     sim.storms.borrow_mut().replay.clone_from(&request.steps);
+    sim.storms.borrow_mut().variation = variation.unwrap_or_default();
+    sim.storms.borrow_mut().probe = probe;
     markers::with(|notes| notes.operations = report.is_some().then(Vec::new));
     let _log = WorldLog::hear(heard(type_name_of_val(&test)));
     show(&sim);
@@ -152,7 +160,11 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
     let notes = markers::with(std::mem::take).unwrap_or_default();
     let mut result = Answer {
         trace_hash: world.digest().to_string(),
-        reached: notes.reached.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect(),
+        reached: notes.reached.iter().map(|(name, (_, count))| ((*name).to_owned(), *count)).collect(),
+        feedback: storms.probe.map(|probe| {
+            notes.reached.iter().for_each(|(name, (at, count))| probe.marker(*at, name, *count));
+            probe.finish(world.events())
+        }),
         steps: storms.steps,
         times: storms.times,
         warnings: sim.reporter.take_warnings(),

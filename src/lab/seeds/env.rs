@@ -15,6 +15,8 @@ use crate::trace::diff::first_difference;
 pub(super) const SEED: &str = "STORMGLASS_SEED";
 /// A plan file, with its whole log.
 pub(super) const PLAN: &str = "STORMGLASS_PLAN";
+/// A variation of that seed's storms, as JSON. The run then gives feedback.
+pub(super) const VARIATION: &str = "STORMGLASS_VARIATION";
 /// Where the trace of that run goes.
 pub(super) const TRACE: &str = "STORMGLASS_TRACE";
 /// Where its HTML report goes.

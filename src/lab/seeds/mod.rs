@@ -6,6 +6,7 @@ mod folder;
 mod plan;
 mod replay;
 mod sweep;
+mod totals;
 mod system;
 
 use std::any::type_name_of_val;
@@ -28,6 +29,7 @@ pub struct Seeds {
     shrink: Duration,
     hunt: Option<Duration>,
     failures: Option<PathBuf>,
+    corpus: Option<PathBuf>,
     must_reach: Vec<&'static str>,
 }
 
@@ -47,7 +49,7 @@ pub struct Seeds {
 /// ```
 pub const fn seeds(range: Range<u64>) -> Seeds {
     let (timeout, shrink) = (Duration::from_secs(120), Duration::from_secs(60));
-    Seeds { range, timeout, shrink, hunt: None, failures: None, must_reach: Vec::new() }
+    Seeds { range, timeout, shrink, hunt: None, failures: None, corpus: None, must_reach: Vec::new() }
 }
 
 /// Why a test did not pass.
@@ -97,6 +99,13 @@ impl Seeds {
     /// Failure folders go to `FOLDER/PACKAGE/TEST/`. The default is `target/stormglass`; `STORMGLASS_FAILURES` overrides both.
     pub fn failures(mut self, folder: impl Into<PathBuf>) -> Self {
         self.failures = Some(folder.into());
+        self
+    }
+
+    /// Keeps the runs that show new behaviour in `FOLDER/PACKAGE/TEST/`, and runs variations of their storms. The range then only
+    /// says how many runs there are. In a hunt, `STORMGLASS_CORPUS` does the same.
+    pub fn corpus(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.corpus = Some(folder.into());
         self
     }
 

@@ -12,10 +12,12 @@ use serde::{Deserialize, Serialize};
 use super::alone::Answer;
 use super::plan::Plan;
 use super::system::{Run, Test};
+use super::totals::{Record, Totals};
 use super::{Failed, Seeds, env, folder};
 use crate::base::{Seed, lock};
 use crate::harness::report::junit;
 use crate::harness::search::failures::{self, Seen, Store};
+use crate::harness::search::guide::{Choice, Guide, Setting};
 use crate::harness::search::hunt::{Hunt, Limits, Log};
 use crate::harness::search::shard::Shard;
 use crate::harness::search::{child, files};
@@ -35,59 +37,8 @@ struct Header {
     base: u64,
     /// Of the test's binary: runs of other code are not resumed.
     digest: String,
-}
-
-/// One run in the log.
-#[derive(Serialize, Deserialize)]
-struct Record {
-    seed: u64,
-    failure: Option<String>,
-    acted: BTreeMap<String, (u64, u64)>,
-    reached: BTreeMap<String, u64>,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    warnings: BTreeSet<String>,
-}
-
-#[derive(Default)]
-struct Totals {
-    runs: u64,
-    acted: BTreeMap<String, (u64, u64)>,
-    reached: BTreeSet<String>,
-    warnings: BTreeSet<String>,
-    /// By signature: how many runs, and the lowest seed.
-    failures: BTreeMap<String, (u64, u64)>,
-}
-
-impl Totals {
-    fn add(&mut self, record: &Record) {
-        self.runs += 1;
-        for (kind, (injected, effects)) in &record.acted {
-            let sum = self.acted.entry(kind.clone()).or_default();
-            *sum = (sum.0 + injected, sum.1 + effects);
-        }
-        self.reached.extend(record.reached.keys().cloned());
-        self.warnings.extend(record.warnings.iter().cloned());
-        if let Some(signature) = &record.failure {
-            let (count, lowest) = self.failures.entry(signature.clone()).or_insert((0, record.seed));
-            (*count, *lowest) = (*count + 1, record.seed.min(*lowest));
-        }
-    }
-
-    /// Why the runs prove nothing, if so.
-    fn vacuous(&self, must_reach: &[&str]) -> Option<String> {
-        let idle = self.acted.iter().find(|(_, (_, effects))| *effects == 0);
-        let idle = idle.map(|(kind, (injected, _))| {
-            format!(
-                "`{kind}` was injected {injected} times and never had an effect; inject it while the target is in use"
-            )
-        });
-        let missed = must_reach.iter().find(|name| !self.reached.contains(**name));
-        let missed = missed.map(|name| format!("none of {} seeds reached the marker \"{name}\"", self.runs));
-        (self.runs == 0)
-            .then(|| "no seed ran; give this shard or this hunt more seeds or time".into())
-            .or(idle)
-            .or(missed)
-    }
+    #[serde(default)]
+    corpus: bool,
 }
 
 /// The markers in this program.
@@ -112,6 +63,7 @@ pub(super) struct Sweep<'a> {
     range: Option<Range<u64>>,
     limits: Limits,
     folder: PathBuf,
+    corpus: Option<PathBuf>,
     expects_failure: bool,
 }
 
@@ -124,10 +76,14 @@ impl<'a> Sweep<'a> {
         let runs = range.as_ref().map(|range| range.end.saturating_sub(range.start));
         let failures = (expects_failure || time.is_none()).then_some(1);
         let root = env::text("STORMGLASS_FAILURES").map(PathBuf::from).or_else(|| seeds.failures.clone());
-        let mut folder = root.unwrap_or_else(env::default_folder);
-        folder.extend(
-            env::text("CARGO_PKG_NAME").into_iter().chain([name.replace("::", ".")]).chain(shard.map(Shard::folder)),
-        );
+        let own: PathBuf = env::text("CARGO_PKG_NAME").into_iter().chain([name.replace("::", ".")]).collect();
+        // A test that names its seeds must run them, whatever a nightly job has exported.
+        let corpus = env::text("STORMGLASS_CORPUS")
+            .filter(|_| time.is_some())
+            .map(PathBuf::from)
+            .or_else(|| seeds.corpus.clone());
+        let mut folder = root.unwrap_or_else(env::default_folder).join(&own);
+        folder.extend(shard.map(Shard::folder));
         let folder = files::absolute(&folder.to_string_lossy()).into();
         Self {
             seeds,
@@ -135,6 +91,7 @@ impl<'a> Sweep<'a> {
             range,
             limits: Limits { time, runs, failures, shard },
             folder,
+            corpus: corpus.map(|root| root.join(own)),
             expects_failure,
         }
     }
@@ -147,12 +104,25 @@ impl<'a> Sweep<'a> {
             // The lowest seed decides, so that the result does not depend on the number of cores.
             let texts = found.iter().map(|found| found.text.as_str()).chain([why.as_str()]);
             let text = texts.collect::<Vec<_>>().join("\n");
-            let failed_before = totals.failures.values().any(|(_, lowest)| *lowest < seed);
+            let failed_before = totals.failures.values().any(|(_, (lowest, _))| *lowest < seed);
             Err(if failed_before { Failed::Found(text) } else { Failed::Void(text) })
         });
         totals.warnings.iter().take(WARNINGS).for_each(|warning| warn(&format!("{}: {warning}", self.test.name)));
+        totals.learning.summary().iter().for_each(|summary| say(summary));
+        if self.limits.time.is_some() && totals.runs > 0 {
+            let problem = result
+                .as_ref()
+                .err()
+                .filter(|failed| !matches!(failed, Failed::Found(_)))
+                .map(|failed| failed.said().to_owned());
+            let page = self.folder.join(failures::REPORT);
+            match totals.report(self.test.name, &markers(), problem).write(&self.folder) {
+                Ok(()) => say(&format!("report: {}", page.display())),
+                Err(error) => warn(&format!("cannot write {}: {error}", page.display())),
+            }
+        }
         match env::text("STORMGLASS_JUNIT") {
-            Some(folder) => self.junit(Path::new(&folder), &totals, &found, result.as_ref().err()).and(result),
+            Some(folder) => self.junit(Path::new(&folder), &found, result.as_ref().err()).and(result),
             None => result,
         }
     }
@@ -162,13 +132,22 @@ impl<'a> Sweep<'a> {
         if let Some(range) = self.range.as_ref().filter(|range| range.is_empty()) {
             return Err(format!("there is no seed in {range:?}"));
         }
+        let guide = self.corpus.as_deref().map(|folder| self.guide(folder)).transpose()?;
         let mut base = self.range.as_ref().map_or_else(files::fresh_seed, |range| range.start);
         let (mut log, mut done, mut spent) = (None, BTreeSet::new(), Duration::ZERO);
         if self.limits.time.is_some() {
-            let header = Header { test: self.test.name.into(), base, digest: files::own_digest(&[]).to_string() };
-            let same = |old: &Header| old.digest == header.digest && (self.range.is_none() || old.base == base);
+            let header = Header {
+                test: self.test.name.into(),
+                base,
+                digest: files::own_digest(&[]).to_string(),
+                corpus: guide.is_some(),
+            };
+            let same = |old: &Header| {
+                (&old.digest, old.corpus) == (&header.digest, header.corpus)
+                    && (self.range.is_none() || old.base == base)
+            };
             let (opened, logged) = Log::open::<_, Record>(&self.folder, header.clone(), same)?;
-            logged.runs.iter().for_each(|(_, record)| totals.add(record));
+            logged.runs.iter().zip(logged.times).for_each(|((_, record), at)| totals.add(record, at));
             done = logged.runs.iter().map(|(number, _)| *number).collect();
             (log, base, spent) = (Some(opened), logged.header.base, logged.spent);
         }
@@ -176,48 +155,77 @@ impl<'a> Sweep<'a> {
         let (mut void, mut unsaved) = (Mutex::new(None::<Void>), BTreeMap::new());
         let numbers = hunt.numbers().take_while(|_| lock(&void).is_none()).filter(|number| !done.contains(number));
         let twice = if env::text("STORMGLASS_TWICE").is_some() { 1 } else { TWICE };
-        let run = |(count, number): (u64, u64)| {
-            (number, self.checked(base.wrapping_add(number), count.is_multiple_of(twice)))
+        let choose = |number| (number, guide.as_ref().map(|guide| guide.choose(0, Seed(base.wrapping_add(number)))));
+        let run = |(count, (number, choice)): (u64, (u64, Option<Choice>))| {
+            let seed = choice.as_ref().map_or(base.wrapping_add(number), |choice| choice.input.seed.0);
+            let variation =
+                choice.iter().map(|choice| serde_json::json!(choice.input.variation).to_string()).collect::<String>();
+            let mut run = self.checked(seed, &variation, count.is_multiple_of(twice));
+            let feedback = run.answer.feedback.take().filter(|_| run.void.is_none() && run.answer.failure.is_none());
+            let new = guide.as_ref().zip(choice).map(|(guide, choice)| guide.report(&choice, feedback));
+            (number, seed, variation, run, new)
         };
-        child::each((0..).zip(numbers), child::cores(), run, |(number, run)| {
-            let seed = base.wrapping_add(number);
+        child::each((0..).zip(numbers.map(choose)), child::cores(), run, |(number, seed, variation, run, new)| {
             if let Some(why) = &run.void {
                 let mut first = lock(&void);
-                let this = (seed, format!("seed {seed} {why}:\n\n{}\n{}", run.log, self.again(seed)));
+                let this = (seed, format!("seed {seed} {why}:\n\n{}\n{}", run.log, self.again(seed, &variation)));
                 *first = first.take().into_iter().chain([this]).min();
                 return;
             }
             let failure = run.signature();
             if let Some(signature) = &failure {
                 hunt.fail();
-                if let Err(error) = self.keep(&mut store, signature, seed, &run) {
+                if let Err(error) = self.keep(&mut store, signature, (seed, &variation), &run) {
                     let text = format!("seed {seed} fails:\n\n{}\n{}", run.log, self.unwritten(signature, &error));
                     unsaved.insert(signature.clone(), text);
                 }
             }
             let Answer { acted, reached, warnings, .. } = run.answer;
-            let record = Record { seed, failure, acted, reached, warnings };
-            totals.add(&record);
+            let record = Record { seed, variation, failure, acted, reached, warnings, new };
+            totals.add(&record, hunt.spent());
             if let Some(Err(error)) = log.as_ref().map(|log| log.run(number, hunt.spent(), &record)) {
                 say(&format!("warning: cannot write the hunt's log in {}: {error}", self.folder.display()));
             }
         });
         log.into_iter().for_each(Log::end);
+        if let Some((history, unwritten)) = guide.map(Guide::finish) {
+            totals.learning.history = history;
+            unwritten.iter().for_each(|error| warn(&format!("cannot write the corpus: {error}")));
+        }
         Ok((unsaved, void.get_mut().ok().and_then(Option::take)))
     }
 
-    fn checked(&self, seed: u64, twice: bool) -> Run {
-        let run = self.test.seed(seed);
+    fn guide<'f>(&self, folder: &'f Path) -> Result<Guide<'f>, String> {
+        let (scenarios, build, repeatable) =
+            (vec![self.test.name.into()], files::own_digest(&[]), self.range.is_some());
+        let (guide, warnings) =
+            Guide::open(Setting { folder, scenarios, storms: 1, build, repeatable, shard: self.limits.shard })?;
+        warnings.iter().take(WARNINGS).for_each(|warning| warn(warning));
+        Ok(guide)
+    }
+
+    fn checked(&self, seed: u64, variation: &str, twice: bool) -> Run {
+        let run = self.test.varied(seed, variation);
         let passed = run.void.is_none() && run.answer.failure.is_none();
-        match (twice && passed).then(|| self.test.differs(seed, &run)).flatten() {
+        match (twice && passed).then(|| self.test.differs(seed, variation, &run)).flatten() {
             Some(why) => Run { void: Some(why), ..Run::default() },
             None => run,
         }
     }
 
-    fn keep(&self, store: &mut Store, signature: &str, seed: u64, run: &Run) -> std::io::Result<()> {
+    fn keep(
+        &self,
+        store: &mut Store,
+        signature: &str,
+        (seed, variation): (u64, &str),
+        run: &Run,
+    ) -> std::io::Result<()> {
         let plan = Plan { test: self.test.name.into(), seed, steps: run.answer.steps.clone() };
-        let seen = Seen { scenario: plan.test.clone(), seed: Seed(seed) };
+        let seen = Seen {
+            scenario: plan.test.clone(),
+            seed: Seed(seed),
+            variation: Some(variation.to_owned()).filter(|text| !matches!(&**text, "" | "[]")),
+        };
         store.keep(signature, seen, plan.steps.len(), |folder| files::write(&failures::plan(folder), &plan.text()))
     }
 
@@ -225,22 +233,34 @@ impl<'a> Sweep<'a> {
         format!("The failure folder {} is incomplete: {error}\n", self.folder.join(signature).display())
     }
 
-    fn again(&self, seed: u64) -> String {
-        format!("Run the seed with its whole log:\n\n    {}\n", super::command(self.test.name, seed))
+    fn command(&self, seed: u64, variation: &str) -> String {
+        let command = super::command(self.test.name, seed);
+        match variation {
+            "" | "[]" => command,
+            _ => format!("{}='{}' {command}", env::VARIATION, variation.replace('\'', r"'\''")),
+        }
+    }
+
+    fn again(&self, seed: u64, variation: &str) -> String {
+        format!("Run the seed with its whole log:\n\n    {}\n", self.command(seed, variation))
     }
 
     fn describe(&self, signature: &str, totals: &Totals, unsaved: &BTreeMap<String, String>) -> Found {
-        let (count, seed) = totals.failures[signature];
+        let (count, (seed, ref variation)) = totals.failures[signature];
         let finished = match unsaved.get(signature) {
             Some(text) => Err(text.clone()),
             None => folder::finish(&self.test, &self.folder.join(signature), signature, self.seeds.shrink).map_err(
                 |error| {
-                    format!("seed {seed} fails:\n\n{}\n{}", self.test.seed(seed).log, self.unwritten(signature, &error))
+                    format!(
+                        "seed {seed} fails:\n\n{}\n{}",
+                        self.test.varied(seed, variation).log,
+                        self.unwritten(signature, &error)
+                    )
                 },
             ),
         };
-        let (mut text, command) = finished.unwrap_or_else(|text| (text, super::command(self.test.name, seed)));
-        let _ = write!(text, "\n{count} of {} seeds failed this way. {}", totals.runs, self.again(seed));
+        let (mut text, command) = finished.unwrap_or_else(|text| (text, self.command(seed, variation)));
+        let _ = write!(text, "\n{count} of {} seeds failed this way. {}", totals.runs, self.again(seed, variation));
         Found { signature: signature.into(), text, command }
     }
 
@@ -253,16 +273,15 @@ impl<'a> Sweep<'a> {
             return Ok(());
         }
         say(&format!("{} seeds passed", totals.runs));
-        let missed = markers().into_iter().filter(|name| !totals.reached.contains(*name));
+        let missed = markers().into_iter().filter(|name| !totals.reached.contains_key(*name));
         missed.for_each(|name| say(&format!("never reached: {name}")));
         totals.vacuous(&self.seeds.must_reach).map_or(Ok(()), |why| Err(Failed::Vacuous(why)))
     }
 
     /// One case for each failure signature, and one for the other seeds.
-    fn junit(&self, folder: &Path, totals: &Totals, found: &[Found], failed: Option<&Failed>) -> Result<(), Failed> {
-        let (suite, failing) = (self.test.name, totals.failures.values().map(|(count, _)| count).sum::<u64>());
-        let (rest, again) =
-            (format!("{} seeds without a failure", totals.runs - failing), format!("cargo test {suite}"));
+    fn junit(&self, folder: &Path, found: &[Found], failed: Option<&Failed>) -> Result<(), Failed> {
+        let suite = self.test.name;
+        let again = format!("cargo test {suite}");
         // Where a failure is expected, it is the test's success.
         let expected = self.expects_failure;
         let cases = found.iter().map(|Found { signature, text, command }| junit::Case {
@@ -277,31 +296,10 @@ impl<'a> Sweep<'a> {
             other => other.map(Failed::said),
         };
         let failure = text.map(|text| junit::Failure { kind: "vacuous", text, again: &again });
-        let xml = junit::xml(cases.chain([junit::Case { suite, name: &rest, failure }]));
+        let xml = junit::xml(cases.chain([junit::Case { suite, name: "seeds without a failure", failure }]));
         let name = self.folder.iter().rev().take(2 + usize::from(self.limits.shard.is_some())).collect::<Vec<_>>();
         let name: Vec<_> = name.iter().rev().map(|part| part.to_string_lossy()).collect();
         let path = folder.join(format!("{}.xml", name.join(".")));
         files::write(&path, &xml).map_err(|error| Failed::Void(format!("cannot write {}: {error}", path.display())))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn runs_without_an_effect_or_a_marker_are_vacuous() {
-        let totals = |effects| Totals {
-            runs: 9,
-            acted: [("kill".into(), (3, 3)), ("partition".into(), (7, effects))].into(),
-            reached: ["seen".into()].into(),
-            ..Totals::default()
-        };
-        assert_eq!(totals(1).vacuous(&["seen"]), None);
-        assert!(
-            totals(0).vacuous(&[]).unwrap().starts_with("`partition` was injected 7 times and never had an effect")
-        );
-        assert_eq!(totals(1).vacuous(&["rare"]).unwrap(), "none of 9 seeds reached the marker \"rare\"");
-        assert!(Totals::default().vacuous(&[]).is_some());
     }
 }

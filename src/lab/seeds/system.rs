@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::alone::Answer;
-use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE};
+use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE, VARIATION};
 use super::plan::Plan;
 use super::replay;
 use crate::base::{ByteSize, SimTime};
@@ -56,8 +56,9 @@ fn scratch(extension: &str) -> std::path::PathBuf {
 }
 
 impl Test<'_> {
-    pub fn seed(&self, seed: u64) -> Run {
-        self.start(&[(SEED, &seed.to_string())])
+    /// Runs a seed. With a variation, given as JSON, it gives feedback; an empty text is none.
+    pub fn varied(&self, seed: u64, variation: &str) -> Run {
+        self.start(&[(SEED, &seed.to_string()), (VARIATION, variation)])
     }
 
     /// Runs a plan file, and writes its HTML report.
@@ -66,8 +67,8 @@ impl Test<'_> {
     }
 
     /// Runs a seed a second time; says how the runs differ, if they do.
-    pub fn differs(&self, seed: u64, first: &Run) -> Option<String> {
-        let second = self.seed(seed);
+    pub fn differs(&self, seed: u64, variation: &str, first: &Run) -> Option<String> {
+        let second = self.varied(seed, variation);
         if second.answer.trace_hash == first.answer.trace_hash {
             return None;
         }
@@ -76,7 +77,7 @@ impl Test<'_> {
         }
         let traces = [scratch("trace"), scratch("trace")];
         for path in &traces {
-            self.start(&[(SEED, &seed.to_string()), (TRACE, &path.to_string_lossy())]);
+            self.start(&[(SEED, &seed.to_string()), (VARIATION, variation), (TRACE, &path.to_string_lossy())]);
         }
         let difference = env::difference(&traces);
         traces.iter().for_each(|path| files::remove(path));
@@ -92,7 +93,7 @@ impl Test<'_> {
         let args = replay::arguments(self.name);
         replay::fix_addresses();
         // Empty counts as unset: parallel runs must not inherit one file to write to.
-        let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, "")];
+        let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, ""), (VARIATION, "")];
         let env = usual.iter().chain(variables).map(|(name, value)| ((*name).into(), (*value).into())).collect();
         let ended = match child::run(&args, &Surroundings { dir: None, env, memory: Some(MEMORY_LIMIT) }, self.timeout)
         {

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use super::tell::mistake;
 use super::{Sim, TEST};
-use crate::base::{Seed, Stream};
+use crate::base::{Seed, SimTime, Stream};
 use crate::harness::fault::Step;
 use crate::harness::layers::Patch;
 use crate::harness::link::{self, Direction, Latency};
+use crate::harness::search::probe::{Probe, host_kind};
 use crate::harness::storm::{Generator, with_waits};
 use crate::harness::value::{Odds, Span};
+use crate::harness::variation::{Branch, Faults, Trigger};
 
 /// A kind of fault that a storm can inject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,7 +98,13 @@ pub(crate) struct Storms {
     pub steps: Vec<Step>,
     /// When each of those steps comes.
     pub times: Vec<Duration>,
+    /// Changes the seed's storms.
+    pub variation: Vec<Branch>,
+    /// In a hunt with a corpus.
+    pub probe: Option<Probe>,
     count: u64,
+    /// From the start of the first storm to the end of the last: plan time passes then.
+    span: Option<(Duration, Duration)>,
 }
 
 impl Sim {
@@ -143,7 +151,16 @@ impl Sim {
     ) {
         let mut storms = self.storms.borrow_mut();
         let seed: Seed = self.seed.fork("storm", storms.count);
-        let drawn = plan(Generator { seed, lasting: lasts, kinds, second: lasts / NOMINAL, density, stretch: 1 }, draw);
+        let generator =
+            Generator { seed, lasting: lasts, kinds, second: lasts / NOMINAL, density, stretch: 1, brief: false };
+        let (first, until) = storms.span.unwrap_or((self.now(), self.now()));
+        let (drawn, end) =
+            (plan(generator, &Drawing(draw), &storms.variation, self.now() - first), until.max(self.now() + lasts));
+        storms.span = Some((first, end));
+        if let Some(probe) = &storms.probe {
+            probe.wait(SimTime::ZERO + until, end - until);
+            probe.calm(SimTime::ZERO + end);
+        }
         let steps = match &storms.replay {
             None => drawn,
             Some(plan) => {
@@ -165,6 +182,7 @@ impl Sim {
                 fault => {
                     let injector = injector.clone();
                     self.after(at, move |sim| {
+                        sim.probe(&fault);
                         sim.in_storm.set(true);
                         injector(sim, fault).into_iter().for_each(|fault| sim.inject(fault));
                         sim.in_storm.set(false);
@@ -172,6 +190,18 @@ impl Sim {
                 }
             }
         }
+    }
+
+    /// Tells the probe of a fault that is about to be injected. The abstract state is which kinds of hosts run.
+    fn probe(&self, fault: &Step) {
+        let Some(probe) = self.storms.borrow().probe.clone() else { return };
+        let (names, now): (Vec<String>, _) = (self.hosts.borrow().keys().cloned().collect(), self.lab().now());
+        probe.state(
+            now,
+            names.iter().filter(|name| self.running(name).is_some()).map(|name| host_kind(name).to_owned()),
+        );
+        let step = serde_json::json!(fault);
+        step.as_object().into_iter().flatten().for_each(|(kind, _)| probe.fault(now, kind));
     }
 
     fn inject(&self, step: Step) {
@@ -203,12 +233,28 @@ impl Sim {
     }
 }
 
-/// The steps of one storm. Every fault ends within it.
-fn plan(generator: Generator<'_>, draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>) -> Vec<Step> {
-    let calms = generator.calms();
-    let mut timed: Vec<(Duration, Step)> =
-        generator.faults(draw).into_iter().map(|drawn| (drawn.at, drawn.fault)).collect();
+/// Draws a fault of a kind.
+struct Drawing<D>(D);
+
+impl<D: Fn(&str, &mut Stream, Span) -> Option<Step>> Faults<Step> for Drawing<D> {
+    fn draw(&self, generator: &Generator<'_>) -> Vec<(Duration, Step)> {
+        generator.faults(&self.0).into_iter().map(|drawn| (drawn.at, drawn.fault)).collect()
+    }
+
+    fn at(&self, trigger: &Trigger, kind: &str, rng: &mut Stream, lasting: Span) -> Option<(Step, bool)> {
+        let step = self.0(kind, rng, lasting)?;
+        let hits = step.target() == Some(&trigger.host);
+        Some((step, hits))
+    }
+}
+
+/// The steps of a storm that begins at the plan time `before`. Every fault ends within it.
+fn plan(generator: Generator<'_>, faults: &impl Faults<Step>, variation: &[Branch], before: Duration) -> Vec<Step> {
+    let (calms, mut timed) = (generator.calms(), faults.draw(&generator));
     timed.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
+    // These plans have no triggers: the fault comes at the first whole millisecond after its event.
+    let later = |branch: &Branch| Branch { at: Span(branch.at.0 + Duration::from_millis(1)), ..branch.clone() };
+    generator.vary(&mut timed, &variation.iter().map(later).collect::<Vec<_>>(), before, faults);
     timed.sort_by_key(|(at, _)| *at);
     for (at, step) in &mut timed {
         let left = Span::millis(generator.lasting.saturating_sub(*at).as_millis() as u64);

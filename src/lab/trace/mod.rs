@@ -12,4 +12,4 @@ pub mod written;
 
 pub use event::{Event, Kind};
 pub use hash::{Digest, Rolling};
-pub use recorder::{Awaited, Listener, Recorder};
+pub use recorder::{Awaited, Listener, Recorder, Tap};

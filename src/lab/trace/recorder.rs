@@ -14,6 +14,9 @@ pub const RING: usize = 512;
 /// Hears of every event that holds a text of somebody's. It must not ask the world anything.
 pub type Listener = Box<dyn FnMut(&Event)>;
 
+/// Hears of every event that [`Awaited`] can match, with the name of its host. It must not ask the world anything.
+pub type Tap = Box<dyn FnMut(&Event, Option<&str>)>;
+
 /// Something to look out for: what a line of the trace says after its time and host. Turns of tasks and segments on the network are
 /// not looked at: there are too many.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,6 +55,7 @@ pub struct Recorder {
     names: Vec<String>,
     out: Option<Box<dyn Write>>,
     listener: Option<Listener>,
+    tap: Option<Tap>,
     awaited: Vec<Awaited>,
     came: Option<usize>,
     written: u64,
@@ -75,6 +79,7 @@ impl Recorder {
             names: Vec::new(),
             out,
             listener: None,
+            tap: None,
             awaited: Vec::new(),
             came: None,
             written: 0,
@@ -94,6 +99,12 @@ impl Recorder {
     /// Tells `listener` of all texts from now on.
     pub fn listen(&mut self, listener: Listener) {
         self.listener = Some(listener);
+    }
+
+    /// With a tap, which changes nothing in the run.
+    #[must_use]
+    pub fn tapped(self, tap: Option<Tap>) -> Self {
+        Self { tap, ..self }
     }
 
     /// Looks out for the first of these from now on.
@@ -125,6 +136,9 @@ impl Recorder {
         }
         // Turns of tasks are most of a trace and tell a reader least.
         if !matches!(event.kind, Kind::Poll(_) | Kind::Spawn(..) | Kind::End(_)) {
+            if let Some(tap) = self.tap.as_mut().filter(|_| !matches!(event.kind, Kind::Net { .. })) {
+                tap(&event, host.and_then(|host| self.names.get(host.0 as usize)).map(String::as_str));
+            }
             if self.ring.len() == RING {
                 self.ring.pop_front();
             }

@@ -51,14 +51,23 @@ impl Faults {
                 _ => self.all[open.fault].begun.parts.iter().any(|part| part.member == open.member),
             };
             if !lasts {
-                entry.until = now;
+                // One that waited in vain never began.
+                (entry.from, entry.until) = (entry.from.min(now), now);
             }
             lasts
         });
     }
 
+    /// Moves the start of a fault's entries.
+    pub(super) fn block_from(&mut self, number: usize, from: SimTime) {
+        self.blocking
+            .iter()
+            .filter(|open| open.fault == number)
+            .for_each(|open| self.ledger.entries[open.entry].from = from);
+    }
+
     /// The entries that block a member now.
     pub(crate) fn active(&self) -> impl Iterator<Item = &Entry> {
-        self.blocking.iter().map(|open| &self.ledger.entries[open.entry])
+        self.blocking.iter().filter(|open| !self.waits(open.fault)).map(|open| &self.ledger.entries[open.entry])
     }
 }

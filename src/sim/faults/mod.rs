@@ -9,6 +9,7 @@ pub mod kinds;
 mod needs;
 mod part;
 mod strike;
+mod waiting;
 
 #[cfg(test)]
 mod tests;
@@ -56,6 +57,7 @@ pub struct Faults {
     /// What the faults and the scenario's commands destroyed or blocked.
     pub(crate) ledger: FaultLedger,
     blocking: Vec<blocking::Blocking>,
+    waiting: Vec<waiting::Waiting>,
     /// Copies of blocks that media destroyed so far.
     pub damage: Vec<Damage>,
     /// Files with blocks whose bits have rotted: nobody knows before they are read.
@@ -180,7 +182,8 @@ impl Faults {
 
     /// Whether there is a fault on a disk.
     pub fn on_disk(&self, disk: DiskId) -> bool {
-        self.parts().any(|part| part.disk == Some(disk))
+        let on_it = |active: &Active| active.begun.parts.iter().any(|part| part.disk == Some(disk));
+        self.all.iter().enumerate().any(|(number, active)| on_it(active) && !self.waits(number))
     }
 
     /// Whether a disk takes no writes: it is full, stalled, or fails every write or sync.

@@ -57,7 +57,7 @@ pub struct Part {
     pub ended_by: EndedBy,
     /// The disk that it is about.
     pub disk: Option<DiskId>,
-    meter: Option<Meter>,
+    pub(super) meter: Option<Meter>,
     end: End,
 }
 

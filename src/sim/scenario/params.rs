@@ -32,6 +32,10 @@ pub struct Parameters {
     /// Size thresholds of the cache to lower, so that a small workload crosses them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub low_thresholds: Vec<super::LowThreshold>,
+    /// How long a fault waits for something to hit. A fault on hosts that are down comes when one of them is up; the `for` of a
+    /// fault on links, disks or services counts from its first effect. Default: faults do not wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault_wait: Option<Span>,
 }
 
 /// The masters' Raft group.

@@ -3,6 +3,7 @@
 //! What is drawn hangs on the seed and on the name of its place alone, so that a step that is taken out changes none of
 //! the others. The plan is text before it is run: a plan that somebody wrote to a file and runs is the same run.
 
+mod faults;
 mod fencing;
 
 mod knobs;
@@ -12,6 +13,7 @@ pub mod scene;
 
 mod sizes;
 mod tolerated;
+mod triggers;
 mod volumes;
 
 mod timing;
@@ -20,6 +22,7 @@ pub use scene::Scene;
 
 use crate::base::Seed;
 use crate::harness::storm::rng as chance;
+use crate::harness::variation::Branch;
 use crate::sim::scenario::{ExpectedVerdict, Fault, Limits, LoadError, Scenario, Span, Spec, Step, load, text};
 
 /// The faults that storms can bring, by their keys in scenario files.
@@ -36,13 +39,35 @@ pub fn can_bring(scenario: &Scenario, name: &str) -> bool {
 
 /// One storm in so many lasts so many times longer: some things are given up, or done by force, only after minutes.
 const LONG: (u64, u32) = (12, 5);
+/// How long the faults of a storm wait for something to hit.
+const FAULT_WAIT: Span = Span::secs(30);
 
 /// The plain scenario that `seed` makes of a storm; of any other scenario none.
 ///
 /// # Errors
 /// When the plan is no legal scenario: a mistake of ours.
 pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadError> {
-    let Some(mut storm) = scenario.spec.storm.clone() else { return Ok(None) };
+    varied(scenario, seed, &[])
+}
+
+/// Whether the faults of a variation can be added to a scenario: its verdict must follow from its faults, and no step may expect anything.
+pub(crate) fn can_vary(scenario: &Scenario) -> bool {
+    let Spec { storm, verdict, steps, .. } = &scenario.spec;
+    storm.is_some()
+        || *verdict == ExpectedVerdict::ByBudget && !steps.iter().any(|step| matches!(step, Step::Expect(_)))
+}
+
+/// As [`plan`], with a variation.
+pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> Result<Option<Scenario>, LoadError> {
+    let Some(mut storm) = scenario.spec.storm.clone() else {
+        if variation.is_empty() || !can_vary(scenario) {
+            return Ok(None);
+        }
+        let mut spec =
+            Spec { seed: Some(seed), steps: timing::overlaid(scenario, seed, variation), ..scenario.spec.clone() };
+        spec.limits.time.0 = spec.limits.time.0.max(Limits::default().time.0 * 2);
+        return read(scenario, &spec).map(Some);
+    };
     let written = |pointer: &str| storm.vary.written.iter().any(|own| own.starts_with(pointer));
     let fixed = !storm.vary.length && ["/storm/for", "/limits/time", "/workload/think_time"].into_iter().any(written);
     let (long, limited) = (!fixed && chance(seed, "long", 0).ratio(1, LONG.0), written("/limits/time"));
@@ -62,6 +87,10 @@ pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadErr
     if storm.vary.sizes {
         sizes::draw(&mut spec, scenario, seed);
     }
+    // The file's own faults keep their times.
+    if !spec.steps.iter().any(|step| step.fault().is_some()) {
+        spec.parameters.fault_wait.get_or_insert(FAULT_WAIT);
+    }
     knobs::draw(&mut spec, seed);
     draw_scripts(&mut spec, scenario, seed)?;
     if long {
@@ -71,7 +100,7 @@ pub fn plan(scenario: &Scenario, seed: Seed) -> Result<Option<Scenario>, LoadErr
     }
     // Faults are aimed at hosts: those that the drawn sizes give.
     let sized = read(scenario, &spec)?;
-    spec.steps = timing::steps(&storm, &sized, long, seed);
+    spec.steps = timing::steps(&storm, &sized, long, seed, variation);
     if !limited {
         // While the masters are down, each command holds up the later steps, and the heal with them.
         let commands = spec.steps.iter().filter(|step| matches!(step, Step::Run(_)));

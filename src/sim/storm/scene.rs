@@ -11,6 +11,8 @@ pub struct Scene {
     masters: Vec<Target>,
     workers: Vec<Target>,
     fuses: Vec<Target>,
+    /// How many of them have clients.
+    used: usize,
     stores: Vec<(Target, StoreKind)>,
     zookeeper: Vec<Target>,
     nodes: Vec<Target>,
@@ -34,6 +36,7 @@ impl Scene {
             masters: of(Role::Master),
             workers: of(Role::Worker),
             fuses: of(Role::Fuse),
+            used: scenario.spec.workload.all().count().max(1),
             stores,
             zookeeper: of(Role::ZooKeeper),
             nodes: of(Role::Node),
@@ -108,7 +111,11 @@ impl Scene {
 
     /// One client, or all: on Kubernetes a mount runs only where somebody uses it.
     fn clients(&self, dice: &mut Stream) -> Option<Targets> {
-        if dice.ratio(1, 2) { Some(Targets(self.fuses.clone())) } else { one(&self.fuses, dice) }
+        if dice.ratio(1, 2) {
+            Some(Targets(self.fuses.clone()))
+        } else {
+            one(&self.fuses[..self.used.min(self.fuses.len())], dice)
+        }
     }
 
     /// Whatever runs.
@@ -146,7 +153,7 @@ impl Scene {
 
     /// Whoever keeps something on a disk.
     pub fn disk(&self, dice: &mut Stream) -> Option<Targets> {
-        if dice.ratio(2, 3) { self.masters(dice) } else { one(&self.workers, dice) }
+        if dice.ratio(2, 3) && !self.shares_journal() { self.masters(dice) } else { self.worker(dice) }
     }
 
     /// What a kubelet keeps running.
@@ -154,9 +161,21 @@ impl Scene {
         self.on_kubernetes().then(|| if dice.ratio(2, 3) { self.masters(dice) } else { one(&self.workers, dice) })?
     }
 
-    /// A worker.
+    /// A worker, mostly on the node of a client: that is where clients write.
     pub fn worker(&self, dice: &mut Stream) -> Option<Targets> {
-        one(&self.workers, dice)
+        let busy = if dice.ratio(1, 8) { self.workers.len() } else { self.used.min(self.workers.len()) };
+        one(&self.workers[..busy], dice)
+    }
+
+    /// Hosts that look up names and open connections.
+    pub(crate) fn caller(&self, dice: &mut Stream) -> Option<Targets> {
+        match dice.below(8) {
+            0 => self.program(dice),
+            1 | 2 => Some(Target::Leader.into()),
+            3 | 4 => Some(Targets(self.masters.clone())),
+            5 | 6 => some(&self.workers, dice),
+            _ => self.clients(dice),
+        }
     }
 
     /// A node of Kubernetes.
@@ -172,6 +191,35 @@ impl Scene {
     /// An under-store, and its kind.
     pub fn store(&self, dice: &mut Stream) -> Option<(Targets, StoreKind)> {
         dice.pick(&self.stores).map(|(store, kind)| (store.clone().into(), *kind))
+    }
+
+    /// Two sides of a link.
+    pub(crate) fn link(&self, dice: &mut Stream) -> Option<(Targets, Targets)> {
+        let from = self.program(dice)?;
+        let to = self.peers(&from, dice);
+        Some((from, to))
+    }
+
+    /// The other side of a link, mostly one that `from` exchanges messages with.
+    pub(crate) fn peers(&self, from: &Targets, dice: &mut Stream) -> Targets {
+        // Workers and clients talk to the leader alone.
+        let leads = from.0 == [Target::Leader] || from.0 == self.masters;
+        let (masters, zookeeper) = (&self.masters, &self.zookeeper);
+        let groups = match self.role(from) {
+            _ if dice.ratio(1, 8) => return self.others(dice),
+            Some(Role::Master) if leads => vec![masters, zookeeper, &self.workers, &self.fuses],
+            Some(Role::Master) if !self.shares_journal() => vec![masters],
+            Some(Role::Master) => vec![zookeeper],
+            Some(Role::Worker) => vec![masters, &self.fuses],
+            Some(Role::Fuse) => vec![masters, &self.workers],
+            Some(Role::ZooKeeper) => vec![masters],
+            _ => Vec::new(),
+        };
+        let talking =
+            |group: &&Vec<Target>| !group.is_empty() && (*group != masters || self.masters.len() > 1 || !leads);
+        let groups: Vec<&Vec<Target>> = groups.into_iter().filter(talking).collect();
+        let group = dice.pick(&groups).filter(|_| dice.ratio(2, 3));
+        group.map_or_else(|| Target::All.into(), |group| Targets((*group).clone()))
     }
 
     /// The other side of a link: everybody, or one group.

@@ -114,6 +114,27 @@ fn a_kind_that_is_left_out_changes_none_of_the_others() {
 }
 
 #[test]
+fn a_branch_keeps_the_steps_before_it_and_every_command() {
+    let commands =
+        |steps: &[Step]| steps.iter().filter(|step| matches!(step, Step::Run(_))).cloned().collect::<Vec<_>>();
+    let before = |steps: &[Step], at: Duration| {
+        let mut now = Duration::ZERO;
+        let early = |step: &&Step| {
+            now += if let Step::Wait(span) = step { span.0 } else { Duration::ZERO };
+            now < at
+        };
+        steps.iter().take_while(early).cloned().collect::<Vec<_>>()
+    };
+    for (scenario, seed) in both().iter().flat_map(|scenario| (0..12).map(move |seed| (scenario, seed))) {
+        let branch = Branch { at: Span::secs(1 + seed * 7), seed: Seed(seed), layers: 2, adds: false, trigger: None };
+        let (parent, at) = (planned(scenario, seed).spec.steps, branch.at.0);
+        let child = varied(scenario, Seed(seed), &[branch]).unwrap().unwrap().spec.steps;
+        assert_eq!((before(&child, at), commands(&child)), (before(&parent, at), commands(&parent)), "seed {seed}");
+        assert_ne!(child, parent);
+    }
+}
+
+#[test]
 fn storms_operate_on_the_quorum() {
     for scenario in both() {
         let plans: String = (0..40).map(|seed| text(&planned(&scenario, seed).spec)).collect();

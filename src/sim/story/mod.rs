@@ -276,6 +276,7 @@ impl<'a> Story<'a> {
     /// Takes back what is due, starts what is to be started, and looks at everything.
     fn look(&mut self) {
         let now = self.now();
+        self.faults.start_clocks(&self.lab, now);
         self.cluster.serve(&self.lab);
         let ended = self.cluster.notice_exits(&self.lab);
         for &index in &ended {

@@ -3,7 +3,7 @@
 use super::{End, Story};
 use crate::base::{SimTime, Stream};
 use crate::oracle::{Goal, Reason};
-use crate::sim::scenario::{ExpectedVerdict, Moment};
+use crate::sim::scenario::{ExpectedVerdict, Fault, Moment};
 use crate::trace::Awaited;
 
 /// What is looked out for.
@@ -16,6 +16,8 @@ pub(super) struct Moments {
     came: Option<usize>,
     /// How many did not, of a story that may miss.
     missed: usize,
+    /// Faults whose targets are down: until when each waits, and the RNG of its step.
+    early: Vec<(SimTime, Fault, Stream)>,
 }
 
 #[derive(Debug)]
@@ -71,15 +73,46 @@ impl Story<'_> {
 
     /// Has the fault strike whose moment has come, and gives up what did not come in time.
     pub(super) fn strike_now(&mut self) {
+        if !self.moments.came() {
+            self.strike_early(self.now());
+        }
         if self.moments.sought.is_empty() || self.moments.came() {
             return;
         }
         if let Some(Sought { moment, chance, .. }) = self.take_moment() {
-            let own = std::mem::replace(&mut self.chance, chance);
-            moment.then.iter().for_each(|fault| self.inject(fault));
-            self.chance = own;
+            moment.then.iter().for_each(|fault| self.strike(fault, chance.clone()));
         }
         self.give_up_moments(self.now());
+    }
+
+    /// Injects the fault of a step, or lets it wait for a target.
+    pub(super) fn strike(&mut self, fault: &Fault, chance: Stream) {
+        match self.scenario.spec.parameters.fault_wait {
+            Some(wait) if self.faults.is_early(&self.cluster, fault, self.watch.last_leader(), chance.clone()) => {
+                self.moments.early.push((self.now() + wait.0, fault.clone(), chance));
+            }
+            _ => self.inject_with(fault, chance),
+        }
+    }
+
+    /// Injects the waiting faults that have a target now. One whose time is over `by` then is injected too, and counts as without effect.
+    fn strike_early(&mut self, by: SimTime) {
+        for (until, fault, chance) in std::mem::take(&mut self.moments.early) {
+            if until > by && self.faults.is_early(&self.cluster, &fault, self.watch.last_leader(), chance.clone()) {
+                self.moments.early.push((until, fault, chance));
+            } else {
+                self.inject_with(&fault, chance);
+            }
+        }
+    }
+
+    fn inject_with(&mut self, fault: &Fault, chance: Stream) {
+        let (own, before) = (std::mem::replace(&mut self.chance, chance), self.faults.count());
+        self.inject(fault);
+        self.chance = own;
+        if let Some(wait) = self.scenario.spec.parameters.fault_wait.filter(|_| self.faults.count() > before) {
+            self.faults.await_effect(fault, wait.0);
+        }
     }
 
     /// The one that has come, which is not looked out for any more.
@@ -92,6 +125,7 @@ impl Story<'_> {
 
     /// No fault strikes after the steps.
     pub(super) fn end_moments(&mut self) {
+        self.strike_early(SimTime::NEVER);
         self.give_up_moments(SimTime::NEVER);
         if self.moments.missed > 0 {
             self.outcome.notes.push(format!("{} `moment` triggers never fired", self.moments.missed));
@@ -123,13 +157,18 @@ mod tests {
     use crate::oracle::{Verdict, Violation};
     use crate::sim::outcome::{Outcome, Phase};
     use crate::sim::progress::Silent;
+    use crate::sim::scenario::Span;
     use crate::sim::story::record::tests::scenario;
     use crate::world::engine::glass::Glass;
     use crate::world::lab::Lab;
 
     fn told(says: &str) -> Outcome {
-        let steps = format!("[{{moment: {{says: {says}, within: 20s, then: {{kill: fuse/0}}}}}}, {{wait: 25s}}]");
-        let (scenario, seed) = (scenario("{clients: 1, tail: 1s}", &steps), Seed(1));
+        run(&format!("[{{moment: {{says: {says}, within: 20s, then: {{kill: fuse/0}}}}}}, {{wait: 25s}}]"), None)
+    }
+
+    fn run(steps: &str, fault_wait: Option<Span>) -> Outcome {
+        let (mut scenario, seed) = (scenario("{clients: 1, tail: 1s}", steps), Seed(1));
+        scenario.spec.parameters.fault_wait = fault_wait;
         let mut progress = Silent;
         let mut story = Story::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
         let end = story.tell().err();
@@ -144,6 +183,27 @@ mod tests {
         let [fault] = outcome.faults.as_slice() else { panic!("{:?}", outcome.faults) };
         assert!(safety.from < fault.at && fault.at < safety.from + Duration::from_secs(20), "{fault:?}");
         assert_eq!(safety.until.since(safety.from), Duration::from_secs(26), "nothing stood still");
+    }
+
+    #[test]
+    fn a_fault_waits_for_something_to_hit_and_is_counted_if_nothing_comes() {
+        let steps = "[{kill: {target: worker/0, restart_after: 3s}}, {kill: {target: worker/0, restart_after: 1s}}, {wait: 9s}, \
+                     {partition: {from: worker/0, to: masters, for: 1ms}}, {kill: fuse/1}, {kill: fuse/1}, {wait: 15s}]";
+        let acted = |wait| run(steps, wait).faults.iter().map(|fault| fault.effects > 0).collect::<Vec<_>>();
+        assert_eq!(acted(None), [true, false, false, true, false]);
+        assert_eq!(acted(Some(Span::secs(10))), [true, true, true, true, false]);
+    }
+
+    #[test]
+    fn a_fault_that_waits_in_vain_excuses_nothing() {
+        let steps = "[{disk_error: {target: master/0, on: read, for: 1ms}}, {wait: 5s}]";
+        let (mut scenario, seed, mut progress) = (scenario("{clients: 1, tail: 1s}", steps), Seed(1), Silent);
+        scenario.spec.parameters.fault_wait = Some(Span::secs(10));
+        let mut story = Story::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+        assert_eq!(story.boot().and_then(|()| story.steps()), Ok(()));
+        let disk = story.cluster.members[0].disk.expect("a master's disk");
+        assert!(!story.faults.none() && !story.faults.on_disk(disk));
+        assert_eq!(story.faults.active().chain(story.faults.ledger.during(SimTime::ZERO, story.now())).count(), 0);
     }
 
     #[test]

@@ -71,7 +71,7 @@ impl Story<'_> {
             Step::Run(run) => self.type_command(run),
             Step::Expect(expect) => self.expect(expect),
             Step::Fault(fault) => {
-                self.inject(fault);
+                self.strike(fault, self.chance.clone());
                 Ok(())
             }
         }

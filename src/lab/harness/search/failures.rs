@@ -31,6 +31,9 @@ pub struct Seen {
     pub scenario: String,
     /// Its seed.
     pub seed: Seed,
+    /// The variation of the seed's storm, as JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variation: Option<String>,
 }
 
 impl Store {

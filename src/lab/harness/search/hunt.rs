@@ -86,6 +86,8 @@ pub struct Logged<H, R> {
     pub header: H,
     /// The runs, with their numbers.
     pub runs: Vec<(u64, R)>,
+    /// When each of them ended.
+    pub times: Vec<Duration>,
     /// Wall-clock time up to the last run.
     pub spent: Duration,
     /// Whether it reached its limits.
@@ -98,11 +100,12 @@ pub fn last<H: DeserializeOwned, R: DeserializeOwned>(folder: &Path) -> Option<L
     for line in files::read(&folder.join(LOG))?.lines().filter_map(|line| serde_json::from_str(line).ok()) {
         match (line, &mut last) {
             (Line::Hunt(header), _) => {
-                last = Some(Logged { header, runs: Vec::new(), spent: Duration::ZERO, ended: false })
+                last = Some(Logged { header, runs: Vec::new(), times: Vec::new(), spent: Duration::ZERO, ended: false })
             }
             (Line::Run { number, at, record }, Some(hunt)) => {
                 hunt.runs.push((number, record));
                 hunt.spent = Duration::from_millis(at);
+                hunt.times.push(hunt.spent);
             }
             (Line::End {}, Some(hunt)) => hunt.ended = true,
             (Line::Run { .. } | Line::End {}, None) => {}
@@ -144,7 +147,7 @@ impl Log {
             return Ok((log, unfinished));
         }
         log.append(&Line::<_, ()>::Hunt(&header)).map_err(cannot)?;
-        Ok((log, Logged { header, runs: Vec::new(), spent: Duration::ZERO, ended: false }))
+        Ok((log, Logged { header, runs: Vec::new(), times: Vec::new(), spent: Duration::ZERO, ended: false }))
     }
 
     /// Where it is.

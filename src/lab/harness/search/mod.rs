@@ -3,10 +3,13 @@
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the search runs outside of the simulation")]
 
 pub mod child;
+pub mod corpus;
 pub mod explain;
 pub mod failures;
 pub mod files;
+pub mod guide;
 pub mod hunt;
+pub mod probe;
 pub mod shard;
 pub mod shrink;
 mod trials;

@@ -10,7 +10,7 @@ use super::{SEC, said};
 use crate::harness::fault::Step;
 use crate::harness::search::files;
 use crate::names::time::sleep;
-use crate::sim::Sim;
+use crate::sim::{Kind, Sim};
 use crate::{always, reachable, sometimes};
 
 /// Fails once `b` starts a second time, in the second of two storms.
@@ -56,6 +56,36 @@ fn a_hunt_goes_on_after_a_failure() {
     let said = result.unwrap_err();
     let runs = said.said().split(" seeds failed this way").next().unwrap().rsplit(' ').next().unwrap();
     assert!(runs.parse::<u64>().unwrap() > 1, "{said:?}");
+}
+
+/// A kill within 2 ms of one write is too rare for a storm, unless it is aimed at that write.
+#[test]
+fn a_corpus_aims_at_events_and_its_failure_replays_alone() {
+    let test = |sim: &Sim| {
+        let (stage, half_done, done) = (std::rc::Rc::new(std::cell::Cell::new(0)), 1, 2);
+        sim.host("db", move || {
+            let stage = stage.clone();
+            async move {
+                always!(stage.get() != half_done, "a step was left half done");
+                sleep(SEC).await;
+                if stage.get() != done {
+                    stage.set(half_done);
+                    crate::names::fs::write("/step", "1").await?;
+                    sleep(Duration::from_millis(2)).await;
+                    stage.set(done);
+                }
+                std::future::pending::<std::io::Result<()>>().await
+            }
+        });
+        sim.storm_of(&[Kind::Kill], 100 * SEC);
+        sim.run_for(101 * SEC);
+    };
+    let corpus = tempfile::tempdir().unwrap();
+    let Some(result) = seeds(0..1000).corpus(corpus.path()).carry_out(&test, false) else { return };
+    let Err(Failed::Found(said)) = result else { panic!("{result:?}") };
+    // The shrunk plan has been replayed without its variation.
+    assert!(said.contains("left half done") && said.contains("STORMGLASS_PLAN="), "{said}");
+    assert!(said.contains(r#"STORMGLASS_VARIATION='[{"#) && said.contains("*/step"), "{said}");
 }
 
 fn marked(sim: &Sim) {

@@ -52,9 +52,13 @@ impl FaultKind for Kind {
     const NAME: &'static str = "connect_fails";
     const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<ConnectFails>> = Some(|scene, dice, lasting| {
-        let (from, to) = (scene.program(dice)?, scene.others(dice));
+        let from = scene.caller(dice)?;
+        let to = scene.peers(&from, dice);
+        // Few connections are opened towards a caller.
+        let direction = scene::direction(dice);
+        let direction = if direction == Direction::In { Direction::Both } else { direction };
         let how = if dice.ratio(1, 2) { ConnectFailure::Refused } else { ConnectFailure::Dropped };
-        Some(ConnectFails { from, to, direction: scene::direction(dice), how, lasting: Some(lasting) })
+        Some(ConnectFails { from, to, direction, how, lasting: Some(lasting) })
     });
 
     fn needs(_: &ConnectFails) -> Vec<Capability> {

@@ -44,7 +44,7 @@ pub struct Degrade {
 }
 
 fn draw(scene: &Scene, dice: &mut Stream, lasting: Span) -> Option<Degrade> {
-    let (from, to) = (scene.program(dice)?, scene.others(dice));
+    let (from, to) = scene.link(dice)?;
     let odds = |num, den| Odds { num, den };
     let (latency, loss, burst) = match dice.below(4) {
         0 => (None, Some(odds(1, 1 << dice.range(1..=7))), None),

@@ -51,9 +51,10 @@ impl FaultKind for Kind {
     const NAME: &'static str = "disk_error";
     const BLOCKS: Option<Layer> = Some(Layer::Disk);
     const DRAW: Option<Draw<DiskError>> = Some(|scene, dice, lasting| {
-        let target = scene.disk(dice)?;
         let on = dice.pick(&[DiskCall::Read, DiskCall::Write, DiskCall::Sync]).copied()?;
-        let odds = Odds { num: 1, den: 1 << dice.below(6) };
+        // A master reads its disk only when it starts or sends a snapshot.
+        let target = if on == DiskCall::Read && dice.ratio(2, 3) { scene.worker(dice)? } else { scene.disk(dice)? };
+        let odds = Odds { num: 1, den: 1 << dice.below(5) };
         Some(DiskError { target, on, odds, lasting: Some(lasting) })
     });
 

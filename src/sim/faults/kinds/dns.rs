@@ -53,7 +53,7 @@ impl FaultKind for Kind {
     const NAME: &'static str = "dns";
     const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<Dns>> = Some(|scene, dice, lasting| {
-        let target = scene.program(dice)?;
+        let target = scene.caller(dice)?;
         let (answers, latency) = match dice.below(4) {
             0 => (Some(DnsFailure::Unknown), None),
             1 => (Some(DnsFailure::Silent), None),

@@ -34,7 +34,7 @@ pub struct Partition {
 impl Partition {
     /// One as storms bring it.
     pub(super) fn draw(scene: &Scene, dice: &mut Stream, lasting: Span) -> Option<Self> {
-        let (from, to) = (scene.program(dice)?, scene.others(dice));
+        let (from, to) = scene.link(dice)?;
         Some(Self { from, to, direction: scene::direction(dice), lasting: Some(lasting) })
     }
 }

@@ -43,7 +43,7 @@ impl FaultKind for Kind {
     const NAME: &'static str = "reset_connections";
     const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<ResetConnections>> =
-        Some(|scene, dice, _| Some(ResetConnections { from: scene.program(dice)?, to: scene.others(dice) }));
+        Some(|scene, dice, _| scene.link(dice).map(|(from, to)| ResetConnections { from, to }));
 
     fn needs(_: &ResetConnections) -> Vec<Capability> {
         vec![Capability::ConnectionReset]

@@ -79,7 +79,8 @@ impl FaultKind for Kind {
         let fitting = |how: &StoreFailure| how.fits(kind);
         let all: Vec<StoreFailure> = StoreFailure::ALL.into_iter().filter(fitting).collect();
         let answers = dice.pick(&all).copied()?;
-        let odds = Odds { num: 1, den: 1 << dice.below(4) };
+        // A mirror is asked seldom once its files are cached.
+        let odds = Odds { num: 1, den: 1 << dice.below(if kind == StoreKind::Mirror { 2 } else { 4 }) };
         Some(StoreFails { target, answers, odds, lasting: Some(lasting) })
     });
 

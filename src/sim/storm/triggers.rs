@@ -1,0 +1,71 @@
+//! The events at which storms inject faults: those that runs of the built-in storms produce.
+//!
+//! `.ci/triggers` makes the table from a corpus. Each line has a kind of cluster, a role, the percentage of runs with the event, and its pattern.
+
+use super::Scene;
+use crate::base::Stream;
+use crate::sim::scenario::{Fault, Role, Targets};
+
+const TABLE: &str = include_str!("triggers.tsv");
+
+struct Row {
+    cluster: &'static str,
+    role: &'static str,
+    percent: u64,
+    says: &'static str,
+}
+
+fn rows() -> impl Iterator<Item = Row> {
+    TABLE.lines().filter_map(|line| {
+        let mut fields = line.split('\t');
+        Some(Row {
+            cluster: fields.next()?,
+            role: fields.next()?,
+            percent: fields.next()?.parse().ok()?,
+            says: fields.next()?,
+        })
+    })
+}
+
+impl Row {
+    /// `disk`, `log`, `op` or `boot`.
+    fn source(&self) -> &'static str {
+        self.says.split(' ').next().unwrap_or_default()
+    }
+}
+
+/// An event for a fault, and the hosts to watch: mostly its targets, or else all.
+pub(super) fn draw(fault: &Fault, scene: &Scene, rng: &mut Stream) -> Option<(&'static str, Option<Targets>)> {
+    let cluster = match (scene.on_kubernetes(), scene.shares_journal()) {
+        (true, _) => "kubernetes",
+        (false, true) => "shared-journal",
+        (false, false) => "raft",
+    };
+    // The trace has a pod's events under its node.
+    let of_trace = |role| if scene.on_kubernetes() && role != Role::Control { Role::Node } else { role };
+    let role = scene.role(fault.target()).filter(|_| rng.ratio(3, 4)).map(|role| of_trace(role).as_str());
+    let fitting: Vec<Row> =
+        rows().filter(|row| row.cluster == cluster && role.is_none_or(|role| role == row.role)).collect();
+    let mut sources: Vec<&str> = fitting.iter().map(Row::source).collect();
+    sources.sort_unstable();
+    sources.dedup();
+    // A power loss matters most while writes are not synced.
+    let unsynced = matches!(fault, Fault::PowerLoss(_)) && sources.contains(&"disk") && rng.ratio(1, 2);
+    let source = if unsynced { "disk" } else { *rng.pick(&sources)? };
+    let own = || fitting.iter().filter(|row| row.source() == source);
+    let mut left = rng.below(own().map(|row| row.percent).sum());
+    let row = own().find(|row| left.checked_sub(row.percent).map(|rest| left = rest).is_none())?;
+    Some((row.says, role.map(|_| fault.target().clone())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_line_of_the_table_is_a_row() {
+        let known =
+            |row: &Row| Role::ALL.iter().any(|role| role.as_str() == row.role) && (1..=100).contains(&row.percent);
+        assert_eq!(rows().filter(known).count(), TABLE.lines().count());
+    }
+}

@@ -1,0 +1,61 @@
+//! Hunts with a corpus, from outside.
+
+#![expect(clippy::disallowed_methods, reason = "a test looks at what the program wrote")]
+#![expect(clippy::expect_used, reason = "a test that cannot go on panics")]
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::cli::{stormglass, text, variant};
+
+fn short_storm(name: &str) -> String {
+    let whole = include_str!("../../scenarios/goosefs-leader-crash.yaml");
+    let own = "\
+under_stores: [{url: 'https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/', files: [{path: a, size: 9}]}]
+workload: {clients: 1, programs: [rewrites], tail: 1s}
+storm: {for: 20s, faults: [kill, power_loss]}
+";
+    variant(name, &[(&whole[whole.find("under_stores:").expect("an under-store")..], own)])
+}
+
+fn lines(args: &[&str]) -> Vec<Value> {
+    text(&stormglass(args).stdout).lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+}
+
+#[test]
+fn a_branch_at_an_event_strikes_at_that_event_after_the_same_run() {
+    let storm = short_storm("branched");
+    let run = |variation: Value| lines(&["run", &storm, "--seed", "1", "--variation", &variation.to_string()]);
+    let parent = run(json!([]));
+    assert_eq!(parent[0]["trace_hash"], lines(&["run", &storm, "--seed", "1", "--format", "json"])[0]["trace_hash"]);
+    let seen = parent[1]["seen"].as_array().expect("behaviours");
+    for class in ["marker", "event", "state"] {
+        assert!(seen.iter().any(|seen| seen["class"] == class), "{class}");
+    }
+    let event = seen.iter().find(|seen| seen["trigger"]["says"] == "disk rename */blocks/").expect("a block");
+    let child = run(json!([{"at": event["at"], "seed": 1, "layers": 0, "trigger": event["trigger"]}]));
+    let says = |run: &[Value]| run[0]["faults"].as_array().expect("faults").clone();
+    assert_ne!(says(&child), says(&parent));
+    assert!(child[1]["seen"].as_array().expect("behaviours").iter().any(|seen| seen["class"] == "pair"));
+}
+
+#[test]
+fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
+    let (dir, storm) = (tempfile::tempdir().expect("a folder"), short_storm("learning"));
+    let [corpus, found] = ["corpus", "found"].map(|name| dir.path().join(name).to_string_lossy().into_owned());
+    let own = ["hunt", &storm, "--plant", "completed-early", "--seeds", "0..6", "--format", "json"];
+    let runs = lines(&[&own[..], &["--corpus", &corpus, "--failures", &found]].concat());
+    let failed = runs.iter().find(|run| run["failure"].is_string() && run["variation"].is_array());
+    let signature = failed.and_then(|run| run["failure"].as_str()).expect("a variation that fails");
+    let read = |path: &str| fs::read_to_string(format!("{found}/{path}")).expect("a file of the hunt");
+    let saved: Value = serde_json::from_str(&read(&format!("{signature}/outcome.json"))).expect("an outcome");
+    let replayed = lines(&["run", &format!("{found}/{signature}/{signature}.yaml"), "--format", "json"]);
+    assert_eq!(replayed[0]["trace_hash"], saved["trace_hash"]);
+    let page = read("index.html");
+    assert!(page.contains(&format!("href=\"{signature}/index.html\"")) && page.contains("<polyline"), "{page}");
+    assert!(fs::read_dir(&corpus).expect("a corpus").count() > 1);
+
+    let refused = stormglass(&["hunt", &storm, "--corpus", &storm, "--failures", &found]);
+    assert!(refused.status.code() == Some(2) && text(&refused.stderr).contains("as a corpus"), "{refused:?}");
+}
