@@ -4,8 +4,11 @@
 #![expect(clippy::expect_used, reason = "a test that cannot go on panics")]
 
 use std::fs;
+use std::time::Duration;
 
 use serde_json::{Value, json};
+use stormglass::sim::outcome::{Outcome, Phase};
+use stormglass::sim::scenario::Span;
 
 use crate::cli::{stormglass, text, variant};
 
@@ -35,9 +38,21 @@ fn a_branch_at_an_event_strikes_at_that_event_after_the_same_run() {
     }
     let event = seen.iter().find(|seen| seen["trigger"]["says"] == "disk rename */blocks/").expect("a block");
     let child = run(json!([{"at": event["at"], "seed": 1, "layers": 0, "trigger": event["trigger"]}]));
-    let says = |run: &[Value]| run[0]["faults"].as_array().expect("faults").clone();
-    assert_ne!(says(&child), says(&parent));
-    assert!(child[1]["seen"].as_array().expect("behaviours").iter().any(|seen| seen["class"] == "pair"));
+    let plan_time = |seen: &Value| serde_json::from_value::<Span>(seen["at"].clone()).ok().map(|at| at.0);
+    let at = plan_time(event).expect("its time");
+    // A run keeps one time of each behaviour; where both kept one before the branch, it is the same.
+    let earlier = |seen: &&Value| plan_time(seen).is_some_and(|own| own < at);
+    let later = child[1]["seen"].as_array().expect("behaviours");
+    let in_child = |own: &Value| later.iter().filter(earlier).find(|other| other["id"] == own["id"]).cloned();
+    let both: Vec<_> = seen.iter().filter(earlier).filter_map(|own| Some((own.clone(), in_child(own)?))).collect();
+    assert!(both.len() >= 5 && both.iter().all(|(own, other)| own == other), "{both:?}");
+    let strikes = |run: &[Value]| {
+        let outcome: Outcome = serde_json::from_value(run[0].clone()).expect("an outcome");
+        let from = outcome.phases.iter().find(|phase| phase.phase == Phase::Safety).expect("a storm").from + at;
+        outcome.faults.iter().any(|fault| (from..from + Duration::from_millis(25)).contains(&fault.at))
+    };
+    assert!(strikes(&child) && !strikes(&parent), "{at:?}: {}", child[0]["faults"]);
+    assert!(later.iter().any(|seen| seen["class"] == "pair"));
 }
 
 #[test]

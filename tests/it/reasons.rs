@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use stormglass::oracle::{Reason, Verdict};
+use stormglass::oracle::{Reason, Verdict, Violation};
 use stormglass::sim::outcome::Outcome;
 
 use crate::cli::{stormglass, text};
@@ -151,6 +151,38 @@ fn check_uses_the_scenarios_seed() {
     let seeded = edited(SMALL, "seeded", &[("steps:", "seed: 5\nsteps:")]);
     let hash = run(&seeded, &[]).trace_hash.to_string();
     assert!(text(&stormglass(&["check", &seeded]).stdout).contains(&hash));
+}
+
+#[test]
+fn a_fault_that_waits_in_vain_excuses_no_bug_beside_it() {
+    // Errors of the journal's store would excuse an election that fails; at these odds none comes.
+    let idle =
+        "  - store_fails: {target: under_store/0, answers: error, odds: 1/1000000000, for: 2m}\n  - kill: leader";
+    let caught = |name, parameters| {
+        let edits = [("  - kill: leader", idle), ("parameters:", parameters)];
+        let outcome = run(&edited("planted/planted-election-node-stays", name, &edits), &["--seed", "0"]);
+        assert_eq!(outcome.faults[0].effects, 0);
+        // After the heal it is caught in any case.
+        outcome
+            .violations
+            .iter()
+            .any(|found| matches!(found, Violation::NoLeader { since, .. } if since.elapsed().as_secs() < 60))
+    };
+    assert!(caught("waits-in-vain", "parameters:\n  fault_wait: 2m"));
+    assert!(!caught("in-force-at-once", "parameters:"), "a fault that does not wait counts against fault tolerance");
+}
+
+#[test]
+fn merge_names_an_interrupted_shard() {
+    let (dir, scenario) = (tempfile::tempdir().unwrap(), format!("scenarios/{SMALL}.yaml"));
+    let folder = dir.path().to_str().unwrap();
+    stormglass(&["hunt", &scenario, "--for", "1s", "--shard", "1/1", "--plant", "keys-in-log", "--failures", folder]);
+    let interrupted = || text(&stormglass(&["merge", folder]).stdout).contains("was interrupted");
+    assert!(!interrupted());
+    let log = dir.path().join("shard-1-of-1/hunt.jsonl");
+    let lines = fs::read_to_string(&log).unwrap();
+    fs::write(&log, lines.trim_end().rsplit_once('\n').unwrap().0.to_owned() + "\n").unwrap();
+    assert!(interrupted());
 }
 
 #[test]

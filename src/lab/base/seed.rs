@@ -113,6 +113,12 @@ impl Stream {
         items.get(self.below(items.len() as u64) as usize)
     }
 
+    /// One item, with odds in proportion to its weight; none if no item has any.
+    pub fn weighted<T>(&mut self, mut items: impl Iterator<Item = T> + Clone, weight: impl Fn(&T) -> u64) -> Option<T> {
+        let mut left = self.below(items.clone().map(|item| weight(&item)).sum());
+        items.find(|item| left.checked_sub(weight(item)).map(|rest| left = rest).is_none())
+    }
+
     /// Fisher-Yates.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for i in (1..items.len()).rev() {
@@ -149,6 +155,14 @@ mod tests {
         assert_eq!(drawn, PINNED);
     }
     const PINNED: [u64; 3] = [12572519232309513431, 5075355506784775174, 3941041515837532419];
+
+    #[test]
+    fn a_weighted_pick_follows_the_weights() {
+        let (mut stream, mut seen) = (Seed(1).stream("t", 0), [0u32; 4]);
+        (0..6000).filter_map(|_| stream.weighted(0..4, |n| *n as u64)).for_each(|n| seen[n] += 1);
+        assert!((0..).zip(seen).all(|(n, count)| count.abs_diff(n * 1000) <= n * 100), "{seen:?}");
+        assert_eq!(stream.weighted(0..4, |_| 0), None);
+    }
 
     #[test]
     fn below_is_in_range_and_reaches_every_value() {

@@ -116,26 +116,26 @@ mod tests {
     }
 
     proptest! {
-            #[test]
-            fn a_branch_keeps_what_is_before_it_and_strikes_at_its_trigger(seed: u64, times in prop::collection::btree_set(0..120_000u64, 1..4)) {
-                let (second, kinds) = (Duration::from_secs(1), &["kill", "freeze", "power_loss"][..]);
-                let generator = Generator { seed: Seed(seed), lasting: second * 120, kinds, second, density: 4, stretch: 1, brief: false };
-                let trigger = Some(Trigger { says: "event".into(), host: "a".into() });
-                let branch = |at: &u64| Branch { at: Span::millis(*at), seed: Seed(*at), layers: 2, adds: false, trigger: trigger.clone() };
-                let branches: Vec<Branch> = times.iter().map(branch).collect();
-                let varied = |branches: &[Branch]| {
-                    let mut timed = Named.draw(&generator);
-                    generator.vary(&mut timed, branches, Duration::ZERO, &Named);
-                    timed
-                };
-                let (own, adding) = (Named.draw(&generator), [Branch { adds: true, ..branches[0].clone() }]);
-    prop_assert_eq!(&varied(&adding)[..own.len()], &own[..]);
-    let (last, earlier) = branches.split_last().unwrap();
-                let (mut parent, child) = (varied(earlier), varied(&branches));
-                parent.retain(|(at, _)| *at < last.at.0);
-                prop_assert_eq!(&child[..parent.len()], &parent[..]);
-                prop_assert_eq!(&child[parent.len()], &(last.at.0, "event".to_owned()));
-                prop_assert!(child[parent.len()..].iter().all(|(at, _)| (last.at.0..generator.lasting).contains(at)));
-            }
+        #[test]
+        fn a_branch_keeps_what_is_before_it_and_strikes_at_its_trigger(seed: u64, times in prop::collection::btree_set(0..120_000u64, 1..4)) {
+            let (second, kinds) = (Duration::from_secs(1), &["kill", "freeze", "power_loss"][..]);
+            let generator = Generator { seed: Seed(seed), lasting: second * 120, kinds, second, density: 4, stretch: 1, brief: false };
+            let trigger = Some(Trigger { says: "event".into(), host: "a".into() });
+            let branch = |at: &u64| Branch { at: Span::millis(*at), seed: Seed(*at), layers: 2, adds: false, trigger: trigger.clone() };
+            let branches: Vec<Branch> = times.iter().map(branch).collect();
+            let varied = |branches: &[Branch]| {
+                let mut timed = Named.draw(&generator);
+                generator.vary(&mut timed, branches, Duration::ZERO, &Named);
+                timed
+            };
+            let (own, adding) = (Named.draw(&generator), [Branch { adds: true, ..branches[0].clone() }]);
+            prop_assert_eq!(&varied(&adding)[..own.len()], &own[..]);
+            let (last, earlier) = branches.split_last().unwrap();
+            let (mut parent, child) = (varied(earlier), varied(&branches));
+            parent.retain(|(at, _)| *at < last.at.0);
+            prop_assert_eq!(&child[..parent.len()], &parent[..]);
+            prop_assert_eq!(&child[parent.len()], &(last.at.0, "event".to_owned()));
+            prop_assert!(child[parent.len()..].iter().all(|(at, _)| (last.at.0..generator.lasting).contains(at)));
         }
+    }
 }

@@ -62,9 +62,9 @@ impl Doors {
         server.answer(Some(how));
     }
 
-    /// Whether an under-store answers badly.
-    pub fn is_spoilt(&self, member: usize) -> bool {
-        self.stores.contains_key(&member)
+    /// The faults that make an under-store answer badly.
+    pub fn spoiling(&self, member: usize) -> impl Iterator<Item = usize> {
+        self.stores.get(&member).into_iter().flatten().map(|(fault, _)| *fault)
     }
 
     /// Ends what a fault did to an under-store.

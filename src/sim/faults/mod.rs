@@ -47,10 +47,10 @@ pub struct Faults {
     all: Vec<Active>,
     /// Whom the last fault hit.
     pub victim: Vec<usize>,
-    /// How many cuts keep a member from others.
-    cuts: BTreeMap<usize, u32>,
-    /// How many cuts or holds are on a direction.
-    closed: BTreeMap<(HostId, HostId), u32>,
+    /// The cuts and holds that keep a member from others, by their faults' numbers.
+    cuts: BTreeMap<usize, Vec<usize>>,
+    /// Those that are on a direction.
+    closed: BTreeMap<(HostId, HostId), Vec<usize>>,
     layers: Layers,
     doors: Doors,
     images: VolumeImages,
@@ -157,7 +157,7 @@ impl Faults {
 
     /// Whether a cut keeps the member from others.
     pub fn cut_off(&self, member: usize) -> bool {
-        self.cuts.get(&member).is_some_and(|cuts| *cuts > 0)
+        self.any_began(self.cuts.get(&member).into_iter().flatten().copied())
     }
 
     /// Whether any member was ever cut off.
@@ -172,40 +172,44 @@ impl Faults {
 
     /// Whether two hosts hear each other, as far as cuts and holds go.
     pub fn talk(&self, a: HostId, b: HostId) -> bool {
-        !self.closed.contains_key(&(a, b)) && !self.closed.contains_key(&(b, a))
+        !self.any_began([(a, b), (b, a)].iter().filter_map(|way| self.closed.get(way)).flatten().copied())
     }
 
     /// Whether an under-store, a member, answers badly.
     pub fn spoils(&self, member: usize) -> bool {
-        self.doors.is_spoilt(member)
+        self.any_began(self.doors.spoiling(member))
     }
 
     /// Whether there is a fault on a disk.
     pub fn on_disk(&self, disk: DiskId) -> bool {
-        let on_it = |active: &Active| active.begun.parts.iter().any(|part| part.disk == Some(disk));
-        self.all.iter().enumerate().any(|(number, active)| on_it(active) && !self.waits(number))
+        self.any_began(self.faults_on(disk))
     }
 
     /// Whether a disk takes no writes: it is full, stalled, or fails every write or sync.
     pub fn disk_refuses(&self, disk: DiskId) -> bool {
-        let refused = self.all.iter().filter(|active| active.refuses_writes);
-        refused.flat_map(|active| &active.begun.parts).any(|part| part.disk == Some(disk))
+        self.any_began(self.faults_on(disk).filter(|number| self.all[*number].refuses_writes))
     }
 
-    fn close(&mut self, way: Way) {
-        *self.cuts.entry(way.member).or_default() += 1;
-        *self.closed.entry((way.from, way.to)).or_default() += 1;
+    fn faults_on(&self, disk: DiskId) -> impl Iterator<Item = usize> {
+        (0..self.all.len())
+            .filter(move |number| self.all[*number].begun.parts.iter().any(|part| part.disk == Some(disk)))
     }
 
-    fn open(&mut self, way: Way) {
-        self.cuts.entry(way.member).and_modify(|cuts| *cuts = cuts.saturating_sub(1));
-        let closed = self.closed.get_mut(&(way.from, way.to));
-        always!(closed.is_some(), "a way is opened that nobody closed");
-        if let Some(cuts) = closed {
-            *cuts -= 1;
-            if *cuts == 0 {
-                self.closed.remove(&(way.from, way.to));
-            }
+    fn close(&mut self, way: Way, fault: usize) {
+        self.cuts.entry(way.member).or_default().push(fault);
+        self.closed.entry((way.from, way.to)).or_default().push(fault);
+    }
+
+    fn open(&mut self, way: Way, fault: usize) {
+        let remove = |faults: &mut Vec<usize>| {
+            let place = faults.iter().position(|own| *own == fault);
+            always!(place.is_some(), "a way is opened that nobody closed");
+            faults.drain(place.map_or(0..0, |place| place..place + 1));
+            faults.is_empty()
+        };
+        remove(self.cuts.entry(way.member).or_default());
+        if remove(self.closed.entry((way.from, way.to)).or_default()) {
+            self.closed.remove(&(way.from, way.to));
         }
     }
 

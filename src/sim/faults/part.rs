@@ -94,9 +94,7 @@ impl Part {
 
     /// Ends it; gives all that it did. What happens from now on is not its doing.
     pub fn end(self, site: &mut Site<'_>) -> u64 {
-        let Self { meter, end, .. } = self;
-        let late = end(site);
-        late + meter.map_or(0, |meter| meter.moved(site.lab))
+        self.effects(site.lab) + (self.end)(site)
     }
 }
 

@@ -1,13 +1,13 @@
 //! Faults that wait for something to hit: `parameters.fault_wait`.
 //!
-//! A fault on a link, a disk or a service is in force while it waits, but its ledger entries begin with its first effect: until then it
-//! excuses nothing.
+//! A fault on a link, a disk or a service is in force while it waits, but until its first effect it is not in the ledger, does not count
+//! against fault tolerance, and so excuses nothing.
 
 use std::time::Duration;
 
 use super::Faults;
 use crate::base::{SimTime, Stream};
-use crate::sim::cluster::{Cluster, Life};
+use crate::sim::cluster::{Cluster, Life, Member, whole_blocks};
 use crate::sim::scenario::Fault;
 use crate::sim::scenario::fault::Stop;
 use crate::world::lab::Lab;
@@ -21,22 +21,37 @@ pub(super) struct Waiting {
 }
 
 impl Faults {
-    /// Whether a fault needs a target that is up, and has none.
-    pub(crate) fn is_early(&self, cluster: &Cluster, fault: &Fault, leader: Option<usize>, mut chance: Stream) -> bool {
-        let is_hit: fn(Life) -> bool = match fault {
+    /// Whether a fault that acts at once has nothing to hit now.
+    pub(crate) fn is_early(
+        &self,
+        (lab, cluster): (&Lab, &Cluster),
+        fault: &Fault,
+        leader: Option<usize>,
+        mut chance: Stream,
+    ) -> bool {
+        let mut resolve = |targets| cluster.resolve(targets, leader, &self.victim, &mut chance);
+        let targets = resolve(fault.target());
+        let mut members = targets.iter().map(|&member| &cluster.members[member]);
+        let hits = match fault {
             // It would outlast the step that starts its target again.
-            Fault::Kill(Stop { restart_after: None, .. }) => return false,
-            Fault::PowerLoss(_) => |life| life != Life::Dark,
-            Fault::Freeze(_) => |life| life == Life::Up,
-            Fault::Kill(_)
-            | Fault::Terminate(_)
-            | Fault::OutOfMemory(_)
-            | Fault::ClockJump(_)
-            | Fault::ResetConnections(_) => |life| matches!(life, Life::Up | Life::Frozen),
-            _ => return false,
+            Fault::Kill(Stop { restart_after: None, .. }) => true,
+            Fault::PowerLoss(_) => members.any(|member| member.life != Life::Dark),
+            Fault::Freeze(_) => members.any(|member| member.life == Life::Up),
+            Fault::Kill(_) | Fault::Terminate(_) | Fault::OutOfMemory(_) | Fault::ClockJump(_) => {
+                members.any(Member::running)
+            }
+            Fault::ResetConnections(links) => {
+                let peers = resolve(&links.to);
+                let with = |member: &Member| {
+                    let host = member.host;
+                    peers.iter().map(move |&peer| (host, cluster.members[peer].host)).filter(|(a, b)| a != b)
+                };
+                lab.world.any_connection(&members.flat_map(with).collect::<Vec<_>>())
+            }
+            Fault::BitRot(_) => targets.iter().any(|&member| !whole_blocks(lab, cluster, member).is_empty()),
+            _ => true,
         };
-        let members = cluster.resolve(fault.target(), leader, &self.victim, &mut chance);
-        !members.into_iter().any(|member| is_hit(cluster.members[member].life))
+        !hits
     }
 
     /// Keeps the last fault in force until it has an effect, for `wait` at most; its own time counts from that effect.
@@ -61,6 +76,11 @@ impl Faults {
                 self.waiting.push(Waiting { idle_at: now, ..waiting });
             }
         }
+    }
+
+    /// Whether any of these faults is past its wait.
+    pub(super) fn any_began(&self, mut faults: impl Iterator<Item = usize>) -> bool {
+        faults.any(|number| !self.waits(number))
     }
 
     pub(super) fn waits(&self, number: usize) -> bool {

@@ -40,7 +40,7 @@ pub fn can_bring(scenario: &Scenario, name: &str) -> bool {
 /// One storm in so many lasts so many times longer: some things are given up, or done by force, only after minutes.
 const LONG: (u64, u32) = (12, 5);
 /// How long the faults of a storm wait for something to hit.
-const FAULT_WAIT: Span = Span::secs(30);
+const FAULT_WAIT: Span = Span::secs(120);
 
 /// The plain scenario that `seed` makes of a storm; of any other scenario none.
 ///
@@ -65,7 +65,9 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
         }
         let mut spec =
             Spec { seed: Some(seed), steps: timing::overlaid(scenario, seed, variation), ..scenario.spec.clone() };
-        spec.limits.time.0 = spec.limits.time.0.max(Limits::default().time.0 * 2);
+        if spec.limits.time == Limits::default().time {
+            spec.limits.time.0 *= 2;
+        }
         return read(scenario, &spec).map(Some);
     };
     let written = |pointer: &str| storm.vary.written.iter().any(|own| own.starts_with(pointer));

@@ -42,6 +42,10 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     // Commands and operations stay as the seed has them: their order matters.
     let before = timed(&scenario.spec.steps).1;
     let within = |branch: &Branch| Branch { at: Span(branch.at.0.saturating_sub(before)), ..branch.clone() };
+    // Pods take long to come back, and faults hit nothing meanwhile.
+    let thinned =
+        |branch: &Branch| Branch { layers: branch.layers >> u8::from(scene.on_kubernetes()), ..branch.clone() };
+    let variation: Vec<Branch> = variation.iter().map(thinned).collect();
     let (first, later) = variation.split_at(variation.partition_point(|branch| branch.at.0.is_zero()));
     generator.vary(&mut told, first, Duration::ZERO, &drawing);
     // Before the later branches, which must leave the beginning as it is.

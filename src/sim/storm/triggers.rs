@@ -52,9 +52,7 @@ pub(super) fn draw(fault: &Fault, scene: &Scene, rng: &mut Stream) -> Option<(&'
     // A power loss matters most while writes are not synced.
     let unsynced = matches!(fault, Fault::PowerLoss(_)) && sources.contains(&"disk") && rng.ratio(1, 2);
     let source = if unsynced { "disk" } else { *rng.pick(&sources)? };
-    let own = || fitting.iter().filter(|row| row.source() == source);
-    let mut left = rng.below(own().map(|row| row.percent).sum());
-    let row = own().find(|row| left.checked_sub(row.percent).map(|rest| left = rest).is_none())?;
+    let row = rng.weighted(fitting.iter().filter(|row| row.source() == source), |row| row.percent)?;
     Some((row.says, role.map(|_| fault.target().clone())))
 }
 

@@ -1,10 +1,15 @@
 //! Moments that steps look out for: the story stops where one comes, or a fault strikes there while the story goes on.
 
+use std::time::Duration;
+
 use super::{End, Story};
 use crate::base::{SimTime, Stream};
 use crate::oracle::{Goal, Reason};
 use crate::sim::scenario::{ExpectedVerdict, Fault, Moment};
 use crate::trace::Awaited;
+
+/// A waiting fault is tried whenever a process starts or stops, and this often.
+const RETRY: Duration = Duration::from_millis(250);
 
 /// What is looked out for.
 #[derive(Debug, Default)]
@@ -16,8 +21,10 @@ pub(super) struct Moments {
     came: Option<usize>,
     /// How many did not, of a story that may miss.
     missed: usize,
-    /// Faults whose targets are down: until when each waits, and the RNG of its step.
+    /// Faults with nothing to hit yet: until when each waits, and the RNG of its step.
     early: Vec<(SimTime, Fault, Stream)>,
+    /// When they were last tried, and the cluster's count of changes then.
+    tried: (SimTime, u64),
 }
 
 #[derive(Debug)]
@@ -73,7 +80,9 @@ impl Story<'_> {
 
     /// Has the fault strike whose moment has come, and gives up what did not come in time.
     pub(super) fn strike_now(&mut self) {
-        if !self.moments.came() {
+        let (at, changes) = self.moments.tried;
+        if !self.moments.came() && (changes != self.cluster.changes() || at + RETRY <= self.now()) {
+            self.moments.tried = (self.now(), self.cluster.changes());
             self.strike_early(self.now());
         }
         if self.moments.sought.is_empty() || self.moments.came() {
@@ -88,17 +97,21 @@ impl Story<'_> {
     /// Injects the fault of a step, or lets it wait for a target.
     pub(super) fn strike(&mut self, fault: &Fault, chance: Stream) {
         match self.scenario.spec.parameters.fault_wait {
-            Some(wait) if self.faults.is_early(&self.cluster, fault, self.watch.last_leader(), chance.clone()) => {
+            Some(wait) if self.is_early(fault, &chance) => {
                 self.moments.early.push((self.now() + wait.0, fault.clone(), chance));
             }
             _ => self.inject_with(fault, chance),
         }
     }
 
+    fn is_early(&self, fault: &Fault, chance: &Stream) -> bool {
+        self.faults.is_early((&self.lab, &self.cluster), fault, self.watch.last_leader(), chance.clone())
+    }
+
     /// Injects the waiting faults that have a target now. One whose time is over `by` then is injected too, and counts as without effect.
     fn strike_early(&mut self, by: SimTime) {
         for (until, fault, chance) in std::mem::take(&mut self.moments.early) {
-            if until > by && self.faults.is_early(&self.cluster, &fault, self.watch.last_leader(), chance.clone()) {
+            if until > by && self.is_early(&fault, &chance) {
                 self.moments.early.push((until, fault, chance));
             } else {
                 self.inject_with(&fault, chance);
@@ -150,14 +163,12 @@ impl Story<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::base::Seed;
     use crate::oracle::{Verdict, Violation};
     use crate::sim::outcome::{Outcome, Phase};
     use crate::sim::progress::Silent;
-    use crate::sim::scenario::Span;
+    use crate::sim::scenario::{Role, Span};
     use crate::sim::story::record::tests::scenario;
     use crate::world::engine::glass::Glass;
     use crate::world::lab::Lab;
@@ -195,14 +206,32 @@ mod tests {
     }
 
     #[test]
+    fn a_fault_that_takes_over_what_another_has_stopped_waits_no_longer() {
+        for fault in ["disk_stall: {target: masters", "hold: {from: fuse/0, to: masters"] {
+            let steps = format!("[{{{fault}, for: 2s}}}}, {{wait: 1900ms}}, {{{fault}, for: 10ms}}}}, {{wait: 2s}}]");
+            let outcome = run(&steps, Some(Span::secs(60)));
+            assert!(outcome.faults.iter().all(|fault| fault.effects > 0), "{:?}", outcome.faults);
+        }
+    }
+
+    #[test]
+    fn a_reset_waits_for_a_connection() {
+        let steps = "[{reset_connections: {from: worker/0, to: masters}}, {reset_connections: {from: worker/0, to: masters}}, {wait: 9s}]";
+        let acted = |wait| run(steps, wait).faults.iter().map(|fault| fault.effects > 0).collect::<Vec<_>>();
+        assert_eq!([acted(None), acted(Some(Span::secs(9)))], [[true, false], [true, true]]);
+    }
+
+    #[test]
     fn a_fault_that_waits_in_vain_excuses_nothing() {
-        let steps = "[{disk_error: {target: master/0, on: read, for: 1ms}}, {wait: 5s}]";
+        let steps = "[{disk_error: {target: master/0, on: read, for: 1ms}}, {partition: {from: fuse/1, to: fuse/2, for: 1ms}}, {wait: 5s}]";
         let (mut scenario, seed, mut progress) = (scenario("{clients: 1, tail: 1s}", steps), Seed(1), Silent);
         scenario.spec.parameters.fault_wait = Some(Span::secs(10));
         let mut story = Story::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
         assert_eq!(story.boot().and_then(|()| story.steps()), Ok(()));
         let disk = story.cluster.members[0].disk.expect("a master's disk");
         assert!(!story.faults.none() && !story.faults.on_disk(disk));
+        let fuses = &story.cluster.members[story.cluster.of(Role::Fuse)];
+        assert!(story.faults.cut_anyone() && story.faults.talk(fuses[1].host, fuses[2].host));
         assert_eq!(story.faults.active().chain(story.faults.ledger.during(SimTime::ZERO, story.now())).count(), 0);
     }
 

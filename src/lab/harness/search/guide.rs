@@ -19,7 +19,9 @@ use crate::harness::value::Span;
 use crate::harness::variation::Branch;
 use crate::trace::Digest;
 
-/// Every second run is a variation after so many runs or entries. Before that, new seeds show more.
+/// One run in so many is a variation: new seeds show more new behaviour.
+const VARIED: u64 = 4;
+/// That share is reached after so many runs or entries.
 const GROWN: u64 = 128;
 /// The most layers of brief faults in a branch.
 const LAYERS: u64 = 6;
@@ -146,7 +148,7 @@ impl<'a> Guide<'a> {
         let input = sequence.is_multiple_of(REPEATED).then(|| state.outdated.pop()).flatten().unwrap_or_else(|| {
             let regression = rng.ratio(1, REGRESSION).then(|| rng.pick(&scenarios[*storms..])).flatten();
             let scenario = regression.unwrap_or(&scenarios[place]);
-            let varies = rng.ratio(state.learned.max(state.corpus.entries().len() as u64).min(GROWN), 2 * GROWN);
+            let varies = rng.ratio(state.learned.max(state.corpus.entries().len() as u64).min(GROWN), VARIED * GROWN);
             varies.then(|| vary(&state.corpus, scenario, &mut rng)).flatten().unwrap_or_else(|| {
                 let dense = Some(Branch { adds: true, ..branch(Span::secs(0), &mut rng) })
                     .filter(|branch| branch.layers > 0 && regression.is_none());
@@ -226,9 +228,8 @@ fn vary(corpus: &Corpus, scenario: &str, rng: &mut Stream) -> Option<Input> {
     let Entry { input, feedback, .. } = *(0..CANDIDATES).filter_map(|_| rng.pick(&own)).max_by_key(worth)?;
     // States and pairs outnumber the rest, so the class is drawn first.
     let class = *rng.pick(&[Class::Event, Class::Event, Class::Marker, Class::State, Class::Pair])?;
-    let timed = || feedback.seen.iter().filter(|seen| seen.class == class && seen.at.is_some());
-    let mut left = rng.below(timed().map(rarity).sum::<u64>().max(1));
-    let chosen = timed().find(|seen| left.checked_sub(rarity(seen)).map(|rest| left = rest).is_none());
+    let timed = feedback.seen.iter().filter(|seen| seen.class == class && seen.at.is_some());
+    let chosen = rng.weighted(timed, |seen| rarity(seen));
     let trigger = chosen.and_then(|seen| seen.trigger.clone());
     // Without a trigger, just after the behaviour: the fault that caused it stays.
     let after = Duration::from_millis(u64::from(trigger.is_none()));
@@ -267,7 +268,7 @@ mod tests {
         let [one, many] = [1, 7].map(|jobs| hunt(tempfile::tempdir().unwrap().path(), 1, jobs, 0..300).0);
         assert_eq!(one, many);
         let varied = |(at, input): &(usize, &Input)| one[..*at].iter().any(|earlier| earlier.seed == input.seed);
-        assert!((40..160).contains(&one.iter().enumerate().filter(varied).count()));
+        assert!((20..80).contains(&one.iter().enumerate().filter(varied).count()));
         assert!((15..60).contains(&one.iter().filter(|input| input.scenario == "regression").count()));
     }
 

@@ -291,7 +291,10 @@ impl Disks {
 
     fn clear_faults(&self, which: Option<FaultId>) {
         let mut state = self.state.borrow_mut();
-        state.disks.iter_mut().for_each(|disk| disk.faults.clear(which));
+        for disk in &mut state.disks {
+            disk.faults.clear(which);
+            disk.faults.take_over(disk.waiting.len() as u64);
+        }
         let answer = state.disks.iter_mut().filter(|disk| !disk.faults.stalled());
         let waiting: Vec<Waker> = answer.flat_map(|disk| std::mem::take(&mut disk.waiting)).collect();
         drop(state);

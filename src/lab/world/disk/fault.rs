@@ -191,6 +191,13 @@ impl Faults {
         self.stalled()
     }
 
+    /// A stall that came after these calls now keeps them waiting.
+    pub(super) fn take_over(&mut self, calls: u64) {
+        for injected in self.active.iter_mut().filter(|injected| injected.fault == DiskFault::Stall) {
+            injected.hits = injected.hits.max(calls);
+        }
+    }
+
     /// Whether any stall is on.
     pub(super) fn stalled(&self) -> bool {
         self.active.iter().any(|f| f.fault == DiskFault::Stall)

@@ -195,6 +195,11 @@ pub trait World: Engine {
     fn set_default_link(&self, rule: LinkRule);
     /// Resets all connections between two hosts, as a middlebox that lost its state; gives their number.
     fn reset_connections(&self, a: HostId, b: HostId) -> u64;
+    /// Whether a connection stands between any of these pairs of hosts. An engine that cannot tell says yes.
+    fn any_connection(&self, _pairs: &[(HostId, HostId)]) -> bool {
+        true
+    }
+
     /// Sets what happens to attempts to connect from `from` to `to`; connections that stand go on.
     fn set_syn_policy(&self, _from: HostId, _to: HostId, _policy: SynPolicy) {}
     /// Breaks the resolver of a host, or mends it.

@@ -8,7 +8,7 @@ use super::{Direction, everyone};
 use crate::oracle::fault_ledger::Layer;
 use crate::sim::faults::part::Begun;
 use crate::sim::faults::strike::Strike;
-use crate::sim::scenario::{Span, Targets};
+use crate::sim::scenario::{Role, Span, Targets};
 use crate::sim::storm::scene;
 use crate::world::engine::{Capability, SynPolicy};
 
@@ -54,9 +54,11 @@ impl FaultKind for Kind {
     const DRAW: Option<Draw<ConnectFails>> = Some(|scene, dice, lasting| {
         let from = scene.caller(dice)?;
         let to = scene.peers(&from, dice);
-        // Few connections are opened towards a caller.
-        let direction = scene::direction(dice);
-        let direction = if direction == Direction::In { Direction::Both } else { direction };
+        let direction = match scene::direction(dice) {
+            // Nobody connects to a mount.
+            Direction::In if scene.role(&from) == Some(Role::Fuse) => Direction::Both,
+            direction => direction,
+        };
         let how = if dice.ratio(1, 2) { ConnectFailure::Refused } else { ConnectFailure::Dropped };
         Some(ConnectFails { from, to, direction, how, lasting: Some(lasting) })
     });

@@ -22,16 +22,17 @@ impl FaultKind for Kind {
     }
 
     fn begin(hold: &Partition, strike: &mut Strike<'_>) -> Begun {
+        let number = strike.number;
         let parts = strike.on_links(
             (&hold.to, hold.direction),
             |counters| counters.held,
-            |site, way| {
+            move |site, way| {
                 site.lab.world.hold(way.from, way.to);
-                site.faults.close(way);
+                site.faults.close(way, number);
             },
-            |site, way| {
+            move |site, way| {
                 site.lab.world.release(way.from, way.to);
-                site.faults.open(way);
+                site.faults.open(way, number);
             },
         );
         Begun::later("segments held", parts)

@@ -58,16 +58,17 @@ impl FaultKind for Kind {
     }
 
     fn begin(cut: &Partition, strike: &mut Strike<'_>) -> Begun {
+        let number = strike.number;
         let parts = strike.on_links(
             (&cut.to, cut.direction),
             |counters| counters.blocked,
-            |site, way| {
+            move |site, way| {
                 site.lab.world.block(way.from, way.to);
-                site.faults.close(way);
+                site.faults.close(way, number);
             },
-            |site, way| {
+            move |site, way| {
                 site.lab.world.unblock(way.from, way.to);
-                site.faults.open(way);
+                site.faults.open(way, number);
             },
         );
         Begun::later("segments stopped", parts)

@@ -135,6 +135,10 @@ impl World for Glass {
         self.with_net(|net, _| net.reset_connections(a, b))
     }
 
+    fn any_connection(&self, pairs: &[(HostId, HostId)]) -> bool {
+        self.net.borrow().any_connection(pairs)
+    }
+
     fn set_syn_policy(&self, from: HostId, to: HostId, policy: SynPolicy) {
         self.with_net(|net, _| net.set_syn(from, to, policy));
     }

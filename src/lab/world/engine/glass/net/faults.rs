@@ -3,7 +3,7 @@
 //! Rule: every link fault counts what it did (`link_counters`), so that a run can tell a storm from a calm.
 
 use super::conn::{Holder, Phase};
-use super::{Ctx, Net, Owner};
+use super::{Ctx, Net, Owner, SlabKey};
 use crate::base::HostId;
 use crate::world::engine::{LinkCounters, LinkRule, SynPolicy};
 
@@ -102,10 +102,7 @@ impl Net {
     /// Resets every established connection between two machines at both ends, as a middlebox that lost its state;
     /// gives their number.
     pub fn reset_connections(&mut self, a: HostId, b: HostId) -> u64 {
-        let between = |hosts: [HostId; 2]| hosts == [a, b] || hosts == [b, a];
-        let keys = self
-            .conns
-            .keys_where(|c| between([c.end[0].host, c.end[1].host]) && c.end.iter().any(|end| end.phase == Phase::Up));
+        let keys = self.standing(&[(a, b)]);
         for &key in &keys {
             let Some(conn) = self.conns.get(key) else { continue };
             let links = conn.link;
@@ -115,6 +112,17 @@ impl Net {
             links.into_iter().for_each(|link| self.links.count_reset(link));
         }
         keys.len() as u64
+    }
+
+    /// Whether a connection stands between any of these pairs of hosts.
+    pub fn any_connection(&self, pairs: &[(HostId, HostId)]) -> bool {
+        !self.standing(pairs).is_empty()
+    }
+
+    fn standing(&self, pairs: &[(HostId, HostId)]) -> Vec<SlabKey> {
+        let between = |a, b| pairs.contains(&(a, b)) || pairs.contains(&(b, a));
+        self.conns
+            .keys_where(|c| between(c.end[0].host, c.end[1].host) && c.end.iter().any(|end| end.phase == Phase::Up))
     }
 
     /// What the direction from `src` to `dst` carried, and what faults did to it.

@@ -237,7 +237,12 @@ impl Links {
         let id = self.id(src, dst);
         let link = self.get(id);
         link.holds = link.holds.saturating_sub(1);
-        if link.holds == 0 { std::mem::take(&mut link.held) } else { Vec::new() }
+        if link.holds == 0 {
+            return std::mem::take(&mut link.held);
+        }
+        // They count for the holds that remain, which may have come after them.
+        link.counters.held += link.held.len() as u64;
+        Vec::new()
     }
 
     /// Counts one connection reset by fault.
