@@ -7,6 +7,7 @@ use crate::base::{SimTime, sometimes};
 use crate::kube::fluid::api::Mount;
 use crate::oracle::cluster::{BACK_OFF_MAX, PODS_CONVERGE, PODS_GO};
 use crate::oracle::fault_ledger::Effect;
+use crate::oracle::history::PROBE;
 use crate::oracle::model::within;
 use crate::oracle::{Answer, Call, Due, Operation, Reason, Refusal};
 use crate::sim::outcome::Phase;
@@ -248,6 +249,10 @@ impl Story<'_> {
                 story.workload.recorder().look(|all| all.iter().rev().take_while(|op| op.invoked >= since).any(refusal))
             };
             served = self.wait_for(SERVES_WITHIN, |story| acked(story) >= one_more || read_only && refused(story))?;
+            if served {
+                // A change that it left behind could commit after the final scan, which counts as the last state.
+                self.wait_for(SERVES_WITHIN, |story| !story.workload.recorder().is_calling(PROBE))?;
+            }
             probe.into_iter().for_each(|probe| self.lab.world.kill(probe));
         }
         let instead = (!served).then(|| self.who_leads());

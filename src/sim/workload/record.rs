@@ -94,6 +94,12 @@ impl Recorder {
         lock(&self.state).under_way.len()
     }
 
+    /// Whether one of them is of that client.
+    pub(crate) fn is_calling(&self, client: u32) -> bool {
+        let state = lock(&self.state);
+        state.under_way.values().any(|at| state.operations[*at].client == client)
+    }
+
     /// Whether any client waits for an answer, to open a file included.
     pub fn waiting(&self) -> bool {
         let state = lock(&self.state);
