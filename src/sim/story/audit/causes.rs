@@ -231,6 +231,11 @@ impl Story<'_> {
                 .during(before(now, within), now)
                 .find(|entry| entry.layer() == Some(Layer::Placement) && on(entry, &[host]))
         };
+        // Its Job goes on making pods until Fluid's controller removes the finalizer.
+        let of_deleted_load = |load: &str| {
+            owned_by(&format!("{load}-loader-job"))
+                && self.object("dataloads", &pod.key.namespace, load).is_none_or(|load| load.is_deleting())
+        };
         let commanded = || {
             self.auditor.causes.commands.iter().rev().find_map(|command| {
                 let entry = &ledger.entries[command.entry];
@@ -240,6 +245,7 @@ impl Story<'_> {
                         || (owned_by(named) || named == pod.key.namespace)
                             && created.since(entry.until) <= REACTS_WITHIN
                         || Some(named) == node
+                        || command.deletes && of_deleted_load(named)
                 };
                 command.names(means).then_some(entry)
             })
