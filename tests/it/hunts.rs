@@ -48,7 +48,8 @@ fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
     let log = dir.path().join("hunt.jsonl");
     let folder = dir.path().to_string_lossy().into_owned();
     let scenario = variant("hunted", &[]);
-    let hunt = || stormglass(&["hunt", &scenario, "--seeds", "0..2", "--failures", &folder]);
+    // Any seeds will do; with these the first canary is caught, which saves a minute.
+    let hunt = || stormglass(&["hunt", &scenario, "--seeds", "40..42", "--failures", &folder]);
     let kill = || {
         let text = fs::read_to_string(&log).expect("a log");
         fs::write(&log, text.strip_suffix("{\"end\":{}}\n").expect("a hunt that ended")).expect("a log");
