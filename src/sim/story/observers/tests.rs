@@ -208,9 +208,9 @@ fn journals_that_go_with_their_pods_are_lost_to_the_step_that_removed_them() {
 /// Runs the steps and then a command that the ledger does not hear of, as a bug would act. Gives the violations.
 fn behind_the_ledger(steps: &[&str], command: &str) -> Vec<String> {
     let runtime = RUNTIME.replace("replicas: 1", "replicas: 1\n  master: {replicas: 5}");
-    let files = BTreeMap::from([("runtime.yaml", runtime), ("dataset.yaml", dataset(""))]);
-    let head =
-        "nodes: [a, b, c, d, e]\nkubernetes: {}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
+    let load = include_str!("../../../../scenarios/manifests/alluxio/dataload.yaml").replace("hbase", "demo");
+    let files = BTreeMap::from([("runtime.yaml", runtime), ("dataset.yaml", dataset("")), ("load.yaml", load)]);
+    let head = "nodes: [a, b, c, d, e]\nkubernetes: {files: [load.yaml]}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
     let outcome = with_story(head, steps, &files, |mut story| {
         story.boot().and_then(|()| story.steps()).unwrap();
         let printed = story.type_as_user(&command.parse().unwrap(), story.files()).unwrap();
@@ -247,6 +247,16 @@ fn a_command_explains_only_the_removal_of_what_it_names() {
     let patch = r#"run: kubectl patch pod demo-master-1 -p '{"metadata":{"labels":{"a":"b"}}}'"#;
     let found = behind_the_ledger(&[patch], "kubectl delete pod demo-master-2");
     assert!(found.iter().any(|one| one.contains("pod demo-master-2 was removed without a cause")), "{found:?}");
+}
+
+#[test]
+fn a_deleted_load_does_not_explain_the_pods_of_its_successor() {
+    let create = "run: kubectl create -f load.yaml";
+    // The second loader is removed before it can finish.
+    let steps = [create, "run: kubectl delete -f load.yaml", "wait: 130s", create, "wait: 100ms"];
+    let found = behind_the_ledger(&steps, "kubectl delete pod -l job-name=demo-load-loader-job");
+    let unexplained = |one: &String| one.contains("pod demo-load-loader-job-") && one.contains("without a cause");
+    assert!(found.iter().any(unexplained), "{found:?}");
 }
 
 #[test]

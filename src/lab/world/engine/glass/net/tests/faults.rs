@@ -196,6 +196,20 @@ fn held_segments_come_in_order_when_released() {
 }
 
 #[test]
+fn a_later_hold_counts_the_segments_that_it_takes_over() {
+    let mut sim = Sim::new(config());
+    let (client, server) = sim.pair();
+    sim.net.hold(A, B);
+    sim.write(client, b"x");
+    sim.run(100 * MS);
+    sim.net.hold(A, B);
+    let before = sim.net.link_counters(A, B).held;
+    sim.with(|net, cx| net.release(cx, A, B));
+    assert!(sim.net.link_counters(A, B).held > before);
+    assert_eq!(sim.read(server, 1), None);
+}
+
+#[test]
 fn a_lossy_link_delivers_everything_later() {
     let mut config = config();
     config.link = LinkRule { loss: Ratio { num: 1, den: 10 }, ..config.link };
