@@ -333,6 +333,29 @@ fn chunks_sent_again_do_no_harm_and_a_discard_begins_anew() {
 }
 
 #[test]
+fn a_commit_that_a_discard_overtakes_leaves_the_next_write_alone() {
+    // The discard comes at each step of the first commit.
+    for delay in (0..60).map(|step| Duration::from_millis(step * 5)) {
+        let (mut bench, second) = (Bench::new(1, 6 * BLOCK), Content::of("/w", 2));
+        bench.lab.disks.inject(bench.disk, DiskFault::Slow { factor: 50 }).unwrap();
+        bench.client(|client| async move {
+            client.write(block(1), Content::of("/w", 1), 3000).await.unwrap();
+            let first = client.clone();
+            let overtaken = spawn("commit", async move { first.commit(block(1), 3000).await });
+            sleep(delay).await;
+            client.ask(WorkerRequest::Discard { block: block(1) }).await.unwrap();
+            client.write(block(1), second, 3000).await.unwrap();
+            let _either = overtaken.await.unwrap();
+            assert_eq!(client.commit(block(1), 3000).await, Ok(()), "{delay:?}");
+        });
+        bench.power_cycle();
+        bench.run(Duration::from_secs(5));
+        let (data, _) = bench.client(|client| async move { client.read(block(1), 0, 3000, None).await.unwrap() });
+        assert_eq!((data.len(), second.first_difference(0, &data)), (3000, None), "{delay:?}");
+    }
+}
+
+#[test]
 fn what_the_master_frees_goes() {
     let bench = Bench::new(5, 6 * BLOCK);
     let (one, two) = (ufs(&bench.mirror, 1), ufs(&bench.mirror, 2));

@@ -207,8 +207,15 @@ impl Store {
         self.when_free(|plan| !plan.is_going(block)).await?;
         let _turn = self.placing.lock().await;
         let dir = lock(&self.inner).plan.choose(block, bytes).map_err(StoreError::NoPlace)?;
-        self.when_free(|plan| plan.begin(block, dir, bytes)).await?;
-        NewBlock::create(self.clone(), block, dir, bytes).await
+        let claim = |plan: &mut Plan| {
+            let begun = plan.begin(block, dir, bytes);
+            if begun {
+                plan.claim(block);
+            }
+            begun
+        };
+        self.when_free(claim).await?;
+        NewBlock::create(InUse { store: self.clone(), block, dir }, bytes).await
     }
 
     /// Sets more bytes aside for a block being written.
@@ -248,7 +255,7 @@ impl Store {
         Some((InUse { store: self.clone(), block, dir }, meta))
     }
 
-    /// The block is to go as soon as nobody reads it; nobody finds it any more. False if it was not here.
+    /// The block is to go as soon as nobody reads or writes it; nobody finds it any more. False if it was not here.
     pub fn drop_block(&self, block: BlockId) -> bool {
         let mut inner = lock(&self.inner);
         let here = inner.plan.drop_block(block);

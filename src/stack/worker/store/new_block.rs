@@ -6,12 +6,10 @@
 use std::sync::Arc;
 
 use super::format::{HEADER_BYTES, Header, Origin, Summer, encode_table};
-use super::plan::Dir;
-use super::{Meta, Store, StoreError, block_path, blocks_dir, temp_path};
+use super::{InUse, Meta, StoreError, block_path, blocks_dir, temp_path};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::rt::fs::{self, File, OpenOptions};
-use crate::stack::wire::BlockId;
 
 /// A block that is not whole yet.
 pub struct NewBlock {
@@ -24,9 +22,8 @@ pub struct NewBlock {
 
 /// The place of a block in the plan; given back when dropped unsealed.
 struct Claim {
-    store: Arc<Store>,
-    block: BlockId,
-    dir: Dir,
+    /// A block that is dropped meanwhile keeps its place, or this writer would seal or drop the next block with its id.
+    place: InUse,
     sealed: bool,
 }
 
@@ -34,8 +31,8 @@ impl Claim {
     /// Quotas count only the blocks' own bytes, so the disk can be full below the quota. Eviction lets the next write succeed.
     fn failed(&self, error: std::io::Error, bytes: u64) -> StoreError {
         if error.kind() == std::io::ErrorKind::StorageFull {
-            lock(&self.store.inner).plan.evict(self.dir, bytes + HEADER_BYTES as u64);
-            self.store.sweep.notify_one();
+            lock(&self.place.store.inner).plan.evict(self.place.dir, bytes + HEADER_BYTES as u64);
+            self.place.store.sweep.notify_one();
         }
         error.into()
     }
@@ -44,15 +41,15 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         if !self.sealed {
-            self.store.drop_block(self.block);
+            self.place.store.drop_block(self.place.block);
         }
     }
 }
 
 impl NewBlock {
-    pub(super) async fn create(store: Arc<Store>, block: BlockId, dir: Dir, room: u64) -> Result<Self, StoreError> {
-        let claim = Claim { store, block, dir, sealed: false };
-        let path = temp_path(&claim.store.paths[dir], block);
+    pub(super) async fn create(place: InUse, room: u64) -> Result<Self, StoreError> {
+        let (block, path) = (place.block, temp_path(&place.store.paths[place.dir], place.block));
+        let claim = Claim { place, sealed: false };
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&path).await?;
         Ok(Self { claim, file, summer: Summer::new(block), room })
     }
@@ -69,7 +66,7 @@ impl NewBlock {
     pub async fn append(&mut self, data: &[u8]) -> Result<(), StoreError> {
         let length = self.length() + data.len() as u64;
         if length > self.room {
-            self.claim.store.grow(self.claim.block, length - self.room).await?;
+            self.claim.place.store.grow(self.claim.place.block, length - self.room).await?;
             self.room = length;
         }
         self.file
@@ -99,8 +96,8 @@ impl NewBlock {
     /// # Errors
     /// The disk's; the block is dropped then.
     pub async fn seal(mut self, origin: Origin) -> Result<(), StoreError> {
-        let (block, length) = (self.claim.block, self.length());
-        let root = self.claim.store.paths[self.claim.dir].clone();
+        let (block, length) = (self.claim.place.block, self.length());
+        let root = self.claim.place.store.paths[self.claim.place.dir].clone();
         let table = self.summer.into_table();
         let sums = encode_table(&table);
         let header = Header { block, length, origin, table_crc: crc32c::crc32c(&sums) };
@@ -118,7 +115,7 @@ impl NewBlock {
         if durable && !planted(Bug::BlockNameUnsynced) {
             fs::sync_dir(&blocks_dir(&root)).await?;
         }
-        let mut inner = lock(&self.claim.store.inner);
+        let mut inner = lock(&self.claim.place.store.inner);
         let pinned = header.origin == Origin::Written && !planted(Bug::LatePin);
         if !inner.plan.seal(block, pinned) {
             return Err(StoreError::Gone);
@@ -126,7 +123,7 @@ impl NewBlock {
         self.claim.sealed = true;
         inner.metas.insert(block, Arc::new(Meta { length, origin: header.origin, table }));
         drop(inner);
-        self.claim.store.sweep.notify_one();
+        self.claim.place.store.sweep.notify_one();
         Ok(())
     }
 }

@@ -212,6 +212,11 @@ impl Plan {
         fits
     }
 
+    /// Its writer uses a block that was just begun, until [`Plan::release`].
+    pub(super) fn claim(&mut self, block: BlockId) {
+        self.change(block, |slot| slot.users += 1);
+    }
+
     /// Takes `more` bytes for a block being written; false if they are not free (yet).
     pub fn grow(&mut self, block: BlockId, more: u64) -> bool {
         let Some(slot) = self.slots.get(&block).filter(|s| s.phase == Phase::Writing) else {
