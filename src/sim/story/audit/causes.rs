@@ -52,11 +52,18 @@ struct Process {
     pod: Option<String>,
 }
 
+/// When a pod was created.
+struct Created {
+    at: SimTime,
+    /// Pods created before it.
+    earlier: usize,
+}
+
 #[derive(Default)]
 pub(super) struct Causes {
     commands: Vec<Command>,
-    /// When each pod was created, by UID.
-    created: BTreeMap<String, SimTime>,
+    /// By UID.
+    created: BTreeMap<String, Created>,
     /// Why each pod was removed, by UID.
     removed: BTreeMap<String, Option<Cause>>,
     /// When the dataset and its runtime were last seen to stand.
@@ -162,20 +169,21 @@ impl Story<'_> {
             let pods = (since != store.revision()).then(|| store.kinds().by_word("pods")).flatten();
             for event in pods.and_then(|pods| store.events_after(pods, since).ok()).into_iter().flatten() {
                 let uid = event.object.uid();
-                causes.created.entry(uid.to_owned()).or_insert(now);
+                let earlier = causes.created.len();
+                causes.created.entry(uid.to_owned()).or_insert(Created { at: now, earlier });
                 if (event.change == Change::Deleted || event.object.is_deleting()) && !causes.removed.contains_key(uid)
                 {
                     causes.removed.insert(uid.to_owned(), None);
-                    removed.push(event.object.clone());
+                    removed.push((event.object.clone(), causes.created.len()));
                 }
             }
         });
-        for pod in removed {
+        for (pod, created) in removed {
             let cause = fault.cloned().or_else(|| self.why_removed(&pod));
             if let Some(cause) = &cause {
                 self.faults.ledger.add(cause, Effect::PodRemoved(pod.key.name.clone()), now);
             }
-            let explained = cause.is_some() || self.removed_by_rule(&pod);
+            let explained = cause.is_some() || self.removed_by_rule(&pod, created);
             self.auditor.evidence.exits.push(Exit {
                 what: format!("pod {} was removed", pod.key.name),
                 at: now,
@@ -224,7 +232,7 @@ impl Story<'_> {
         let node = pod.at("spec.nodeName").and_then(Value::as_str);
         let host =
             kubernetes.nodes.iter().map(|node| &node.machine.id).find(|id| Some(&*id.node) == node).map(|id| id.host);
-        let created = self.auditor.causes.created.get(pod.uid()).copied().unwrap_or_default();
+        let created = self.auditor.causes.created.get(pod.uid()).map(|created| created.at).unwrap_or_default();
         let on = |entry: &Entry, hosts: &[Option<HostId>]| matches!(entry.effect, Effect::Blocked { host, .. } if hosts.contains(&Some(host)));
         let tainted = |within| {
             ledger
@@ -272,8 +280,8 @@ impl Story<'_> {
     }
 
     /// Upstream removes pods that have finished or were preempted, and after a fault surplus or unscheduled ones. A FUSE pod goes with the pods
-    /// that needed it.
-    fn removed_by_rule(&self, pod: &Object) -> bool {
+    /// that needed it. `created` pods had been created when this one was removed.
+    fn removed_by_rule(&self, pod: &Object, created: usize) -> bool {
         let fuses = self.scenario.runtime.flavor().fuse(&self.scenario.runtime.metadata().name);
         let recent = self.faults.ledger.blocked(before(self.now(), REACTS_WITHIN), self.now()).is_some();
         let finished = pod.at("status.phase").is_some_and(|phase| phase == "Succeeded" || phase == "Failed");
@@ -281,8 +289,12 @@ impl Story<'_> {
         let preempted =
             conditions.into_iter().flatten().any(|condition| condition["reason"] == "PreemptionByScheduler");
         let on_demand = pod.key.name.starts_with(&fuses) && self.fuses_on_demand();
-        let sibling =
-            |other: &&Arc<Object>| !other.is_deleting() && other.meta.owner_references == pod.meta.owner_references;
+        // Its own replacement does not make it surplus.
+        let existed =
+            |other: &Object| self.auditor.causes.created.get(other.uid()).is_none_or(|other| other.earlier < created);
+        let sibling = |other: &&Arc<Object>| {
+            !other.is_deleting() && other.meta.owner_references == pod.meta.owner_references && existed(other)
+        };
         let surplus = pod.meta.owner_references.iter().flatten().any(|owner| {
             let owner_object = self.object(&owner.kind.to_lowercase(), &pod.key.namespace, &owner.name);
             let spec = owner_object.as_ref().and_then(|object| object.at("spec"));

@@ -287,3 +287,11 @@ fn rows_follow_what_kubernetes_hears_of_a_node() {
     let outcome = loaded(&["wait: 10s", "kill: {target: node/1, restart_after: 200s}", "wait: 350s"]);
     assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Pass, vec![]), "{:?}", outcome.violations);
 }
+
+#[test]
+fn a_pod_is_not_surplus_because_it_was_replaced() {
+    let steps = ["freeze: workers", "run: kubectl create -f load.yaml", "wait: 100ms"];
+    let found = behind_the_ledger(&steps, "kubectl delete pod -l job-name=demo-load-loader-job");
+    let unexplained = |one: &String| one.contains("pod demo-load-loader-job-") && one.contains("without a cause");
+    assert!(found.iter().any(unexplained), "{found:?}");
+}
