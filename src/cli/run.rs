@@ -96,8 +96,9 @@ pub struct Args {
     /// Wall-clock seconds after which one run of a range is killed and counts as over budget.
     #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
     pub patience: u64,
-    /// For the child processes of a hunt with a corpus: a variation of the storm, as JSON.
-    #[arg(long, hide = true, conflicts_with = "seeds")]
+    /// With --write-plan: vary the storm as a line of a hunt's seen.jsonl says.
+    // Without, it is for the child processes of a hunt.
+    #[arg(long, value_name = "JSON", conflicts_with = "seeds")]
     variation: Option<String>,
 }
 
@@ -150,8 +151,8 @@ pub fn run(args: &Args) -> u8 {
     }
     match (&*scenarios, args.seeds) {
         ([scenario], None) => one(scenario, args),
-        _ if args.trace.is_some() || args.report.is_some() || args.write_plan.is_some() => {
-            os::err("error: --trace, --report and --write-plan are for one scenario\n");
+        _ if args.trace.is_some() || args.report.is_some() || args.write_plan.is_some() || args.variation.is_some() => {
+            os::err("error: --trace, --report, --write-plan and --variation are for one scenario\n");
             BAD_INPUT
         }
         _ => sweep::run(&scenarios, args),
@@ -177,7 +178,8 @@ pub fn available(engine: EngineKind) -> bool {
 
 fn one(scenario: &Scenario, args: &Args) -> u8 {
     let seed = args.seed.or(scenario.spec.seed).unwrap_or_default();
-    if let Some(Err(why)) = args.write_plan.as_deref().map(|path| write_plan(scenario, seed, path)) {
+    let unwritten = args.write_plan.as_deref().filter(|_| args.variation.is_none());
+    if let Some(Err(why)) = unwritten.map(|path| write_plan(scenario, seed, &[], path)) {
         os::err(&format!("error: {why}\n"));
         return BAD_INPUT;
     }
@@ -231,14 +233,30 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
     outcome.verdict.exit_code()
 }
 
-/// Prints the outcome and the feedback, a line each.
 fn varied(scenario: &Scenario, variation: &str, args: &Args) -> u8 {
-    let read = serde_json::from_str::<Vec<Branch>>(variation).map_err(|error| format!("--variation: {error}"));
+    let read = serde_json::from_str::<Vec<Branch>>(variation)
+        .map_err(|error| format!("--variation: {error}; `jq -r .variation seen.jsonl` prints it as it is needed"));
     let Some(variation) = os::or_error(read) else { return BAD_INPUT };
+    let Some(path) = &args.write_plan else {
+        if args.trace.is_some() || args.report.is_some() || args.failures.is_some() {
+            os::err("error: a variation is replayed from its plan; add --write-plan FILE\n");
+            return BAD_INPUT;
+        }
+        return for_hunt(scenario, &variation, args);
+    };
+    let seed = args.seed.or(scenario.spec.seed).unwrap_or_default();
+    // From the file, so that the report names what reproduces the run.
+    let written = os::or_error(write_plan(scenario, seed, &variation, path));
+    let plan = written.and_then(|()| scenario::open_all(&[path.display().to_string()]));
+    plan.map_or(BAD_INPUT, |plan| one(&plan[0], args))
+}
+
+/// Prints the outcome and the feedback, a line each.
+fn for_hunt(scenario: &Scenario, variation: &[Branch], args: &Args) -> u8 {
     let (trial, mut feedback) = (Trial { scenario, engine: args.engine, seed: args.seed.unwrap_or_default() }, None);
     let outcome = guarded(&trial, || {
         let (outcome, own) =
-            sim::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace: None }, &variation);
+            sim::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace: None }, variation);
         feedback = Some(own);
         Outcome { plant: args.plant.map(|bug| bug.name().to_owned()), ..outcome }
     });
@@ -248,12 +266,12 @@ fn varied(scenario: &Scenario, variation: &str, args: &Args) -> u8 {
 }
 
 /// Writes the plain scenario that a seed makes of a storm.
-fn write_plan(scenario: &Scenario, seed: Seed, path: &Path) -> Result<(), String> {
+fn write_plan(scenario: &Scenario, seed: Seed, variation: &[Branch], path: &Path) -> Result<(), String> {
     let shown = path.display();
     if path.exists() {
         return Err(format!("{shown} already exists; choose another name"));
     }
-    let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
+    let plan = storm::varied(scenario, seed, variation).map_err(|why| why.to_string())?;
     let plan = plan.ok_or_else(|| format!("{} has no `storm`, so there is no plan to write", scenario.path))?;
     let spec = saved_as(&plan.spec, &scenario.path, path);
     if let Err(error) = files::write(path, &storm::text(&spec)) {

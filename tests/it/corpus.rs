@@ -67,6 +67,12 @@ fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
     let saved: Value = serde_json::from_str(&read(&format!("{signature}/outcome.json"))).expect("an outcome");
     let replayed = lines(&["run", &format!("{found}/{signature}/{signature}.yaml"), "--format", "json"]);
     assert_eq!(replayed[0]["trace_hash"], saved["trace_hash"]);
+    // So does any other run with that signature.
+    let (seen, plan) = (failed.expect("a run"), format!("{found}/plan.yaml"));
+    let (seed, variation) = (seen["seed"].to_string(), seen["variation"].to_string());
+    let varied = ["run", &storm, "--plant", "completed-early", "--seed", &seed, "--variation", &variation];
+    let written = lines(&[&varied[..], &["--write-plan", &plan, "--format", "json"]].concat());
+    assert_eq!((&written[0]["trace_hash"], &written[0]["path"]), (&lines(&varied)[0]["trace_hash"], &json!(plan)));
     let page = read("index.html");
     assert!(page.contains(&format!("href=\"{signature}/index.html\"")) && page.contains("<polyline"), "{page}");
     assert!(fs::read_dir(&corpus).expect("a corpus").count() > 1);
