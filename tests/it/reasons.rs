@@ -173,6 +173,16 @@ fn a_fault_that_waits_in_vain_excuses_no_bug_beside_it() {
 }
 
 #[test]
+fn bit_rot_waits_for_a_block() {
+    let acts = |name, parameters: &str| {
+        let steps = format!("{parameters}verdict: by_budget\nsteps:\n  - bit_rot: workers");
+        run(&edited(SMALL, name, &[("steps:", &steps)]), &[]).faults[0].effects > 0
+    };
+    assert!(acts("rot-waits", "parameters: {fault_wait: 2m}\n"));
+    assert!(!acts("rot-at-once", ""));
+}
+
+#[test]
 fn merge_names_an_interrupted_shard() {
     let (dir, scenario) = (tempfile::tempdir().unwrap(), format!("scenarios/{SMALL}.yaml"));
     let folder = dir.path().to_str().unwrap();

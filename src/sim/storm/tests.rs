@@ -135,6 +135,29 @@ fn a_branch_keeps_the_steps_before_it_and_every_command() {
 }
 
 #[test]
+fn kubernetes_gets_half_the_layers() {
+    for (scenario, halved) in both().iter().zip([false, true]) {
+        let steps = |layers| {
+            let branch = Branch { at: Span::secs(0), seed: Seed(1), layers, adds: true, trigger: None };
+            varied(scenario, Seed(1), &[branch]).unwrap().unwrap().spec.steps
+        };
+        assert_eq!(steps(4) == steps(5), halved);
+        assert_ne!(steps(4), steps(6));
+    }
+}
+
+#[test]
+fn added_faults_double_the_time_limit_unless_the_file_sets_it() {
+    let mut scenario = planned(&both()[0], 1);
+    let branch = [Branch { at: Span::secs(1), seed: Seed(1), layers: 0, adds: true, trigger: None }];
+    let default = Limits::default().time;
+    for (written, limit) in [(default, Span(default.0 * 2)), (Span::secs(4000), Span::secs(4000))] {
+        scenario.spec.limits.time = written;
+        assert_eq!(varied(&scenario, Seed(1), &branch).unwrap().unwrap().spec.limits.time, limit);
+    }
+}
+
+#[test]
 fn storms_operate_on_the_quorum() {
     for scenario in both() {
         let plans: String = (0..40).map(|seed| text(&planned(&scenario, seed).spec)).collect();
