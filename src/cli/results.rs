@@ -31,7 +31,7 @@ pub fn conclude(results: &Results, format: Format, took: Duration, folder: &str)
                 let varied = if campaign.failures.is_empty() {
                     ""
                 } else {
-                    "\nMost runs are variations: reproduce a failure from its folder, not from its seed."
+                    "\nMost runs add faults to their seed: reproduce a failure from its folder, not from its seed."
                 };
                 os::out(&format!("corpus: {summary}{varied}\n\n"));
             }

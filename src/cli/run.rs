@@ -97,7 +97,7 @@ pub struct Args {
     #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
     pub patience: u64,
     /// With --write-plan: vary the storm as a line of a hunt's seen.jsonl says.
-    // Without, it is for the child processes of a hunt.
+    // With `--format json` instead, it is for the child processes of a hunt.
     #[arg(long, value_name = "JSON", conflicts_with = "seeds")]
     variation: Option<String>,
 }
@@ -235,10 +235,10 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
 
 fn varied(scenario: &Scenario, variation: &str, args: &Args) -> u8 {
     let read = serde_json::from_str::<Vec<Branch>>(variation)
-        .map_err(|error| format!("--variation: {error}; `jq -r .variation seen.jsonl` prints it as it is needed"));
+        .map_err(|error| format!("--variation: {error}; give the field `variation` of one line of seen.jsonl, or leave the flag out if it has none"));
     let Some(variation) = os::or_error(read) else { return BAD_INPUT };
     let Some(path) = &args.write_plan else {
-        if args.trace.is_some() || args.report.is_some() || args.failures.is_some() {
+        if args.format != Format::Json || args.trace.is_some() || args.report.is_some() || args.failures.is_some() {
             os::err("error: a variation is replayed from its plan; add --write-plan FILE\n");
             return BAD_INPUT;
         }

@@ -29,7 +29,9 @@ fn lines(args: &[&str]) -> Vec<Value> {
 #[test]
 fn a_branch_at_an_event_strikes_at_that_event_after_the_same_run() {
     let storm = short_storm("branched");
-    let run = |variation: Value| lines(&["run", &storm, "--seed", "1", "--variation", &variation.to_string()]);
+    let run = |variation: Value| {
+        lines(&["run", &storm, "--seed", "1", "--variation", &variation.to_string(), "--format", "json"])
+    };
     let parent = run(json!([]));
     assert_eq!(parent[0]["trace_hash"], lines(&["run", &storm, "--seed", "1", "--format", "json"])[0]["trace_hash"]);
     let seen = parent[1]["seen"].as_array().expect("behaviours");
@@ -70,9 +72,12 @@ fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
     // So does any other run with that signature.
     let (seen, plan) = (failed.expect("a run"), format!("{found}/plan.yaml"));
     let (seed, variation) = (seen["seed"].to_string(), seen["variation"].to_string());
-    let varied = ["run", &storm, "--plant", "completed-early", "--seed", &seed, "--variation", &variation];
-    let written = lines(&[&varied[..], &["--write-plan", &plan, "--format", "json"]].concat());
+    let varied =
+        ["run", &storm, "--plant", "completed-early", "--seed", &seed, "--variation", &variation, "--format", "json"];
+    let written = lines(&[&varied[..], &["--write-plan", &plan]].concat());
     assert_eq!((&written[0]["trace_hash"], &written[0]["path"]), (&lines(&varied)[0]["trace_hash"], &json!(plan)));
+    let refused = stormglass(&varied[..8]);
+    assert!(refused.status.code() == Some(2) && text(&refused.stderr).contains("add --write-plan"), "{refused:?}");
     let page = read("index.html");
     assert!(page.contains(&format!("href=\"{signature}/index.html\"")) && page.contains("<polyline"), "{page}");
     assert!(fs::read_dir(&corpus).expect("a corpus").count() > 1);

@@ -356,6 +356,21 @@ fn a_commit_that_a_discard_overtakes_leaves_the_next_write_alone() {
 }
 
 #[test]
+fn a_discarded_block_that_is_slow_to_leave_does_not_look_like_a_full_disk() {
+    let bench = Bench::new(1, 6 * BLOCK);
+    bench.client(|client| async move { client.write(block(1), content(), 3000).await.unwrap() });
+    bench.lab.disks.inject(bench.disk, DiskFault::Slow { factor: 100_000 }).unwrap();
+    let written = bench.client(|client| async move {
+        let first = client.clone();
+        let _sealing = spawn("commit", async move { first.commit(block(1), 3000).await });
+        sleep(Duration::from_secs(1)).await;
+        client.ask(WorkerRequest::Discard { block: block(1) }).await.unwrap();
+        client.write(block(1), content(), 3000).await
+    });
+    assert!(matches!(&written, Err(FsError::Unavailable(why)) if why.contains("still being removed")), "{written:?}");
+}
+
+#[test]
 fn what_the_master_frees_goes() {
     let bench = Bench::new(5, 6 * BLOCK);
     let (one, two) = (ufs(&bench.mirror, 1), ufs(&bench.mirror, 2));

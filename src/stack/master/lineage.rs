@@ -136,16 +136,22 @@ async fn put(channels: &mut Channels, worker: &WorkerAddress, block: BlockId, by
         Ok(reply) => reply.result.map(drop),
         Err(error) => Err(FsError::Unavailable(format!("worker {worker}: {error}"))),
     };
-    let mut offset = 0;
-    for chunk in bytes.chunks(Threshold::CopyChunk.limit(CHUNK as usize, bytes.len())) {
-        match call(WorkerRequest::Write { block, offset, data: chunk.to_vec() }).await {
-            // The worker has not told this leader yet. Its copy may be the only one, so it stays.
-            Err(FsError::AlreadyExists(_)) => break,
-            // An earlier try left other bytes, which would stop every later one.
-            Err(error @ FsError::Invalid(_)) => return call(WorkerRequest::Discard { block }).await.and(Err(error)),
-            written => written?,
+    let stored = async {
+        let mut offset = 0;
+        for chunk in bytes.chunks(Threshold::CopyChunk.limit(CHUNK as usize, bytes.len())) {
+            match call(WorkerRequest::Write { block, offset, data: chunk.to_vec() }).await {
+                // The worker has not told this leader yet. Its copy may be the only one, so it stays.
+                Err(FsError::AlreadyExists(_)) => break,
+                written => written?,
+            }
+            offset += chunk.len() as u64;
         }
-        offset += chunk.len() as u64;
+        call(WorkerRequest::Commit { block, length: bytes.len() as u64 }).await
+    };
+    let stored = stored.await;
+    if matches!(stored, Err(FsError::Invalid(_))) {
+        // The worker has other bytes under this id, which would stop every later try.
+        call(WorkerRequest::Discard { block }).await?;
     }
-    call(WorkerRequest::Commit { block, length: bytes.len() as u64 }).await
+    stored
 }

@@ -42,7 +42,7 @@ impl Writes {
     ///
     /// # Errors
     /// `Unknown` if the bytes before `offset` are not here (a restart lost them: begin again at 0); `Invalid` if others are
-    /// here at `offset`; `AlreadyExists` if the block is whole; `NoSpace`, `Io`.
+    /// here at `offset`; `AlreadyExists` if the block is whole; `Unavailable` while a discarded one is in the way; `NoSpace`, `Io`.
     pub async fn write(&self, block: BlockId, offset: u64, data: &[u8]) -> FsResult<()> {
         if self.store.length(block).is_some() {
             return Err(FsError::AlreadyExists(name(block)));
@@ -163,6 +163,9 @@ fn failed(block: BlockId, error: StoreError) -> FsError {
         StoreError::NoPlace(NoPlace::Exists) => FsError::Busy(name(block)),
         StoreError::Gone => FsError::Unknown(name(block)),
         StoreError::Disk(error) if error.kind() == std::io::ErrorKind::StorageFull => FsError::NoSpace(name(block)),
+        StoreError::Disk(error) if error.kind() == std::io::ErrorKind::TimedOut => {
+            FsError::Unavailable(format!("{}: {error}", name(block)))
+        }
         StoreError::Disk(_) | StoreError::Fingerprint => FsError::Io(format!("{}: {error}", name(block))),
     }
 }

@@ -284,7 +284,8 @@ impl Story<'_> {
     fn removed_by_rule(&self, pod: &Object, created: usize) -> bool {
         let fuses = self.scenario.runtime.flavor().fuse(&self.scenario.runtime.metadata().name);
         let recent = self.faults.ledger.blocked(before(self.now(), REACTS_WITHIN), self.now()).is_some();
-        let finished = pod.at("status.phase").is_some_and(|phase| phase == "Succeeded" || phase == "Failed");
+        let finished =
+            |pod: &Object| pod.at("status.phase").is_some_and(|phase| phase == "Succeeded" || phase == "Failed");
         let conditions = pod.at("status.conditions").and_then(Value::as_array);
         let preempted =
             conditions.into_iter().flatten().any(|condition| condition["reason"] == "PreemptionByScheduler");
@@ -293,14 +294,17 @@ impl Story<'_> {
         let existed =
             |other: &Object| self.auditor.causes.created.get(other.uid()).is_none_or(|other| other.earlier < created);
         let sibling = |other: &&Arc<Object>| {
-            !other.is_deleting() && other.meta.owner_references == pod.meta.owner_references && existed(other)
+            !other.is_deleting()
+                && !finished(other)
+                && other.meta.owner_references == pod.meta.owner_references
+                && existed(other)
         };
         let surplus = pod.meta.owner_references.iter().flatten().any(|owner| {
             let owner_object = self.object(&owner.kind.to_lowercase(), &pod.key.namespace, &owner.name);
-            let spec = owner_object.as_ref().and_then(|object| object.at("spec"));
-            is_surplus(&owner.kind, spec.unwrap_or(&Value::Null), self.objects("pods").iter().filter(sibling).count())
+            let part = |name| owner_object.as_ref().and_then(|object| object.at(name)).unwrap_or(&Value::Null);
+            is_surplus(&owner.kind, part("spec"), part("status"), self.objects("pods").iter().filter(sibling).count())
         });
-        finished
+        finished(pod)
             || preempted
             || on_demand
             || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
@@ -387,14 +391,24 @@ impl Story<'_> {
     }
 }
 
-/// Whether an owner with this spec has all the pods that it wants in the `left` that remain.
-fn is_surplus(kind: &str, spec: &Value, left: usize) -> bool {
+/// Whether an owner has all the pods that it wants in the `left` active ones that remain.
+fn is_surplus(kind: &str, spec: &Value, status: &Value, left: usize) -> bool {
+    let count = |field: &str| spec[field].as_u64().unwrap_or(1).max(1);
+    let ends = |condition: &Value| {
+        condition["status"] == "True"
+            && ["FailureTarget", "SuccessCriteriaMet", "Suspended"].iter().any(|end| condition["type"] == *end)
+    };
     let wanted = match kind {
-        "ReplicaSet" => &spec["replicas"],
-        "Job" => &spec["parallelism"],
+        "ReplicaSet" => count("replicas"),
+        "Job" if status["conditions"].as_array().into_iter().flatten().any(ends) => 0,
+        "Job" => {
+            let uncounted = status["uncountedTerminatedPods"]["succeeded"].as_array().map_or(0, Vec::len);
+            let succeeded = status["succeeded"].as_u64().unwrap_or(0) + uncounted as u64;
+            count("parallelism").min(spec["completions"].as_u64().unwrap_or(u64::MAX).saturating_sub(succeeded))
+        }
         _ => return false,
     };
-    left as u64 >= wanted.as_u64().unwrap_or(1).max(1)
+    left as u64 >= wanted
 }
 
 #[cfg(test)]
@@ -405,15 +419,22 @@ mod tests {
 
     #[test]
     fn a_pod_that_its_owner_needs_is_not_surplus() {
-        for (kind, spec, left, surplus) in [
-            ("ReplicaSet", json!({"replicas": 3}), 3, true),
-            ("ReplicaSet", json!({"replicas": 3}), 2, false),
-            ("Job", json!({"parallelism": 2}), 2, true),
-            ("Job", json!({"parallelism": 2}), 1, false),
-            ("Job", Value::Null, 0, false),
-            ("StatefulSet", json!({"replicas": 1}), 1, false),
+        let condition = |kind, status| json!({"conditions": [{"type": kind, "status": status}]});
+        let (two_of_three, none) = (json!({"parallelism": 2, "completions": 3}), Value::Null);
+        let two_done = json!({"succeeded": 1, "uncountedTerminatedPods": {"succeeded": ["a"]}});
+        for (kind, spec, status, left, surplus) in [
+            ("ReplicaSet", &json!({"replicas": 3}), &none, 3, true),
+            ("ReplicaSet", &json!({"replicas": 3}), &none, 2, false),
+            ("Job", &json!({"parallelism": 2}), &none, 2, true),
+            ("Job", &json!({"parallelism": 2}), &none, 1, false),
+            ("Job", &none, &json!({"failed": 1}), 0, false),
+            ("Job", &none, &condition("FailureTarget", "True"), 0, true),
+            ("Job", &none, &condition("Suspended", "False"), 0, false),
+            ("Job", &two_of_three, &two_done, 1, true),
+            ("Job", &two_of_three, &json!({"succeeded": 1}), 1, false),
+            ("StatefulSet", &json!({"replicas": 1}), &none, 1, false),
         ] {
-            assert_eq!(is_surplus(kind, &spec, left), surplus, "{kind} {spec} {left}");
+            assert_eq!(is_surplus(kind, spec, status, left), surplus, "{kind} {spec} {status} {left}");
         }
     }
 }

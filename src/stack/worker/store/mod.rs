@@ -201,10 +201,12 @@ impl Store {
     /// Begins a block. `bytes` are set aside for it; it may grow.
     ///
     /// # Errors
-    /// [`StoreError::NoPlace`], or the disk's.
+    /// [`StoreError::NoPlace`], or the disk's: `TimedOut` if a dropped block with this id does not leave in time.
     pub async fn create(self: &Arc<Self>, block: BlockId, bytes: u64) -> Result<NewBlock, StoreError> {
-        // One with the same id that is on its way out is waited for.
-        self.when_free(|plan| !plan.is_going(block)).await?;
+        let left = self.when_free(|plan| !plan.is_going(block)).await;
+        left.map_err(|_| {
+            io::Error::new(io::ErrorKind::TimedOut, "an earlier block with this id is still being removed")
+        })?;
         let _turn = self.placing.lock().await;
         let dir = lock(&self.inner).plan.choose(block, bytes).map_err(StoreError::NoPlace)?;
         let claim = |plan: &mut Plan| {
