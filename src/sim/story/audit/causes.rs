@@ -302,12 +302,21 @@ impl Story<'_> {
         let surplus = pod.meta.owner_references.iter().flatten().any(|owner| {
             let owner_object = self.object(&owner.kind.to_lowercase(), &pod.key.namespace, &owner.name);
             let part = |name| owner_object.as_ref().and_then(|object| object.at(name)).unwrap_or(&Value::Null);
-            is_surplus(&owner.kind, part("spec"), part("status"), self.objects("pods").iter().filter(sibling).count())
+            let left = self.objects("pods").iter().filter(sibling).count();
+            is_surplus(&owner.kind, part("spec"), part("status"), left)
+                || owner.kind == "ReplicaSet" && owner_object.as_ref().is_some_and(|set| self.rolled_out(set))
         });
         finished(pod)
             || preempted
             || on_demand
             || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
+    }
+
+    /// Whether a rollout has emptied this ReplicaSet: it wants no pods, and another one of its Deployment does.
+    fn rolled_out(&self, set: &Object) -> bool {
+        let empty = |set: &Object| set.at("spec.replicas").and_then(Value::as_u64) == Some(0);
+        let succeeds = |other: &Arc<Object>| !empty(other) && other.meta.owner_references == set.meta.owner_references;
+        empty(set) && set.meta.owner_references.is_some() && self.objects("replicasets").iter().any(succeeds)
     }
 
     pub(super) fn follow_exits(&mut self) {

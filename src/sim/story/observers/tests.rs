@@ -205,12 +205,29 @@ fn journals_that_go_with_their_pods_are_lost_to_the_step_that_removed_them() {
     }
 }
 
+/// A Deployment that removes its old pod as soon as a rollout begins.
+const WEB: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  strategy: {rollingUpdate: {maxUnavailable: 1}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: app, image: nginx}]}
+";
+
 /// Runs the steps and then a command that the ledger does not hear of, as a bug would act. Gives the violations.
 fn behind_the_ledger(steps: &[&str], command: &str) -> Vec<String> {
     let runtime = RUNTIME.replace("replicas: 1", "replicas: 1\n  master: {replicas: 5}");
     let load = include_str!("../../../../scenarios/manifests/alluxio/dataload.yaml").replace("hbase", "demo");
-    let files = BTreeMap::from([("runtime.yaml", runtime), ("dataset.yaml", dataset("")), ("load.yaml", load)]);
-    let head = "nodes: [a, b, c, d, e]\nkubernetes: {files: [load.yaml]}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
+    let files = BTreeMap::from([
+        ("runtime.yaml", runtime),
+        ("dataset.yaml", dataset("")),
+        ("load.yaml", load),
+        ("web.yaml", WEB.into()),
+    ]);
+    let head = "nodes: [a, b, c, d, e]\nkubernetes: {files: [load.yaml, web.yaml]}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
     let outcome = with_story(head, steps, &files, |mut story| {
         story.boot().and_then(|()| story.steps()).unwrap();
         let printed = story.type_as_user(&command.parse().unwrap(), story.files()).unwrap();
@@ -294,4 +311,16 @@ fn a_pod_is_not_surplus_because_it_was_replaced() {
     let found = behind_the_ledger(&steps, "kubectl delete pod -l job-name=demo-load-loader-job");
     let unexplained = |one: &String| one.contains("pod demo-load-loader-job-") && one.contains("without a cause");
     assert!(found.iter().any(unexplained), "{found:?}");
+}
+
+#[test]
+fn after_a_fault_a_replicaset_loses_its_last_pod_only_to_a_rollout() {
+    let steps = ["run: kubectl create -f web.yaml", "wait: 20s", "freeze: workers", "wait: 100ms"];
+    for (command, explained) in
+        [("kubectl rollout restart deployment web", true), ("kubectl scale deployment web --replicas=0", false)]
+    {
+        let found = behind_the_ledger(&steps, command);
+        let unexplained = |one: &String| one.contains("pod web-") && one.contains("without a cause");
+        assert_eq!(found.iter().any(unexplained), !explained, "{command}: {found:?}");
+    }
 }
