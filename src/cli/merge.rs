@@ -8,7 +8,7 @@ use crate::search::merge::merge;
 use crate::search::results::FailOn;
 
 const EXAMPLES: &str = "\
-Each folder is a hunt's output folder, or contains the folders of its shards. Duplicate runs count once, and the smallest example of each failure signature is kept. A missing or unfinished shard makes the result vacuous. Exit codes are those of `hunt`; see `stormglass --help`.
+Each folder is a hunt's output folder, or contains the folders of its shards. Runs with the same seed and result count once, and the smallest example of each failure signature is kept. A missing or unfinished shard makes the result vacuous. Exit codes are those of `hunt`; see `stormglass --help`.
 
 Examples:
   stormglass merge failures
@@ -35,6 +35,9 @@ pub struct Args {
 /// Merges; gives the exit code.
 pub fn run(args: &Args) -> u8 {
     let Some(merged) = os::or_error(merge(&args.folders, args.into.as_deref(), args.fail_on)) else { return BAD_INPUT };
+    for hunt in &merged.stopped {
+        os::err(&format!("warning: {} was interrupted; repeat its command to resume it\n", hunt.display()));
+    }
     let folder = args.into.as_ref().or(args.folders.first()).map(|folder| folder.to_string_lossy().into_owned());
     if args.format == Format::Json {
         merged.records.iter().for_each(os::json);

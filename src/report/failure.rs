@@ -48,6 +48,9 @@ fn inside(path: &str) -> String {
 }
 
 fn readme(name: &str, outcome: &Outcome, program: &str) -> String {
+    // A relative path would not lead to the program from this folder.
+    let absolute = std::path::absolute(program).ok().filter(|_| program.contains('/'));
+    let program = absolute.as_deref().map_or(program.into(), std::path::Path::to_string_lossy);
     let mut out = format!("```sh\n{program} run {name}.yaml\n```\n\nreproduces the failure when run in this folder. ");
     let _ = write!(
         out,

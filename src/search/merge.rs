@@ -19,6 +19,8 @@ pub struct Merged {
     pub results: Results,
     /// The time of the longest.
     pub took: Duration,
+    /// Whole hunts that were stopped before their time was over. The user may have meant that, so they are not vacuous.
+    pub stopped: Vec<PathBuf>,
 }
 
 /// Merges the hunts in these folders, and copies their failures `into` another.
@@ -27,7 +29,7 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
     for folder in folders {
         hunts.extend(parts(folder).map_err(|why| format!("{}: {why}", folder.display()))?);
     }
-    let (mut records, mut took) = (Vec::new(), Duration::ZERO);
+    let (mut records, mut took, mut stopped) = (Vec::new(), Duration::ZERO, Vec::new());
     let (mut results, mut shards) = (Results::default(), BTreeSet::new());
     for hunt in &hunts {
         let part = logged(hunt).ok_or_else(|| format!("{}: not a hunt log", hunt.join(LOG).display()))?;
@@ -38,8 +40,10 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
                 .gaps
                 .insert(format!("{hunt} did not do {missing} of its runs; run its hunt again, to the end"));
         }
-        if part.cut_short {
+        if part.cut_short && part.shard.is_some() {
             results.totals.gaps.insert(format!("{} was interrupted; run its hunt again, to the end", hunt.display()));
+        } else if part.cut_short {
+            stopped.push(hunt.clone());
         }
         shards.extend(part.shard.map(|shard| (part.seeds, shard)));
         records.extend(part.runs);
@@ -54,8 +58,10 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
         let gap = |shard: Shard| format!("{} is missing{range}; run it, or name its folder too", shard.folder());
         results.totals.gaps.extend(missing.map(gap));
     }
-    let key = |(run, _): &(Logged, Duration)| {
-        (run.record.scenario.clone(), run.record.seed, run.record.canary, serde_json::json!(run.variation).to_string())
+    // Another build or planted bug can end the same seed differently, and a pass must not hide that failure.
+    let key = |(Logged { record, variation, .. }, _): &(Logged, Duration)| {
+        let input = (record.scenario.clone(), record.seed, record.canary, serde_json::json!(variation).to_string());
+        (input, record.verdict, record.failure.clone())
     };
     records.sort_by_cached_key(key);
     records.dedup_by_key(|run| key(run));
@@ -72,7 +78,7 @@ pub fn merge(folders: &[PathBuf], into: Option<&Path>, fail_on: Option<FailOn>) 
             }
         }
     }
-    Ok(Merged { records, results, took })
+    Ok(Merged { records, results, took, stopped })
 }
 
 /// A hunt or one of its shards.
@@ -85,14 +91,14 @@ struct Part {
     seeds: Option<(Seed, u64)>,
     /// How many runs of that range it did not do.
     missing: u64,
-    /// Whether a shard without a range ended before its time was over.
+    /// Whether it has no range, and ended before its time was over.
     cut_short: bool,
 }
 
 fn logged(folder: &Path) -> Option<Part> {
     let hunt = last::<Header, Logged>(folder)?;
     let Header { base, seeds, shard, scenarios, .. } = hunt.header;
-    let cut_short = shard.is_some() && seeds.is_none() && !hunt.ended;
+    let cut_short = seeds.is_none() && !hunt.ended;
     // Logs of older releases do not name their shard.
     let shard = shard.or_else(|| Shard::of_folder(folder.file_name()?.to_str()?));
     let runs: Vec<_> = hunt.runs.into_iter().map(|(_, run)| run).zip(hunt.times).collect();

@@ -76,6 +76,11 @@ fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
         ["run", &storm, "--plant", "completed-early", "--seed", &seed, "--variation", &variation, "--format", "json"];
     let written = lines(&[&varied[..], &["--write-plan", &plan]].concat());
     assert_eq!((&written[0]["trace_hash"], &written[0]["path"]), (&lines(&varied)[0]["trace_hash"], &json!(plan)));
+    let quoted = json!(variation).to_string();
+    for pasted in [&quoted[..], quoted.trim_matches('"')] {
+        let again = lines(&[&varied[..7], &[pasted], &varied[8..]].concat());
+        assert_eq!(again[0]["trace_hash"], written[0]["trace_hash"], "{pasted}");
+    }
     let refused = stormglass(&varied[..8]);
     assert!(refused.status.code() == Some(2) && text(&refused.stderr).contains("add --write-plan"), "{refused:?}");
     let page = read("index.html");
@@ -84,4 +89,31 @@ fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
 
     let refused = stormglass(&["hunt", &storm, "--corpus", &storm, "--failures", &found]);
     assert!(refused.status.code() == Some(2) && text(&refused.stderr).contains("as a corpus"), "{refused:?}");
+}
+
+#[test]
+fn a_merge_keeps_a_failure_whose_seed_passed_in_another_hunt() {
+    let (dir, storm) = (tempfile::tempdir().expect("a folder"), short_storm("merged"));
+    let [clean, planted] = ["clean", "planted"].map(|name| dir.path().join(name).to_string_lossy().into_owned());
+    let hunt =
+        ["hunt", &storm, "--plant", "completed-early", "--until-failures", "1", "--seed-base", "0", "--jobs", "1"];
+    assert_eq!(stormglass(&[&hunt[..], &["--failures", &planted]].concat()).status.code(), Some(10));
+    // The same runs as a build without the bug would log them, in a hunt that was killed.
+    let log = fs::read_to_string(format!("{planted}/hunt.jsonl")).expect("a log");
+    let passed = log.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON")).map(|mut line| {
+        if let Some(run) = line.get_mut("run") {
+            (run["verdict"], run["failure"]) = (json!("pass"), Value::Null);
+        }
+        line
+    });
+    let passed: String = passed.filter(|line| line.get("end").is_none()).map(|line| format!("{line}\n")).collect();
+    fs::create_dir(&clean).and_then(|()| fs::write(format!("{clean}/hunt.jsonl"), passed)).expect("a copy");
+    for folders in [[&clean, &planted], [&planted, &clean]] {
+        let merged = stormglass(&["merge", folders[0], folders[1]]);
+        assert_eq!(merged.status.code(), Some(10), "{merged:?}");
+        assert_eq!(
+            text(&merged.stderr),
+            format!("warning: {clean} was interrupted; repeat its command to resume it\n")
+        );
+    }
 }
