@@ -12,7 +12,7 @@ use stormglass::sim::scenario::Span;
 
 use crate::cli::{stormglass, text, variant};
 
-fn short_storm(name: &str) -> String {
+pub fn short_storm(name: &str) -> String {
     let whole = include_str!("../../scenarios/goosefs-leader-crash.yaml");
     let own = "\
 under_stores: [{url: 'https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/', files: [{path: a, size: 9}]}]

@@ -9,14 +9,15 @@ use stormglass::hunt::campaign::Record;
 use stormglass::oracle::Verdict;
 
 use crate::cli::{stormglass, text, variant};
+use crate::corpus::short_storm;
 
 #[test]
 fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
     let dir = tempfile::tempdir().expect("a folder");
     let at = |name: &str| dir.path().join(name).to_string_lossy().into_owned();
+    let storm = short_storm("sharded");
     let hunt = |folder: &str, shard: &[&str]| {
-        let own =
-            ["hunt", "goosefs-storm", "--seeds", "0..4", "--plant", "standby-reads", "--quiet", "--failures", folder];
+        let own = ["hunt", &storm, "--seeds", "0..4", "--plant", "completed-early", "--quiet", "--failures", folder];
         stormglass(&[&own, shard].concat())
     };
     let (whole, parts, all) = (at("whole"), at("parts"), at("all"));
@@ -106,7 +107,8 @@ steps: [{run: kubectl label pod hbase-master-1 role=other --overwrite}]
 fn a_hunt_ends_with_the_failure_that_it_was_to_end_with() {
     let dir = tempfile::tempdir().expect("a folder");
     let folder = dir.path().to_string_lossy();
-    let own = ["hunt", "goosefs-storm", "--plant", "standby-reads", "--seed-base", "5", "--until-failures", "1"];
+    let storm = short_storm("stopped");
+    let own = ["hunt", &storm, "--plant", "completed-early", "--seed-base", "0", "--until-failures", "1"];
     let hunt = stormglass(&[&own, &["--jobs", "1", "--format", "json", "--failures", &folder][..]].concat());
     let failed = text(&hunt.stdout).lines().filter(|line| line.contains("\"failure\":")).count();
     // One more may be under way.
