@@ -104,7 +104,7 @@ def main(results, which, *builds):
     means = {name: statistics.mean(value for bug in bugs for value in logs(name, bug)) for name in builds}
     print("| geometric mean |", " | ".join(f"{math.exp(mean):.1f}" for mean in means.values()), "|")
     baseline, *others = builds
-    for name in others:
+    for name in others if TRIALS > 1 else []:
         # The standard error from the spread between the trials of each bug.
         error = math.sqrt(sum(statistics.variance(logs(one, bug)) for one in (baseline, name) for bug in bugs) / TRIALS) / len(bugs)
         low, ratio, high = (math.exp(means[baseline] - means[name] + side * 2 * error) for side in (-1, 0, 1))
