@@ -78,7 +78,7 @@ fn the_shortest_hunt_catches_a_canary_and_runs_its_seed_without_one() {
     let dir = tempfile::tempdir().expect("a folder");
     let folder = dir.path().to_string_lossy();
     let hunt =
-        stormglass(&["hunt", "goosefs-leader-crash", "--seeds", "0..1", "--format", "json", "--failures", &folder]);
+        stormglass(&["hunt", "goosefs-leader-crash", "--seeds", "40..41", "--format", "json", "--failures", &folder]);
     let records =
         text(&hunt.stdout).lines().map(|line| serde_json::from_str(line).expect("a record")).collect::<Vec<Record>>();
     let (canaries, runs): (Vec<_>, Vec<_>) = records.iter().partition(|record| record.canary);
