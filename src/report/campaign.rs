@@ -42,7 +42,7 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
             vec![count.to_string(), format!("{folder}/{name}"), scenario.clone(), format!("{seed}")]
         };
         let rows = campaign.failures.iter().map(row).collect();
-        let _ = write!(out, "\n{}", render(&table("failures", &["TIMES", "FOLDER", "STORM", "FIRST SEED"], rows), 0));
+        let _ = write!(out, "\n{}", render(&table("failures", &["TIMES", "FOLDER", "STORM", "SEED"], rows), 0));
     }
     let row = |(point, (runs, times)): (&String, &(u64, u64))| vec![point.clone(), runs.to_string(), times.to_string()];
     let rows = campaign.reached.iter().map(row).collect();
