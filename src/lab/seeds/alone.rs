@@ -1,18 +1,16 @@
 //! One run in this process: its thread, its log, its report, and the answer to the parent process.
 
 use std::any::{Any, type_name_of_val};
-use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::panic::{set_hook, take_hook};
 use std::path::Path;
-use std::sync::Once;
 use std::thread::{Builder, scope};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::cause;
 use super::env::{self, ANSWER, REPORT, TRACE, VARIATION};
 use crate::base::{Seed, SimTime, visible_line};
 use crate::harness::fault::Step;
@@ -54,8 +52,8 @@ pub(super) struct Answer {
     pub times: Vec<Duration>,
     /// When it failed, and the message.
     pub failure: Option<(SimTime, String)>,
-    /// The user's assertion that failed, as `file:line`.
-    pub location: Option<String>,
+    /// The signature of that failure.
+    pub signature: Option<String>,
     pub warnings: BTreeSet<String>,
     pub feedback: Option<Feedback>,
 }
@@ -75,29 +73,6 @@ impl Answer {
     }
 }
 
-thread_local! {
-    static LAST_PANIC: Cell<Option<String>> = const { Cell::new(None) };
-}
-
-/// Whether a location is outside the lab, whose panics only pass failures on.
-fn is_users(location: &str) -> bool {
-    let lab = file!().strip_suffix("seeds/alone.rs").unwrap_or(file!());
-    !location.starts_with(lab)
-}
-
-fn note_panics() {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
-        let print = take_hook();
-        set_hook(Box::new(move |panic| {
-            if let Some(at) = panic.location().filter(|at| is_users(at.file())) {
-                let _ = LAST_PANIC.try_with(|last| last.set(Some(format!("{}:{}", at.file(), at.line()))));
-            }
-            print(panic);
-        }));
-    });
-}
-
 type Panic = Box<dyn Any + Send>;
 
 pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl Fn(&Sim) -> E + Sync)) {
@@ -105,7 +80,6 @@ pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl 
     if is_child {
         env::exit_after(timeout.saturating_mul(2));
     }
-    note_panics();
     // A new thread: its hash keys and other thread-local randomness follow from the seed.
     let thread = Builder::new().name(env::thread_name().unwrap_or_default()).stack_size(STACK);
     let ended = scope(|scope| match thread.spawn_scoped(scope, || simulate(request, test)) {
@@ -126,6 +100,7 @@ pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl 
 #[expect(clippy::disallowed_types, reason = "its keys are to come from the seed")]
 fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, Option<Panic>) {
     let (seed, report) = (Seed(request.seed), env::text(REPORT));
+    cause::watch();
     interpose::begin(seed);
     let timeline = Timeline::default();
     let trace: Option<Box<dyn Write>> = match (env::text(TRACE).map(|path| env::create(&path)), report.is_some()) {
@@ -175,9 +150,7 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         Err(panic) => {
             let at = sim.failed_at.get().or(notes.contradiction).unwrap_or(sim.lab().now());
             let message = message(&**panic);
-            let asserted = message.split_once("assertion failed: ").and_then(|(_, rest)| rest.split_once("\n  at "));
-            let asserted = asserted.and_then(|(_, rest)| rest.lines().next()).filter(|at| is_users(at));
-            result.location = asserted.map(str::to_owned).or_else(|| LAST_PANIC.take());
+            result.signature = Some(cause::signature(&sim, at, &message));
             result.failure = Some((at, message));
         }
     }
@@ -236,6 +209,7 @@ fn show(sim: &Sim) {
     let show = move |event: &Event| {
         let names = names.borrow();
         let host = event.host.and_then(|host| names.get(host.0 as usize)).map_or("", String::as_str);
+        cause::observe(host, &event.kind);
         let text = match &event.kind {
             Kind::Boot(_, name) if name == TEST => return,
             Kind::Boot(_, name) => format!("starts {name}"),

@@ -1,6 +1,7 @@
 //! A test over many seeds. Each runs in a child process, on all cores; a failure is shrunk and kept in a folder.
 
 mod alone;
+mod cause;
 mod env;
 mod folder;
 mod plan;

@@ -39,13 +39,7 @@ impl Run {
     /// The name of its failure folder.
     pub fn signature(&self) -> Option<String> {
         let (_, message) = self.answer.failure.as_ref().filter(|_| self.void.is_none())?;
-        let message = message.split_once("with an error: ").map_or(message.as_str(), |(_, error)| error);
-        // Host names stand in back quotes.
-        let words = failures::signature(message, |word| word.starts_with('`').then(String::new));
-        let words = if words.is_empty() { "failure".into() } else { words };
-        // Two bare assertions have the same words.
-        let place = self.answer.location.as_deref().and_then(|at| at.rsplit('/').next());
-        Some(place.map_or_else(|| words.clone(), |place| format!("{words}-{}", failures::dashed(place))))
+        Some(self.answer.signature.clone().unwrap_or_else(|| failures::signature(message, |_| None)))
     }
 }
 
@@ -152,22 +146,4 @@ fn shortened(log: &str) -> String {
     let left_out = before.len() - shown.len();
     let gap = (left_out > 0).then(|| format!("    ... {left_out} other lines before\n"));
     gap.into_iter().chain(shown.iter().copied().chain(last).map(|line| format!("    {line}\n"))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn different_assertions_and_errors_have_different_signatures() {
-        for (message, location, want) in [
-            ("assertion `left == right` failed", Some("tests/kv.rs:12"), "assertion-right-failed-kv-rs-12"),
-            ("assertion `left == right` failed", Some("tests/kv.rs:40"), "assertion-right-failed-kv-rs-40"),
-            ("`db` ended at 1.000 s with an error: log is torn", None, "log-is-torn"),
-        ] {
-            let failure = Some((SimTime::ZERO, message.into()));
-            let answer = Answer { failure, location: location.map(Into::into), ..Answer::default() };
-            assert_eq!(Run { answer, ..Run::default() }.signature().as_deref(), Some(want));
-        }
-    }
 }

@@ -11,6 +11,7 @@
 mod faults;
 mod loud;
 mod processes;
+mod signatures;
 mod spin_loops;
 mod syscalls;
 mod tokio_programs;
