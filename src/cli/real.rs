@@ -10,6 +10,7 @@ use stormglass_serve::{Result, process};
 use super::{BAD_INPUT, os, scenario};
 use crate::assess::Manifests;
 use crate::sim::cluster::quota;
+use crate::stack::ufs::redact::Redactor;
 use crate::stack::ufs::writable;
 use crate::stack::wire::MountInfo;
 
@@ -60,9 +61,20 @@ enum Role {
     Worker(ServeWorker),
 }
 
+/// Masks the credentials of the command line and of URLs in a message.
+fn redacted(message: &str) -> String {
+    let mut redactor = Redactor::default();
+    for word in os::arguments() {
+        let (name, value) = word.trim_start_matches("--option=").split_once('=').unwrap_or_default();
+        redactor.add_option(name, value);
+    }
+    message.split(' ').filter(|word| word.contains("://")).for_each(|url| redactor.add_text(url));
+    redactor.text(message)
+}
+
 fn exit_code(ended: Result<u8>) -> u8 {
     ended.unwrap_or_else(|error| {
-        os::err(&format!("error: {error}\n"));
+        os::err(&redacted(&format!("error: {error}\n")));
         error.code()
     })
 }

@@ -24,6 +24,7 @@ mod feedback;
 pub(crate) mod live;
 pub(crate) mod outage;
 pub mod outcome;
+pub(crate) mod redact;
 
 pub mod progress;
 
@@ -106,6 +107,8 @@ fn go(
     };
     let scenario = plan.as_ref().unwrap_or(scenario);
     let Options { seed, engine, trace } = options;
+    let mut progress = redact::Redacted::new(scenario, progress);
+    let trace = trace.map(|trace| progress.trace(trace));
     interpose::begin(seed);
     points::begin();
     let bugs: Vec<_> = scenario.spec.planted.iter().map(|planted| planted.0).collect();
@@ -138,7 +141,8 @@ fn go(
         Some(prompt) => Some(prompt),
         None => None,
     };
-    Story::new(scenario, seed, lab, progress).with_prompt(prompt).run()
+    let outcome = Story::new(scenario, seed, lab, &mut progress).with_prompt(prompt).run();
+    progress.outcome(outcome)
 }
 
 /// The outcome of a run that could not begin.

@@ -250,7 +250,7 @@ impl Prompt for Session<'_> {
         match answer {
             Answer::Refused(why) => os::err(&format!("error: {why}\n")),
             Answer::Fault(_) if self.faults_told => {}
-            answer => os::out(&shown(now, &answer)),
+            answer => os::out(&crate::sim::redact::redactor(self.scenario).text(&shown(now, &answer))),
         }
     }
 

@@ -74,8 +74,10 @@ impl fmt::Debug for UnderStoreMount {
             return write!(f, "{} at {} {:?} and secrets {:?}", self.location, self.path, self.options, self.secrets);
         }
         let names: Vec<_> = self.secrets.keys().collect();
-        let Self { path, location, options, .. } = self;
-        write!(f, "{location} at {path} {options:?} and secrets {names:?}")
+        // Any option may be a credential, and so may the user and the query of a URL.
+        let options: Vec<_> = self.options.keys().collect();
+        let location = self.location.rsplit('@').next().and_then(|rest| rest.split('?').next()).unwrap_or_default();
+        write!(f, "{location} at {} with options {options:?} and secrets {names:?}", self.path)
     }
 }
 

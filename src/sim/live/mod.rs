@@ -74,8 +74,11 @@ pub fn refusal(scenario: &Scenario) -> Option<String> {
 pub fn run(scenario: &Scenario, seed: Seed, progress: &mut dyn Progress) -> Result<Outcome, String> {
     let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
     let scenario = plan.as_ref().unwrap_or(scenario);
-    let run = async { Ok(Run::new(scenario, seed, progress).await?.run().await) };
-    stormglass_serve::process::run(run).map_err(|error| error.to_string())
+    let mut progress = super::redact::Redacted::new(scenario, progress);
+    let run = async { Ok(Run::new(scenario, seed, &mut progress).await?.run().await) };
+    let outcome = stormglass_serve::process::run(run)
+        .map_err(|error| super::redact::redactor(scenario).text(&error.to_string()))?;
+    Ok(progress.outcome(outcome))
 }
 
 impl Run<'_> {

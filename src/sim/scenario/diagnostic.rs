@@ -1,9 +1,11 @@
 //! What is wrong with a file, where, and what to write instead.
 //!
 //! Rule: the text of the file is shown, never trusted: control characters are replaced, long lines are cut, so that a
-//! hostile file cannot speak to the terminal.
+//! hostile file cannot speak to the terminal. Credentials are masked.
 
 use std::fmt::Write;
+
+use crate::stack::ufs::redact::{self, Redactor};
 
 /// One mistake in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,6 +64,24 @@ fn token(rest: &[char]) -> usize {
 impl Diagnostic {
     /// Rendered as compilers do, with ANSI colours if asked; ends without a line feed.
     pub fn render(&self, colour: bool) -> String {
+        self.redacted().render_verbatim(colour)
+    }
+
+    fn redacted(&self) -> Self {
+        let (mut redactor, mut place) = (Redactor::default(), self.place.clone());
+        if let Some(Place { text, .. }) = &mut place {
+            redactor.add_text(text);
+            let mut hidden = vec![false; text.len()];
+            redact::credentials(text).into_iter().for_each(|range| hidden[range].fill(true));
+            // One star per character keeps the carets in place.
+            *text = text.char_indices().map(|(at, c)| if hidden[at] { '*' } else { c }).collect();
+        }
+        // The message may quote a URL or a command from another line.
+        self.message.split([' ', '`']).for_each(|word| redactor.add_text(word));
+        Self { path: self.path.clone(), place, message: redactor.text(&self.message), help: redactor.text(&self.help) }
+    }
+
+    fn render_verbatim(&self, colour: bool) -> String {
         let paint = |code: &str, text: &str| {
             if colour { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
         };

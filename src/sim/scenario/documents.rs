@@ -17,7 +17,28 @@ pub(crate) fn objects_in(text: &str) -> Vec<Value> {
     documents.into_iter().flat_map(items).collect()
 }
 
+/// Adds the strings and numbers in `value`. `field` and `parent` are the names of the two fields that lead to it.
+fn strings(value: &Value, (parent, field): (&str, &str), found: &mut Vec<(Option<String>, String)>) {
+    let option = matches!(parent, "options" | "sharedOptions" | "properties" | "env").then(|| field.to_owned());
+    match value {
+        Value::String(text) => found.push((option, text.clone())),
+        Value::Number(number) => found.push((option, number.to_string())),
+        Value::Array(items) => items.iter().for_each(|item| strings(item, ("", ""), found)),
+        Value::Object(fields) => fields.iter().for_each(|(name, own)| strings(own, (field, name), found)),
+        _ => {}
+    }
+}
+
 impl Scenario {
+    /// Every string in the manifests and files, except in Secrets. That of an option or a property comes with its name.
+    pub(crate) fn manifest_strings(&self) -> Vec<(Option<String>, String)> {
+        let mut found = Vec::new();
+        for object in self.objects().iter().filter(|object| object["kind"] != "Secret") {
+            strings(object, ("", ""), &mut found);
+        }
+        found
+    }
+
     /// The text of a manifest.
     pub(crate) fn text_of<'a>(&'a self, source: &'a ManifestSource) -> &'a str {
         match source {

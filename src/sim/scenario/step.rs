@@ -75,7 +75,7 @@ impl std::fmt::Display for Step {
         match self {
             Self::Wait(span) => write!(f, "wait {span}"),
             Self::Moment(moment) => write!(f, "moment {moment}"),
-            Self::Run(run) => write!(f, "run {}", run.command),
+            Self::Run(run) => write!(f, "run {}", crate::stack::ufs::redact::text(run.command.text())),
             Self::Expect(expect) => write!(f, "expect {expect}"),
             Self::Fault(fault) => fault.fmt(f),
         }

@@ -86,7 +86,9 @@ impl FromStr for BucketUrl {
     type Err = UfsError;
 
     fn from_str(url: &str) -> Result<Self, UfsError> {
-        let bad = |why: &str| UfsError::Unsupported(format!("`{}` names no object: {why}", visible_line(url)));
+        let bad = |why: &str| {
+            UfsError::Unsupported(format!("`{}` names no object: {why}", visible_line(&super::redact::text(url))))
+        };
         let scheme = Scheme::of(url).ok_or_else(|| bad("only oss://, cosn:// and s3:// are object stores"))?;
         let rest = &url[scheme.as_str().len() + "://".len()..];
         let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));

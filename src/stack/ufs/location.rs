@@ -78,7 +78,9 @@ impl FromStr for Location {
     type Err = UfsError;
 
     fn from_str(url: &str) -> Result<Self, UfsError> {
-        let bad = |why: &str| UfsError::Unsupported(format!("`{url}` is not an under-store of this build: {why}"));
+        let bad = |why: &str| {
+            UfsError::Unsupported(format!("`{}` is not an under-store of this build: {why}", super::redact::text(url)))
+        };
         let (scheme, rest) = url.split_once("://").ok_or_else(|| bad("it has no scheme"))?;
         let secure = match scheme {
             "http" => false,

@@ -5,6 +5,7 @@
 //! | `location.rs` | URLs of web servers |
 //! | `bucket.rs` | URLs of object stores |
 //! | `access.rs` | how an object store is reached, from a mount's options |
+//! | `redact.rs` | masks credentials in text |
 //! | `index.rs` | reads the index pages of Apache and its kind |
 //! | `http.rs` | HTTP/1.1 requests over [`crate::rt::net`] |
 //! | `sign.rs` | signs requests for object stores |
@@ -30,6 +31,8 @@ pub mod index;
 pub mod location;
 pub mod mounted;
 pub mod object;
+#[doc(hidden)]
+pub mod redact;
 pub mod retry;
 mod sign;
 pub mod stores;

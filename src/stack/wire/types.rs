@@ -106,9 +106,9 @@ pub struct Mark {
 }
 
 /// What a mount says about its under-store beside the URL: options as users write them, such as `fs.oss.endpoint`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MountOptions {
-    /// Options that anybody may see.
+    /// Plain options. Users may write credentials here too; those are masked for clients and in logs.
     pub options: BTreeMap<String, String>,
     /// Options that only clients of under-stores see.
     pub secrets: BTreeMap<String, Secret>,
@@ -143,6 +143,14 @@ impl WriteType {
     /// Whether a writer waits for the under-store.
     pub fn waits(self) -> bool {
         matches!(self, Self::CacheThrough | Self::Through)
+    }
+}
+
+impl std::fmt::Debug for MountOptions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let options: BTreeMap<_, _> =
+            self.options.iter().map(|(name, value)| (name, crate::stack::ufs::redact::option(name, value))).collect();
+        f.debug_struct("MountOptions").field("options", &options).field("secrets", &self.secrets).finish()
     }
 }
 

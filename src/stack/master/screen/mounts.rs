@@ -4,6 +4,7 @@
 
 use crate::base::{Secret, visible_line};
 use crate::stack::ufs::bucket::Scheme;
+use crate::stack::ufs::redact;
 use crate::stack::wire::MountInfo;
 
 /// The screen; secrets are masked.
@@ -12,7 +13,7 @@ pub fn mounts(mounts: &[MountInfo]) -> String {
     let (urls, paths) = (longest(|mount| &mount.url), longest(|mount| &mount.path));
     let row = |mount: &MountInfo| {
         let kind = Scheme::of(&mount.url).map_or("web", Scheme::as_str);
-        let plain = mount.options.options.iter().map(|(name, value)| format!("{name}={value}"));
+        let plain = mount.options.options.iter().map(|(name, value)| format!("{name}={}", redact::option(name, value)));
         let secret = mount.options.secrets.keys().map(|name| format!("{name}={}", Secret::MASK));
         let properties: Vec<String> = plain.chain(secret).collect();
         let line = format!(

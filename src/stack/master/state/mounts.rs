@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::hash::SetHash;
 use super::path::FsPath;
 use crate::base::Secret;
-use crate::stack::ufs::access::is_key;
+use crate::stack::ufs::redact;
 use crate::stack::wire::{MountInfo, MountOptions};
 
 /// One under-store in the namespace.
@@ -30,13 +30,10 @@ impl Mount {
         if !secrets {
             options.secrets.values_mut().for_each(|value| *value = Secret::default());
             // Keys may also stand among the plain options.
-            options
-                .options
-                .iter_mut()
-                .filter(|(name, _)| is_key(name))
-                .for_each(|(_, value)| *value = Secret::MASK.into());
+            options.options.iter_mut().for_each(|(name, value)| *value = redact::option(name, value));
         }
-        MountInfo { path: path.into(), url: self.url.clone(), read_only: self.read_only, options }
+        let url = if secrets { self.url.clone() } else { redact::urls(&self.url) };
+        MountInfo { path: path.into(), url, read_only: self.read_only, options }
     }
 }
 
