@@ -136,7 +136,7 @@ pub(super) fn html_table(table: &Table) -> String {
     let row = |tag: &str, cells: &[String]| {
         format!(
             "<tr>{}</tr>\n",
-            cells.iter().map(|cell| format!("<{tag}>{}</{tag}>", markup(cell))).collect::<String>()
+            cells.iter().map(|cell| format!("<{tag}>{}</{tag}>", markup(&visible_line(cell)))).collect::<String>()
         )
     };
     format!(
@@ -149,7 +149,7 @@ pub(super) fn html_table(table: &Table) -> String {
 /// Sections as HTML.
 pub(super) fn html_sections(sections: &[Section]) -> String {
     let item = |(line, command): &(String, Option<String>)| {
-        let command = command.as_ref().map(|command| format!("<br><code>{}</code>", markup(command)));
+        let command = command.as_ref().map(|command| format!("<br><code>{}</code>", markup(&visible_line(command))));
         format!("<li>{}{}</li>\n", markup(&visible_line(line)), command.unwrap_or_default())
     };
     let section = |(title, lines): &Section| {

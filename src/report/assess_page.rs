@@ -65,8 +65,9 @@ fn plot(assessment: &Assessment, access: Access) -> Option<String> {
         let (y, label) = (line * ROW + ROW / 2, LABELS - 10.0);
         let _ = write!(
             marks,
-            r#"<g class="c{number}"><text class="name" x="{label}" y="{y}">{name}<title>{}</title></text>"#,
-            row.about
+            r#"<g class="c{number}"><text class="name" x="{label}" y="{y}">{}<title>{}</title></text>"#,
+            markup(name),
+            markup(&row.about)
         );
         for stall in stalls {
             let _ = write!(

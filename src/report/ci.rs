@@ -10,7 +10,7 @@ use crate::base::visible_line;
 use crate::harness::report::junit::{self, markup};
 use crate::hunt::campaign::Campaign;
 use crate::hunt::totals::Totals;
-use crate::sim::outcome::Outcome;
+use crate::sim::outcome::{Outcome, shell_word};
 
 /// Failures that are told whole in Markdown: GitHub shows a MiB.
 const WHOLE: usize = 50;
@@ -60,7 +60,7 @@ impl Case {
         let case = |name: String, failure| Self { group: "hunt".into(), name, failure };
         let failed = campaign.failures.iter().map(|(name, (count, scenario, seed))| {
             let text = format!("{count} storms failed with this signature, first {scenario} with seed {seed}");
-            let again = format!("{program} run {folder}/{name}/{name}.yaml");
+            let again = format!("{program} run {}", shell_word(&format!("{folder}/{name}/{name}.yaml")));
             case(name.clone(), Some(Failure { kind: name.clone(), text, again }))
         });
 
@@ -137,12 +137,13 @@ pub(crate) fn cases_with(campaign: &Campaign, totals: &Totals, folder: &str, pro
     let mut cases = Case::all_of(campaign, folder, program);
     let text = totals.shortfalls().join("\n");
     if !text.is_empty() {
-        let failure = Some(Failure { kind: "vacuous".into(), text, again: format!("{program} merge {folder}") });
+        let failure =
+            Some(Failure { kind: "vacuous".into(), text, again: format!("{program} merge {}", shell_word(folder)) });
         cases.push(Case { group: "hunt".into(), name: "coverage".into(), failure });
     }
     if totals.refused_losses > 0 {
         let text = format!("{} runs lost data", totals.refused_losses);
-        let again = format!("{program} merge {folder} --fail-on data-loss");
+        let again = format!("{program} merge {} --fail-on data-loss", shell_word(folder));
         let failure = Some(Failure { kind: "data loss".into(), text, again });
         cases.push(Case { group: "hunt".into(), name: "data loss".into(), failure });
     }

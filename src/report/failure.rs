@@ -8,7 +8,8 @@ use std::path::{Component, Path};
 
 use super::Paint;
 use super::run::report;
-use crate::sim::outcome::Outcome;
+use crate::base::{visible, visible_line};
+use crate::sim::outcome::{Outcome, shell_word};
 use crate::sim::scenario::{Scenario, Spec};
 use crate::sim::storm;
 
@@ -51,20 +52,20 @@ fn readme(name: &str, outcome: &Outcome, program: &str) -> String {
     // A relative path would not lead to the program from this folder.
     let absolute = std::path::absolute(program).ok().filter(|_| program.contains('/'));
     let program = absolute.as_deref().map_or(program.into(), std::path::Path::to_string_lossy);
-    let mut out = format!("```sh\n{program} run {name}.yaml\n```\n\nreproduces the failure when run in this folder. ");
-    let _ = write!(
-        out,
-        "It came from `{}`, seed {}, and ended as: {}.\n\n",
-        outcome.scenario, outcome.seed, outcome.verdict
-    );
+    let (program, plan) = (shell_word(&program), shell_word(&format!("{name}.yaml")));
+    // A backtick would end the code span.
+    let scenario = visible_line(&outcome.scenario).replace('`', "'");
+    let mut out = format!("```sh\n{program} run {plan}\n```\n\nreproduces the failure when run in this folder. ");
+    let _ = write!(out, "It came from `{}`, seed {}, and ended as: {}.\n\n", scenario, outcome.seed, outcome.verdict);
     for violation in outcome.violations.iter().take(3) {
         let text = violation.to_string();
-        let _ = writeln!(out, "    {}", text.lines().collect::<Vec<_>>().join("\n    "));
+        let _ = writeln!(out, "    {}", visible(&text).lines().collect::<Vec<_>>().join("\n    "));
     }
     let _ = writeln!(
         out,
         "\n`index.html` shows the run in a browser, unless it did not end. `report.txt` is the whole report, `outcome.json` the same as data, and \
-         `seen.jsonl` lists all runs with this failure signature. stormglass {}",
+         `seen.jsonl` lists all runs with this failure signature. The plan and its manifests are exact copies, including any \
+         credentials: check them before you share this folder. stormglass {}",
         env!("CARGO_PKG_VERSION")
     );
     out

@@ -240,7 +240,7 @@ impl Outcome {
 }
 
 /// Quotes a word for a POSIX shell where that is needed. What a terminal would obey is written by its bytes, `$'\033'`.
-fn shell_word(word: &str) -> String {
+pub(crate) fn shell_word(word: &str) -> String {
     if visible_line(word) != word {
         let shown = |c: char| match c {
             '\\' | '\'' => format!("\\{c}"),

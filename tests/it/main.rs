@@ -26,6 +26,7 @@ mod live;
 mod log_store;
 mod masters;
 mod object_store;
+mod outputs;
 mod prompt;
 mod raft_appends;
 mod reasons;
