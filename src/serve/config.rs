@@ -147,8 +147,12 @@ pub struct Source {
 
 impl Source {
     pub(crate) fn read(&self) -> Result<Config> {
+        Config::read(&self.path())
+    }
+
+    pub(crate) fn path(&self) -> PathBuf {
         let named = self.config.clone().or_else(|| std::env::var_os("STORMGLASS_CONFIG").map(PathBuf::from));
-        Config::read(&named.unwrap_or_else(|| Path::new(DATA).join(SERVER_FILE)))
+        named.unwrap_or_else(|| Path::new(DATA).join(SERVER_FILE))
     }
 }
 
@@ -249,6 +253,7 @@ impl Config {
     /// # Errors
     /// If it does already.
     pub fn authenticate(&self, name: &str) -> Result {
+        crate::private::protect(self.cluster_id());
         secure(self.key.clone(), name).map_err(|error| Error::Failed(error.to_string()))
     }
 

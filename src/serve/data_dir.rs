@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Error, Result};
 
-const IDENTITY: &str = "identity.json";
+pub const IDENTITY: &str = "identity.json";
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {

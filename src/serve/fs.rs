@@ -54,6 +54,7 @@ impl Fs {
         config.authenticate("fs")?;
         if let Some(mut mount) = mount_of(&words) {
             stores::complete(&mut mount);
+            stores::require_outside(&mount.url, &self.source.path())?;
             stores::probe(&mount).await?;
             let secrets = mount.options.secrets.iter().map(|(name, value)| (name, value.expose()));
             let all = mount.options.options.iter().map(|(name, value)| (name, &**value)).chain(secrets);

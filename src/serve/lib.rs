@@ -9,6 +9,7 @@
 //! | `servers` | a master and a worker |
 //! | `mount`, `kernel` | the kernel mount |
 //! | `stores`, `local` | under-stores, and a directory as one |
+//! | `private` | the files that no mount serves |
 //! | `fs` | the cache's own commands |
 //! | `up`, `child` | a whole cluster on one machine |
 //!
@@ -27,6 +28,7 @@ pub mod fs;
 mod kernel;
 mod local;
 pub mod mount;
+mod private;
 pub mod process;
 pub mod servers;
 pub mod status;

@@ -1,7 +1,7 @@
 //! A directory of this machine as an under-store: `file:///path`. Every master and worker must see the same one.
 //!
 //! Only what lies below a mount is touched. A change is synced before it returns. Symbolic links are followed for reading only, and
-//! names that are not UTF-8 are left out.
+//! names that are not UTF-8 are left out. Every operation refuses the cluster's [`private`] files.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind, Write};
@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 
 use crate::base::lock;
+use crate::private;
 use crate::rt::chance;
 use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::ufs::writable::local_path;
@@ -59,7 +60,7 @@ impl LocalStore {
     ) -> UfsFuture<'a, T> {
         Box::pin(async move {
             let path = self.path(url)?;
-            blocking(url, move || work(&path)).await
+            blocking(url, move || private::check(&path).and_then(|()| work(&path))).await
         })
     }
 }
@@ -125,6 +126,12 @@ fn aside(path: &Path) -> PathBuf {
     parent(path).join(format!(".stormglass-new.{:016x}", chance::stream("aside").bits()))
 }
 
+fn check_transfer(from: &Path, to: &Path) -> io::Result<()> {
+    private::check_below(from)?;
+    private::check(to)?;
+    private::check_below(to)
+}
+
 /// Hard links where they can be made, so that renaming costs no bytes.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     if fs::symlink_metadata(from)?.is_dir() {
@@ -152,7 +159,11 @@ impl UnderStore for LocalStore {
         self.at(dir, |dir| {
             let mut entries = Vec::new();
             for child in fs::read_dir(dir)? {
-                let path = child?.path();
+                let child = child?;
+                if private::is_hidden(&child) {
+                    continue;
+                }
+                let path = child.path();
                 let found = fs::metadata(&path)
                     .ok()
                     .filter(|found| (found.is_file() || found.is_dir()) && path.to_str().is_some());
@@ -205,7 +216,7 @@ impl UnderStore for LocalStore {
     fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
         self.change((url, dir), move |path| {
             let removed = fs::symlink_metadata(path).and_then(|found| match (found.is_dir(), dir) {
-                (true, true) => fs::remove_dir_all(path),
+                (true, true) => private::check_below(path).and_then(|()| fs::remove_dir_all(path)),
                 (true, false) => fs::remove_dir(path),
                 (false, _) => fs::remove_file(path),
             });
@@ -222,6 +233,7 @@ impl UnderStore for LocalStore {
         Box::pin(async move {
             let to = to?;
             self.change((from, dir), move |from| {
+                check_transfer(from, &to)?;
                 make_dirs(parent(&to))?;
                 if parent(from).ends_with(PERSISTENCE_DIR) {
                     let _not_every_file_system_has_modes = fit(from, &to);
@@ -237,7 +249,7 @@ impl UnderStore for LocalStore {
         Box::pin(async move {
             let to = to?;
             // A directory may exist in the cache alone.
-            let all = move |from: &Path| match make_dirs(parent(&to)) {
+            let all = move |from: &Path| match check_transfer(from, &to).and_then(|()| make_dirs(parent(&to))) {
                 Ok(()) if dir && !from.exists() => Ok(()),
                 // A link to a file is listed as that file, so it is copied as that.
                 made => made.and_then(|()| copy(&fs::canonicalize(from)?, &to)).and_then(|()| sync(parent(&to))),

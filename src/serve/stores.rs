@@ -1,12 +1,14 @@
 //! The under-stores of a real process: the stack's, and directories of this machine.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Mutex;
 
 use bytes::Bytes;
 
 use crate::base::{Secret, lock};
 use crate::local::LocalStore;
+use crate::private::resolve;
 use crate::stack::ufs::access::is_key;
 use crate::stack::ufs::location::Location;
 use crate::stack::ufs::{Dated, Stores, UfsEntry, UfsError, UfsFuture, UfsWriter, UnderStore, WebOptions, writable};
@@ -111,6 +113,16 @@ pub(crate) fn complete(mount: &mut MountInfo) {
     }
 }
 
+/// Refuses a local under-store that contains `path`.
+pub(crate) fn require_outside(url: &str, path: &Path) -> Result {
+    match writable::local_path(url) {
+        Some(Ok(store)) if resolve(path).starts_with(resolve(Path::new(store))) => {
+            Err(Error::Refused(format!("{} lies inside the under-store {store}; name one outside it", path.display())))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Refuses a mount whose under-store cannot be listed from here.
 pub(crate) async fn probe(mount: &MountInfo) -> Result {
     if !writable::is(&mount.url) && origin(&mount.url).is_none() {
@@ -128,49 +140,4 @@ pub(crate) async fn probe(mount: &MountInfo) -> Result {
         };
         Error::Refused(format!("cannot mount {}: {error}{hint}", mount.url))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-    use std::os::unix::fs::symlink;
-
-    use super::*;
-
-    fn run<T>(work: impl Future<Output = T>) -> T {
-        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
-    }
-
-    #[test]
-    fn nothing_outside_the_mounts_is_changed_or_fetched() {
-        let dir = tempfile::tempdir().unwrap();
-        let at = |name: &str| dir.path().join(name);
-        let url = |name: &str| format!("file://{}", at(name).display());
-        for file in ["store/v2", "outside/file"] {
-            fs::create_dir(at(file).parent().unwrap()).unwrap();
-            fs::write(at(file), "kept").unwrap();
-        }
-        symlink("v2", at("store/latest")).unwrap();
-        symlink("../outside", at("store/linked")).unwrap();
-        let stores = AllStores::default();
-        stores.learn(&[MountInfo {
-            path: "/".into(),
-            url: url("store"),
-            read_only: false,
-            options: MountOptions::default(),
-        }]);
-        run(stores.copy(&url("store/latest"), &url("store/v2"), false)).unwrap();
-        for refused in [
-            run(stores.delete(&url("store/linked/file"), false)),
-            run(stores.delete(&url("store/linked"), true)),
-            run(stores.copy(&url("store/v2"), &url("store/linked/file"), false)),
-            run(stores.read(&url("outside/file"), "", 0, 1)).map(drop),
-            run(stores.read("http://127.0.0.1:1/file", "", 0, 1)).map(drop),
-        ] {
-            assert!(matches!(refused, Err(UfsError::Refused { .. })), "{refused:?}");
-        }
-        for file in ["store/v2", "outside/file"] {
-            assert_eq!(fs::read(at(file)).unwrap(), b"kept");
-        }
-    }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::child::Child;
 use crate::config::{Address, CLIENT_FILE, Config, DATA, PORTS, SERVER_FILE, Settings};
+use crate::private::{STORE, resolve};
 use crate::process::Stop;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::rt::{Either, select2};
@@ -147,14 +148,14 @@ impl Up {
     /// A store that holds the data directory would serve its keys, and one that holds the mount would list itself.
     fn require_apart(&self, url: &str, data: &Path) -> Result {
         let Some(Ok(store)) = writable::local_path(url) else { return Ok(()) };
-        let real = |path: &Path| std::fs::canonicalize(path).or_else(|_| std::path::absolute(path)).unwrap_or_default();
-        match self.mount.as_deref().into_iter().chain([data]).find(|path| real(path).starts_with(store)) {
-            Some(inside) => Err(Error::Refused(format!(
-                "{} lies inside the under-store {store}; name one outside it",
-                inside.display()
-            ))),
-            None => Ok(()),
+        self.mount.as_deref().into_iter().chain([data]).try_for_each(|path| stores::require_outside(url, path))?;
+        let (real, data) = (resolve(Path::new(store)), resolve(data));
+        if real.starts_with(&data) && !real.starts_with(data.join(STORE)) {
+            return Err(Error::Refused(format!(
+                "the under-store {store} lies inside the data directory; name one outside it"
+            )));
         }
+        Ok(())
     }
 
     fn configure(&self, data: &Path, plan: &Plan) -> Result<Config> {
@@ -249,8 +250,8 @@ impl Up {
     async fn mount_stores(&self, client: &FileSystemClient, data: &Path, mut wanted: Vec<MountInfo>) -> Result {
         let mounted = client.mounts(false, client.deadline()).await.map_err(failed)?;
         if wanted.is_empty() && mounted.is_empty() {
-            data_dir::create(&data.join("store"))?;
-            wanted.push(self.root_mount(&data.join("store").to_string_lossy())?);
+            data_dir::create(&data.join(STORE))?;
+            wanted.push(self.root_mount(&data.join(STORE).to_string_lossy())?);
             stores::complete(&mut wanted[0]);
         }
         for MountInfo { path, url, read_only, options } in wanted {

@@ -1,12 +1,13 @@
 //! The commands of a real cluster, and the live engine. What needs FUSE or an outside server is in `tests/real`.
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]
 
+mod stores;
 mod up;
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::io::{Read, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use self::up::{Up, stdout, stormglass, until};
@@ -27,6 +28,30 @@ fn fails(dir: &Path, line: &str, code: i32, why: &str) {
     let output = stormglass(dir, &line.split(' ').collect::<Vec<_>>()).output().unwrap();
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(output.status.code() == Some(code) && said.contains(why), "{line}: {}\n{said}", output.status);
+}
+
+/// No mount of a running cluster serves its key or its data directory, or shows a credential.
+fn mounts_expose_nothing(dir: &Path) {
+    let run = |line: &str| stdout(&mut stormglass(dir, &line.split(' ').collect::<Vec<_>>()));
+    let url = |name: &str| format!("file://{}", dir.join(name).display());
+    fs::create_dir(dir.join("links")).unwrap();
+    fs::write(dir.join("links/server.json"), "a user's file").unwrap();
+    fs::hard_link(dir.join("stormglass-data/server.json"), dir.join("links/hard.json")).unwrap();
+    for (link, target) in
+        [("top", ".."), ("key", "../stormglass-data/server.json"), ("master", "../stormglass-data/master-1")]
+    {
+        symlink(target, dir.join("links").join(link)).unwrap();
+    }
+    for store in ["", "links/top", "links/master", "stormglass-data/logs"] {
+        fails(dir, &format!("fs mount /refused {}", url(store)), 2, "data");
+        fails(dir, &format!("up --store {}", url(store)), 2, "lies inside");
+    }
+    run(&format!("fs mount --option fs.s3a.secret.key={SECRET} /links {}", url("links")));
+    assert_eq!(run("fs cat /links/server.json"), "a user's file");
+    for file in ["key", "hard.json", "master/identity.json", "top/stormglass-data/server.json"] {
+        fails(dir, &format!("fs cat /links/{file}"), 255, "");
+    }
+    assert!(run("fs --config stormglass-data/client.json mount").contains("fs.s3a.secret.key=******"));
 }
 
 #[test]
@@ -53,6 +78,7 @@ fn a_cluster_outlives_its_leader_and_guards_its_data() {
     assert!(answer.len() < 256, "a peer without the key is dropped");
     assert!(run("fs --config stormglass-data/client.json ls /").contains("/kept"));
     assert!(!run("fs mount").contains(SECRET));
+    mounts_expose_nothing(dir);
     // A backup holds the keys of the under-stores.
     fails(dir, "fs --config stormglass-data/client.json admin backup /nowhere --local", 255, "the servers' key");
     let master = "serve master --id 1 --data stormglass-data/master-1";

@@ -14,6 +14,8 @@ mod rules;
 
 mod pairs;
 
+mod unrun;
+
 use code::Source;
 
 /// A broken rule.

@@ -1,0 +1,92 @@
+//! The files that no mount may read or change: this cluster's server key and its data directories.
+//!
+//! They are recognized by content, not by path. A process therefore also protects the directories of the other members on its
+//! machine, and copies of the key, whatever link leads to them. Limit: a local user can replace a link between check and use.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Component, Path, PathBuf};
+use std::sync::OnceLock;
+
+use crate::config::SERVER_FILE;
+use crate::data_dir::IDENTITY;
+
+/// The default under-store of `up`: the only public part of its data directory.
+pub const STORE: &str = "store";
+/// A larger file is not searched for the key.
+const CONFIG_BYTES_MAX: u64 = 16 << 10;
+
+static CLUSTER: OnceLock<String> = OnceLock::new();
+
+/// Sets the ID of this process's cluster.
+pub fn protect(cluster: String) {
+    CLUSTER.get_or_init(|| cluster);
+}
+
+/// The absolute path without links or `..`. It need not exist.
+pub fn resolve(path: &Path) -> PathBuf {
+    fs::canonicalize(path).unwrap_or_else(|_| {
+        let mut real = PathBuf::new();
+        for part in std::path::absolute(path).unwrap_or_default().components() {
+            if part == Component::ParentDir {
+                real.pop();
+            } else {
+                real.push(part);
+                real = fs::canonicalize(&real).unwrap_or(real);
+            }
+        }
+        real
+    })
+}
+
+/// Whether a small file has a JSON string that starts with `prefix` and the cluster's ID.
+fn names_cluster(file: &Path, prefix: &str) -> bool {
+    let Some(cluster) = CLUSTER.get() else { return false };
+    fs::metadata(file).is_ok_and(|found| found.is_file() && found.len() <= CONFIG_BYTES_MAX)
+        && fs::read_to_string(file).is_ok_and(|text| text.contains(&format!("\"{prefix}{cluster}")))
+}
+
+fn is_key(file: &Path) -> bool {
+    names_cluster(file, "server-")
+}
+
+/// Whether it is the data directory of a master, of a worker or of `up`.
+fn is_data(dir: &Path) -> bool {
+    names_cluster(&dir.join(IDENTITY), "")
+        || is_key(&dir.join(SERVER_FILE)) && dir.join("logs").is_dir() && dir.join("master-1").is_dir()
+}
+
+fn refusal() -> io::Error {
+    io::Error::new(ErrorKind::PermissionDenied, "the cluster's own key and data directories are not served")
+}
+
+/// Refuses a private path. `/proc` is private because it shows the servers' memory, arguments and environment.
+pub fn check(path: &Path) -> io::Result<()> {
+    let real = resolve(path);
+    let in_data = real.ancestors().any(|dir| is_data(dir) && !real.starts_with(dir.join(STORE)));
+    if in_data || real.starts_with("/proc") || is_key(&real) { Err(refusal()) } else { Ok(()) }
+}
+
+/// Whether a listing omits this entry. Only `.json` files are opened: a key under another name is listed, but cannot be read.
+pub fn is_hidden(entry: &fs::DirEntry) -> bool {
+    let path = entry.path();
+    match entry.file_type() {
+        Ok(kind) if kind.is_dir() => is_data(&path),
+        Ok(kind) if kind.is_symlink() => check(&path).is_err(),
+        _ => path.extension().is_some_and(|extension| extension == "json") && is_key(&path),
+    }
+}
+
+/// Refuses to copy, move or delete a directory with something private in it. Like those operations, it follows no link below `dir`.
+pub fn check_below(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let kind = entry.file_type()?;
+        if !kind.is_symlink() && is_hidden(&entry) {
+            return Err(refusal());
+        }
+        if kind.is_dir() {
+            check_below(&entry.path())?;
+        }
+    }
+    Ok(())
+}
