@@ -10,7 +10,7 @@ use std::str::FromStr;
 /// Lists the bugs, each with its name in scenario files.
 macro_rules! registry {
     ($($(#[doc = $doc:literal])+ $bug:ident = $name:literal,)+) => {
-        /// The registry.
+        /// The bugs of release 05d724f. Later ones are in [`Defect`].
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Bug {
             $($(#[doc = $doc])+ $bug,)+
@@ -127,11 +127,108 @@ registry! {
     BackupNameUnsynced = "backup-name-unsynced",
 }
 
-impl Bug {
-    #[cfg(feature = "planted")]
-    const fn bit(self) -> u64 {
-        1 << self as u32
+macro_rules! defects {
+    ($($(#[doc = $doc:literal])+ $bug:ident = $name:literal,)+) => {
+        /// The planted bugs that came after [`Bug`], which cannot grow without breaking its users.
+        #[doc(hidden)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum Defect {
+            $($(#[doc = $doc])+ $bug,)+
+        }
+
+        const DEFECTS: &[&str] = &[$($name),+];
+    };
+}
+
+defects! {
+    /// Followers wait five times as long as configured before an election.
+    SlowElection = "slow-election",
+    /// A leader without a majority does not step down.
+    LeaderStays = "leader-stays",
+    /// `quorum remove` reports success before the change is committed.
+    RemoveUnconfirmed = "remove-unconfirmed",
+    /// A master that joins again stays a learner.
+    LearnerNotPromoted = "learner-not-promoted",
+    /// Closing a write-through file succeeds when the wait for its upload times out.
+    CloseBeforeUpload = "close-before-upload",
+    /// A failed `fsync` marks the file clean, so the next one succeeds without writing.
+    FailedSyncForgotten = "failed-sync-forgotten",
+    /// An open file loses its content when it is unlinked.
+    UnlinkDropsOpenFile = "unlink-drops-open-file",
+    /// A write fails with the first worker that does not answer.
+    WriteNotRetried = "write-not-retried",
+}
+
+impl Defect {
+    /// Whether it is planted on this thread.
+    #[inline]
+    pub fn is_planted(self) -> bool {
+        switch::any(1 << (Bug::ALL.len() + self as usize))
     }
+}
+
+/// A set of planted bugs, written as names with commas between them.
+#[doc(hidden)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub struct Bugs(u128);
+
+impl Bugs {
+    /// Every bug.
+    pub const ALL: Self = Self((1 << (Bug::ALL.len() + DEFECTS.len())) - 1);
+
+    /// Each bug alone, with its name.
+    pub fn each(self) -> impl Iterator<Item = (Self, &'static str)> {
+        let names = Bug::ALL.into_iter().map(Bug::name).chain(DEFECTS.iter().copied());
+        names.enumerate().map(|(bit, name)| (Self(1 << bit), name)).filter(move |(one, _)| self.0 & one.0 != 0)
+    }
+
+    /// Plants them on this thread.
+    ///
+    /// # Errors
+    /// If the set is not empty and this build lacks the feature `planted`.
+    pub fn plant(self) -> Result<Plant, String> {
+        switch::plant_all(self)
+    }
+}
+
+impl From<Bug> for Bugs {
+    fn from(bug: Bug) -> Self {
+        Self(1 << bug as u32)
+    }
+}
+
+impl FromIterator<Self> for Bugs {
+    fn from_iter<I: IntoIterator<Item = Self>>(sets: I) -> Self {
+        Self(sets.into_iter().fold(0, |all, set| all | set.0))
+    }
+}
+
+impl fmt::Display for Bugs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.each().map(|(_, name)| name).collect::<Vec<_>>().join(","))
+    }
+}
+
+impl FromStr for Bugs {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let one = |word: &str| {
+            let known = || Self::ALL.to_string().replace(',', ", ");
+            let found = Self::ALL.each().find(|(_, name)| *name == word);
+            found.map(|(bug, _)| bug).ok_or_else(|| format!("no such bug as `{word}`; use one of {}", known()))
+        };
+        text.split(',').map(str::trim).map(one).collect()
+    }
+}
+
+/// Plants `bugs` on this thread.
+///
+/// # Errors
+/// If any bug is asked for and this build lacks the feature `planted`.
+pub fn plant(bugs: &[Bug]) -> Result<Plant, String> {
+    bugs.iter().copied().map(Bugs::from).collect::<Bugs>().plant()
 }
 
 impl fmt::Display for Bug {
@@ -156,26 +253,25 @@ impl FromStr for Bug {
 mod switch {
     use std::cell::Cell;
 
-    use super::Bug;
+    use super::{Bug, Bugs};
 
     thread_local! {
-        static PLANTED: Cell<u64> = const { Cell::new(0) };
+        static PLANTED: Cell<u128> = const { Cell::new(0) };
     }
 
     /// Takes its bugs back when dropped.
     #[must_use = "the bugs are gone when the guard is dropped"]
     pub struct Plant {
-        before: u64,
+        before: u128,
     }
 
-    /// Plants `bugs` on this thread.
-    ///
-    /// # Errors
-    /// Never in this build; in one without the feature `planted`, if any bug is asked for.
-    pub fn plant(bugs: &[Bug]) -> Result<Plant, String> {
-        let before = PLANTED.get();
-        PLANTED.set(bugs.iter().fold(before, |all, bug| all | bug.bit()));
-        Ok(Plant { before })
+    pub(super) fn plant_all(bugs: Bugs) -> Result<Plant, String> {
+        Ok(Plant { before: PLANTED.replace(PLANTED.get() | bugs.0) })
+    }
+
+    #[inline]
+    pub(super) fn any(bits: u128) -> bool {
+        PLANTED.get() & bits != 0
     }
 
     impl Drop for Plant {
@@ -187,26 +283,26 @@ mod switch {
     /// Whether `bug` is planted on this thread.
     #[inline]
     pub fn planted(bug: Bug) -> bool {
-        PLANTED.get() & bug.bit() != 0
+        any(1 << bug as u32)
     }
 }
 
 #[cfg(not(feature = "planted"))]
 mod switch {
-    use super::Bug;
+    use super::{Bug, Bugs};
 
     /// Holds nothing: this build has no planted bugs.
     #[must_use = "for the same reason as in a build that has them"]
     pub struct Plant;
 
-    /// Plants nothing.
-    ///
-    /// # Errors
-    /// If any bug is asked for.
-    pub fn plant(bugs: &[Bug]) -> Result<Plant, String> {
-        match bugs.first() {
+    pub(super) const fn any(_: u128) -> bool {
+        false
+    }
+
+    pub(super) fn plant_all(bugs: Bugs) -> Result<Plant, String> {
+        match bugs.each().next() {
             None => Ok(Plant),
-            Some(bug) => Err(format!("this build has no planted bugs ({bug}); build with the feature `planted`")),
+            Some((_, bug)) => Err(format!("this build has no planted bugs ({bug}); build with the feature `planted`")),
         }
     }
 
@@ -217,7 +313,7 @@ mod switch {
     }
 }
 
-pub use switch::{Plant, plant, planted};
+pub use switch::{Plant, planted};
 
 #[cfg(all(test, feature = "planted"))]
 mod tests {
@@ -226,7 +322,7 @@ mod tests {
     #[test]
     fn the_documentation_tells_of_each() {
         let table = include_str!("../../docs/planted-bugs.md");
-        let missing: Vec<Bug> = Bug::ALL.into_iter().filter(|bug| !table.contains(&format!("| `{bug}` |"))).collect();
+        let missing: Vec<_> = Bugs::ALL.each().filter(|(_, bug)| !table.contains(&format!("| `{bug}` |"))).collect();
         assert_eq!(missing, []);
     }
 
@@ -237,6 +333,15 @@ mod tests {
         assert!(planted(Bug::StandbyReads) && !planted(Bug::UnverifiedBlock));
         drop(guard);
         assert!(!planted(Bug::StandbyReads));
+    }
+
+    #[test]
+    fn a_set_plants_exactly_the_bugs_that_it_names() {
+        let _guard = "leader-stays, late-pin".parse::<Bugs>().unwrap().plant().unwrap();
+        assert!(planted(Bug::LatePin) && Defect::LeaderStays.is_planted());
+        assert!(!planted(Bug::StandbyReads) && !Defect::SlowElection.is_planted());
+        assert_eq!(Bugs::ALL.to_string().parse(), Ok(Bugs::ALL));
+        assert!("late-pin,".parse::<Bugs>().is_err());
     }
 
     #[test]
