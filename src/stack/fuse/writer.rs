@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::data::{CHUNK, DataPath, Pause};
 use super::errno::Errno;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::{Bug, Defect, planted};
 use crate::base::thresholds::Threshold;
 use crate::rt::chan;
 use crate::rt::time::Instant;
@@ -141,6 +141,7 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
                     data.counters.written.fetch_add(bytes.len() as u64, Ordering::Relaxed);
                     return Ok(());
                 }
+                Err(error) if Defect::WriteNotRetried.is_planted() => return Err(error),
                 Err(error) => {
                     tracing::debug!(%worker, block = block.0, %error, "block not written");
                     again |= error.retryable();

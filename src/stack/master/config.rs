@@ -7,6 +7,7 @@ use super::members::{NodeId, Peer};
 use super::registry::RegistryTimes;
 use super::shared::SharedJournal;
 use super::state::RETRY_CACHE_SIZE;
+use crate::base::planted::Defect;
 use crate::rt::time::Duration;
 use crate::stack::journal::JournalConfig;
 
@@ -138,17 +139,19 @@ impl MasterConfig {
         let tick = (raft.heartbeat * 13 / 64).max(Duration::from_millis(1));
         let next = raft.heartbeat + tick + Duration::from_millis(1);
         let answered = shortest.saturating_sub(next).min(raft.heartbeat);
+        let slower = if Defect::SlowElection.is_planted() { 5 } else { 1 };
         openraft::Config {
             cluster_name: "masters".into(),
             heartbeat_interval: ms(raft.heartbeat),
             heartbeat_min_interval: Some(ms(answered)),
-            election_timeout_min: ms(shortest),
-            election_timeout_max: ms(longest),
+            election_timeout_min: ms(shortest * slower),
+            election_timeout_max: ms(longest * slower),
             install_snapshot_timeout: ms(raft.snapshot_timeout),
             max_payload_entries: raft.payload_entries,
             snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(raft.snapshot_every),
             snapshot_max_chunk_size: raft.snapshot_chunk,
-            max_in_snapshot_log_to_keep: raft.keep_entries,
+            // `upkeep` purges the log.
+            max_in_snapshot_log_to_keep: u64::MAX,
             replication_lag_threshold: raft.snapshot_every.saturating_mul(2),
             enable_elect: may_elect,
             enable_pre_vote: Some(true),

@@ -16,6 +16,7 @@ use super::service::Service;
 use super::state::{Command, Wanted};
 use super::term::Term;
 use crate::base::lock;
+use crate::base::planted::Defect;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::ufs::{UfsResult, UfsWriter};
@@ -98,6 +99,9 @@ impl Service {
         }
         while owed() {
             if since.elapsed() >= CLOSE_WITHIN {
+                if Defect::CloseBeforeUpload.is_planted() {
+                    break;
+                }
                 let blocks = self
                     .replica
                     .read(|state, _| state.wanted_file(file))

@@ -8,6 +8,7 @@ use super::source::Source;
 use super::spool::Spool;
 use super::{Kind, Owner, Posix, Stat};
 use crate::base::lock;
+use crate::base::planted::Defect;
 
 use crate::rt::chan::{self, SharedLock, SharedLockGuard};
 use crate::stack::fuse::data::CHUNK;
@@ -209,6 +210,7 @@ impl Posix {
         let small = content.source.as_ref().is_none_or(|source| source.length() <= KEPT_MAX);
         if keep
             && small
+            && !Defect::UnlinkDropsOpenFile.is_planted()
             && let Err(errno) = self.spool(node, &mut content, u64::MAX).await
         {
             tracing::warn!(%errno, "an open file that is being removed cannot be kept");

@@ -7,6 +7,7 @@ use super::spool::Spool;
 use super::table::Place;
 use super::{Kind, Posix};
 use crate::base::lock;
+use crate::base::planted::Defect;
 use crate::rt::chance;
 use crate::stack::fuse::data::CHUNK;
 use crate::stack::fuse::writer::Writer;
@@ -17,6 +18,9 @@ use crate::stack::wire::{Attributes, FileInfo};
 impl Posix {
     pub(super) async fn publish(&self, node: NodeId, file: &OpenFile, content: &mut Content) -> Result<(), Errno> {
         let _named = file.name.shared().await;
+        if Defect::FailedSyncForgotten.is_planted() {
+            content.due = Due::Never;
+        }
         let (place, Some(spool)) = (lock(&self.table).get(node)?.place.clone(), &content.spool) else { return Ok(()) };
         let mut info = match (place, content.fresh.take()) {
             (Place::Unlinked, _) => return Ok(()),

@@ -13,6 +13,7 @@ use openraft::{LinearizerOption, RaftMetrics, ServerState};
 
 use super::machine::entry_id;
 use super::types::StoredMembership;
+use super::upkeep::Upkeep;
 use super::{LogStore, Machine, Network, NodeId, Peer, Peers, Raft, TypeConfig, joining, membership};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
@@ -207,7 +208,8 @@ impl Group for RaftGroup {
     /// Keeps leadership and facts in step with Raft until it stops.
     fn follow<'a>(&'a self, leads: &'a mut (dyn FnMut(Option<u64>) + Send)) -> BoxFuture<'a, MasterError> {
         Box::pin(async move {
-            let mut standing = self.raft.server_metrics();
+            let (mut standing, mut upkeep, duties) =
+                (self.raft.server_metrics(), Upkeep::new(&self.config), Scope::new());
             loop {
                 let term = {
                     // Marked as seen first: what changes from here on is looked at again.
@@ -220,6 +222,11 @@ impl Group for RaftGroup {
                     }
                     if let Err(fatal) = &now.running_state {
                         return MasterError::Raft(fatal.to_string());
+                    }
+                    if let Some(duty) = upkeep.due(&now) {
+                        // It may wait for the disk.
+                        let raft = self.raft.clone();
+                        duties.spawn("upkeep", async move { duty.carry_out(&raft).await });
                     }
                     (now.state == ServerState::Leader).then_some(now.current_term)
                 };
@@ -250,7 +257,16 @@ impl Group for RaftGroup {
 
     fn checkpoint(&self) -> BoxFuture<'_, FsResult<()>> {
         Box::pin(async {
-            self.raft.trigger().snapshot().await.map_err(|fatal| FsError::Unavailable(fatal.to_string()))
+            let (applied, since) = (self.metrics.borrow().last_applied, Instant::now());
+            // A trigger is ignored while an earlier snapshot is being written.
+            while self.metrics.borrow().snapshot < applied {
+                if since.elapsed() > ROUND_TIMEOUT {
+                    return Err(FsError::Unavailable("the snapshot is not written yet".into()));
+                }
+                self.raft.trigger().snapshot().await.map_err(|fatal| FsError::Unavailable(fatal.to_string()))?;
+                sleep(NOTE_INTERVAL).await;
+            }
+            Ok(())
         })
     }
 }

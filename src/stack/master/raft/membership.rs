@@ -9,6 +9,7 @@ use openraft::{ChangeMembers, RaftMetrics};
 
 use super::types::{Membership, Raft, TypeConfig};
 use super::{NodeId, Peer};
+use crate::base::planted::Defect;
 use crate::rt::time::{Duration, timeout};
 use crate::stack::wire::{FsError, FsResult};
 
@@ -40,7 +41,11 @@ pub(super) async fn remove(raft: &Raft, id: NodeId) -> FsResult<()> {
     if voters.len() <= 2 {
         return Err(FsError::Invalid("a quorum keeps at least two masters".into()));
     }
-    change(raft, ChangeMembers::RemoveVoters(ids)).await?;
+    let removal = change(raft, ChangeMembers::RemoveVoters(ids));
+    if Defect::RemoveUnconfirmed.is_planted() {
+        return timeout(Duration::from_micros(100), removal).await.unwrap_or(Ok(()));
+    }
+    removal.await?;
     tracing::info!(id, "removed a master from the quorum");
     Ok(())
 }
@@ -81,6 +86,9 @@ async fn admit(raft: &Raft, id: NodeId, peer: Peer) -> FsResult<()> {
     }
     if latest(raft).get_node(&id).is_none() {
         change(raft, ChangeMembers::AddNodes([(id, peer)].into())).await?;
+    }
+    if Defect::LearnerNotPromoted.is_planted() {
+        return Ok(());
     }
     let mut metrics = raft.metrics();
     let needed = metrics.borrow().last_log_index;

@@ -11,6 +11,7 @@
 //! | `peers` | answers them |
 //! | `joining` | when a master with an empty journal may vote |
 //! | `membership` | removes and adds masters |
+//! | `upkeep` | when a leader steps down, and how much of the log is kept |
 //! | `group` | all of it, as a master sees it |
 
 pub mod appends;
@@ -22,6 +23,7 @@ mod membership;
 pub mod network;
 pub mod peers;
 pub mod types;
+mod upkeep;
 pub mod wire;
 
 pub(super) use group::open;

@@ -34,6 +34,10 @@ const CHUNK_MAX: usize = FRAME_MAX / 2;
 /// Chunks that may be answered without progress before a transfer is given up.
 const STALLS_MAX: u32 = 8;
 
+/// The shortest deadline for a follower to sync entries. openraft would give it one heartbeat interval, and send the same
+/// entries to a slower disk for ever.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Makes connections to the other masters, and keeps them.
 pub struct Network {
     id: NodeId,
@@ -202,7 +206,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     {
         // openraft allows one request a heartbeat's time.
         let heartbeat = option.hard_ttl();
-        stream_append_sequential(self, commits_along(input, heartbeat), option)
+        stream_append_sequential(self, commits_along(input, heartbeat), RPCOption::new(heartbeat.max(APPEND_TIMEOUT)))
     }
 
     async fn vote(
