@@ -10,6 +10,7 @@ mod failure;
 mod route;
 mod watch;
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -86,6 +87,8 @@ struct State {
     store: Store,
     hub: Hub,
     counters: ApiCounters,
+    /// The `User-Agent` of the request that began to delete each pod, by UID.
+    deleters: BTreeMap<String, String>,
 }
 
 /// A cluster's objects and the program that serves them.
@@ -102,7 +105,7 @@ impl ApiServer {
         let chance = seed.stream("apiserver", 0);
         let mut store = Store::new(Arc::new(kinds), config.store, chance, clock::now());
         store.take_events();
-        let state = State { store, hub: Hub::default(), counters: ApiCounters::default() };
+        let state = State { store, hub: Hub::default(), counters: ApiCounters::default(), deleters: BTreeMap::new() };
         Arc::new(Self { troubles: Troubles::default(), config, state: Mutex::new(state) })
     }
 
@@ -115,8 +118,14 @@ impl ApiServer {
     pub fn with_store<R>(&self, f: impl FnOnce(&mut Store) -> R) -> R {
         let mut state = lock(&self.state);
         let result = f(&mut state.store);
-        self.publish(&mut state);
+        self.publish(&mut state, None);
         result
+    }
+
+    /// Who deleted the pod with this UID, as an audit log would say; none if no request did.
+    #[doc(hidden)]
+    pub fn deleter(&self, uid: &str) -> Option<String> {
+        lock(&self.state).deleters.get(uid).cloned()
     }
 
     /// So far.
@@ -201,7 +210,8 @@ impl ApiServer {
     fn answer(&self, kinds: &Kinds, route: Route, headers: &HeaderMap, body: &[u8]) -> Result<Answer, Refusal> {
         let mut state = lock(&self.state);
         let answered = answer(kinds, &mut state.store, route, headers, body, clock::now());
-        self.publish(&mut state);
+        let agent = headers.get(http::header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+        self.publish(&mut state, Some(agent.unwrap_or("an unnamed client")));
         answered
     }
 
@@ -266,9 +276,14 @@ impl ApiServer {
     }
 
     /// Tells the watches what has happened.
-    fn publish(&self, state: &mut State) {
+    fn publish(&self, state: &mut State, agent: Option<&str>) {
         let expires = |peer| self.troubles.draw(&peer, |how| how == ApiFailure::Expired).is_some();
         for (kind, event) in state.store.take_events() {
+            let deletes = (event.change == Change::Deleted || event.object.is_deleting())
+                && !event.previous.as_ref().is_some_and(|before| before.is_deleting());
+            if let Some(agent) = agent.filter(|_| deletes && state.store.kinds().get(kind).kind == "Pod") {
+                state.deleters.entry(event.object.uid().into()).or_insert_with(|| agent.into());
+            }
             state.counters.told += state.hub.publish(kind, &event, self.config.watch_lines_max, expires);
         }
     }

@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use http::header::{ACCEPT, CONTENT_TYPE, HOST};
+use http::header::{ACCEPT, CONTENT_TYPE, HOST, USER_AGENT};
 use http::uri::InvalidUri;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
@@ -36,6 +36,7 @@ pub(super) struct Call {
     pub target: String,
     pub media_type: &'static str,
     pub body: Bytes,
+    pub agent: Option<&'static str>,
 }
 
 impl Call {
@@ -48,6 +49,7 @@ impl Call {
         headers.insert(HOST, HeaderValue::from_str(host).map_err(|error| malformed(&error))?);
         headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.media_type));
+        headers.extend(self.agent.map(|agent| (USER_AGENT, HeaderValue::from_static(agent))));
         Ok(request)
     }
 }

@@ -94,6 +94,7 @@ pub struct List<K> {
 pub struct Client {
     http: Arc<Http>,
     config: Arc<ClientConfig>,
+    agent: Option<&'static str>,
 }
 
 impl Client {
@@ -104,7 +105,12 @@ impl Client {
 
     /// With other numbers than client-go's.
     pub fn with_config(host_port: impl Into<String>, config: ClientConfig) -> Self {
-        Self { http: Arc::new(Http::new(host_port.into(), config.idle_max)), config: Arc::new(config) }
+        Self { http: Arc::new(Http::new(host_port.into(), config.idle_max)), config: Arc::new(config), agent: None }
+    }
+
+    /// A client on the same connections that names itself in `User-Agent`.
+    pub(crate) fn named(&self, agent: &'static str) -> Self {
+        Self { agent: Some(agent), ..self.clone() }
     }
 
     /// Its numbers.
@@ -169,7 +175,7 @@ impl Client {
             query::push(&mut query, "resourceVersion", version);
         }
         let target = with_query(collection::<K>(namespace), &query);
-        let call = Call { method: Method::GET, target, media_type: JSON, body: Bytes::new() };
+        let call = Call { method: Method::GET, target, media_type: JSON, body: Bytes::new(), agent: self.agent };
         let (response, mut connection) = self.http.open(&call, self.config.request_timeout).await?;
         let (status, body, silence_max) = (response.status(), response.into_body(), self.config.watch_silence_max);
         if status != StatusCode::OK {
@@ -314,7 +320,7 @@ impl Client {
         media_type: &'static str,
         body: Bytes,
     ) -> Result<Bytes, ApiError> {
-        let call = Call { method, target, media_type, body };
+        let call = Call { method, target, media_type, body, agent: self.agent };
         let (status, body) = self.http.call(&call, self.config.request_timeout).await?;
         if status.is_success() { Ok(body) } else { Err(refusal(status, &body)) }
     }

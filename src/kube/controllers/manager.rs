@@ -144,7 +144,7 @@ impl ControllerManagerConfig {
 
 /// What the garbage collector watches beside the shared caches.
 fn objects(shared: &Shared, informers: &Informers) -> Objects {
-    Objects::new(informers.client().clone())
+    Objects::new(shared.client.clone())
         .with("Pod", true, &shared.pods)
         .with("Node", false, &shared.nodes)
         .with("Lease", true, &shared.leases)
@@ -174,7 +174,8 @@ pub async fn run(
     shared.synced().await;
     let mut more = Some(more);
     for controller in &config.controllers {
-        let (own, task) = (Shared { pace: Arc::default(), ..shared.clone() }, controller.name());
+        let task = controller.name();
+        let own = Shared { pace: Arc::default(), client: shared.client.named(task), ..shared.clone() };
         match controller {
             Controller::Deployment => drop(scope.spawn(task, deployment::run(own, config.deployment))),
             Controller::ReplicaSet => drop(scope.spawn(task, replicaset::run(own, config.replica_set))),
@@ -187,7 +188,7 @@ pub async fn run(
             Controller::PodGarbageCollector => drop(scope.spawn(task, pod_gc::run(own, config.pod_gc))),
             Controller::Protection => drop(scope.spawn(task, protection::run(own, config.delays))),
             Controller::GarbageCollector => {
-                let objects = objects(&shared, &informers);
+                let objects = objects(&own, &informers);
                 let objects = more
                     .take()
                     .map_or_else(|| Objects::new(informers.client().clone()), |more| more(&informers, objects));

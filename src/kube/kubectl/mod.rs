@@ -138,7 +138,7 @@ pub struct Kubectl {
 impl Kubectl {
     /// Speaks to the client's server, which knows `kinds`.
     pub fn new(client: Client, kinds: Arc<Kinds>) -> Self {
-        Self { client, kinds, release: Release::default() }
+        Self { client: client.named("kubectl"), kinds, release: Release::default() }
     }
 
     /// With the words of that version.

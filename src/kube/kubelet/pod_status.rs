@@ -168,7 +168,7 @@ impl PodStatuses {
                 preconditions: Some(preconditions),
                 ..DeleteParams::default()
             };
-            client.delete::<Pod>(namespace, name, &params).await?;
+            client.named("kubelet").delete::<Pod>(namespace, name, &params).await?;
         }
         Ok(())
     }

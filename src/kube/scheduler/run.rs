@@ -332,7 +332,7 @@ impl Scheduler {
             "Preempted",
             format!("Preempted by pod {uid} on node {node}"),
         );
-        let (client, (namespace, name)) = (self.client.clone(), victim.key.clone());
+        let (client, (namespace, name)) = (self.client.named("kube-scheduler"), victim.key.clone());
         drop(spawn("preemption", async move {
             if let Err(error) = client.delete::<Pod>(&namespace, &name, &DeleteParams::default()).await {
                 tracing::debug!(%error, namespace, name, "a victim was not deleted");

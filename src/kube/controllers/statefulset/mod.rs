@@ -95,6 +95,10 @@ async fn sync(
             }
             setbacks.note(&key, member, now);
         }
+        if matches!(step, Step::Create(_)) {
+            // A pod that comes and goes while the watch is broken leaves no event. Differs: this timer is ours, as long as a ReplicaSet's.
+            recheck = recheck.or(Some(super::expectations::TIMEOUT));
+        }
         result = carry_out(shared, &step).await;
         record_event(events, &set, &step, result.as_ref().err());
         if result.is_err() {

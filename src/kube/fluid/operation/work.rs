@@ -77,7 +77,7 @@ async fn make<K: ApiObject>(client: &Client, object: &Value) -> Result<(), Opera
 }
 
 async fn remove<K: ApiObject>(client: &Client, namespace: &str, name: &str) -> Result<(), ApiError> {
-    match client.delete::<K>(namespace, name, &DeleteParams::background()).await {
+    match client.named("fluid").delete::<K>(namespace, name, &DeleteParams::background()).await {
         Err(error) if !error.is_not_found() => Err(error),
         _ => Ok(()),
     }
