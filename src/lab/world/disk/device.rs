@@ -54,6 +54,10 @@ impl Device {
         self.serve(now, self.timing.sync, bytes, slow)
     }
 
+    pub(super) fn limit_latency(&mut self, read: Duration, sync: Duration) {
+        (self.timing.read, self.timing.sync) = (self.timing.read.min(read), self.timing.sync.min(sync));
+    }
+
     /// Power or cable gone: the queue is empty.
     pub(super) fn reset(&mut self) {
         self.free_at = SimTime::ZERO;

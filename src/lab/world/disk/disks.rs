@@ -289,6 +289,12 @@ impl Disks {
         self.clear_faults(None);
     }
 
+    /// Makes every disk that is slower as fast as this.
+    #[doc(hidden)]
+    pub fn limit_latency(&self, read: Duration, sync: Duration) {
+        self.state.borrow_mut().disks.iter_mut().for_each(|disk| disk.device.limit_latency(read, sync));
+    }
+
     fn clear_faults(&self, which: Option<FaultId>) {
         let mut state = self.state.borrow_mut();
         for disk in &mut state.disks {

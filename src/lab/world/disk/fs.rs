@@ -414,8 +414,14 @@ impl FileSystem {
     pub(super) fn persist_dir(&mut self, dir: Inode, seq: u64) {
         let mut chosen: Vec<bool> =
             self.changes.iter().map(|c| c.seq <= seq && c.bindings.iter().any(|b| b.dir == dir)).collect();
-        for at in (0..chosen.len()).rev().filter(|at| chosen[*at]).collect::<Vec<_>>() {
-            self.choose_needs(at, &mut chosen);
+        // An ordered change needs all earlier ones, and any other needs those of its inodes.
+        let (mut ordered, mut inodes) = (false, std::collections::BTreeSet::new());
+        for (change, chosen) in self.changes.iter().zip(&mut chosen).rev() {
+            *chosen = *chosen || ordered || change.inodes().any(|inode| inodes.contains(&inode));
+            if *chosen {
+                ordered |= change.ordered;
+                inodes.extend(change.inodes());
+            }
         }
         let mut keep = Vec::new();
         for (change, chosen) in std::mem::take(&mut self.changes).into_iter().zip(chosen) {
@@ -426,15 +432,6 @@ impl FileSystem {
             }
         }
         self.changes = keep;
-    }
-
-    fn choose_needs(&self, at: usize, chosen: &mut [bool]) {
-        for earlier in (0..at).rev() {
-            if !chosen[earlier] && self.changes[at].needs(&self.changes[earlier]) {
-                chosen[earlier] = true;
-                self.choose_needs(earlier, chosen);
-            }
-        }
     }
 
     fn make_durable(&mut self, change: NameChange) {
