@@ -23,7 +23,6 @@ workload:
   file_size: {min: 0, max: 8Ki}
   final_checks:
     - files: [../transcripts/take-down.txt]
-    - {files: [../transcripts/fluid-alluxio.txt], draw: 1}
 steps:
   # A backup at local:// lies on the node of the master.
   - run: kubectl cordon 10.0.1.10 && kubectl cordon 10.0.1.15

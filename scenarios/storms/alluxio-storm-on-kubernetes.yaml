@@ -28,7 +28,6 @@ workload:
   file_size: {min: 0, max: 8Ki}
   final_checks:
     - files: [../transcripts/take-down.txt]
-    - {files: [../transcripts/fluid-alluxio.txt], draw: 1}
 
 steps:
   - run: kubectl create -f runtime-with-a-small-cache.yaml

@@ -78,15 +78,7 @@ workload:
   root: /data/work
   final_checks:
     - files: [../transcripts/take-down.txt]
-    - files:
-        - ../transcripts/kubernetes/api.txt
-        - ../transcripts/kubernetes/deployments.txt
-        - ../transcripts/kubernetes/scheduling.txt
-        - ../transcripts/kubernetes/sets.txt
-        - ../transcripts/kubernetes/volumes.txt
-        - ../transcripts/kubelet.txt
-      draw: 6
 
 storm:
-  vary: {sizes: true, length: true}
+  vary: {sizes: true, length: true, stores: true}
   coverage: {runs: 95, files: 95, operations: 95}

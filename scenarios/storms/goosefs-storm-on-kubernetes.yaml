@@ -27,18 +27,9 @@ under_stores:
 workload:
   final_checks:
     - files: [../transcripts/take-down.txt]
-    - files:
-        - ../transcripts/kubernetes/api.txt
-        - ../transcripts/kubernetes/deployments.txt
-        - ../transcripts/kubernetes/scheduling.txt
-        - ../transcripts/kubernetes/sets.txt
-        - ../transcripts/kubernetes/volumes.txt
-        - ../transcripts/kubelet.txt
-        - ../transcripts/fluid-goosefs.txt
-      draw: 6
 
 storm:
-  vary: {sizes: true, length: true}
+  vary: {sizes: true, length: true, stores: true}
   coverage: {runs: 95, files: 95, operations: 95}
   sessions:
     - [kubectl apply -f web-1.yaml, kubectl apply -f web-2.yaml, kubectl rollout restart daemonset web-agent]

@@ -21,11 +21,8 @@ under_stores:
       - {path: CHANGES.md, size: 21000}
       - {path: notes/april.txt, size: 3000}
 
-workload:
-  final_checks: [{files: [../transcripts/goosefs.txt]}]
-
 storm:
-  vary: {sizes: true, length: true}
+  vary: {sizes: true, length: true, stores: true}
   commands:
     - goosefs fsadmin journal checkpoint
     - goosefs fsadmin journal quorum elect -address hbase-master-0:26002

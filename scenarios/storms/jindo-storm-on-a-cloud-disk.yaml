@@ -30,7 +30,6 @@ workload:
   file_size: {min: 0, max: 8Ki}
   final_checks:
     - files: [../transcripts/take-down.txt]
-    - {files: [../transcripts/fluid-jindo.txt], draw: 1}
 
 steps:
   - run: kubectl create -f secret.yaml -f pvc.yaml -f dataset-with-a-small-cache.yaml -f pod.yaml

@@ -14,9 +14,6 @@ under_stores:
       - {path: logs/old/2013.txt, size: 9000}
       - {path: words.txt, size: 120000}
 
-workload:
-  final_checks: [{files: [../transcripts/tachyon.txt]}]
-
 storm:
   vary: {sizes: true, length: true}
   coverage: {runs: 95, files: 95, operations: 95}

@@ -9,7 +9,7 @@ use super::run::Format;
 use super::seeds::Seeds;
 use super::{BAD_INPUT, os, results, run, scenario};
 use crate::base::Seed;
-use crate::base::planted::Bug;
+use crate::base::planted::Bugs;
 use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;
 use crate::hunt::canary;
@@ -62,9 +62,9 @@ pub struct Args {
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Enable this planted bug in every run.
+    /// Enable this planted bug in every run, or several with commas between them.
     #[arg(long, value_name = "BUG")]
-    plant: Option<Bug>,
+    plant: Option<Bugs>,
     /// Output folder for failures and the hunt's log.
     #[arg(long, value_name = "DIR", default_value = "failures")]
     failures: PathBuf,

@@ -7,7 +7,7 @@ use super::hunt::storms;
 use super::run::Plain;
 use super::{BAD_INPUT, os, run};
 use crate::base::Seed;
-use crate::base::planted::Bug;
+use crate::base::planted::Bugs;
 use crate::harness::search::files;
 use crate::oracle::Verdict;
 use crate::report::table::{render, table};
@@ -31,7 +31,7 @@ const FEW: usize = 5;
 #[command(after_help = EXAMPLES)]
 pub struct Args {
     /// Bugs to test [default: all].
-    bugs: Vec<Bug>,
+    bugs: Vec<Bugs>,
     /// Number of storms after which a bug counts as missed.
     #[arg(long, value_name = "N", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     storms: u64,
@@ -72,7 +72,7 @@ pub fn run(args: &Args) -> u8 {
         return BAD_INPUT;
     }
     let Some(scenarios) = storms() else { return BAD_INPUT };
-    let bugs = if args.bugs.is_empty() { &Bug::ALL[..] } else { &args.bugs };
+    let bugs = if args.bugs.is_empty() { Bugs::ALL.each().map(|(bug, _)| bug).collect() } else { args.bugs.clone() };
     let base = args.seed_base.unwrap_or_else(|| Seed(files::fresh_seed()));
     let (interrupted, bar) = (os::interrupts(), run::bar(bugs.len(), args.quiet));
     let stopped = || interrupted() || os::is_unread();
@@ -90,7 +90,7 @@ pub fn run(args: &Args) -> u8 {
     let mut rows = Vec::new();
     for bug in bugs.iter().take_while(|_| !interrupted()) {
         let ran = |storms| bar.set_message(format!("{bug}: {storms} storms"));
-        let row = score(*bug, &request, &args.failures.join(bug.name()), ran, unwritten);
+        let row = score(*bug, &request, &args.failures.join(bug.to_string()), ran, unwritten);
         if args.format == Plain::Json {
             os::json(&row);
         }

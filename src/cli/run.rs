@@ -14,7 +14,7 @@ use super::progress::Lines;
 use super::seeds::Seeds;
 use super::{BAD_INPUT, scenario, sweep};
 use crate::base::Seed;
-use crate::base::planted::Bug;
+use crate::base::planted::Bugs;
 use crate::harness::search::files;
 use crate::harness::variation::Branch;
 use crate::hunt::totals::Totals;
@@ -27,7 +27,7 @@ use crate::search::moved::saved_as;
 use crate::search::results::FailOn;
 use crate::sim::outcome::Outcome;
 use crate::sim::progress::{self, Progress, Silent};
-use crate::sim::scenario::{Planted, Scenario};
+use crate::sim::scenario::Scenario;
 use crate::sim::{self, Options, storm};
 use crate::trace::perfetto::perfetto;
 use crate::trace::written::Both;
@@ -74,9 +74,9 @@ pub struct Args {
     /// Write the storm's generated plan as a plain scenario, and run that scenario.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
     write_plan: Option<PathBuf>,
-    /// Enable this planted (deliberate) bug.
+    /// Enable this planted (deliberate) bug, or several with commas between them.
     #[arg(long, value_name = "BUG")]
-    pub plant: Option<Bug>,
+    pub plant: Option<Bugs>,
     /// Output folder for failures: one subfolder per failure signature, with an HTML report and a scenario that
     /// reproduces it.
     #[arg(long, value_name = "DIR")]
@@ -137,7 +137,7 @@ pub enum TraceFormat {
 pub fn run(args: &Args) -> u8 {
     let Some(mut scenarios) = scenario::open_all(&args.scenarios) else { return BAD_INPUT };
     for scenario in &mut scenarios {
-        scenario.spec.planted = args.plant.map(Planted).or(scenario.spec.planted);
+        scenario.plant(args.plant);
     }
     if !scenarios.iter().all(|scenario| can_run(args.engine, scenario)) {
         return BAD_INPUT;
@@ -209,7 +209,7 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         let mut film = film.clone().map_or_else(|| Box::new(Silent) as Box<dyn Progress>, |film| Box::new(film));
         let trial = Trial { scenario, engine: args.engine, seed };
         let told = guarded(&trial, || sim::run(scenario, options, &mut progress::Both(&mut *progress, &mut *film)));
-        FailOn::apply(args.fail_on, Outcome { plant: args.plant.map(|bug| bug.name().to_owned()), ..told })
+        FailOn::apply(args.fail_on, Outcome { plant: args.plant.map(|bug| bug.to_string()), ..told })
     };
     if let (Some(path), Some(film)) = (&args.report, film)
         && let Err(error) = files::write(path, &page::page(film, &outcome, &os::program()))
@@ -260,7 +260,7 @@ fn for_hunt(scenario: &Scenario, variation: &[Branch], args: &Args) -> u8 {
         let (outcome, own) =
             sim::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace: None }, variation);
         feedback = Some(own);
-        Outcome { plant: args.plant.map(|bug| bug.name().to_owned()), ..outcome }
+        Outcome { plant: args.plant.map(|bug| bug.to_string()), ..outcome }
     });
     os::json(&outcome);
     os::json(&feedback);
@@ -276,7 +276,7 @@ fn write_plan(scenario: &Scenario, seed: Seed, variation: &[Branch], path: &Path
     let plan = storm::varied(scenario, seed, variation).map_err(|why| why.to_string())?;
     let plan = plan.ok_or_else(|| format!("{} has no `storm`, so there is no plan to write", scenario.path))?;
     let spec = saved_as(&plan.spec, &scenario.path, path);
-    if let Err(error) = files::write(path, &storm::text(&spec)) {
+    if let Err(error) = files::write(path, &plan.text_with(&spec)) {
         os::lost(&shown.to_string(), &error);
     }
     Ok(())

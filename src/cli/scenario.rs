@@ -11,12 +11,11 @@ const FOLDERS: [&str; 5] = ["storms", "regress", "hazards", "planted", "transcri
 /// Loads a scenario by path, or by name from the folder of scenarios or from those that come with the program. Prints every mistake.
 pub fn open(named: &str) -> Option<Scenario> {
     match load(&resolve(named), &os::read).map_err(|error| meant(named, error)) {
-        Ok(scenario) => match scenario.spec.planted {
+        Ok(scenario) => match scenario.bugs() {
             Some(planted) if !planted::POSSIBLE => {
                 os::err(&format!(
                     "error: {} plants the bug `{}`, and this build has no planted bugs\n  = build it with the feature `planted`\n",
-                    scenario.path,
-                    planted.0.name()
+                    scenario.path, planted
                 ));
                 None
             }

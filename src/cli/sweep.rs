@@ -42,7 +42,7 @@ pub fn run(scenarios: &[Scenario], args: &Args) -> u8 {
         scenarios.iter().flat_map(|scenario| seeds(scenario).into_iter().map(move |seed| (scenario, seed))).collect();
     let bar = bar(runs.len(), args.quiet);
     let limit = Duration::from_secs(args.patience);
-    let plant: Vec<String> = args.plant.iter().flat_map(|bug| ["--plant", bug.name()]).map(str::to_owned).collect();
+    let plant: Vec<String> = args.plant.iter().flat_map(|bug| ["--plant".into(), bug.to_string()]).collect();
     let one = |(number, (scenario, seed)): (usize, (&Scenario, Seed))| {
         let trial = Trial { scenario, engine: args.engine, seed };
         (

@@ -22,5 +22,5 @@ pub fn fits(scenario: &Scenario) -> bool {
     stormy
         && standbys
         && Workload { final_checks: Vec::new(), ..spec.workload.clone() } == Workload::default()
-        && spec.planted.is_none()
+        && scenario.bugs().is_none()
 }

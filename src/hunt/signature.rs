@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::harness::search::failures::{self, dashed};
 use crate::oracle::Violation;
-use crate::sim::outcome::Outcome;
+use crate::sim::outcome::{Outcome, Stuck};
 
 /// Fields of a violation that tell one cause from another, beside its name.
 const TELLING: [&str; 9] = ["column", "what", "object", "goal", "rule", "counted", "member", "worker", "message"];
@@ -20,7 +20,10 @@ pub fn signature(outcome: &Outcome) -> Option<String> {
     let name = gravest.or(outcome.violations.first()).map_or_else(|| dashed(&outcome.verdict.to_string()), of);
     // A cluster that never began is another story than one that ended.
     let never = name == "no-leader" && outcome.counters.get("raft.terms") == Some(&0);
-    Some(if never { format!("{name}-ever") } else { name })
+    let name = if never { format!("{name}-ever") } else { name };
+    let stuck = Stuck::of(outcome)
+        .filter(|_| matches!(gravest, Some(Violation::NoLeader { .. } | Violation::NotRecovered { .. })));
+    Some(stuck.map_or(name.clone(), |stuck| format!("{name}-waits-for-{}", role(&stuck.what))))
 }
 
 /// The signature, and what shrinking must keep besides: the top directory that the failure is about, and the kind of fault that lost data.
@@ -39,8 +42,12 @@ pub(crate) fn cause(outcome: &Outcome) -> Option<String> {
 
 fn of(violation: &Violation) -> String {
     let fields = serde_json::to_value(violation).unwrap_or_default();
+    if let Violation::Crashed { message } = violation
+        && let Some((_, place)) = message.rsplit_once(", panicked at ")
+    {
+        return format!("crashed-at-{}", dashed(place));
+    }
     let telling = TELLING.iter().filter_map(|field| fields.get(field).and_then(Value::as_str)).map(role);
-    let wanted = if let Violation::NotRecovered { wanted, .. } = violation { Some(role(wanted)) } else { None };
     let name = violation.name().chars().fold(String::new(), |mut name, letter| {
         if letter.is_ascii_uppercase() && !name.is_empty() {
             name.push('-');
@@ -49,8 +56,46 @@ fn of(violation: &Violation) -> String {
         name
     });
     let parts: Vec<String> =
-        std::iter::once(name).chain(telling).chain(wanted).filter(|part| !part.is_empty()).collect();
+        std::iter::once(name).chain(telling).chain(detail(violation)).filter(|part| !part.is_empty()).collect();
     parts.join("-")
+}
+
+/// Which check of an oracle failed, where one violation stands for several.
+fn detail(violation: &Violation) -> Option<String> {
+    Some(match violation {
+        Violation::NotRecovered { wanted, .. } => match wanted.strip_prefix("the final check ") {
+            Some(script) => format!("the-final-check-{}", dashed(script)),
+            None => role(wanted),
+        },
+        Violation::NotConverged { seen, .. } => role(seen),
+        Violation::ProgramBroken { program, .. } if program == "edits" => program.clone(),
+        Violation::ProgramBroken { program, seen } if program == "clients" => {
+            // The workload does not tell causes apart, and the last call does.
+            let (error, last) = seen.split_once(" for client ")?;
+            let call = last.split('`').nth(3).and_then(|call| call.split(' ').next()).unwrap_or("nothing");
+            dashed(&format!("{program} {error} after {call}"))
+        }
+        Violation::ProgramBroken { program, seen } => role(&format!("{program} {seen}")),
+        Violation::LostAckedBytes { error, .. } | Violation::CompleteWithoutBytes { error, .. } => {
+            role(error.split_once(" s ").map_or("unreadable", |(_, why)| why))
+        }
+        // A pod's deleter.
+        Violation::Crashed { message } => dashed(message.split_once("-controller: pod ")?.0),
+        Violation::ExpectNotMet { wanted, .. } => role(wanted),
+        _ => return None,
+    })
+}
+
+/// What tells runs with one signature apart: the oracles that fired, and the last kind of fault before the failure.
+pub(crate) fn variant(outcome: &Outcome) -> String {
+    let at = outcome.violation_times.first().copied().unwrap_or(outcome.ended);
+    let fault = outcome
+        .faults
+        .iter()
+        .rfind(|fault| fault.effects > 0 && fault.at <= at)
+        .and_then(|fault| fault.fault.split(' ').next());
+    let oracles = outcome.oracles.iter().filter(|oracle| oracle.violations > 0).map(|oracle| oracle.id.as_str());
+    oracles.chain(fault).collect::<Vec<_>>().join(" ")
 }
 
 /// The words of a text that are no names, numbers or paths: `hbase-master-0` is a `master`.

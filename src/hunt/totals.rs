@@ -6,9 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::oracle::Coverage;
 use crate::oracle::coverage::{Fraction, LossKind, Reason, Skipped};
-use crate::sim::outcome::Outcome;
+use crate::sim::outcome::{LEADER_CHANGES, Outcome, STATUS_COMPARED};
 use crate::sim::scenario::MinimumCoverage;
 
+/// Percent. Up to 4 % of storms lose their quorum for good, and a sample of 100 varies around that.
+const STATUS_MINIMUM: u8 = 85;
 /// Fewer runs of a storm are too small a sample to hold against its minimum.
 const SAMPLE: u64 = 100;
 
@@ -33,6 +35,11 @@ pub(crate) struct Sum {
     pub operations: Fraction,
     pub restores: Fraction,
     pub within_tolerance: Fraction,
+    /// Runs in which the leader changed before the heal, of those with several masters.
+    pub failovers: Fraction,
+    pub leader_changes: u64,
+    /// Storms in which every status field was compared, of those that ended with a dataset.
+    pub status: Fraction,
     pub oracles: BTreeMap<String, Facts>,
     /// Runs in which a fact was skipped, by reason.
     pub runs_skipping: Skipped,
@@ -51,6 +58,13 @@ impl Sum {
         let mut sum = Self { files: *files, operations: *operations, minimum, ..Self::default() };
         sum.runs.count(files.part > 0);
         sum.restores.count(*restored);
+        if let Some(&changes) = outcome.counters.get(LEADER_CHANGES) {
+            sum.failovers.count(changes > 0);
+            sum.leader_changes = changes;
+        }
+        if let Some(&compared) = outcome.counters.get(STATUS_COMPARED) {
+            sum.status.count(compared > 0);
+        }
         sum.within_tolerance.count(*within_tolerance);
         for oracle in &outcome.oracles {
             let skipped = skipped.get(&oracle.id).cloned().unwrap_or_default();
@@ -72,6 +86,9 @@ impl Sum {
         self.operations += other.operations;
         self.within_tolerance += other.within_tolerance;
         self.restores += other.restores;
+        self.failovers += other.failovers;
+        self.leader_changes += other.leader_changes;
+        self.status += other.status;
         self.minimum = other.minimum;
         add_counts(&mut self.runs_skipping, &other.runs_skipping);
         for (id, facts) in &other.oracles {
@@ -121,10 +138,12 @@ impl Totals {
     pub fn shortfalls(&self) -> Vec<String> {
         let mut found: Vec<String> = self.gaps.iter().cloned().collect();
         for (scenario, sum) in self.scenarios.iter().filter(|(_, sum)| sum.runs.of >= SAMPLE) {
+            let status = if sum.status.of < SAMPLE { 0 } else { sum.minimum.runs.min(STATUS_MINIMUM) };
             let figures = [
                 (sum.runs, sum.minimum.runs, "runs checked durability"),
                 (sum.files, sum.minimum.files, "files were checked"),
                 (sum.operations, sum.minimum.operations, "operations were replayed"),
+                (sum.status, status, "runs with a dataset compared every status field"),
                 (sum.restores, sum.minimum.restores, "runs restored metadata"),
             ];
             for (Fraction { part, of }, minimum, what) in

@@ -39,6 +39,15 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         }
     }
     let births = births(&record.history);
+    let those = |kind: fn(&Call) -> bool| {
+        record
+            .history
+            .iter()
+            .filter(|op| kind(&op.call) && (op.acked_change() || op.answer().is_none()))
+            .collect::<Vec<_>>()
+    };
+    let (renames, deletes) =
+        (those(|call| matches!(call, Call::Rename { .. })), those(|call| matches!(call, Call::Delete { .. })));
     let mut shown: BTreeMap<InodeId, &Content> = BTreeMap::new();
     for op in &record.history {
         let (Call::Read { path, file, opened, length, .. }, Some(Answer::Bytes(bytes)), Some(returned)) =
@@ -80,8 +89,8 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                 });
                 finding.check(wrong);
                 match births.get(file).copied() {
-                    Some(birth) if may_have_moved(record, birth) => finding.skip(Reason::NoReference),
-                    Some(birth) => finding.check(stale(record, op, birth, *opened)),
+                    Some(birth) if may_have_moved(&renames, birth) => finding.skip(Reason::NoReference),
+                    Some(birth) => finding.check(stale(record, &deletes, op, birth, *opened)),
                     None => {}
                 }
             }
@@ -110,16 +119,22 @@ fn births(history: &[Operation]) -> BTreeMap<InodeId, (&str, u64)> {
 }
 
 /// Whether the file may have been renamed: a delete of its first path then says nothing about it.
-fn may_have_moved(record: &RunRecord, (path, made): (&str, u64)) -> bool {
-    record.history.iter().any(|op| {
+fn may_have_moved(renames: &[&Operation], (path, made): (&str, u64)) -> bool {
+    renames.iter().any(|op| {
         let later = !matches!(op.outcome, Outcome::Acked { index, .. } if index < made || !op.acked_change());
         later && matches!(&op.call, Call::Rename { from, .. } if within(path, from))
     })
 }
 
 /// A file whose removal was acknowledged longer ago than the bound when it was opened.
-fn stale(record: &RunRecord, read: &Operation, (path, made): (&str, u64), opened: SimTime) -> Option<Violation> {
-    record.history.iter().find_map(|op| match (&op.call, &op.outcome) {
+fn stale(
+    record: &RunRecord,
+    deletes: &[&Operation],
+    read: &Operation,
+    (path, made): (&str, u64),
+    opened: SimTime,
+) -> Option<Violation> {
+    deletes.iter().copied().find_map(|op| match (&op.call, &op.outcome) {
         (Call::Delete { path: removed, .. }, Outcome::Acked { returned, index, .. })
             if op.acked_change()
                 && within(path, removed)

@@ -5,9 +5,11 @@
 
 pub(crate) mod observer;
 
+use super::FinalTree;
 use super::cluster::Aim;
 use super::coverage::Reason;
 use super::evidence::Run;
+use super::fault_ledger::FaultLedger;
 use super::judge::Finding;
 use super::liveness::recovery_start;
 use super::model::within;
@@ -21,18 +23,29 @@ pub fn check(record: &RunRecord) -> Finding {
     alone(record, tally)
 }
 
-/// Whether the aim is missed because clients wrote below a mount point after a fault destroyed the mount table, and Fluid's
-/// mount was refused for that.
-fn mount_point_occupied(run: Run<'_>, aims: &[Aim], aim: &Aim) -> bool {
-    let Some(tree) = &run.final_tree else { return false };
-    let Some(lacking) = aims.iter().find_map(|aim| aim.seen.strip_prefix("without ")) else { return false };
-    // Fluid stops at the first mount that fails.
-    let first = lacking.split(", ").next().unwrap_or_default();
-    let Some(begun) = run.lives.last() else { return false };
-    (aim.seen.starts_with("without ") || aim.seen == "Updating")
-        && tree.entries.iter().any(|(path, _)| path != first && within(path, first))
-        && run.evidence.occupied.iter().any(|(path, at)| path == first && at >= begun)
-        && run.ledger().journal_damage(SimTime::ZERO, *begun).is_some()
+/// What tells the hazard `mount-point-occupied`.
+pub(crate) struct Occupation<'a> {
+    pub ledger: &'a FaultLedger,
+    /// When the last cluster incarnation began, unless it is the first.
+    pub begun: Option<SimTime>,
+    pub refused: &'a [(String, SimTime)],
+    /// None before the final scan.
+    pub tree: Option<&'a FinalTree>,
+}
+
+impl Occupation<'_> {
+    /// Whether the aim is missed because clients wrote below a mount point after a fault destroyed the mount table, and Fluid's
+    /// mount was refused for that.
+    pub fn explains<'a>(&self, aims: impl IntoIterator<Item = &'a Aim>, aim: &Aim) -> bool {
+        let lacking = aims.into_iter().find_map(|aim| aim.seen.strip_prefix("without "));
+        let (Some(lacking), Some(begun)) = (lacking, self.begun) else { return false };
+        // Fluid stops at the first mount that fails.
+        let first = lacking.split(", ").next().unwrap_or_default();
+        (aim.seen.starts_with("without ") || aim.seen == "Updating")
+            && self.tree.is_none_or(|tree| tree.entries.iter().any(|(path, _)| path != first && within(path, first)))
+            && self.refused.iter().any(|(path, at)| path == first && *at >= begun)
+            && self.ledger.journal_damage(SimTime::ZERO, begun).is_some()
+    }
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
@@ -45,10 +58,16 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
             return finding;
         }
     };
+    let occupation = Occupation {
+        ledger: run.ledger(),
+        begun: run.lives.last().copied(),
+        refused: &run.evidence.occupied,
+        tree: record.final_tree.as_ref(),
+    };
     for aim in &cluster.aims {
         let waited = aim.since.unwrap_or(record.ended).since(well);
-        let late = waited > aim.within;
-        if aim.since.is_none() && mount_point_occupied(run, &cluster.aims, aim) {
+        let late = if run.evidence.objects_awaited { aim.since.is_none() } else { waited > aim.within };
+        if aim.since.is_none() && occupation.tree.is_some() && occupation.explains(&cluster.aims, aim) {
             finding.skip(Reason::MountPointOccupied);
             continue;
         }

@@ -3,11 +3,10 @@
 //! A missing block is excused only if the ledger destroyed that block after the file was last seen intact.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use super::coverage::{LossKind, Reason};
 use super::evidence::{Audit, Copies, Import, ImportKind, Run};
-use super::fault_ledger::{Effect, Entry, Layer};
+use super::fault_ledger::{Effect, Entry, Layer, SLOW_STORE};
 use super::history::{Call, Operation};
 use super::model::within;
 use super::observation::FinalTree;
@@ -15,13 +14,9 @@ use super::record::{Core, Outage};
 use super::tally::Tally;
 use super::violation::Violation;
 use crate::base::SimTime;
+use crate::oracle::deadlines::IN_FLIGHT;
+use crate::stack::wire::master::is_staged;
 use crate::stack::wire::{BlockId, InodeId};
-
-/// The longest that `store_fails` delays a request.
-const SLOW_STORE: Duration = Duration::from_secs(5);
-
-/// The longest that a leader holds a request while it waits for a quorum: the confirmation under way, and the next.
-const QUORUM_WAIT: Duration = Duration::from_secs(20);
 
 /// What became of a file, as far as it was seen.
 #[derive(Clone, Copy)]
@@ -78,10 +73,18 @@ impl<'a> Files<'a> {
         self.write(file, by).is_some_and(Operation::acked_change)
     }
 
+    /// When a client was told that the file is closed. A new version of a file is staged, and closed by its rename.
+    fn closed(&self, write: &Operation) -> Option<SimTime> {
+        let path = write.call.path();
+        let publishes = |op: &&Operation| matches!(&op.call, Call::Rename { from, .. } if from == path);
+        let last = if is_staged(path) { self.run.history.iter().find(publishes)? } else { write };
+        last.returned().filter(|_| last.acked_change())
+    }
+
     fn audit(&mut self, audit: &'a Audit) {
         for (file, copies) in &audit.files {
             let Some(write) = self.write(*file, audit.at) else { continue };
-            let owed = copies.owed && write.acked_change() && write.returned().is_some_and(|at| at < audit.at);
+            let owed = copies.owed && self.closed(write).is_some_and(|at| at < audit.at);
             if owed && self.restored_between(write, audit) {
                 self.tally.skip(Reason::OlderState);
             } else if owed {
@@ -259,7 +262,7 @@ fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool 
         // So does a request that waits for a quorum, if its client dies without closing the connection.
         let during = |outage: &Outage| outage.from <= ended && outage.until.is_none_or(|until| op.invoked <= until);
         let held = op.answer().is_none() && matches!(&run.core, Core::Beyond(outages) if outages.iter().any(during));
-        let lands = lands.chain(held.then(|| ended.min(run.ended) + QUORUM_WAIT));
+        let lands = lands.chain(held.then(|| ended.min(run.ended) + IN_FLIGHT));
         (op.answer().is_none() || op.attempts > 1)
             && op.invoked <= until
             && from <= lands.fold(ended, SimTime::max)

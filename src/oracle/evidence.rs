@@ -34,6 +34,12 @@ pub(crate) struct Evidence {
     /// Times in which, besides, no link, disk or service was faulty, and how long an operation may take in them.
     pub calm: (Vec<Window>, Duration),
     pub exits: Vec<Exit>,
+    /// Whether the run waited for its objects as long as a storm does, so that any that has not settled is late.
+    pub objects_awaited: bool,
+    /// The status fields that were exact at the end of a storm.
+    pub status_fields: u64,
+    /// Only storms have them.
+    pub client_errors: Option<super::client_errors::ClientErrors>,
     /// What the registry's observers found, by oracle.
     pub observed: Vec<(&'static str, Finding)>,
     /// Facts that an observer left out: the oracle, and why.

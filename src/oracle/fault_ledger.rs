@@ -157,3 +157,6 @@ impl FaultLedger {
 pub(crate) fn before(at: SimTime, span: std::time::Duration) -> SimTime {
     SimTime::ZERO + at.elapsed().saturating_sub(span)
 }
+
+/// How long `store_fails` delays a slow answer.
+pub(crate) const SLOW_STORE: std::time::Duration = std::time::Duration::from_secs(5);

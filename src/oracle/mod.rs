@@ -36,6 +36,8 @@ mod copies;
 #[doc(hidden)]
 pub mod corruption;
 pub mod coverage;
+pub(crate) mod deadlines;
+pub(crate) mod client_errors;
 pub(crate) mod evidence;
 pub(crate) mod fault_ledger;
 mod incarnations;

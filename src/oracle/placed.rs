@@ -8,7 +8,6 @@
 pub(crate) mod observer;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Taint, Toleration};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -16,9 +15,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use super::cluster::{Neighbour, Placement};
 use super::judge::Finding;
 use super::violation::Violation;
-
-/// How far the scheduler's cache may lag behind the API server.
-const CACHE_LAG: Duration = Duration::from_secs(2);
+use crate::oracle::deadlines::NOTICE;
 
 /// Checks all bindings of a run.
 pub fn check(placements: &[Placement], finding: &mut Finding) {
@@ -37,7 +34,7 @@ pub fn check(placements: &[Placement], finding: &mut Finding) {
 
 /// Whether the binding breaks a rule by a state that the scheduler's cache may not have had yet.
 pub(super) fn cache_may_explain(placement: &Placement) -> bool {
-    placement.decided < placement.settled + CACHE_LAG && broken(placement).is_some()
+    placement.decided < placement.settled + NOTICE && broken(placement).is_some()
 }
 
 /// The first rule that the binding breaks.

@@ -429,3 +429,43 @@ fn store_changed_first_needs_an_interrupted_removal_of_that_file() {
     let intact_later = |case: &mut Case| case.evidence.audits[0].at = at(6_000);
     removal("/f", 500).with(intact_later).fault(550, slow()).caught("LostAckedBytes");
 }
+
+#[test]
+fn a_client_error_needs_a_cause_that_can_reach_the_client() {
+    use super::client_errors::{ClientError, ClientErrors};
+    use crate::stack::fuse::Errno;
+
+    // A step on `/f` fails with `errno` after 200 s, and took `ms`.
+    let failed = |errno, ms: u64| {
+        let error = ClientError { client: 1, program: "mix", errno, from: at(200_000), until: at(200_000 + ms) };
+        let (timeout, stores) = (Duration::from_secs(10), vec![HostId(1)]);
+        let errors =
+            ClientErrors { all: vec![error], timeout, room: 1_000, file_size: 100, stores, slowed: Vec::new() };
+        let stat = Answer::Info(file("/f", FILE.0, 5));
+        healthy()
+            .asked(|history| drop(history.stat("/f").span(200_000, 200_001).acked_with(2, stat)))
+            .with(|case| case.evidence.client_errors = Some(errors))
+    };
+    let service = |host| Effect::Blocked { layer: Layer::Service, member: "s".into(), host: HostId(host) };
+    let given_up = |ms| {
+        let outcome = Outcome::Unknown { returned: at(ms), error: "no reply".into(), documented: true };
+        move |history: &mut History| drop(history.delete("/f").span(ms - 1, ms).outcome(outcome))
+    };
+    let blocked = |case: Case| case.excused("S14", Reason::Blocked, Verdict::Pass);
+    blocked(failed(Errno::EIO, 1).fault(199_000, service(1)));
+    failed(Errno::EIO, 1).fault(199_000, service(2)).caught("ProgramBroken");
+    blocked(failed(Errno::EIO, 10_000).fault(199_000, cut()));
+    failed(Errno::EIO, 1).fault(199_000, cut()).caught("ProgramBroken");
+    let slow = |case: &mut Case| case.evidence.client_errors.as_mut().unwrap().slowed.push(at(0)..=at(200_000));
+    blocked(failed(Errno::EIO, 10_000).with(slow));
+    failed(Errno::EIO, 1).with(slow).caught("ProgramBroken");
+    failed(Errno::EIO, 10_000).caught("ProgramBroken");
+    blocked(failed(Errno::EIO, 1).asked(given_up(190_000)));
+    failed(Errno::EIO, 1).asked(given_up(20_000)).caught("ProgramBroken");
+    failed(Errno::ENOSPC, 1).caught("ProgramBroken");
+    failed(Errno::ENOSPC, 1).with(|case| case.evidence.client_errors.as_mut().unwrap().room = 200).excused(
+        "S14",
+        Reason::NoReference,
+        Verdict::Pass,
+    );
+}

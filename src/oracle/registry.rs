@@ -9,8 +9,8 @@ use super::record::RunRecord;
 use super::tally::{Tally, alone};
 use super::violation::Violation;
 use super::{
-    agreement, api_objects, bytes, converge, copies, corruption, durability, evicted, identity, incarnations,
-    leadership, linearizable, liveness, meta, once, programs, restore, rows, secrets, stored,
+    agreement, api_objects, bytes, client_errors, converge, copies, corruption, durability, evicted, identity,
+    incarnations, leadership, linearizable, liveness, meta, once, programs, restore, rows, secrets, stored,
 };
 
 #[rustfmt::skip]
@@ -27,7 +27,7 @@ pub(super) const REGISTRY: &[Entry] = &[
     oracle("S11", "one process per pod, one writer per disk", identity::check).with(|of| identity::tally(of.run)),
     oracle("S12", "status fields are accurate in time", rows::check).with(|of| rows::tally(of.run)),
     oracle("S13", "secrets are not exposed", secrets::check),
-    oracle("S14", "workload invariants hold", programs::check).needs_scan(),
+    oracle("S14", "workload invariants hold", programs::check).needs_scan().with(|of| client_errors::tally(of.run).and(programs::check(of.run.record).into())),
     oracle("S15", "under-store files are visible", stored::check).needs_scan().with(|of| stored::tally(of.run)),
     observer::<api_objects::ApiObjects>("S16", "API objects keep their invariants"),
     oracle("L1", "a leader is elected in time", liveness::leader).with(|of| liveness::tally_leader(of.run)),

@@ -11,7 +11,6 @@
 pub(crate) mod observer;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use super::cluster::JournalSeen;
 use super::coverage::Reason;
@@ -23,6 +22,7 @@ use super::record::RunRecord;
 use super::tally::{Tally, alone};
 use super::violation::Violation;
 use crate::base::SimTime;
+use crate::oracle::deadlines::IN_FLIGHT;
 
 /// Checks one run.
 pub fn check(record: &RunRecord) -> Finding {
@@ -51,9 +51,6 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     tally
 }
 
-/// Workers that were undisturbed for so long know how far the journal is.
-const WITNESSED_WITHIN: Duration = Duration::from_secs(20);
-
 /// Whether the journal was rolled back and no worker could tell the master so: workers remember the newer state only in memory,
 /// and need the network to report it.
 fn rollback_unwitnessed(run: Run<'_>, now: SimTime) -> bool {
@@ -62,7 +59,7 @@ fn rollback_unwitnessed(run: Run<'_>, now: SimTime) -> bool {
         run.ledger().during(SimTime::ZERO, now).filter(|entry| matches!(entry.effect, Effect::RolledBack(_)));
     rollbacks.any(|rollback| {
         let mut silent = BTreeSet::new();
-        let mut faults = run.ledger().during(before(rollback.from, WITNESSED_WITHIN), now);
+        let mut faults = run.ledger().during(before(rollback.from, IN_FLIGHT), now);
         faults.any(|fault| match &fault.effect {
             Effect::Blocked { layer: Layer::Process | Layer::Scheduling | Layer::Service, member, .. }
             | Effect::PodRemoved(member) => {

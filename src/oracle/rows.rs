@@ -27,6 +27,7 @@ pub fn check(record: &RunRecord) -> Finding {
 pub(super) fn tally(run: Run<'_>) -> Tally {
     let (record, mut finding) = (run.record, Tally::default());
     let Some(cluster) = &record.cluster else { return finding };
+    finding.checks += run.evidence.status_fields;
     let mut objects: BTreeMap<&str, Vec<&RowSeen>> = BTreeMap::new();
     for row in &cluster.rows {
         objects.entry(&row.object).or_default().push(row);

@@ -20,8 +20,13 @@ pub(super) fn never_reached(campaign: &Campaign) -> Vec<String> {
 }
 
 fn missed(campaign: &Campaign) -> Vec<String> {
-    let thresholds = Threshold::ALL.iter().copied().map(crossing).filter(|name| !campaign.reached.contains_key(name));
-    campaign.missed().into_iter().map(str::to_owned).chain(thresholds).collect()
+    let others = Threshold::ALL
+        .iter()
+        .copied()
+        .map(crossing)
+        .chain(crate::sim::scenario::features::all())
+        .filter(|name| !campaign.reached.contains_key(name));
+    campaign.missed().into_iter().map(str::to_owned).chain(others).collect()
 }
 
 /// The summary. `folder` is where the failures lie.

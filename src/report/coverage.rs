@@ -22,7 +22,7 @@ pub(crate) fn tables(totals: &Totals) -> String {
         .collect()
 }
 
-pub(super) fn titled(totals: &Totals) -> [Table; 5] {
+pub(super) fn titled(totals: &Totals) -> [Table; 6] {
     let all = totals.overall();
     let oracles = ORACLES.iter().filter_map(|oracle| {
         let facts = all.oracles.get(oracle.id).filter(|facts| **facts != Facts::default())?;
@@ -60,16 +60,32 @@ pub(super) fn titled(totals: &Totals) -> [Table; 5] {
         table("Skipped checks", &["SKIPPED AS", "RUNS", "FACTS", "MEANING"], skips(false)),
         table("Upstream hazards", &["UPSTREAM HAZARD", "RUNS", "FACTS", "MEANING"], skips(true)),
         table("Data lost by design", &["LOST BY DESIGN TO", "JOURNALS", "FILES"], losses.collect()),
+        table(
+            "Failovers and status fields",
+            &["SCENARIO", "LEADER CHANGED", "CHANGES PER RUN", "STATUS COMPARED"],
+            totals.scenarios.iter().filter_map(failover_row).collect(),
+        ),
         table("Coverage by scenario", &columns, totals.scenarios.iter().map(scenario_row).collect()),
     ]
 }
 
 fn scenario_row((path, sum): (&String, &Sum)) -> Vec<String> {
-    let name = Path::new(path).file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let name = name(path);
     let total = |count: fn(&Facts) -> u64| sum.oracles.values().map(count).sum::<u64>().to_string();
     let shares =
         [sum.runs, sum.files, sum.operations, sum.within_tolerance, sum.restores].map(|share| share.to_string());
     let facts =
         [total(|facts| facts.checked), total(|facts| facts.violated), total(|facts| facts.skipped.values().sum())];
     [name, sum.runs.of.to_string()].into_iter().chain(shares).chain(facts).collect()
+}
+
+fn name(path: &str) -> String {
+    Path::new(path).file_stem().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn failover_row((path, sum): (&String, &Sum)) -> Option<Vec<String>> {
+    let tenths = (sum.leader_changes * 10).checked_div(sum.failovers.of);
+    let changes = tenths.map_or("-".into(), |tenths| format!("{}.{}", tenths / 10, tenths % 10));
+    (sum.failovers.of + sum.status.of > 0)
+        .then(|| vec![name(path), sum.failovers.to_string(), changes, sum.status.to_string()])
 }

@@ -9,9 +9,8 @@ use std::path::{Component, Path};
 use super::Paint;
 use super::run::report;
 use crate::base::{visible, visible_line};
-use crate::sim::outcome::{Outcome, shell_word};
+use crate::sim::outcome::{Outcome, Stuck, shell_word};
 use crate::sim::scenario::{Scenario, Spec};
-use crate::sim::storm;
 
 /// One file: its path in the folder, and what it holds.
 pub type File = (String, String);
@@ -25,7 +24,7 @@ pub fn files(name: &str, plan: &Scenario, outcome: &Outcome, program: &str) -> V
         files.extend(plan.files.get(named.as_str()).map(|text| (inside.clone(), text.clone())));
         *named = inside;
     }
-    files.push((format!("{name}.yaml"), storm::text(&spec)));
+    files.push((format!("{name}.yaml"), plan.text_with(&spec)));
     files.extend(reports(name, outcome, program));
     files
 }
@@ -57,8 +56,8 @@ fn readme(name: &str, outcome: &Outcome, program: &str) -> String {
     let scenario = visible_line(&outcome.scenario).replace('`', "'");
     let mut out = format!("```sh\n{program} run {plan}\n```\n\nreproduces the failure when run in this folder. ");
     let _ = write!(out, "It came from `{}`, seed {}, and ended as: {}.\n\n", scenario, outcome.seed, outcome.verdict);
-    for violation in outcome.violations.iter().take(3) {
-        let text = violation.to_string();
+    let stuck = Stuck::of(outcome).map(|stuck| stuck.to_string());
+    for text in stuck.into_iter().chain(outcome.violations.iter().take(3).map(ToString::to_string)) {
         let _ = writeln!(out, "    {}", visible(&text).lines().collect::<Vec<_>>().join("\n    "));
     }
     let _ = writeln!(

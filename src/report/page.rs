@@ -7,7 +7,7 @@ pub use crate::harness::report::page::is_page;
 use crate::harness::report::page::{self, Summary, Violation};
 use crate::harness::report::timeline::Timeline;
 use crate::oracle::history::Asker;
-use crate::sim::outcome::{Outcome, Phase, Screen};
+use crate::sim::outcome::{Outcome, Phase, Screen, Stuck};
 use crate::sim::progress::{FaultNews, HostState, Progress};
 use crate::sim::scenario::Step;
 
@@ -78,6 +78,8 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
     });
     let losses = outcome.coverage.losses.iter().take(LOSSES);
     let losses = losses.map(|loss| Violation::new(Some(loss.at), "DataLoss", &format!("DataLoss: {loss}")));
+    // The timeline opens at the first entry.
+    let stuck = Stuck::of(outcome).map(|stuck| Violation::new(Some(stuck.since), "Stuck", &format!("Stuck: {stuck}")));
     let evidence = outcome.violations.iter().flat_map(|found| found.operations());
     let summary = Summary {
         scenario: outcome.scenario.clone(),
@@ -87,7 +89,7 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
         trace: outcome.trace_hash.to_string(),
         again: outcome.reproduce(program),
         ended: outcome.ended,
-        violations: violations.chain(losses).collect(),
+        violations: stuck.into_iter().chain(violations).chain(losses).collect(),
         evidence: evidence.map(|op| Asker(op.client, op.op).to_string()).collect(),
     };
     page::page(film.0, &summary)

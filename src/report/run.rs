@@ -9,7 +9,7 @@ use super::Paint;
 use super::table::{render, table};
 use crate::base::{SimTime, visible, visible_line};
 use crate::oracle::{FaultEffect, OracleReport, Verdict};
-use crate::sim::outcome::{Failover, Outcome, PhaseTime};
+use crate::sim::outcome::{Failover, Outcome, PhaseTime, Stuck};
 use crate::sim::scenario::ExpectedVerdict;
 use crate::world::engine::EngineKind;
 
@@ -21,7 +21,7 @@ pub fn report(outcome: &Outcome, program: &str, paint: Paint) -> String {
     phases(&mut out, outcome, paint);
     failovers(&mut out, outcome, paint);
     faults(&mut out, outcome, paint);
-    for end in &outcome.tables {
+    for end in outcome.tables.iter().filter(|table| table.title != Stuck::TITLE) {
         section(&mut out, &end.title, paint);
         out += &render(end, 2);
     }
@@ -34,6 +34,10 @@ pub fn report(outcome: &Outcome, program: &str, paint: Paint) -> String {
 /// Violations, the command that shows the run again if it did not end as declared, and the trace hash.
 pub fn ending(outcome: &Outcome, program: &str, paint: Paint) -> String {
     let mut out = String::new();
+    if let Some(stuck) = Stuck::of(outcome) {
+        section(&mut out, Stuck::TITLE, paint);
+        let _ = writeln!(out, "  {}", visible_line(&stuck.to_string()));
+    }
     if !outcome.violations.is_empty() {
         section(&mut out, "violations", paint);
         for (index, (violation, count)) in outcome.found().enumerate() {

@@ -7,13 +7,14 @@ use std::time::Duration;
 use super::children::{self, Trial};
 use super::{program, source};
 use crate::base::Seed;
-use crate::base::planted::Bug;
+use crate::base::planted::Bugs;
 use crate::harness::search::failures::{self, REPORT, Seen, Store};
 use crate::harness::search::files;
 use crate::harness::variation::Branch;
+use crate::hunt::signature::variant;
 use crate::report::failure;
 use crate::sim::outcome::Outcome;
-use crate::sim::scenario::{ExpectedVerdict, Planted, Scenario, load};
+use crate::sim::scenario::{ExpectedVerdict, Scenario, load};
 use crate::sim::storm;
 use crate::world::engine::EngineKind;
 
@@ -37,7 +38,7 @@ impl Failures {
     pub fn keep(
         &mut self,
         signature: &str,
-        (scenario, seed, plant): (&Scenario, Seed, Option<Bug>),
+        (scenario, seed, plant): (&Scenario, Seed, Option<Bugs>),
         outcome: &Outcome,
     ) -> io::Result<()> {
         self.keep_varied(signature, (scenario, seed, plant), &[], outcome)
@@ -47,15 +48,15 @@ impl Failures {
     pub(super) fn keep_varied(
         &mut self,
         signature: &str,
-        (scenario, seed, plant): (&Scenario, Seed, Option<Bug>),
+        (scenario, seed, plant): (&Scenario, Seed, Option<Bugs>),
         variation: &[Branch],
         outcome: &Outcome,
     ) -> io::Result<()> {
         let mut scenario = scenario.clone();
-        scenario.spec.planted = plant.map(Planted).or(scenario.spec.planted);
-        scenario.spec.seed = Some(seed);
+        scenario.plant(plant);
         // First, for a variation needs the verdict that the run had.
         let mut plan = storm::varied(&scenario, seed, variation).ok().flatten().unwrap_or(scenario);
+        plan.pin_seed(seed);
         // A file with a planted bug loads only if it expects a violation.
         if plant.is_some() && !matches!(plan.spec.verdict, ExpectedVerdict::ByBudget | ExpectedVerdict::Violation(_)) {
             let first = outcome.violations.first().map(|found| ExpectedVerdict::Violation(vec![found.name().into()]));
@@ -71,7 +72,7 @@ impl Failures {
             outcome.path = format!("{signature}.yaml");
             outcome.notes.push("this is a variation of the seed's storm: only the plan file reproduces it".into());
         }
-        self.store.keep(signature, seen, plan.spec.steps.len(), |folder| {
+        self.store.keep_as(signature, &variant(&outcome), seen, plan.spec.steps.len(), |folder| {
             for (path, text) in failure::files(signature, &plan, &outcome, &program()) {
                 files::write(&folder.join(path), &text)?;
             }

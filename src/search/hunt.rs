@@ -12,7 +12,7 @@ use super::children::{self, Trial};
 use super::failures::Failures;
 use super::results::{FailOn, Logged, Results};
 use crate::base::Seed;
-use crate::base::planted::Bug;
+use crate::base::planted::Bugs;
 use crate::harness::search::guide::{Choice, Guide, Setting};
 use crate::harness::search::hunt::{Hunt, Limits, Log};
 use crate::harness::search::probe::Feedback;
@@ -57,7 +57,7 @@ pub struct Request<'a> {
     /// How many seeds each scenario gets.
     pub seeds: Option<u64>,
     pub limits: Limits,
-    pub plant: Option<Bug>,
+    pub plant: Option<Bugs>,
     pub fail_on: Option<FailOn>,
     pub jobs: usize,
     pub timeout: Duration,
@@ -91,13 +91,18 @@ pub struct Next<'a> {
     /// With which seed.
     pub seed: Seed,
     /// And which bug.
-    pub plant: Option<Bug>,
+    pub plant: Option<Bugs>,
 }
 
 impl<'a> Next<'a> {
     /// The run with this number: scenarios take turns. With `seeds`, each has all of them; else every run has its own, for storms of one
     /// seed are alike.
-    pub fn new(scenarios: &'a [Scenario], (base, seeds): (Seed, Option<u64>), number: u64, plant: Option<Bug>) -> Self {
+    pub fn new(
+        scenarios: &'a [Scenario],
+        (base, seeds): (Seed, Option<u64>),
+        number: u64,
+        plant: Option<Bugs>,
+    ) -> Self {
         let count = scenarios.len() as u64;
         let seed = Seed(base.0.wrapping_add(if seeds.is_some() { number / count } else { number }));
         Self { number, scenario: &scenarios[(number % count) as usize], seed, plant }
@@ -110,7 +115,7 @@ impl<'a> Next<'a> {
 
     fn run_varied(&self, variation: Option<&[Branch]>, limit: Duration) -> (Outcome, Option<Feedback>) {
         let trial = Trial { scenario: self.scenario, engine: EngineKind::Glass, seed: self.seed };
-        let plant = self.plant.map(|bug| vec!["--plant".to_owned(), bug.name().to_owned()]);
+        let plant = self.plant.map(|bug| vec!["--plant".to_owned(), bug.to_string()]);
         children::run_varied(&trial, plant.unwrap_or_default(), variation, limit)
     }
 }
@@ -145,7 +150,8 @@ pub fn hunt(
     let mut storms = storms.map(choose).fuse();
     let wanted = |_: &u64| !canary_scenarios.is_empty() && !caught.load(Ordering::Relaxed) && !interrupted();
     let canaries = (0..canary::MOST).take_while(wanted).filter(|number| !done.contains(&(*number, true)));
-    let canaries = canaries.map(|number| (Next::new(canary_scenarios, (base, None), number, Some(canary::BUG)), None));
+    let canaries =
+        canaries.map(|number| (Next::new(canary_scenarios, (base, None), number, Some(canary::BUG.into())), None));
     // Canaries come early, since a hunt may be stopped at any time; after one storm, so that the shortest hunt has one.
     let work = storms.next().into_iter().chain(canaries).chain(storms);
     let mut failures = Failures::new(folder, timeout);
@@ -222,7 +228,7 @@ fn header(request: &Request<'_>) -> Header {
         scenarios: request.scenarios.iter().map(|scenario| scenario.path.clone()).collect(),
         base: request.base.unwrap_or_else(|| Seed(files::fresh_seed())),
         seeds: request.seeds,
-        plant: request.plant.map(|bug| bug.name().to_owned()),
+        plant: request.plant.map(|bug| bug.to_string()),
         digest: Some(files::own_digest(
             &request.scenarios.iter().chain(request.regressions).map(content).collect::<Vec<_>>(),
         )),

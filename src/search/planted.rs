@@ -12,7 +12,7 @@ use super::hunt::Next;
 use super::source;
 use super::variants::{Effort, Shrunk, Variants};
 use crate::base::Seed;
-use crate::base::planted::Bug;
+use crate::base::planted::Bugs;
 use crate::harness::search::{child, failures};
 use crate::hunt::signature::signature;
 use crate::oracle::Verdict;
@@ -21,7 +21,7 @@ use crate::sim::scenario::{Scenario, load};
 /// What became of one bug.
 #[derive(Debug, Serialize)]
 pub struct Row {
-    pub bug: &'static str,
+    pub bug: String,
     /// How many storms ran.
     pub storms: u64,
     /// How many of them found it.
@@ -61,7 +61,7 @@ pub struct Request<'a> {
 
 /// Looks for a bug. `ran` gets the number of storms so far, and `unwritten` what could not be written.
 pub fn score(
-    bug: Bug,
+    bug: Bugs,
     request: &Request<'_>,
     folder: &Path,
     ran: impl Fn(u64),
@@ -109,7 +109,7 @@ pub fn score(
         Some(Example { failure: signature, scenario, steps_before: before, steps: after, shrink_seconds })
     });
     let cpu_seconds = tenths(spent / found.max(1) as u32);
-    Row { bug: bug.name(), storms, found, median: median(finds), cpu_seconds, example }
+    Row { bug: bug.to_string(), storms, found, median: median(finds), cpu_seconds, example }
 }
 
 /// Seconds, for people.

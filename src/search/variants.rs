@@ -67,7 +67,7 @@ impl System for Variants {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let path = files::scratch(&format!("{}.yaml", COUNT.fetch_add(1, Ordering::Relaxed)));
         let scenario = self.at(variant, &path)?;
-        files::write(&path, &storm::text(&scenario.spec)).ok()?;
+        files::write(&path, &scenario.text_with(&scenario.spec)).ok()?;
         let trial =
             Trial { scenario: &scenario, engine: EngineKind::Glass, seed: scenario.spec.seed.unwrap_or_default() };
         let outcome = children::run_unwatched(&trial, Vec::new(), self.timeout);
@@ -89,12 +89,12 @@ impl Variants {
     pub fn new(scenario: Scenario, seed: Option<Seed>, timeout: Duration) -> Result<Self, String> {
         let seed = seed.or(scenario.spec.seed).unwrap_or_default();
         let mut plan = storm::plan(&scenario, seed).map_err(|why| why.to_string())?.unwrap_or(scenario);
-        plan.spec.seed = Some(seed);
+        plan.pin_seed(seed);
         Ok(Self { plan, timeout })
     }
 
     pub fn whole(&self) -> Value {
-        text::value(&self.plan.spec)
+        self.plan.value_with(&self.plan.spec)
     }
 
     /// Runs the plan itself. It is an error if it does not fail.
@@ -130,7 +130,7 @@ impl Variants {
     }
 
     fn save(&self, variant: &Value, path: &Path) -> io::Result<()> {
-        self.at(variant, path).map_or(Ok(()), |scenario| files::write(path, &storm::text(&scenario.spec)))
+        self.at(variant, path).map_or(Ok(()), |scenario| files::write(path, &scenario.text_with(&scenario.spec)))
     }
 
     /// A variant as the file `path` has it, if it is a valid scenario.

@@ -41,7 +41,6 @@ use self::prompt::Prompt;
 use self::scenario::Scenario;
 use self::story::Story;
 use crate::base::Seed;
-use crate::base::planted::plant;
 use crate::base::{points, thresholds};
 use crate::harness::search::probe::{Feedback, Probe};
 use crate::harness::variation::Branch;
@@ -111,8 +110,7 @@ fn go(
     let trace = trace.map(|trace| progress.trace(trace));
     interpose::begin(seed);
     points::begin();
-    let bugs: Vec<_> = scenario.spec.planted.iter().map(|planted| planted.0).collect();
-    let _plant = match plant(&bugs) {
+    let _plant = match scenario.bugs().unwrap_or_default().plant() {
         Ok(plant) => plant,
         Err(why) => return unrun(scenario, seed, engine, why),
     };

@@ -258,6 +258,45 @@ pub(crate) fn crossing(threshold: Threshold) -> String {
     format!("threshold {} is crossed", threshold.name())
 }
 
+/// What a stuck component waits for. An outcome keeps it among its tables.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Stuck {
+    pub who: String,
+    pub what: String,
+    pub since: SimTime,
+    pub seen: String,
+}
+
+impl Stuck {
+    pub const TITLE: &str = "stuck";
+
+    pub fn table(self) -> Table {
+        let columns = ["COMPONENT", "WAITS FOR", "SINCE NS", "SEEN"].map(str::to_owned).into();
+        Table {
+            title: Self::TITLE.into(),
+            columns,
+            rows: vec![vec![self.who, self.what, self.since.0.to_string(), self.seen]],
+        }
+    }
+
+    pub fn of(outcome: &Outcome) -> Option<Self> {
+        let row = outcome.tables.iter().find(|table| table.title == Self::TITLE)?.rows.first()?;
+        let [who, what, since, seen] = row.clone().try_into().ok()?;
+        Some(Self { who, what, since: SimTime(since.parse().ok()?), seen })
+    }
+}
+
+impl fmt::Display for Stuck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} waits for {} since {:.3} s: {}", self.who, self.what, self.since, self.seen)
+    }
+}
+
+/// The counter of a run with several masters: how often another one took over before the heal.
+pub(crate) const LEADER_CHANGES: &str = "raft.leader_changes";
+/// The counter of a storm that ends with a dataset: 1 if every status field was compared at the end, else 0.
+pub(crate) const STATUS_COMPARED: &str = "status.compared";
+
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;

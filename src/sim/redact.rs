@@ -14,7 +14,7 @@ use super::scenario::{Scenario, Step};
 use crate::base::SimTime;
 use crate::stack::ufs::redact::{self, Redactor};
 
-/// Knows the credentials in the scenario's Datasets, runtimes and commands.
+/// Knows the credentials in the scenario's Datasets, runtimes, commands and transcripts.
 pub(crate) fn redactor(scenario: &Scenario) -> Redactor {
     let mut redactor = Redactor::default();
     for (option, value) in scenario.manifest_strings() {
@@ -25,6 +25,8 @@ pub(crate) fn redactor(scenario: &Scenario) -> Redactor {
         _ => None,
     });
     redactor.add_text(&commands.collect::<Vec<_>>().join("\n"));
+    let transcripts = scenario.spec.workload.final_checks.iter().flat_map(|check| &check.files);
+    transcripts.filter_map(|name| scenario.files.get(name)).for_each(|text| redactor.add_text(text));
     redactor
 }
 
@@ -55,7 +57,7 @@ impl<T> Redacted<T> {
     }
 
     fn screen(&self, screen: &Screen) -> Screen {
-        // Commands from the prompt and from transcripts are not among the scenario's steps.
+        // Commands from the prompt are not among the scenario's steps.
         let mut redactor = self.redactor.clone();
         redactor.add_text(&screen.command);
         let [name, command] = [&screen.name, &screen.command].map(|line| redactor.text(&redact::text(line)));

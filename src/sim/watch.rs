@@ -21,6 +21,8 @@ pub struct Watch {
     pub failovers: Vec<Failover>,
     /// Snapshots that masters took over from a leader, all starts of a master together.
     pub installed: BTreeMap<usize, u64>,
+    /// When another master than the last one began to lead.
+    pub(super) takeovers: Vec<SimTime>,
     last: BTreeMap<usize, Brief>,
     leader: Option<usize>,
     led: Option<(usize, u64)>,
@@ -91,6 +93,7 @@ impl Watch {
         } else if self.led.is_some_and(|(_, led)| term <= led) {
             return None;
         }
+        self.takeovers.extend(self.led.filter(|(last, _)| *last != leader).map(|_| now));
         self.led = Some((leader, term));
         let open = self.failovers.iter_mut().rev().find(|failover| failover.new_leader.is_none())?;
         open.new_leader = Some(cluster.members[leader].plan.name.clone());

@@ -35,7 +35,14 @@ fn links_lead_somewhere() {
         let folder = Path::new(&page).parent().unwrap();
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| !link.starts_with("http")) {
-            assert!(folder.join(link).exists(), "{page} links to {link}, which is not there");
+            let (file, anchor) = link.split_once('#').map_or((link, None), |(file, anchor)| (file, Some(anchor)));
+            assert!(folder.join(file).exists(), "{page} links to {link}, which is not there");
+            if let Some(anchor) = anchor {
+                let text = std::fs::read_to_string(folder.join(file)).unwrap();
+                let mut headings = text.lines().filter_map(|line| line.strip_prefix('#'));
+                let is_it = |heading: &str| heading.trim_matches(['#', ' ']).to_lowercase().replace(' ', "-") == anchor;
+                assert!(headings.any(is_it), "{page} links to {link}, which has no such heading");
+            }
         }
         let files = ["src/", "tests/", "scenarios/", "examples/", "benches/"];
         for name in text.split('`').skip(1).step_by(2).filter(|name| files.iter().any(|dir| name.starts_with(dir))) {

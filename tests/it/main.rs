@@ -8,6 +8,8 @@ mod client;
 mod conformance;
 mod deadlock;
 mod corpus;
+#[cfg(feature = "planted")]
+mod detection;
 mod determinism;
 mod docs;
 mod elsewhere;

@@ -18,6 +18,8 @@ fn no_format_shows_credentials_or_markup() {
         ("bad-url.yaml", cache.replace("s3://", "s3://me:hush@")),
         ("bad-yaml.yaml", cache.replace("hush-secret-key", "hush: [")),
         ("bad-step.yaml", case.replace("fs mount --option", "fs mout --option")),
+        ("checked.yaml", case.replace("tail: 0s", "tail: 0s, final_checks: [{files: [check.script]}]")),
+        ("check.script", "=== mount\n$ alluxio fs mount --option fs.oss.accessKeySecret=hush-in-script /a b\n".into()),
         ("<em>cache.yaml", cache),
         ("<em>chaos.yaml", chaos),
         ("case.yaml", case),
@@ -41,6 +43,7 @@ fn no_format_shows_credentials_or_markup() {
     for (line, expected) in [
         ("run case.yaml --trace trace --failures failures", "fs.s3a.secret.key=******"),
         ("run case.yaml --trace perfetto --trace-format perfetto --format json", "aws.secretKey: ******"),
+        ("run checked.yaml --trace checked", "check.script:2"),
         ("run case.yaml --format junit", "&lt;em&gt;"),
         ("run case.yaml --format markdown", "&lt;em&gt;"),
         ("run case.yaml --report planted.html --plant keys-in-log", "option aws.accessKeyId"),
@@ -66,8 +69,8 @@ fn no_format_shows_credentials_or_markup() {
         let name = path.to_str().unwrap();
         if path.is_dir() {
             paths.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
-        } else if !name.ends_with(".yaml") || name.contains("/assessment/") {
-            // The other YAML files are the inputs, and their copies that replay a failure.
+        } else if !name.ends_with(".yaml") && !name.ends_with(".script") || name.contains("/assessment/") {
+            // The other files are the inputs, and their copies that replay a failure.
             check(name, &fs::read_to_string(&path).unwrap());
             pages += usize::from(name.ends_with(".html"));
         }

@@ -17,8 +17,11 @@ type Request = AppendEntriesRequest<TypeConfig>;
 /// When, in ms; the index of its entry, or none; the commit that it tells.
 type Row = (u64, Option<u64>, u64);
 
+/// A commit beyond this index is told without the entries up to it.
+const LAST_SENT: u64 = 5;
+
 fn request((_, entry, commit): Row) -> Request {
-    let before = entry.map_or(commit, |index| index - 1);
+    let before = entry.map_or(commit.min(LAST_SENT), |index| index - 1);
     Request {
         vote: openraft::alias::VoteOf::<TypeConfig>::new(1, 0),
         prev_log_id: Some(log_id::<TypeConfig>(1, 0, before)),
@@ -55,7 +58,7 @@ fn sent(rows: Vec<Row>) -> Vec<Row> {
 
 #[test]
 fn a_commit_goes_along_with_the_next_entries_or_waits_a_heartbeat() {
-    let rows: [(&str, Vec<Row>, Vec<Row>); 5] = [
+    let rows: [(&str, Vec<Row>, Vec<Row>); 6] = [
         ("entries wait for nothing", vec![(0, Some(1), 0), (3, Some(2), 0)], vec![(0, Some(1), 0), (3, Some(2), 0)]),
         ("with the next entries", vec![(0, None, 1), (50, Some(2), 1)], vec![(50, Some(2), 1)]),
         ("alone, late", vec![(0, None, 1), (300, Some(2), 1)], vec![(200, None, 1), (300, Some(2), 1)]),
@@ -64,6 +67,7 @@ fn a_commit_goes_along_with_the_next_entries_or_waits_a_heartbeat() {
             vec![(0, None, 1), (90, None, 2), (300, Some(3), 2)],
             vec![(200, None, 2), (300, Some(3), 2)],
         ),
+        ("purged entries end the stream", vec![(0, None, 9), (10, None, 9), (900, None, 9)], vec![(0, None, 9)]),
         // A probe, and a heartbeat: nothing is to follow.
         ("the last one", vec![(0, Some(1), 0), (10, None, 1)], vec![(0, Some(1), 0), (10, None, 1)]),
     ];

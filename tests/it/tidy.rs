@@ -69,6 +69,34 @@ fn none(findings: &[Finding]) {
 }
 
 #[test]
+fn ten_durations_decide_a_storm() {
+    // How often the harness samples; what it does itself; and the limits of written scenarios and of the prompt.
+    let others = "EVERY POLL PAUSE SLICE RETRY MOUNTED_EVERY SERVES_WITHIN \
+        RESTART_AFTER ROLLBACK_TAKES SLOW_STORE KUBECTL_WITHIN \
+        WRITTEN_LIMIT FORMS_WITHIN NODES_WITHIN BOUND_WITHIN EVENTUALLY ASKED_FOR FINEST EVENTS_WITHIN \
+        ROW_LAG BACK_OFF_MAX PODS_GO DATASET_CONVERGES MOUNTS_CONVERGE REGISTRATIONS_CONVERGE";
+    let paths = ["src/oracle", "src/sim/story", "src/sim/workload"].into_iter().flat_map(walk);
+    // A run replaces the default bounds in `record.rs`.
+    for path in
+        paths.filter(|path| !path.contains("test") && !path.ends_with("generated.rs") && path != "src/oracle/record.rs")
+    {
+        let text = std::fs::read_to_string(&path).unwrap();
+        let literal = |line: &&str| {
+            line.split("Duration::from_")
+                .skip(1)
+                .filter_map(|call| call.split_once('('))
+                // A nanosecond is the clock's resolution.
+                .any(|(unit, value)| unit != "nanos" && value.starts_with(char::is_numeric))
+        };
+        let listed = |line: &&str| others.split(' ').any(|name| line.contains(&format!("const {name}:")));
+        let found: Vec<_> =
+            text.split("mod tests {").next().unwrap().lines().filter(literal).filter(|line| !listed(line)).collect();
+        let most = if path == "src/oracle/deadlines.rs" { 10 } else { 0 };
+        assert!(found.len() <= most, "{path}: use a duration of src/oracle/deadlines.rs in {found:?}");
+    }
+}
+
+#[test]
 fn layers_import_only_from_the_left() {
     hold(rules::imports);
 }

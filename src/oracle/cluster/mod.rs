@@ -236,7 +236,7 @@ pub struct Aim {
 pub const BACK_OFF_MAX: Duration = Duration::from_secs(300);
 /// A pod is ready again. After the heal every node has its power and its kubelet: a back-off of 300 s may be under way, and
 /// the volumes of the pod before take a grace and a back-off of 122 s more.
-pub const PODS_CONVERGE: Duration = Duration::from_secs(540);
+pub const PODS_CONVERGE: Duration = super::deadlines::AFTERMATH;
 /// A pod that is being deleted is gone, its grace not counted: an unmount that fails is tried again after 122 s at most, and
 /// what it waits for may need one more try.
 pub const PODS_GO: Duration = Duration::from_secs(300);

@@ -4,8 +4,6 @@
 //! ([`HealthRule`]), a phase follows from the pods that are ready, sizes have two decimals. Numbers that upstream leaves as
 //! they were while a set is unhealthy are not judged then.
 
-use std::time::Duration;
-
 use serde::{Deserialize, Serialize};
 
 use super::{Cell, RowSeen, Share};
@@ -13,6 +11,7 @@ use crate::base::{ByteSize, SimTime};
 use crate::kube::fluid::api::{CALCULATING, DatasetStatus, RuntimeStatus};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::fluid::profile::{HealthRule, Profile};
+use crate::oracle::deadlines::STATUS_LAG;
 
 /// Pods of one set, as their nodes have them.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,11 +161,8 @@ impl CacheTruth {
 }
 
 fn row(at: SimTime, object: String, cells: Vec<Cell>) -> RowSeen {
-    RowSeen { at, object, cells, within: WITHIN, share: None, blind: None }
+    RowSeen { at, object, cells, within: STATUS_LAG, share: None, blind: None }
 }
-
-/// Fluid's own interval, and what the sets' controllers and kubelets take to tell it what it looks at.
-const WITHIN: Duration = super::ROW_LAG.saturating_add(Duration::from_secs(10));
 
 fn phase(set: SetTruth) -> String {
     match (set.desired, set.ready) {

@@ -2,25 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 
 use crate::base::SimTime;
 use crate::kube::apiserver::ApiFailure;
-use crate::kube::client::decoded;
+use crate::kube::client::{ClientConfig, decoded};
 use crate::kube::kind::{ApiObject, ObjectKey};
 use crate::kube::store::{Change, Object, Selection, Store};
 use crate::oracle::cluster::Placement;
+use crate::oracle::deadlines::IN_FLIGHT;
 use crate::oracle::rows::observer::chain::{failed_plane, missing};
 use crate::sim::cluster::Cluster;
 use crate::sim::kubernetes::{Component, Kubernetes};
-
-/// A pod with claims may be bound that long after the choice: a disk is made in between.
-const VOLUMES_TAKE: Duration = Duration::from_secs(20);
-
-/// When the API server is back an informer may look again only this much later: client-go waits 30 s at the longest, and by chance up to twice that.
-const RELIST_MAX: Duration = Duration::from_secs(60);
 
 /// Objects of one kind as their type, decoded once a version.
 struct Typed<T>(BTreeMap<ObjectKey, (u64, Arc<T>)>);
@@ -87,8 +81,8 @@ impl Bindings {
         let back = std::mem::replace(&mut self.away, away) && !away;
         let held_up = failed_plane(kubernetes, &[ApiFailure::Expired, ApiFailure::Error, ApiFailure::Slow]);
         if std::mem::replace(&mut self.held_up, held_up) != held_up || back {
-            // Until then the scheduler may not have heard of all that happened.
-            self.settled = self.settled.max(now + RELIST_MAX);
+            // Until then the scheduler may not have listed again: its informers wait for up to twice their back-off.
+            self.settled = self.settled.max(now + 2 * ClientConfig::default().relist_backoff_max);
         }
         kubernetes.server.look(|store| {
             self.look_at_nodes(store, now);
@@ -151,7 +145,7 @@ impl Bindings {
         let named =
             |volume: &&PersistentVolume| volume.metadata.name.as_ref().is_some_and(|name| bound.contains(&name));
         let volumes: Vec<&PersistentVolume> = existing.iter().map(|volume| &**volume).filter(named).collect();
-        let decided = if claims.is_empty() { now } else { SimTime::ZERO + now.elapsed().saturating_sub(VOLUMES_TAKE) };
+        let decided = if claims.is_empty() { now } else { SimTime::ZERO + now.elapsed().saturating_sub(IN_FLIGHT) };
         let created = pod.metadata.uid.as_ref().and_then(|uid| self.created.remove(uid));
         let decided = decided.max(created.unwrap_or_default());
         let pods = self.seen.pods.all(store, "pods");

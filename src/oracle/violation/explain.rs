@@ -167,7 +167,7 @@ impl Violation {
             }
             Self::NotRecovered { wanted, seen, since, at } => write!(
                 f,
-                "recovery check `{wanted}` failed {:.3} s after the heal at {since:.3} s: {seen}",
+                "recovery check `{wanted}` failed for {:.3} s from {since:.3} s: {seen}",
                 (*at - *since).as_secs_f64()
             ),
             Self::ExpectNotMet { step, wanted, seen, since, at } => {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::url_path;
 use crate::base::Stream;
+use crate::oracle::fault_ledger::SLOW_STORE;
 use crate::oracle::history::Content;
 use crate::rt::backend::BoxFuture;
 use crate::sim::scenario::fault::StoreFailure;
@@ -22,9 +23,6 @@ use crate::world::web::{Ratio, WebFaults, WebServer, WebTree};
 
 /// When the objects of a scenario were made: 2021-04-19 20:33 UTC, as the files of its mirrors.
 const MTIME_S: u64 = 1_618_864_380;
-
-/// What a slow answer takes.
-const SLOW: Duration = Duration::from_secs(5);
 
 /// The access key that a Secret holds, if there is such a Secret.
 pub type Secrets<'a> = &'a dyn Fn(&SecretPair) -> Option<KeyPair>;
@@ -145,7 +143,7 @@ impl StoreServer {
             _ => Ratio::default(),
         };
         let is = |how| wrong.is_some_and(|(wrong, _)| wrong == how);
-        let delay = if is(StoreFailure::Slow) { SLOW } else { Duration::ZERO };
+        let delay = if is(StoreFailure::Slow) { SLOW_STORE } else { Duration::ZERO };
         let truncate = odds(StoreFailure::Truncated);
         match self {
             Self::Web(server) => {

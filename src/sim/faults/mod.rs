@@ -23,6 +23,7 @@ pub use strike::{Strike, Way};
 use self::doors::Doors;
 use self::images::VolumeImages;
 use self::part::{Active, EndedBy, Part};
+use super::scenario::Role;
 use crate::base::{HostId, SimTime, Stream, always};
 use crate::harness::layers::Layers;
 use crate::oracle::fault_ledger::FaultLedger;
@@ -52,6 +53,8 @@ pub struct Faults {
     /// Those that are on a direction.
     closed: BTreeMap<(HostId, HostId), Vec<usize>>,
     layers: Layers,
+    /// The partitions of masters without a `for`, by number.
+    endless: Vec<usize>,
     doors: Doors,
     images: VolumeImages,
     /// What the faults and the scenario's commands destroyed or blocked.
@@ -77,6 +80,14 @@ impl Faults {
             return members;
         }
         let end = fault.lasting().map(|span| lab.now() + span.0);
+        let masters = cluster.of(Role::Master);
+        if matches!(fault, Fault::Partition(_))
+            && end.is_none()
+            && masters.len() > 1
+            && members.iter().all(|member| masters.contains(member))
+        {
+            self.endless.push(number);
+        }
         for part in &mut begun.parts {
             part.until = part.until.or(end);
         }
@@ -147,6 +158,20 @@ impl Faults {
     pub fn heal_all(&mut self, lab: &Lab, cluster: &mut Cluster) {
         self.take_back(lab, cluster, |_| true);
         self.unblock(cluster, lab.now(), true);
+        Self::start_all(lab, cluster);
+    }
+
+    /// As [`Self::heal_all`], but partitions of masters without a `for` stay. Returns whether there is one.
+    pub(crate) fn heal_all_but_partitions(&mut self, lab: &Lab, cluster: &mut Cluster) -> bool {
+        let kept: Vec<_> =
+            self.endless.iter().map(|&number| (number, std::mem::take(&mut self.all[number].begun.parts))).collect();
+        self.take_back(lab, cluster, |_| true);
+        kept.into_iter().for_each(|(number, parts)| self.all[number].begun.parts = parts);
+        Self::start_all(lab, cluster);
+        self.parts().next().is_some()
+    }
+
+    fn start_all(lab: &Lab, cluster: &mut Cluster) {
         for index in 0..cluster.members.len() {
             if cluster.members[index].life == Life::Frozen {
                 cluster.thaw(lab, index);

@@ -61,7 +61,7 @@ pub fn refusal(scenario: &Scenario) -> Option<String> {
         {
             "it uses HDFS"
         }
-        () if spec.planted.is_some() => "real processes have no planted bugs",
+        () if scenario.bugs().is_some() => "real processes have no planted bugs",
         () => return None,
     };
     Some(format!("{} cannot run live: {why}", spec.name))

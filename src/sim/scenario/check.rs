@@ -416,8 +416,15 @@ fn verdict(found: &mut Problems, spec: &Spec) {
         "no violation is named",
         "name the expected violation, such as LostAckedWrite",
     );
-    let by_budget = spec.storm.is_some() || spec.verdict == ExpectedVerdict::ByBudget;
-    let fine = spec.planted.is_none() || !declared.is_empty() || empty || by_budget;
+}
+
+pub(super) fn planted(scenario: &super::Scenario) -> Option<Problem> {
+    let Spec { storm, verdict, .. } = &scenario.spec;
+    let judged = storm.is_some() || matches!(verdict, ExpectedVerdict::ByBudget | ExpectedVerdict::Violation(_));
     let help = "write `verdict: {violation: [...]}` with the violation that it causes";
-    found.unless(fine, "planted", "a planted bug must be caught", help);
+    (scenario.bugs().is_some() && !judged).then(|| Problem {
+        place: "planted".into(),
+        message: "a planted bug must be caught".into(),
+        help: help.into(),
+    })
 }

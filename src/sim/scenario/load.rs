@@ -78,7 +78,8 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
     let mut problems = check::spec(path, &spec);
     let (dataset, runtime) = &pairs[0];
     let mut written = Vec::new();
-    leaves(&document.parse::<Value>().unwrap_or_default(), "", &mut written);
+    let whole = document.parse::<Value>().unwrap_or_default();
+    leaves(&whole, "", &mut written);
     let is_written = |pointer: &str| written.iter().any(|own| own == pointer);
     // Plans of earlier releases leave out a root of /work.
     let is_plan = spec.is_plan();
@@ -99,7 +100,7 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
             dataset.object.metadata.name
         ));
     }
-    let scenario = Scenario {
+    let mut scenario = Scenario {
         path: path.into(),
         spec,
         dataset: dataset.object.clone(),
@@ -107,6 +108,8 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
         files,
         notes,
     };
+    scenario.read_extras(&whole);
+    problems.extend(check::planted(&scenario));
     problems.extend(check::names(&scenario));
     problems.extend(check::credentials(&scenario));
     let mut mistakes = tell(&document, problems);

@@ -33,6 +33,8 @@ pub mod runtime;
 pub mod tachyon;
 
 pub mod planted;
+pub(crate) mod features;
+mod extras;
 
 pub mod workload;
 
@@ -131,7 +133,7 @@ pub struct Spec {
     #[serde(default)]
     pub verdict: ExpectedVerdict,
     /// Planted (deliberate) bug to enable.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "planted::read")]
     pub planted: Option<Planted>,
 }
 
@@ -165,6 +167,7 @@ pub enum ExpectedVerdict {
     Unavailable,
     /// Depends on the observed faults: a pass within the cluster's fault tolerance, unavailability beyond it, or data
     /// loss if they destroy every copy. Faults without effect are only counted. Meant for generated faults.
+    #[serde(alias = "by_budget_as_written")]
     ByBudget,
     /// One of these violations is found. Meant for planted bugs.
     Violation(Vec<String>),

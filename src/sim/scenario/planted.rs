@@ -5,7 +5,7 @@
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::base::planted::Bug;
+use crate::base::planted::{Bug, Bugs};
 use crate::kube::quantity::from_text;
 
 /// A deliberate bug that is switched on for a run.
@@ -33,7 +33,27 @@ impl JsonSchema for Planted {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let names = Bug::ALL.map(Bug::name);
-        json_schema!({ "type": "string", "enum": names.as_slice(), "description": "A deliberate bug, by its name." })
+        let names: Vec<&str> = Bugs::ALL.each().map(|(_, name)| name).collect();
+        json_schema!({
+            "type": "string",
+            "anyOf": [{ "enum": names }, { "pattern": "," }],
+            "description": "A deliberate bug by its name, or several with commas between them."
+        })
     }
+}
+
+/// The set as `Spec::planted` has it, if it fits.
+pub(super) fn released(bugs: Bugs) -> Option<Planted> {
+    Bug::ALL.into_iter().find(|bug| bugs == (*bug).into()).map(Planted)
+}
+
+/// Reads `planted`. The loader takes care of a set that does not fit.
+pub(super) fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Planted>, D::Error> {
+    struct Named(Bugs);
+    impl<'de> Deserialize<'de> for Named {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            from_text(deserializer, "the name of a planted bug").map(Self)
+        }
+    }
+    Ok(Option::<Named>::deserialize(deserializer)?.and_then(|named| released(named.0)))
 }

@@ -38,6 +38,8 @@ pub struct Vary {
     pub sizes: bool,
     /// Stretch one storm in twelve to five times its `for`, `think_time` and `limits.time`, even if they are written.
     pub length: bool,
+    /// Draw the write type of the first writable mount. A dataset without one gets a bucket for its clients in one storm of three.
+    pub stores: bool,
     /// JSON pointers of the values that the scenario and its manifests set.
     #[serde(skip)]
     pub(crate) written: Vec<String>,
@@ -46,7 +48,7 @@ pub struct Vary {
 /// Equal if they say the same, whichever files they came from.
 impl PartialEq for Vary {
     fn eq(&self, other: &Self) -> bool {
-        (self.sizes, self.length) == (other.sizes, other.length)
+        (self.sizes, self.length, self.stores) == (other.sizes, other.length, other.stores)
     }
 }
 

@@ -46,7 +46,7 @@ impl Drawing<'_> {
     fn triggered(&self, fault: Fault, rng: &mut Stream) -> Step {
         let stops = matches!(fault, Fault::Kill(_) | Fault::PowerLoss(_) | Fault::Freeze(_) | Fault::OutOfMemory(_));
         let aimed = rng.ratio(if stops { 2 } else { 1 }, 3);
-        match aimed.then(|| triggers::draw(&fault, self.scene, rng)).flatten() {
+        match aimed.then(|| triggers::draw(&fault, self.scene, &triggers::impossible(self.scenario), rng)).flatten() {
             Some((says, on)) => at_event(says, on, fault),
             None => Step::Fault(fault),
         }

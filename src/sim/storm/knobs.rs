@@ -8,6 +8,7 @@ use super::chance;
 use crate::base::thresholds::Threshold;
 use crate::base::{Seed, Stream};
 use crate::kube::quantity::Quantity;
+use crate::sim::scenario::params::Schedule;
 use crate::sim::scenario::params::{
     ClientParameters, MasterParameters, Parameters, RaftParameters, WorkerParameters, ZooKeeperParameters,
 };
@@ -47,6 +48,16 @@ const KNOBS: &[Knob] = &[
         let own = &mut spec.parameters.client.attribute_cache;
         turn(own, ClientParameters::default().attribute_cache, dice, &[1, 10].map(Span::secs));
     }),
+    ("client.retries", |spec, dice| {
+        // Few faults outlast two minutes of retries, so clients would seldom see an error.
+        let usual = ClientParameters::default().retry_budget;
+        turn(&mut spec.parameters.client.retry_budget, usual, dice, &[Span::secs(10), Span::secs(30)]);
+    }),
+    ("schedule", |spec, dice| {
+        if dice.ratio(1, 8) {
+            spec.parameters.schedule = Schedule::Fifo;
+        }
+    }),
     ("clock", |spec, dice| {
         // Nodes of Kubernetes have NTP, and Fluid compares the times of two of them to see whether a master lost its mounts.
         let offsets = if spec.kubernetes.is_some() { [0, 50, 500] } else { [0, 500, 60_000] };
@@ -80,13 +91,13 @@ const KNOBS: &[Knob] = &[
         // Without clients there may be no mounts either.
         let load = &mut spec.workload;
         if load.has_clients() && load.programs.is_empty() {
-            let others = Program::ALL
-                .into_iter()
-                .filter(|program| !matches!(program, Program::Mix | Program::Jobs | Program::Reads | Program::Writes));
-            // Its model does not survive the loss of all journals, which takes Kubernetes or a format.
-            let fits =
-                |program: &Program| *program != Program::Edits || spec.kubernetes.is_none() && spec.tachyon.is_none();
-            load.programs = others.filter(fits).filter(|_| dice.ratio(1, 3)).collect();
+            let drawn = |program: &Program| match program {
+                Program::Mix | Program::Jobs => false,
+                Program::Reads | Program::Writes => dice.ratio(1, 12),
+                Program::Edits => dice.ratio(1, 2),
+                _ => dice.ratio(1, 3),
+            };
+            load.programs = Program::ALL.into_iter().filter(drawn).collect();
         }
     }),
     ("load.jobs", |spec, _| {

@@ -3,6 +3,7 @@
 //! What is drawn hangs on the seed and on the name of its place alone, so that a step that is taken out changes none of
 //! the others. The plan is text before it is run: a plan that somebody wrote to a file and runs is the same run.
 
+mod failovers;
 mod faults;
 mod fencing;
 
@@ -12,6 +13,7 @@ mod operations;
 pub mod scene;
 
 mod sizes;
+mod stores;
 mod tolerated;
 mod triggers;
 mod volumes;
@@ -89,6 +91,9 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
     if storm.vary.sizes {
         sizes::draw(&mut spec, scenario, seed);
     }
+    if storm.vary.stores {
+        stores::draw(&mut spec, scenario, seed);
+    }
     // The file's own faults keep their times.
     if !spec.steps.iter().any(|step| step.fault().is_some()) {
         spec.parameters.fault_wait.get_or_insert(FAULT_WAIT);
@@ -126,7 +131,7 @@ fn draw_scripts(spec: &mut Spec, scenario: &Scenario, seed: Seed) -> Result<(), 
 
 /// Writes a spec out and reads it back, with the files of the scenario that it came from.
 fn read(scenario: &Scenario, spec: &Spec) -> Result<Scenario, LoadError> {
-    let text = text(spec);
+    let text = scenario.text_with(spec);
     let file = |name: &str| {
         let text = scenario.files.get(name).map(|text| text.clone().into_bytes());
         text.ok_or_else(|| "no such file".to_owned())

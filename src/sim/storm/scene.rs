@@ -63,6 +63,12 @@ impl Scene {
             .then(|| (part(&self.masters, spare), part(&self.zookeeper, self.zookeeper.len().saturating_sub(1) / 2)))
     }
 
+    pub(super) fn shuffled_masters(&self, rng: &mut Stream) -> Vec<Target> {
+        let mut all = self.masters.clone();
+        rng.shuffle(&mut all);
+        all
+    }
+
     pub(super) fn has_standbys(&self) -> bool {
         self.masters.len() > 1
     }

@@ -33,12 +33,7 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
         tachyon.masters = dice.range((1 + spare).min(nodes)..=nodes.min(3)) as u32;
         tachyon.workers = Some(workers as u32);
     }
-    for source in &mut spec.manifests {
-        let mut documents = objects_in(scenario.text_of(source));
-        let is_runtime = |document: &&mut Value| {
-            document["kind"].as_str().is_some_and(|kind| RuntimeManifest::KINDS.contains(&kind))
-        };
-        let Some(runtime) = documents.iter_mut().find(is_runtime) else { continue };
+    edit_manifest(spec, scenario, &RuntimeManifest::KINDS, |runtime| {
         // A JindoRuntime's masters are one or three, as it is written; its metadata lies on one disk.
         if scenario.runtime.flavor() != Flavor::Jindo {
             runtime["spec"]["master"]["replicas"] = json!(masters);
@@ -48,6 +43,17 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
         for (level, quota) in levels.filter(|level| level["quota"].is_string()).zip(small.into_iter().cycle()) {
             level["quota"] = json!(quota);
         }
+    });
+}
+
+/// Changes the first object of these kinds in each manifest, which then stands in the scenario itself.
+pub(super) fn edit_manifest(spec: &mut Spec, scenario: &Scenario, kinds: &[&str], edit: impl Fn(&mut Value)) {
+    for source in &mut spec.manifests {
+        let mut documents = objects_in(scenario.text_of(source));
+        let Some(object) = documents.iter_mut().find(|object| kinds.iter().any(|kind| object["kind"] == *kind)) else {
+            continue;
+        };
+        edit(object);
         let texts: Vec<String> =
             documents.iter().map(|document| serde_saphyr::to_string(document).unwrap_or_default()).collect();
         *source = ManifestSource::Inline(texts.join("---\n"));

@@ -101,7 +101,8 @@ fn a_kind_that_is_left_out_changes_none_of_the_others() {
     whole.spec.storm.as_mut().unwrap().faults = possible;
     let mut fewer = whole.clone();
     fewer.spec.storm.as_mut().unwrap().faults = vec!["kill".into()];
-    let seeds: Vec<u64> = (0..60).filter(|seed| !strikes(&planned(&whole, *seed), "kill").is_empty()).collect();
+    // Up to two kills force a failover, also in a storm that did not draw this kind.
+    let seeds: Vec<u64> = (0..60).filter(|seed| strikes(&planned(&whole, *seed), "kill").len() > 2).collect();
     assert!(seeds.len() > 5);
     for seed in seeds {
         let struck = |scenario| strikes(&planned(scenario, seed), "kill");
@@ -209,10 +210,21 @@ fn a_fault_that_is_named_and_has_nothing_to_hit_is_refused() {
 
 #[test]
 fn what_the_file_sets_is_not_drawn() {
-    let text = PLAIN.replace("workload:\n", "parameters: {raft: {snapshot_every: 777}}\nworkload:\n  clients: 4\n");
+    let text = format!("{PLAIN}parameters: {{raft: {{snapshot_every: 777}}}}\nworkload: {{clients: 4}}\n");
     let scenario = storm("goosefs-storm", &text);
     for seed in 0..50 {
         let spec = planned(&scenario, seed).spec;
         assert_eq!((spec.parameters.raft.snapshot_every, spec.workload.clients), (777, 4));
+    }
+}
+
+#[test]
+fn storms_combine_write_types_and_wait_only_for_events_of_their_own_cache() {
+    for scenario in both() {
+        let plans: String = (0..60).map(|seed| text(&planned(&scenario, seed).spec)).collect();
+        for name in crate::sim::scenario::features::WRITE_TYPES {
+            assert!(plans.contains(&format!(": {name}")), "{name}");
+        }
+        assert!(plans.contains("moment:") && !plans.contains("jindo") && !plans.contains("globalmount"));
     }
 }

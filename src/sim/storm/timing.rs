@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::faults::Drawing;
 use super::scene::Scene;
 use super::tolerated::Minority;
-use super::{chance, fencing, operations, volumes};
+use super::{chance, failovers, fencing, operations, volumes};
 use crate::base::Seed;
 use crate::harness::storm::{Generator, arrivals, with_waits};
 use crate::harness::variation::{Branch, Faults};
@@ -37,6 +37,10 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     }
     let calms = generator.calms();
     told.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
+    let spare = minority.as_ref().map(|minority| &minority.masters);
+    let forced = failovers::draw(scenario, &scene, spare, storm.lasting.0, &mut chance(seed, "failovers", 0));
+    let forced = forced.into_iter().filter(|(_, fault)| allowed(storm, fault.name()));
+    told.extend(forced.map(|(at, fault)| (at, Step::Fault(fault))));
     let mut struck: Vec<Duration> = told.iter().map(|(at, _)| *at).collect();
     struck.sort_unstable();
     // Commands and operations stay as the seed has them: their order matters.
@@ -60,7 +64,6 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
         told.extend(volumes::draw(scenario, storm.lasting.0, &mut chance(seed, "volumes", 0)));
     }
     if storm.faults.is_empty() {
-        let spare = minority.as_ref().map(|minority| &minority.masters);
         told.extend(operations::draw(scenario, spare, storm.lasting.0, &mut chance(seed, "operations", 0)));
     }
     told.sort_by_key(|(at, _)| *at);

@@ -4,6 +4,8 @@
 
 use super::Scene;
 use crate::base::Stream;
+use crate::kube::fluid::flavor::Flavor;
+use crate::sim::scenario::Scenario;
 use crate::sim::scenario::{Fault, Role, Targets};
 
 const TABLE: &str = include_str!("triggers.tsv");
@@ -34,8 +36,52 @@ impl Row {
     }
 }
 
+/// Parts of the events that cannot occur in this scenario. The table has those of all built-in storms.
+pub(super) fn impossible(scenario: &Scenario) -> Vec<&'static str> {
+    let (spec, flavor, name) = (&scenario.spec, scenario.runtime.flavor(), &scenario.dataset.metadata.name);
+    let has = |text: &str| scenario.files.values().any(|file| file.contains(text));
+    let (load, mix) = (&spec.workload, &spec.workload.mix);
+    let does = |weight: u32| load.clients > 0 && weight > 0;
+    let needs: [(bool, &[&str]); 13] = [
+        (flavor == Flavor::Jindo, &["jindo", "/config"]),
+        (flavor == Flavor::Alluxio, &["/alluxio"]),
+        (flavor == Flavor::GooseFs, &["/goosefs"]),
+        (name == "hbase", &["/hbase"]),
+        (name == "demo", &["/demo"]),
+        (
+            spec.kubernetes.as_ref().is_some_and(|spec| !spec.storage_classes.is_empty()),
+            &["csi", "globalmount", "plugins/kubernetes.io"],
+        ),
+        (has("kind: DataBackup"), &["/backups", "p*tool"]),
+        (has("name: nginx"), &["nginx", "rootfs", "/containers", "p*exec"]),
+        (
+            scenario.runtime.masters() > 1,
+            &[
+                "Leader vote",
+                "HeartbeatWorker",
+                "ReplicationCore",
+                "caught up",
+                "empty journal",
+                "handing over",
+                "update progress",
+                "requesting vote",
+            ],
+        ),
+        (load.has_clients(), &["op *", "p*client"]),
+        (load.writes(), &["begins: complete", "begins: create", "begins: delete", "begins: mkdir"]),
+        (does(mix.rename), &["begins: rename", "ends: Invalid"]),
+        (does(mix.list), &["begins: list"]),
+    ];
+    needs.into_iter().filter(|(possible, _)| !possible).flat_map(|(_, parts)| parts).copied().collect()
+}
+
 /// An event for a fault, and the hosts to watch: mostly its targets, or else all.
-pub(super) fn draw(fault: &Fault, scene: &Scene, rng: &mut Stream) -> Option<(&'static str, Option<Targets>)> {
+pub(super) fn draw(
+    fault: &Fault,
+    scene: &Scene,
+    impossible: &[&str],
+    rng: &mut Stream,
+) -> Option<(&'static str, Option<Targets>)> {
     let cluster = match (scene.on_kubernetes(), scene.shares_journal()) {
         (true, _) => "kubernetes",
         (false, true) => "shared-journal",
@@ -44,8 +90,10 @@ pub(super) fn draw(fault: &Fault, scene: &Scene, rng: &mut Stream) -> Option<(&'
     // The trace has a pod's events under its node.
     let of_trace = |role| if scene.on_kubernetes() && role != Role::Control { Role::Node } else { role };
     let role = scene.role(fault.target()).filter(|_| rng.ratio(3, 4)).map(|role| of_trace(role).as_str());
-    let fitting: Vec<Row> =
-        rows().filter(|row| row.cluster == cluster && role.is_none_or(|role| role == row.role)).collect();
+    let fitting: Vec<Row> = rows()
+        .filter(|row| row.cluster == cluster && role.is_none_or(|role| role == row.role))
+        .filter(|row| !impossible.iter().any(|part| row.says.contains(part)))
+        .collect();
     let mut sources: Vec<&str> = fitting.iter().map(Row::source).collect();
     sources.sort_unstable();
     sources.dedup();

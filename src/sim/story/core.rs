@@ -7,19 +7,16 @@
 //! does; but one that hears a majority may acknowledge. One that ends by itself is no excuse, unless its disk fails then.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use super::shared::{self, Lack};
 use crate::base::{HostId, SimTime};
+use crate::oracle::deadlines::SHORT;
 use crate::oracle::fault_ledger::{Effect, Entry, FaultLedger};
 use crate::oracle::{Core, Outage};
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::faults::Faults;
 use crate::sim::scenario::target::Role;
 use crate::stack::observe::Role as Raft;
-
-/// A majority may be missing for this long before the budget counts as exceeded: a restart, not an outage.
-pub(crate) const SHORT: Duration = Duration::from_secs(1);
 
 /// When there was no majority.
 #[derive(Debug, Default)]
@@ -89,6 +86,11 @@ impl CoreWatch {
     /// Everything is healed.
     pub const fn heals(&mut self) {
         self.late = !self.formed;
+    }
+
+    /// Whether all masters have worked at once.
+    pub const fn has_formed(&self) -> bool {
+        self.formed
     }
 
     /// Whether the cluster could form only after the heal.

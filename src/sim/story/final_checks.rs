@@ -65,7 +65,7 @@ impl<'a> Story<'a> {
             let screen = self.execute(run, files.clone())?;
             let Some(wrong) = exchange.mismatch(screen.status, &screen.text) else { return Ok(None) };
             let waited = self.now().since(since);
-            if !exchange.eventually || waited >= EVENTUALLY {
+            if !exchange.eventually || waited >= self.limit(EVENTUALLY) {
                 self.show_screen(screen);
                 return Ok(Some(wrong));
             }

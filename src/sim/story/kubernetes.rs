@@ -35,7 +35,8 @@ impl Story<'_> {
             kubernetes.start(&self.lab);
         }
         let nodes = scenario.spec.nodes.len();
-        let ready = self.wait_for(NODES_WITHIN, |story| story.ready_nodes() == nodes)?;
+        let (nodes_within, bound_within) = (self.limit(NODES_WITHIN), self.limit(BOUND_WITHIN));
+        let ready = self.wait_for(nodes_within, |story| story.ready_nodes() == nodes)?;
         if !ready {
             return Err(End::Stuck(format!("{} of {nodes} nodes were ready", self.ready_nodes())));
         }
@@ -46,10 +47,10 @@ impl Story<'_> {
             .collect();
         let objects: Vec<String> = install(&spec.fluid.profile(), &flavors).iter().map(ToString::to_string).collect();
         self.create(objects.join("\n---\n"))?;
-        let installed = self.wait_for(NODES_WITHIN, |story| story.fluid_runs())?;
+        let installed = self.wait_for(nodes_within, |story| story.fluid_runs())?;
         if !installed {
             self.show("kubectl get pod -A -o wide")?;
-            return Err(End::Stuck(format!("Fluid did not start within {NODES_WITHIN:?}")));
+            return Err(End::Stuck(format!("Fluid did not start within {nodes_within:?}")));
         }
         for class in &spec.storage_classes {
             self.create(class_manifest(class))?;
@@ -66,11 +67,11 @@ impl Story<'_> {
                 (end, _) => end,
             })?;
         }
-        self.wait_for(BOUND_WITHIN, |story| story.lacks().is_none())?;
+        self.wait_for(bound_within, |story| story.lacks().is_none())?;
         let Some(lack) = self.lacks() else { return Ok(()) };
         self.show("kubectl get pod -A -o wide")?;
         self.show("kubectl get events -A")?;
-        Err(End::Stuck(format!("the cache does not serve after {BOUND_WITHIN:?}: {}", self.describe(&lack))))
+        Err(End::Stuck(format!("the cache does not serve after {bound_within:?}: {}", self.describe(&lack))))
     }
 
     /// Keeps the screen of a command, for whoever asks why.
@@ -149,7 +150,7 @@ impl Story<'_> {
         if self.workload.over() || self.clients_use_fuse_pods() {
             return self.workload.keep_up(&self.lab, &mut self.cluster);
         }
-        if self.now().since(self.told) < Duration::from_secs(1) {
+        if self.now().since(self.told) < super::SHORT {
             return;
         }
         if self.cache_goes() {

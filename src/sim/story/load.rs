@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::base::{HostId, ProcessId, SimTime, lock};
 use crate::kube::fluid::api::Mount;
+use crate::oracle::client_errors::ClientErrors;
 use crate::oracle::history::SCANNER;
 use crate::oracle::model::split;
 use crate::oracle::{FinalTree, Operation, UfsVersion};
@@ -216,6 +218,26 @@ impl Workload {
         self.recorder().stored(under_store(cluster.programs(), &self.mounts, now));
     }
 
+    pub fn pause(&self, paused: bool) {
+        self.load.paused.store(paused, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    pub fn edits_held_until(&self, at: SimTime) -> bool {
+        self.load.edits_held_until(at)
+    }
+
+    /// The errors that clients saw.
+    pub fn errors(&self, scenario: &Scenario, cluster: &Cluster, slowed: Vec<RangeInclusive<SimTime>>) -> ClientErrors {
+        let client = &scenario.spec.parameters.client;
+        // A client does not begin a pause that would end after its deadline, and its clock may run up to 10 % fast.
+        let timeout =
+            client.retry_budget.0.min(DataTimes::default().patience).saturating_sub(client.retry_max.0) * 9 / 10;
+        let file_size = scenario.spec.workload.file_size.max.get();
+        let stores = cluster.members[cluster.of(Role::UnderStore)].iter().map(|store| store.host).collect();
+        let all = lock(&self.load.errors).clone();
+        ClientErrors { all, timeout, room: smallest_quota(scenario), file_size, stores, slowed }
+    }
+
     /// Asks the clients to end.
     pub fn stop(&self) {
         self.load.stop();
@@ -225,6 +247,7 @@ impl Workload {
     pub fn scan(&self, lab: &Lab, cluster: &Cluster, room: u64) -> Answer<Result<(FinalTree, Rereads), String>> {
         let scanner = Self::fuse_hosts(cluster).first().copied().unwrap_or_default();
         let (options, fuse) = (cluster.programs().client_options(), self.options(cluster, scanner));
+        let recomputes = self.load.spec().programs.contains(&Program::Jobs);
         let (recorder, web) = (self.recorder().clone(), cluster.programs().web_options());
         Answer::of(lab, cluster, scanner, "scan", async move {
             let client = Arc::new(FileSystemClient::audited(options, recorder.audit(SCANNER)));
@@ -232,7 +255,7 @@ impl Workload {
             let times = DataTimes { patience: Duration::ZERO, ..fuse.times };
             let quick = Fuse::new(client.clone(), store.clone(), FuseOptions { times, ..fuse.clone() });
             let patient = Fuse::new(client, store, fuse);
-            scan_cold_and_warm(&quick, &patient, &recorder, room).await.map_err(|error| error.to_string())
+            scan_cold_and_warm(&quick, &patient, &recorder, room, recomputes).await.map_err(|error| error.to_string())
         })
     }
 
@@ -298,4 +321,17 @@ pub(crate) fn under_store(programs: &Programs, mounts: &[Mount], from: SimTime) 
         }
     }
     versions
+}
+
+/// Of the workers' cache directories, in bytes.
+pub(super) fn smallest_quota(scenario: &Scenario) -> u64 {
+    scenario
+        .runtime
+        .tieredstore()
+        .levels
+        .iter()
+        .flat_map(|level| level.dirs())
+        .map(|(_, quota)| quota)
+        .min()
+        .unwrap_or(0)
 }

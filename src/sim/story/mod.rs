@@ -5,6 +5,7 @@
 #[cfg(test)]
 mod app_tests;
 mod audit;
+mod calm;
 mod chaos;
 
 mod core;
@@ -15,12 +16,16 @@ mod kubernetes;
 mod load;
 mod missing;
 mod moments;
+mod panics;
+mod pending;
 mod phases;
 mod prompted;
 mod record;
+mod recovery;
 mod shared;
 mod shell;
 mod steps;
+mod stuck;
 mod observers;
 
 use std::collections::BTreeMap;
@@ -48,7 +53,7 @@ use crate::world::lab::Lab;
 
 use self::audit::{Auditor, Logs};
 use self::core::CoreWatch;
-pub(super) use self::core::{SHORT, largest_group, most_heard};
+pub(super) use self::core::{largest_group, most_heard};
 use self::disks::DiskWatch;
 use self::load::Workload;
 pub(super) use self::load::under_store;
@@ -56,6 +61,7 @@ use self::moments::Moments;
 use self::observers::Observers;
 pub(super) use self::record::{bounds, hash};
 pub(super) use self::shell::other as other_command;
+pub(super) use crate::oracle::deadlines::SHORT;
 
 /// Time between two looks at the cluster: the resolution of failover times.
 pub const SLICE: Duration = Duration::from_millis(20);
@@ -72,7 +78,7 @@ pub enum End {
     Deadlock(Vec<String>),
     /// The story cannot go on: why.
     Stuck(String),
-    /// Whoever sits at the prompt had enough of the step.
+    /// The user interrupted a step at the prompt, or a storm has failed and need not go on.
     Stopped,
 }
 
@@ -112,6 +118,8 @@ pub struct Story<'a> {
     /// The step of the scenario that is done now.
     at_step: Option<usize>,
     final_tree: Option<FinalTree>,
+    recovery: recovery::Recovery,
+    waits: stuck::Waits,
     healed: Option<SimTime>,
     /// The oracles have their evidence: what follows is no longer observed.
     recorded: bool,
@@ -128,6 +136,7 @@ pub struct Story<'a> {
 impl<'a> Story<'a> {
     /// Builds the cluster in a new world; nothing runs yet.
     pub fn new(scenario: &'a Scenario, seed: Seed, lab: Lab, progress: &'a mut dyn Progress) -> Self {
+        panics::listen();
         let cluster = build(&lab, scenario, seed);
         let workload = Workload::new(scenario, &cluster);
         let logs = Logs::new(scenario, &cluster);
@@ -164,6 +173,8 @@ impl<'a> Story<'a> {
             experiments: chaos::Experiments::of(scenario),
             at_step: None,
             final_tree: None,
+            recovery: recovery::Recovery::default(),
+            waits: stuck::Waits::default(),
             healed: None,
             recorded: false,
             phase: None,
@@ -261,7 +272,7 @@ impl<'a> Story<'a> {
     fn pace(&mut self) -> Result<(), End> {
         let (now, events) = (self.now(), self.lab.world.events());
         let (from, before) = self.second;
-        if now.since(from) < Duration::from_secs(1) {
+        if now.since(from) < SHORT {
             return Ok(());
         }
         self.second = (now, events);
@@ -340,8 +351,9 @@ impl<'a> Story<'a> {
         if let Some(roles) = self.watch.changed_roles(&self.cluster, cut_off) {
             self.progress.on_roles(now, roles);
         }
-        if now.since(self.told) >= Duration::from_secs(1) {
+        if now.since(self.told) >= SHORT {
             self.told = now;
+            self.follow_leaderless();
             let load = Load {
                 acked: self.workload.recorder().acked(),
                 open: self.workload.open(),

@@ -9,11 +9,14 @@ use std::time::Duration;
 
 use super::Story;
 use super::audit::Logs;
+use super::stuck::Wait;
 use crate::base::SimTime;
 use crate::kube::store::Store;
-use crate::oracle::cluster::PODS_CONVERGE;
+use crate::oracle::Call;
 use crate::oracle::cluster::SecretSearch;
+use crate::oracle::converge::Occupation;
 use crate::oracle::converge::observer::{aims::Aims, resources::Resources};
+use crate::oracle::deadlines::{AFTERMATH, RESPONSE};
 use crate::oracle::fault_ledger::before;
 use crate::oracle::identity::observer::{disks::DiskUses, processes::Gone};
 use crate::oracle::placed::observer::Bindings;
@@ -26,6 +29,8 @@ use crate::world::lab::Lab;
 
 /// Between two looks at what is read from objects.
 const EVERY: Duration = Duration::from_secs(1);
+/// The status fields of a dataset and its runtime that have an exact value.
+const STATUS_FIELDS: usize = 11;
 
 /// All that was seen.
 #[derive(Default)]
@@ -34,6 +39,8 @@ pub(super) struct Observers {
     disks: DiskUses,
     bindings: Bindings,
     rows: Rows,
+    /// The status fields that were exact at the end.
+    pub exact_fields: u64,
     journals: Journals,
     aims: Aims,
     pub resources: Resources,
@@ -68,11 +75,6 @@ impl Observers {
     pub fn returns(&mut self, name: u64) {
         self.clusters.returns(name);
     }
-
-    /// Whether all that a healthy cluster comes to is there, or late.
-    pub fn arrived(&self, healed: SimTime, now: SimTime) -> bool {
-        self.aims.decided(healed, now)
-    }
 }
 
 impl Story<'_> {
@@ -94,7 +96,7 @@ impl Story<'_> {
         }
         if changed || due {
             // A symptom on the way to a status field counts only while a fault's effects may last.
-            let (ledger, from) = (&self.faults.ledger, before(now, PODS_CONVERGE));
+            let (ledger, from) = (&self.faults.ledger, before(now, AFTERMATH));
             let disturbed =
                 self.core.is_out() || ledger.blocked(from, now).or(ledger.journal_damage(from, now)).is_some();
             observers.rows.look(&self.lab, &self.cluster, self.scenario, disturbed, now);
@@ -108,6 +110,54 @@ impl Story<'_> {
         if self.healed.is_some() {
             observers.aims.look(&self.cluster, kubernetes, self.scenario, &self.faults.ledger, now);
         }
+    }
+
+    /// The first object that has not settled. In a written scenario, none once each has had its time.
+    pub(super) fn unsettled_object(&self) -> Option<Wait> {
+        let healed = self.healed.filter(|_| self.cluster.kubernetes.is_some())?;
+        let (spec, ledger, aims) = (&self.scenario.spec, &self.faults.ledger, &self.observers.aims);
+        let Some(all) = aims.all() else { return Some(Wait::new("the harness", "its first sample", "")) };
+        let since = healed.max(ledger.backoff_end()).max(self.core.last_end());
+        // A run that was about to end is not over its limit for this.
+        let no_time = self.now().elapsed() + RESPONSE >= spec.limits.time.0;
+        if !self.scenario.is_storm() && (aims.decided(since, self.now()) || no_time) {
+            return None;
+        }
+        let refused = self.workload.recorder().occupied();
+        let occupation =
+            Occupation { ledger, begun: self.lives().pop(), refused: &refused, tree: self.final_tree.as_ref() };
+        let aim = all.clone().find(|aim| aim.since.is_none() && !occupation.explains(all.clone(), aim))?;
+        Some(Wait::new(&aim.what, &aim.wanted, &aim.seen))
+    }
+
+    /// The first status field that differs from the truth of a cluster at rest.
+    pub(super) fn wrong_status(&mut self) -> Option<Wait> {
+        // Fluid's round ends at a mount that fails.
+        if let Some(reason) = self.observers.unmounted() {
+            self.auditor.skip("S12", reason);
+            return None;
+        }
+        let written = |until: SimTime| {
+            self.workload.recorder().look(|all| {
+                all.iter().filter(|op| op.invoked <= until).fold((0, 0), |(bytes, files), op| match op.call {
+                    Call::Complete { length, .. } => (bytes + length, files),
+                    Call::Create { .. } => (bytes, files + 1),
+                    _ => (bytes, files),
+                })
+            })
+        };
+        let fields = self.observers.rows.at_rest(&self.lab, &self.cluster, self.scenario, written);
+        if fields.len() < STATUS_FIELDS {
+            self.observers.exact_fields = 0;
+            let seen = format!("it and its runtime show {} of {STATUS_FIELDS} status fields", fields.len());
+            return Some(Wait::new("the dataset", "its status", seen));
+        }
+        let wrong = fields.iter().find(|(_, cell)| !cell.truth.contains(&cell.shown));
+        self.observers.exact_fields = if wrong.is_none() { fields.len() as u64 } else { 0 };
+        wrong.map(|(object, cell)| {
+            let seen = format!("{} is `{}` and should be `{}`", cell.name, cell.shown, cell.truth.join("` or `"));
+            Wait::new(object, format!("an update of {}", cell.name), seen)
+        })
     }
 
     /// When the masters began anew.

@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
+use super::pending::Check;
 use super::{End, Story, missing};
 use crate::base::points;
 use crate::base::thresholds::Threshold;
-use crate::oracle::cluster::PODS_CONVERGE;
-use crate::oracle::evidence::Run;
+use crate::oracle::deadlines::{AFTERMATH, REST, TAKEOVER, election};
+use crate::oracle::evidence::{Evidence, Run};
 use crate::oracle::judge::{assess, times};
 use crate::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord};
 use crate::rt::interpose;
-use crate::sim::outcome::{Escapes, Outcome, Table, crossing};
+use crate::sim::outcome::{Escapes, LEADER_CHANGES, Outcome, STATUS_COMPARED, Table, crossing};
 use crate::sim::scenario::target::Role;
-use crate::sim::scenario::{ExpectedVerdict, Scenario};
+use crate::sim::scenario::{ExpectedVerdict, Scenario, features};
 use crate::stack::observe::Role as Raft;
 use crate::trace::{Digest, Rolling};
 
@@ -34,6 +35,8 @@ impl Story<'_> {
             self.skip_final_checks(reason);
             checks = false;
         }
+        let (storm, status_fields) = (self.scenario.is_storm(), self.observers.exact_fields);
+        let has_dataset = storm && self.cluster.kubernetes.is_some() && !self.torn_down();
         let mut record = self.record();
         if self.workload.idle() && self.healed.is_some() {
             if record.by_budget && (record.core != Core::Kept || record.taken_down) {
@@ -43,7 +46,9 @@ impl Story<'_> {
                 record.goals.push(Goal { name: name.into(), reached: 0 });
             }
         }
-        let (evidence, masters) = (self.evidence(), self.masters_table());
+        let objects_awaited = storm && (end.is_none() || self.recovery.failed.contains(&Check::Objects));
+        let (evidence, masters) =
+            (Evidence { objects_awaited, status_fields, ..self.evidence() }, self.masters_table());
         let pending = self.pending_table();
         self.recorded = true;
         let end = if checks { self.final_checks().err() } else { end };
@@ -59,6 +64,8 @@ impl Story<'_> {
         let mut outcome = self.outcome_of(&record);
         outcome.tables.push(masters);
         outcome.tables.extend(pending);
+        outcome.tables.extend(judgement.violations.first().and_then(|first| self.stuck_table(first)));
+        outcome.counters.extend(has_dataset.then(|| (STATUS_COMPARED.into(), u64::from(status_fields > 0))));
         outcome.coverage = coverage;
         outcome.verdict = judgement.verdict;
         outcome.violation_times = times(&judgement.violations, &record);
@@ -77,7 +84,8 @@ impl Story<'_> {
     /// Panics and broken assertions so far.
     fn crashes(&self) -> Vec<String> {
         let panics = self.lab.world.panics();
-        let panics = panics.iter().map(|p| format!("{:.3} {} {}: {}", p.at, p.host, p.task, p.message));
+        let panics =
+            panics.iter().map(|p| format!("{:.3} {} {}: {}", p.at, p.host, p.task, super::panics::located(&p.message)));
         panics.chain(points::passed().1).collect()
     }
 
@@ -87,9 +95,20 @@ impl Story<'_> {
         self.outcome.reached = points::passed().0;
         let crossed = Threshold::ALL.iter().filter(|threshold| threshold.crossings() > 0);
         self.outcome.reached.extend(crossed.map(|threshold| (crossing(*threshold), threshold.crossings())));
-        let (left, destroyed) =
+        if self.scenario.is_storm() {
+            self.outcome.reached.extend(features::used(self.scenario).map(|marker| (marker, 1)));
+        }
+        let (mut left, destroyed) =
             self.final_tree.as_ref().map(|tree| self.workload.left(tree, &self.faults.rotten)).unwrap_or_default();
         (0..destroyed).for_each(|_| self.auditor.skip("S14", Reason::CopiesDestroyed));
+        if let Some(&restarted) = lives.first()
+            && self.workload.edits_held_until(restarted)
+        {
+            // Its model does not survive the loss of the metadata.
+            left.retain(|(program, _)| program != "edits");
+            self.auditor.skip("S14", Reason::OlderState);
+        }
+        left.extend(self.judged_claims(&lives));
         RunRecord {
             seed: self.seed.0,
             history: self.workload.history(),
@@ -124,8 +143,7 @@ impl Story<'_> {
     /// What the oracles hold the run against: as its parameters promise.
     pub(super) fn bounds(&self) -> Bounds {
         // A cluster forms when all its pods are there.
-        let pods =
-            if self.cluster.kubernetes.is_some() && self.core.is_late() { PODS_CONVERGE } else { Duration::ZERO };
+        let pods = if self.cluster.kubernetes.is_some() && self.core.is_late() { AFTERMATH } else { Duration::ZERO };
         let bounds = bounds(self.scenario, self.cluster.of(Role::Master).count());
         Bounds { leader: bounds.leader + pods, ..bounds }
     }
@@ -138,6 +156,10 @@ impl Story<'_> {
         outcome.counters.extend(self.workload.recorder().stalls.counters(self.now()));
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
         outcome.counters.insert("raft.snapshots_installed".into(), self.watch.installed.values().sum());
+        if self.cluster.of(Role::Master).len() > 1 {
+            let changes = self.watch.takeovers.iter().filter(|at| self.healed.is_none_or(|healed| **at <= healed));
+            outcome.counters.insert(LEADER_CHANGES.into(), changes.count() as u64);
+        }
         outcome.tables.extend(missing::table(record));
         let (getrandom, clock) = interpose::end();
         outcome.escapes = Escapes { getrandom, clock };
@@ -194,17 +216,20 @@ pub(crate) fn bounds(scenario: &Scenario, masters: usize) -> Bounds {
     let parameters = &scenario.spec.parameters;
     let (raft, client) = (&parameters.raft, &parameters.client);
     let chosen = match scenario.runtime.tachyon() {
-        // An election that failed once, and the replay of the journal.
-        None => 2 * raft.election_timeout.max.0 + Duration::from_secs(5),
+        None => election(
+            raft.election_timeout.min.0,
+            raft.election_timeout.max.0,
+            if masters == 1 { Duration::ZERO } else { parameters.disk.sync.max.0 },
+        ),
         // ZooKeeper has to form, and counts a dead master's session from then on.
-        Some(_) => 2 * parameters.zookeeper.session_timeout.0 + Duration::from_secs(10),
+        Some(_) => 2 * (parameters.zookeeper.session_timeout.0 + TAKEOVER),
     };
     // A lone master cannot tell an old journal from the latest: it waits for a worker that can, until safe mode ends.
     let doubt = if masters == 1 { parameters.master.safe_mode.0 } else { Duration::ZERO };
     Bounds {
         leader: chosen + doubt,
         operation: client.retry_budget.0 + client.request_timeout.0,
-        staleness: client.attribute_cache.0 + Duration::from_secs(10),
+        staleness: client.attribute_cache.0 + REST,
         ..Bounds::default()
     }
 }
@@ -321,6 +346,7 @@ steps: {steps}
         let (scenario, seed) = (scenario("{}", "[{wait: 1s}]"), Seed(1));
         let mut progress = Silent;
         let bounds = Story::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress).bounds();
-        assert_eq!((bounds.operation, bounds.leader), (Duration::from_secs(13), Duration::from_secs(19)));
+        // Its election timeouts are so close together that a vote can be split once more.
+        assert_eq!((bounds.operation, bounds.leader), (Duration::from_secs(13), Duration::from_millis(22_506)));
     }
 }

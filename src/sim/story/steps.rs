@@ -36,7 +36,8 @@ impl Story<'_> {
 
     /// Without the mark that it may fail, which a saved session adds: it must replay with the same trace hash.
     pub(super) fn trace_step(&self, step: &Step) {
-        let text = step.to_string().trim_end_matches(MAY_FAIL).to_owned();
+        // A command from the prompt may have credentials that the trace's writer does not know.
+        let text = crate::stack::ufs::redact::text(step.to_string().trim_end_matches(MAY_FAIL));
         self.lab.world.record(None, Kind::Harness { what: "step", text });
     }
 
@@ -91,7 +92,9 @@ impl Story<'_> {
 
     pub(super) fn type_command(&mut self, run: &Run) -> Result<(), End> {
         let entries = self.before_command(&run.command);
+        self.expect_effect(&run.command);
         let screen = self.execute(run, self.files())?;
+        self.command_ended(screen.status);
         self.after_command(&entries, screen.status);
         self.show_screen(screen);
         Ok(())

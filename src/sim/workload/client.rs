@@ -12,8 +12,11 @@ use super::record::Recorder;
 use super::user::User;
 use crate::base::lock;
 use crate::oracle::FinalTree;
+use crate::oracle::client_errors::ClientError;
+use crate::oracle::deadlines::SHORT;
 use crate::rt::chance;
 use crate::rt::time::sleep;
+use crate::sim::outage::is_answer;
 use crate::stack::client::{ClientOptions, FileSystemClient};
 use crate::stack::fuse::{Errno, Fuse, FuseOptions};
 use crate::stack::ufs::UnderStore;
@@ -23,6 +26,9 @@ pub struct Load {
     spec: LoadSpec,
     recorder: Arc<Recorder>,
     stopped: AtomicBool,
+    /// Clients begin no step meanwhile.
+    pub(crate) paused: AtomicBool,
+    pub(crate) errors: Mutex<Vec<ClientError>>,
     running: AtomicU32,
     begun: AtomicU64,
     failed: Mutex<BTreeMap<Errno, u64>>,
@@ -37,6 +43,8 @@ impl Load {
             spec,
             recorder,
             stopped: AtomicBool::new(false),
+            paused: AtomicBool::new(false),
+            errors: Mutex::default(),
             running: AtomicU32::new(0),
             begun: AtomicU64::new(0),
             failed: Mutex::default(),
@@ -91,6 +99,12 @@ impl Load {
         all.filter_map(|program| Some((program.name().to_owned(), wrong(program)?))).collect()
     }
 
+    /// Whether `edits` ran, and read nothing wrong before this time.
+    pub(crate) fn edits_held_until(&self, at: crate::base::SimTime) -> bool {
+        self.spec.programs.contains(&Program::Edits)
+            && lock(&self.edits).wrong_at.is_none_or(|wrong| wrong + SHORT >= at)
+    }
+
     /// What steps failed with, and how often.
     pub fn failed(&self) -> BTreeMap<Errno, u64> {
         lock(&self.failed).clone()
@@ -131,9 +145,17 @@ pub async fn run(load: Arc<Load>, number: u32, client: ClientOptions, fuse: Fuse
         if load.over() {
             return;
         }
+        if load.paused.load(Ordering::Relaxed) {
+            sleep(SHORT).await;
+            continue;
+        }
         load.begun.fetch_add(1, Ordering::Relaxed);
+        let from = load.recorder.now();
         if let Err(errno) = program.step(&user, &mut stream).await {
             *lock(&load.failed).entry(errno).or_default() += 1;
+            let error =
+                ClientError { client: number, program: program.name(), errno, from, until: load.recorder.now() };
+            lock(&load.errors).extend((!is_answer(errno)).then_some(error));
         }
     }
 }

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use super::programs::edits;
 use crate::base::{SimTime, lock};
+use crate::oracle::deadlines::SHORT;
 use crate::oracle::history::{Answer, Asker, BytesSeen, Call, Content, Operation, Outcome};
 use crate::oracle::observation::UfsVersion;
 use crate::rt::backend::tell;
@@ -57,6 +58,7 @@ struct State {
     occupied: BTreeMap<String, SimTime>,
     recent: VecDeque<String>,
     acked: u64,
+    slow_closes: u64,
     last_ack: Option<SimTime>,
     /// Bytes read, by where they came from.
     bytes: BTreeMap<&'static str, u64>,
@@ -109,6 +111,11 @@ impl Recorder {
     /// Changes acknowledged so far, refusals left out.
     pub fn acked(&self) -> u64 {
         lock(&self.state).acked
+    }
+
+    /// Files whose completion was acknowledged after a wait.
+    pub(crate) fn slow_closes(&self) -> u64 {
+        lock(&self.state).slow_closes
     }
 
     /// When the last change was acknowledged.
@@ -282,6 +289,8 @@ impl Recorder {
         (operation.attempts, operation.outcome) = (attempts, Outcome::of(returned, reply));
         ends(operation.client, op, &operation.outcome);
         if operation.acked_change() {
+            let slow = matches!(operation.call, Call::Complete { .. }) && returned.since(operation.invoked) > SHORT;
+            state.slow_closes += u64::from(slow);
             state.acked += 1;
             state.last_ack = Some(returned);
         }

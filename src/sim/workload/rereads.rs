@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::record::Recorder;
 use super::scan::{ScanError, WHOLE_MAX, read_all, scan, settled_walk};
-use crate::oracle::FinalTree;
+use crate::oracle::deadlines::{REACTION, RESPONSE};
 use crate::oracle::history::SCANNER;
+use crate::oracle::{FinalTree, Unreadable};
 use crate::rt::time::sleep;
 use crate::stack::fuse::Fuse;
 use crate::stack::wire::FileInfo;
@@ -13,8 +16,6 @@ use crate::stack::worker::store::format::HEADER_BYTES;
 
 /// Between two attempts: a worker stores and frees blocks in the background.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Attempts without progress before the cache counts as ineffective.
-const ATTEMPTS: u32 = 30;
 
 /// What the cold and warm reads showed.
 #[derive(Default)]
@@ -25,12 +26,14 @@ pub(crate) struct Rereads {
     pub too_large: usize,
 }
 
-/// The final tree, and what the reads around it showed. `room` is the smallest quota, in bytes.
+/// The final tree, and what the reads around it showed. `room` is the smallest quota, in bytes. A cache that `recomputes`
+/// lost files gets time for that.
 pub(crate) async fn scan_cold_and_warm(
     fuse: &Fuse,
     patient: &Fuse,
     recorder: &Recorder,
     room: u64,
+    recomputes: bool,
 ) -> Result<(FinalTree, Rereads), ScanError> {
     let mut files = settled_walk(fuse).await?;
     // Blocks without another copy cannot be evicted, and an unfinished file may hold any number.
@@ -57,7 +60,15 @@ pub(crate) async fn scan_cold_and_warm(
         let left = left.await;
         wrong = wrong.or((left > 0).then(|| format!("{left} bytes of {path} stay cached after it was freed")));
     }
-    let tree = scan(fuse, patient, recorder, SCANNER).await?;
+    let mut tree = scan(fuse, patient, recorder, SCANNER).await?;
+    // Each read finds one more damaged block, and its client may give up before all are made again.
+    let since = recorder.now();
+    while recomputes && !tree.unreadable.is_empty() && recorder.now().since(since) < REACTION {
+        sleep(PAUSE).await;
+        let reads = tree.unreadable.iter().map(|file| read_all(patient, recorder, SCANNER, &file.path));
+        let mut reads = join_all(reads).await.into_iter();
+        tree.unreadable.retain(|_| reads.next().is_some_and(|read| read.is_err()));
+    }
     for (path, info) in &files {
         let readable =
             tree.entries.iter().any(|(at, _)| at == path) && tree.unreadable.iter().all(|file| file.path != *path);
@@ -66,6 +77,13 @@ pub(crate) async fn scan_cold_and_warm(
         } else if readable && wrong.is_none() {
             let missed =
                 until_zero(|| async { read_all(fuse, recorder, SCANNER, path).await.unwrap_or(info.length) }).await;
+            // The scan may have read blocks that were about to be freed. S2 judges a file that cannot be read.
+            if missed > 0
+                && let Err(errno) = read_all(patient, recorder, SCANNER, path).await
+            {
+                tree.unreadable.push(Unreadable { path: path.clone(), file: info.id, error: errno.to_string() });
+                continue;
+            }
             wrong = (missed > 0)
                 .then(|| format!("{missed} bytes of {path} miss the cache on every read, although there is room"));
         }
@@ -76,7 +94,7 @@ pub(crate) async fn scan_cold_and_warm(
 /// Repeats `attempt` until it returns 0 or stops improving. Returns its best result.
 async fn until_zero<F: Future<Output = u64>>(attempt: impl Fn() -> F) -> u64 {
     let (mut best, mut stalled) = (attempt().await, 0);
-    while best > 0 && stalled < ATTEMPTS {
+    while best > 0 && PAUSE * stalled < RESPONSE {
         sleep(PAUSE).await;
         let now = attempt().await;
         (best, stalled) = if now < best { (now, 0) } else { (best, stalled + 1) };

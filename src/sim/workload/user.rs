@@ -86,7 +86,7 @@ impl<'a> User<'a> {
         format!("{}/{name}", self.spec().root())
     }
 
-    fn recorder(&self) -> &Recorder {
+    pub(super) fn recorder(&self) -> &Recorder {
         self.load.recorder()
     }
 

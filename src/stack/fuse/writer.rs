@@ -119,6 +119,9 @@ impl Writer {
     }
 }
 
+/// How often a block is offered to full workers. One whose disk is full below its quota evicts only when a write fails.
+const FULL_ROUNDS: u32 = 5;
+
 /// Writes a block to one worker after the other until one has committed it.
 ///
 /// # Errors
@@ -126,12 +129,12 @@ impl Writer {
 async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Instant) -> FsResult<()> {
     let mut pause = Pause::new();
     let mut tries = 0u64;
-    let mut unknown_rounds = 0;
+    let (mut unknown_rounds, mut full_rounds) = (0, 0);
     loop {
         let workers = data.workers.for_block(&data.client, block, deadline).await?;
         let mut last = FsError::NoSpace("there is no worker".into());
         let mut again = workers.is_empty();
-        let mut unknown = false;
+        let (mut unknown, mut full) = (false, false);
         for worker in &workers {
             if tries > 0 {
                 data.counters.rewritten_blocks.fetch_add(1, Ordering::Relaxed);
@@ -146,6 +149,7 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
                     tracing::debug!(%worker, block = block.0, %error, "block not written");
                     again |= error.retryable();
                     unknown |= matches!(error, FsError::Unknown(_));
+                    full |= matches!(error, FsError::NoSpace(_));
                     last = error;
                 }
             }
@@ -156,6 +160,8 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
         }
         // A worker that restarted does not know the block, nor does the master know blocks of a file that was deleted.
         unknown_rounds += u32::from(unknown);
+        full_rounds += u32::from(full);
+        again |= full && full_rounds < FULL_ROUNDS;
         if !again && (!unknown || unknown_rounds > 1) {
             return Err(last);
         }

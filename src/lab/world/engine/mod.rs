@@ -200,6 +200,12 @@ pub trait World: Engine {
         true
     }
 
+    /// The sender and the receiver of bytes that TCP has yet to deliver again. An engine that cannot tell says none.
+    #[doc(hidden)]
+    fn retransmitting(&self) -> Option<(HostId, HostId)> {
+        None
+    }
+
     /// Sets what happens to attempts to connect from `from` to `to`; connections that stand go on.
     fn set_syn_policy(&self, _from: HostId, _to: HostId, _policy: SynPolicy) {}
     /// Breaks the resolver of a host, or mends it.

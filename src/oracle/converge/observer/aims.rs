@@ -16,14 +16,12 @@ use crate::kube::fluid::probe::PodRef;
 use crate::kube::store::Object;
 use crate::oracle::Reason;
 use crate::oracle::cluster::{Aim, BACK_OFF_MAX, DATASET_CONVERGES, MOUNTS_CONVERGE, PODS_CONVERGE, PODS_GO};
+use crate::oracle::deadlines::{RECOVERY, RESPONSE};
 use crate::oracle::fault_ledger::{Effect, FaultLedger, Layer};
 use crate::oracle::rows::observer::chain::failed_plane;
 use crate::sim::cluster::Cluster;
 use crate::sim::kubernetes::Kubernetes;
 use crate::sim::scenario::{ExpectedVerdict, Scenario};
-
-/// Beyond its bound an aim is missed; what was well only some time after the heal is looked at that much longer.
-const SLACK: Duration = Duration::from_secs(30);
 
 /// All aims by what they are about.
 #[derive(Default)]
@@ -79,6 +77,7 @@ impl Aims {
         for (what, wanted, is, within) in seen {
             let before = self.aims.get(&what).filter(|aim| aim.seen == aim.wanted).and_then(|aim| aim.since);
             let since = (is == wanted).then(|| before.unwrap_or(now));
+            let within = if scenario.is_storm() { RECOVERY } else { within };
             next.insert(what.clone(), Aim { what, wanted, seen: is, since, within });
         }
         self.aims = next;
@@ -86,7 +85,12 @@ impl Aims {
 
     /// Whether waiting shows nothing more: each is reached, or was due.
     pub fn decided(&self, healed: SimTime, now: SimTime) -> bool {
-        self.looked && self.aims.values().all(|aim| aim.since.is_some() || now.since(healed) > aim.within + SLACK)
+        self.looked && self.aims.values().all(|aim| aim.since.is_some() || now.since(healed) > aim.within + RESPONSE)
+    }
+
+    /// All of them; none before the first sample.
+    pub fn all(&self) -> Option<impl Iterator<Item = &Aim> + Clone> {
+        self.looked.then(|| self.aims.values())
     }
 
     /// Whether the masters lack a mount of the dataset.
@@ -121,7 +125,7 @@ fn pods(
         // A pod of its own that is not restarted and lost its node is over, and nobody makes another.
         let over = scenario.spec.verdict == ExpectedVerdict::ByBudget
             && aim.2 == "Failed"
-            && ledger.blocked(SimTime::ZERO, SimTime::NEVER).is_some();
+            && node_was_hit(kubernetes, pod, ledger);
         if late && (over || waits(kubernetes, pod, pods, &scenario.dataset.metadata.name)) {
             excused.push(Reason::Blocked);
             return None;
@@ -129,6 +133,17 @@ fn pods(
         Some(aim)
     };
     pods.iter().filter_map(aim).collect()
+}
+
+fn node_was_hit(kubernetes: &Kubernetes, pod: &Object, ledger: &FaultLedger) -> bool {
+    let own = kubernetes
+        .nodes
+        .iter()
+        .map(|node| &node.machine.id)
+        .find(|id| pod.at("spec.nodeName").is_some_and(|name| *name == *id.node));
+    own.is_some_and(|own| {
+        ledger.entries.iter().any(|entry| matches!(entry.effect, Effect::Blocked { host, .. } if host == own.host))
+    })
 }
 
 /// Whether a pod wants a disk that one node at a time may have, and another has it: it waits for as long as that one's pod stays. Or one

@@ -13,13 +13,11 @@ use crate::kube::fluid::flavor::Flavor;
 use crate::kube::fluid::install::runtime_controller;
 use crate::kube::kubelet::node::LEASE_NAMESPACE;
 use crate::kube::store::Store;
+use crate::oracle::deadlines::NOTICE;
 use crate::sim::cluster::{Cluster, Life};
 use crate::sim::kubernetes::{Component, Kubernetes, Node};
 use crate::sim::scenario::target::Role;
 use crate::world::lab::Lab;
-
-/// A lease may be renewed so much later than it should.
-const LATE: Duration = Duration::from_secs(2);
 
 /// Programs of the control plane without which no change of a pod gets to a row. Masters are asked by their names.
 const NEEDED: [Component; 3] = [Component::ApiServer, Component::ControllerManager, Component::Dns];
@@ -71,7 +69,7 @@ impl Chain {
     fn hears(&mut self, store: &Store, node: &Node, now: SimTime) -> bool {
         let name = &node.machine.id.node;
         let version = store.find_word("leases", LEASE_NAMESPACE, name).map_or(0, |lease| lease.version);
-        self.renewed(name, version, now) <= node.config.lease_renew + LATE
+        self.renewed(name, version, now) <= node.config.lease_renew + NOTICE
     }
 
     /// Takes down the version of a node's lease. Gives for how long it has been that.

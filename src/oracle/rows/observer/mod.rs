@@ -43,6 +43,10 @@ pub(crate) struct Rows {
     bound: bool,
     /// How often it was unbound since.
     unbound: u32,
+    /// The least and the most bytes and files that the under-stores had until Fluid had counted them, and when that was last sampled.
+    counting: Option<([(u64, u64); 2], SimTime)>,
+    /// Whether the dataset shows its count.
+    counted_files: bool,
 }
 
 /// All that a look tells follows from this.
@@ -107,6 +111,12 @@ impl Rows {
             return;
         }
         let scene = Scene { lab, cluster, kubernetes, scenario, sets, disturbed, now };
+        if !self.bound || !self.counted_files {
+            let (bytes, files) = below(cluster, scenario);
+            let [least, most] = self.counting.map_or([(bytes, files); 2], |(range, _)| range);
+            self.counting =
+                Some(([(least.0.min(bytes), least.1.min(files)), (most.0.max(bytes), most.1.max(files))], now));
+        }
         if !self.bound {
             // Masters count a worker that goes now for as long as any other.
             self.workers.note(running(scene), now, patience(scenario));
@@ -116,6 +126,53 @@ impl Rows {
             self.right = None;
             self.tell(scene, signs);
         }
+    }
+
+    /// Every status field with its object, beside the truth of a cluster without load. `written` gives the bytes and files that
+    /// clients had written by a time: Fluid counts the namespace once, and may have seen any of them.
+    pub fn at_rest(
+        &mut self,
+        lab: &Lab,
+        cluster: &Cluster,
+        scenario: &Scenario,
+        written: impl Fn(SimTime) -> (u64, u64),
+    ) -> Vec<(String, Cell)> {
+        let (Some(kubernetes), Some(([least, most], counted))) = (&cluster.kubernetes, self.counting) else {
+            return Vec::new();
+        };
+        let (now, first, written) = (lab.now(), self.all.len(), written(counted));
+        let scene = Scene {
+            lab,
+            cluster,
+            kubernetes,
+            scenario,
+            sets: self.stored.sets(kubernetes, scenario, now),
+            disturbed: true,
+            now,
+        };
+        let signs = self.signs(scene);
+        let truth = signs.truth;
+        self.tell(scene, Some(signs));
+        let size = |bytes| ByteSize(bytes).to_string();
+        let exact = |cell: &Cell| {
+            // The value of the range that is closest to the one shown.
+            let within = |low: u64, high| cell.shown.parse::<ByteSize>().map_or(low, |shown| shown.0.clamp(low, high));
+            let truth = match cell.name.as_str() {
+                "cached" => vec![size(truth.cached), size(truth.cached + truth.lost.cached)],
+                "cacheCapacity" => vec![size(truth.capacity), size(truth.capacity + truth.lost.capacity)],
+                "ufsTotal" => vec![size(within(least.0, most.0 + written.0))],
+                "fileNum" => vec![within(least.1, most.1 + written.1).to_string()],
+                "phase" => vec!["Bound".into()],
+                // Every sample checks it against `cached` and `ufsTotal`.
+                "cachedPercentage" => return None,
+                _ => cell.truth.clone(),
+            };
+            Some(Cell { truth, ..cell.clone() })
+        };
+        self.all[first..]
+            .iter()
+            .flat_map(|row| row.cells.iter().filter_map(exact).map(|cell| (row.object.clone(), cell)))
+            .collect()
     }
 
     /// Adds the rows as they are.
@@ -139,6 +196,7 @@ impl Rows {
         if !self.bound {
             return;
         }
+        self.counted_files = dataset.ufs_total.parse::<ByteSize>().is_ok();
         let signs = signs.unwrap_or_else(|| self.signs(scene));
         let mut name = format!("{}/{}", meta.namespace, meta.name);
         if self.unbound > 0 {

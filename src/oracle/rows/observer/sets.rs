@@ -3,7 +3,6 @@
 //! What is stored of them is read again when something was written, what runs when a container came or went.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Taint, Toleration};
 use serde_json::Value;
@@ -13,11 +12,9 @@ use crate::base::SimTime;
 use crate::kube::matching::taint::{NO_EXECUTE, NO_SCHEDULE, untolerated};
 use crate::kube::store::{Object, Selection, Store};
 use crate::oracle::cluster::SetTruth;
+use crate::oracle::deadlines::{NOTICE, SHORT};
 use crate::sim::kubernetes::{Container, Kubernetes, Node, Part};
 use crate::sim::scenario::Scenario;
-
-/// How long kubelets take to notice that a container has ended, and to say so.
-const NOTICED_WITHIN: Duration = Duration::from_secs(3);
 
 /// The sets of a cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,7 +79,7 @@ impl Stored {
         if let Some((_, sets)) = self.last.filter(|(then, _)| *then == turns) {
             return sets;
         }
-        let noticed = SimTime::ZERO + now.elapsed().saturating_sub(NOTICED_WITHIN);
+        let noticed = SimTime::ZERO + now.elapsed().saturating_sub(NOTICE + SHORT);
         // Pods that are ready, that ended unnoticed, and that are ready before their node.
         let running = |set: &Set, part: fn(&Part) -> bool| {
             let mut sum = (0, 0, 0);

@@ -4,30 +4,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::Value;
 
 use crate::base::{HostId, SimTime};
+use crate::kube::controllers::manager::Controller;
 use crate::kube::store::{Change, Object};
 use crate::oracle::Reason;
-use crate::oracle::cluster::PODS_CONVERGE;
+use crate::oracle::deadlines::{AFTERMATH, REACTION, RECOVERY, RESPONSE, SHORT};
 use crate::oracle::evidence::Exit;
 use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer, before};
 use crate::sim::scenario::CommandLine;
 use crate::sim::scenario::target::Role;
 use crate::sim::story::Story;
+use crate::stack::observe::Observer;
 use crate::trace::Kind;
 
 /// The kubectl verbs that can make a pod go.
 const REMOVING: [&str; 8] = ["patch", "delete", "scale", "restart", "drain", "taint", "label", "apply"];
-/// How long after a fault a controller may act on what it saw: an informer lists again within a minute, and a request times out.
-const REACTS_WITHIN: Duration = Duration::from_secs(120);
-/// Pods tolerate an unreachable node for so long (`DefaultTolerationSeconds`).
-const TOLERATION: Duration = Duration::from_secs(300);
-/// How long after its cause a process may exit.
-const EXITS_WITHIN: Duration = Duration::from_secs(30);
-
-/// Upstream's longest controller back-off, as it is logged: rounded up.
-const BACKOFF_MAX: Duration = Duration::from_secs(1001);
 
 /// A kubectl call that can make pods go.
 struct Command {
@@ -44,9 +38,41 @@ impl Command {
     }
 }
 
+/// Who deleted a pod, as the API server recorded it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Deleter {
+    Kubectl,
+    Scheduler,
+    /// It removes the pod of a DataBackup.
+    Fluid,
+    TaintEviction,
+    GarbageCollector,
+    PodCollector,
+    /// The controller of the pod's owner.
+    Owner,
+    /// Nobody else may delete a pod.
+    Other,
+}
+
+impl Deleter {
+    fn of(pod: &Object, agent: &str) -> Self {
+        let mut owners = pod.meta.owner_references.iter().flatten();
+        match agent {
+            "kubectl" => Self::Kubectl,
+            "kube-scheduler" => Self::Scheduler,
+            "fluid" => Self::Fluid,
+            _ if agent == Controller::TaintEviction.name() => Self::TaintEviction,
+            _ if agent == Controller::GarbageCollector.name() => Self::GarbageCollector,
+            _ if agent == Controller::PodGarbageCollector.name() => Self::PodCollector,
+            _ if owners.any(|owner| agent == format!("{}-controller", owner.kind.to_lowercase())) => Self::Owner,
+            _ => Self::Other,
+        }
+    }
+}
+
 /// A member's process.
-#[derive(PartialEq, Eq)]
 struct Process {
+    observer: Arc<Observer>,
     incarnation: u32,
     host: HostId,
     pod: Option<String>,
@@ -179,13 +205,16 @@ impl Story<'_> {
             }
         });
         for (pod, created) in removed {
-            let cause = fault.cloned().or_else(|| self.why_removed(&pod));
+            let agent = kubernetes.server.deleter(pod.uid());
+            let by = Deleter::of(&pod, agent.as_deref().unwrap_or_default());
+            // Faults act on the store without a request.
+            let cause = if agent.is_some() { self.why_removed(&pod, by) } else { fault.cloned() };
             if let Some(cause) = &cause {
                 self.faults.ledger.add(cause, Effect::PodRemoved(pod.key.name.clone()), now);
             }
-            let explained = cause.is_some() || self.removed_by_rule(&pod, created);
+            let explained = cause.is_some() || self.removed_by_rule(&pod, by, created);
             self.auditor.evidence.exits.push(Exit {
-                what: format!("pod {} was removed", pod.key.name),
+                what: format!("{}: pod {} was removed", agent.as_deref().unwrap_or("the API server"), pod.key.name),
                 at: now,
                 explained,
             });
@@ -215,17 +244,27 @@ impl Story<'_> {
             // A command that the cache has outlived did not delete it.
             let ended = self.faults.ledger.entries[command.entry].until;
             command.deletes
-                && self.auditor.causes.cache_stood.since(ended) <= EXITS_WITHIN
+                && self.auditor.causes.cache_stood.since(ended) <= RESPONSE
                 && command.names(|name| name == meta.name || name == meta.namespace)
         };
         let command = self.auditor.causes.commands.iter().rfind(deletes).filter(|_| self.cache_goes())?;
         Some(Cause { discards: true, ..self.faults.ledger.entries[command.entry].cause.clone() })
     }
 
-    fn why_removed(&self, pod: &Object) -> Option<Cause> {
+    /// The step that gave this deleter its reason.
+    fn why_removed(&self, pod: &Object, by: Deleter) -> Option<Cause> {
         let (now, ledger, kubernetes) = (self.now(), &self.faults.ledger, self.cluster.kubernetes.as_ref()?);
         let name = pod.key.name.as_str();
         let owned_by = |owner: &str| name.strip_prefix(owner).is_some_and(|rest| rest.starts_with('-'));
+        let stands = |owner: &OwnerReference| {
+            self.object(&owner.kind.to_lowercase(), &pod.key.namespace, &owner.name)
+                .is_some_and(|object| object.uid() == owner.uid && !object.is_deleting())
+        };
+        if by == Deleter::Other
+            || by == Deleter::GarbageCollector && pod.meta.owner_references.iter().flatten().any(stands)
+        {
+            return None;
+        }
         if let Some(cause) = self.teardown().filter(|_| owned_by(&self.scenario.dataset.metadata.name)) {
             return Some(cause);
         }
@@ -250,8 +289,7 @@ impl Story<'_> {
                 // A controller with a stale cache may create one more pod. A node keeps its taint.
                 let means = |named: &str| {
                     named == name && created <= entry.until
-                        || (owned_by(named) || named == pod.key.namespace)
-                            && created.since(entry.until) <= REACTS_WITHIN
+                        || (owned_by(named) || named == pod.key.namespace) && created.since(entry.until) <= REACTION
                         || Some(named) == node
                         || command.deletes && of_deleted_load(named)
                 };
@@ -261,9 +299,11 @@ impl Story<'_> {
         let unreachable = || {
             let tolerations = pod.at("spec.tolerations").and_then(Value::as_array).into_iter().flatten();
             let seconds = tolerations.filter_map(|toleration| toleration["tolerationSeconds"].as_u64()).min();
-            let silent = before(now, seconds.map_or(TOLERATION, Duration::from_secs));
+            // A pod without such a time tolerates a silent node for ever.
+            let seconds = if by == Deleter::TaintEviction { seconds? } else { 0 };
+            let silent = before(now, Duration::from_secs(seconds));
             ledger
-                .during(before(silent, REACTS_WITHIN), silent)
+                .during(before(silent, REACTION), silent)
                 .filter(|entry| on(entry, &[host, Some(kubernetes.plane_host.0)]))
                 .max_by_key(|entry| entry.until)
         };
@@ -271,24 +311,41 @@ impl Story<'_> {
             let failed = pod.at("status.phase").is_some_and(|phase| phase == "Failed");
             ledger.during(created, now).find(|entry| failed && on(entry, &[host]))
         };
-        let entry = tainted(Duration::ZERO)
-            .or_else(commanded)
-            .or_else(|| tainted(REACTS_WITHIN))
-            .or_else(unreachable)
-            .or_else(failed)?;
-        Some(entry.cause.clone())
+        // A request can outlive its command on a faulty link or server.
+        let typed = || {
+            commanded().filter(|command| {
+                command.until >= now || ledger.during(command.from, command.until).any(|entry| entry.layer().is_some())
+            })
+        };
+        let placed = || tainted(Duration::ZERO).or_else(commanded).or_else(|| tainted(REACTION));
+        let entry = match by {
+            Deleter::Kubectl => typed(),
+            Deleter::GarbageCollector | Deleter::Fluid => commanded(),
+            Deleter::TaintEviction | Deleter::PodCollector => placed().or_else(unreachable),
+            // Of the owners, only a DaemonSet looks at its pods' nodes.
+            Deleter::Owner if pod.meta.owner_references.iter().flatten().any(|owner| owner.kind == "DaemonSet") => {
+                placed().or_else(failed)
+            }
+            Deleter::Owner => commanded().or_else(failed),
+            Deleter::Scheduler | Deleter::Other => None,
+        };
+        entry.map(|entry| entry.cause.clone())
     }
 
     /// Upstream removes pods that have finished or were preempted, and after a fault surplus or unscheduled ones. A FUSE pod goes with the pods
     /// that needed it. `created` pods had been created when this one was removed.
-    fn removed_by_rule(&self, pod: &Object, created: usize) -> bool {
+    fn removed_by_rule(&self, pod: &Object, by: Deleter, created: usize) -> bool {
         let fuses = self.scenario.runtime.flavor().fuse(&self.scenario.runtime.metadata().name);
-        let recent = self.faults.ledger.blocked(before(self.now(), REACTS_WITHIN), self.now()).is_some();
+        let recent = self.faults.ledger.blocked(before(self.now(), REACTION), self.now()).is_some();
         let finished =
             |pod: &Object| pod.at("status.phase").is_some_and(|phase| phase == "Succeeded" || phase == "Failed");
-        let conditions = pod.at("status.conditions").and_then(Value::as_array);
-        let preempted =
-            conditions.into_iter().flatten().any(|condition| condition["reason"] == "PreemptionByScheduler");
+        let priority = |pod: &Object| pod.at("spec.priority").and_then(Value::as_i64).unwrap_or(0);
+        match by {
+            Deleter::Owner => {}
+            Deleter::Scheduler => return self.objects("pods").iter().any(|other| priority(other) > priority(pod)),
+            Deleter::GarbageCollector | Deleter::PodCollector | Deleter::Fluid => return finished(pod),
+            Deleter::Kubectl | Deleter::TaintEviction | Deleter::Other => return false,
+        }
         let on_demand = pod.key.name.starts_with(&fuses) && self.fuses_on_demand();
         // Its own replacement does not make it surplus.
         let existed =
@@ -307,7 +364,6 @@ impl Story<'_> {
                 || owner.kind == "ReplicaSet" && owner_object.as_ref().is_some_and(|set| self.rolled_out(set))
         });
         finished(pod)
-            || preempted
             || on_demand
             || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
     }
@@ -325,10 +381,21 @@ impl Story<'_> {
         }
         let running = self.cluster.members.iter().enumerate().filter(|(_, member)| member.running());
         let running = running.map(|(index, member)| {
-            (index, Process { incarnation: member.incarnation, host: member.host, pod: member.pod.clone() })
+            (
+                index,
+                Process {
+                    observer: member.observer.clone(),
+                    incarnation: member.incarnation,
+                    host: member.host,
+                    pod: member.pod.clone(),
+                },
+            )
         });
         for (index, process) in std::mem::replace(&mut self.auditor.causes.processes, running.collect()) {
-            if self.auditor.causes.processes.get(&index) != Some(&process) {
+            let same = |now: &Process| {
+                (now.incarnation, now.host, &now.pod) == (process.incarnation, process.host, &process.pod)
+            };
+            if !self.auditor.causes.processes.get(&index).is_some_and(same) {
                 let what = format!("{} exited", self.cluster.members[index].plan.name);
                 let exit = Exit { what, at: self.now(), explained: self.exit_has_cause(index, &process) };
                 self.auditor.evidence.exits.push(exit);
@@ -355,23 +422,30 @@ impl Story<'_> {
                     .kubernetes
                     .iter()
                     .flat_map(|kubernetes| kubernetes.taken())
-                    .any(|(.., at, forced)| *forced && now.since(*at) <= PODS_CONVERGE);
-                detached || ledger.journal_damage(before(now, PODS_CONVERGE), now).is_some()
+                    .any(|(.., at, forced)| *forced && now.since(*at) <= AFTERMATH);
+                let votes = process.observer.look(|facts| facts.may_vote);
+                detached
+                    || ledger.during(before(now, AFTERMATH), now).any(|entry| match &entry.effect {
+                        Effect::JournalDestroyed(_) => !votes,
+                        Effect::RolledBack(_) => now.since(entry.from) <= RESPONSE,
+                        _ => false,
+                    })
+                    || ledger.find(&Effect::JournalDestroyed(plan.name.clone()), before(now, RESPONSE), now).is_some()
             }
             // These give up on masters that do not answer.
             Role::Worker => {
                 now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
             }
-            Role::Fuse => process.pod.is_some() && no_masters(parameters.client.retry_budget.0 + REACTS_WITHIN),
+            Role::Fuse => process.pod.is_some() && no_masters(parameters.client.retry_budget.0 + REACTION),
             // It loses its leader lease.
             Role::Control => ledger
-                .during(before(now, EXITS_WITHIN), now)
+                .during(before(now, RESPONSE), now)
                 .any(|entry| matches!(entry.effect, Effect::Blocked { host, .. } if host == process.host)),
             Role::UnderStore | Role::ZooKeeper | Role::Node => false,
         };
         by_rule
             || struck(&[Layer::Process, Layer::Power], crate::sim::story::SLICE)
-            || struck(&[Layer::Disk], EXITS_WITHIN)
+            || struck(&[Layer::Disk], RESPONSE)
             || process.pod.as_ref().is_some_and(|pod| self.auditor.causes.removed.contains_key(pod))
     }
 
@@ -381,12 +455,8 @@ impl Story<'_> {
         for wait in self.auditor.logs.backoffs.take() {
             let plane = self.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.plane_host.0);
             let on_plane = |entry: &&Entry| matches!(entry.effect, Effect::Blocked { host, .. } if Some(host) == plane);
-            let Some(cause) = self
-                .faults
-                .ledger
-                .during(before(now, EXITS_WITHIN), now)
-                .find(on_plane)
-                .map(|entry| entry.cause.clone())
+            let Some(cause) =
+                self.faults.ledger.during(before(now, RESPONSE), now).find(on_plane).map(|entry| entry.cause.clone())
             else {
                 continue;
             };
@@ -394,7 +464,7 @@ impl Story<'_> {
                 cause,
                 effect: Effect::Backoff,
                 from: now,
-                until: now + wait.min(BACKOFF_MAX),
+                until: now + wait.min(RECOVERY + SHORT),
             });
         }
     }

@@ -1,64 +1,29 @@
 //! What must hold once the load has ended: background work finishes, files read cold and warm, and space is given back.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use crate::kube::store::Store;
-use crate::oracle::cluster::PODS_CONVERGE;
-use crate::oracle::{FinalTree, Reason};
-use crate::sim::scenario::ExpectedVerdict;
+use crate::oracle::Reason;
+use crate::oracle::deadlines::{RESPONSE, REST, SHORT};
+use crate::sim::story::stuck::Wait;
 use crate::sim::story::{End, Story};
 use crate::sim::workload::scan::WHOLE_MAX;
 use crate::stack::wire::BlockId;
 use crate::stack::worker::store::format::Header;
 
-/// Between two readings of the disks.
-const POLL: Duration = Duration::from_secs(2);
-/// How long work that needs no retry may take.
-const FINISHES_WITHIN: Duration = Duration::from_secs(180);
-
-/// For how long a recovered cluster must be at rest.
-const REST: Duration = Duration::from_secs(10);
 /// Trace events that a member at rest may cause in one heartbeat interval.
 const EVENTS_PER_BEAT: u64 = 100;
 
 impl Story<'_> {
-    /// Waits until `wrong` finds nothing, and records the result as due. The bound counts from the last change of what it finds.
-    fn require(
-        &mut self,
-        wanted: &str,
-        within: Duration,
-        wrong: impl Fn(&mut Self) -> Option<String>,
-    ) -> Result<(), End> {
-        let since = self.now();
-        let mut progress = (since, None);
-        loop {
-            let instead = wrong(self);
-            if instead != progress.1 {
-                progress = (self.now(), instead.clone());
-            }
-            let waited = self.now().since(progress.0);
-            if instead.is_none() || waited >= within || self.core.is_out() {
-                self.recovered(wanted, since, instead);
-                return Ok(());
-            }
-            self.advance(self.now() + POLL.max(waited / 8))?;
-        }
-    }
-
-    /// The retry interval doubles, so a file waits at most as long again as it has been failing.
-    pub(in crate::sim::story) fn require_persisted(&mut self) -> Result<(), End> {
-        let failing = self.faults.ledger.entries.first().map_or(Duration::ZERO, |first| self.now().since(first.from));
-        self.require("files reach their under-store", FINISHES_WITHIN + failing, |story| {
-            story.audit();
-            story.auditor.unpersisted.first().map(|path| format!("{path} is not persisted"))
-        })
+    pub(in crate::sim::story) fn unpersisted(&mut self) -> Option<Wait> {
+        self.audit();
+        self.auditor.unpersisted.first().map(|path| Wait::new(path, "its upload", format!("{path} is not persisted")))
     }
 
     /// Reads what is cached, frees it, scans everything cold, and reads it again warm.
-    pub(in crate::sim::story) fn require_readable(&mut self, within: Duration) -> Result<(), End> {
-        let level = self.scenario.runtime.tieredstore().levels.iter().flat_map(|level| level.dirs());
-        let room = level.map(|(_, quota)| quota).min().unwrap_or(0);
+    pub(in crate::sim::story) fn scan(&mut self) -> Result<Option<Wait>, End> {
+        let within = self.bounds().operation + RESPONSE;
+        let room = crate::sim::story::load::smallest_quota(self.scenario);
         let (since, scan) = (self.now(), self.workload.scan(&self.lab, &self.cluster, room));
         // A large tree takes longer: the bound is on the time without progress.
         let mut operations = 0;
@@ -68,37 +33,23 @@ impl Story<'_> {
             }
         }
         let scanned = scan.take().unwrap_or_else(|| Err(format!("it did not end; {}", self.who_leads())));
-        self.recovered("the final scan sees the whole tree", since, scanned.as_ref().err().cloned());
-        let Ok((tree, rereads)) = scanned else { return Ok(()) };
+        let (tree, rereads) = match scanned {
+            Ok(scanned) => scanned,
+            Err(why) => return Ok(Some(Wait::new("the final scan", "a listing", why))),
+        };
         self.recovered("the cache keeps and frees files", since, rereads.wrong);
         (0..rereads.too_large).for_each(|_| self.auditor.skip("L3", Reason::TooLarge));
         let partly_read = tree.entries.iter().filter(|(_, seen)| seen.length > WHOLE_MAX);
         partly_read.for_each(|_| self.auditor.skip("S7", Reason::TooLarge));
         self.final_tree = Some(tree);
-        self.require("workers give space back", FINISHES_WITHIN, |story| story.wasted_space(story.final_tree.as_ref()?))
+        Ok(None)
     }
 
-    /// After a storm, every standby redirects clients to the leader. Masters that share a journal leave that to ZooKeeper.
-    pub(in crate::sim::story) fn require_redirects(&mut self) -> Result<(), End> {
-        if self.scenario.spec.verdict != ExpectedVerdict::ByBudget || self.scenario.runtime.tachyon().is_some() {
-            return Ok(());
-        }
-        if let Some(reason) = self.unrecovered() {
-            self.auditor.skip("L3", reason);
-            return Ok(());
-        }
-        let (since, bounds) = (self.now(), self.bounds());
-        loop {
-            let answer = self.workload.ask_masters(&self.lab, &self.cluster);
-            self.wait_for(bounds.operation, |_| answer.is_done())?;
-            let instead = answer.take().unwrap_or_else(|| Some("the masters did not answer".into()));
-            // An election may be under way.
-            if instead.is_none() || self.now().since(since) >= bounds.leader {
-                self.recovered("every master names the leader", since, instead);
-                return Ok(());
-            }
-            self.advance(self.now() + POLL)?;
-        }
+    pub(in crate::sim::story) fn misdirected(&mut self) -> Result<Option<Wait>, End> {
+        let answer = self.workload.ask_masters(&self.lab, &self.cluster);
+        self.wait_for(self.bounds().operation, |_| answer.is_done())?;
+        let seen = answer.take().unwrap_or_else(|| Some("the masters did not answer".into()));
+        Ok(seen.map(|seen| Wait::new("a client", "the address of the leader", seen)))
     }
 
     /// Why the cluster cannot be expected to work, if it cannot.
@@ -107,46 +58,38 @@ impl Story<'_> {
     }
 
     /// After a storm, without load, nothing logs or spins, and neither the journal nor an API object keeps changing.
-    pub(in crate::sim::story) fn require_rest(&mut self) -> Result<(), End> {
-        if self.scenario.spec.verdict != ExpectedVerdict::ByBudget {
-            return Ok(());
-        }
-        if let Some(reason) = self.unrecovered() {
+    pub(in crate::sim::story) fn restless(&mut self) -> Result<Option<Wait>, End> {
+        // Fluid keeps trying to mount.
+        if let Some(reason) = self.observers.unmounted() {
             self.auditor.skip("L3", reason);
-            return Ok(());
+            return Ok(None);
         }
         let parameters = &self.scenario.spec.parameters;
-        let beat = parameters.raft.heartbeat.0.min(parameters.worker.heartbeat.0).min(Duration::from_millis(500));
+        let beat = parameters.raft.heartbeat.0.min(parameters.worker.heartbeat.0).min(SHORT / 2);
         let most =
             (REST.as_micros() / beat.as_micros().max(1)) as u64 * EVENTS_PER_BEAT * self.cluster.members.len() as u64;
         let journal = |story: &Self| story.auditor.committed.map(|committed| committed.entry);
         let objects = |story: &Self| {
             story.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.server.look(Store::decisive_revision))
         };
-        let since = self.now();
-        loop {
-            let before = (journal(self), objects(self), self.lab.world.events());
-            self.auditor.logs.line.take();
-            self.advance(self.now() + REST)?;
-            let instead = self
-                .auditor
-                .logs
-                .line
-                .take()
-                .or_else(|| {
-                    (self.lab.world.events() - before.2 > most).then(|| format!("more than {most} events in {REST:?}"))
-                })
-                .or_else(|| (journal(self) != before.0).then(|| "the journal keeps growing".into()))
-                .or_else(|| (objects(self) != before.1).then(|| "API objects keep changing".into()));
-            if instead.is_none() || self.now().since(since) >= PODS_CONVERGE {
-                self.recovered("the cluster comes to rest", since, instead);
-                return Ok(());
+        let before = (journal(self), objects(self), self.lab.world.events());
+        self.auditor.logs.line.take();
+        self.advance(self.now() + REST)?;
+        let (what, seen) = match self.auditor.logs.line.take() {
+            Some(line) => ("its logs to stop", line),
+            None if self.lab.world.events() - before.2 > most => {
+                ("a busy loop to end", format!("more than {most} events in {REST:?}"))
             }
-        }
+            None if journal(self) != before.0 => ("its journal to settle", "the journal keeps growing".into()),
+            None if objects(self) != before.1 => ("its objects to settle", "API objects keep changing".into()),
+            None => return Ok(None),
+        };
+        Ok(Some(Wait::new("the cluster", what, seen)))
     }
 
     /// A block of no file, or more bytes than the quota, on a running worker.
-    fn wasted_space(&self, tree: &FinalTree) -> Option<String> {
+    pub(in crate::sim::story) fn wasted_space(&self) -> Option<Wait> {
+        let tree = self.final_tree.as_ref()?;
         let files: BTreeSet<_> = tree.entries.iter().map(|(_, seen)| seen.id).collect();
         let levels = &self.scenario.runtime.tieredstore().levels;
         let quota: u64 = levels.iter().flat_map(|level| level.dirs()).map(|(_, quota)| quota).sum();
@@ -171,16 +114,16 @@ impl Story<'_> {
             });
         }
         let over = used.into_iter().find(|(_, bytes)| *bytes > quota);
-        let kept = |(worker, block): &(_, BlockId)| {
-            format!(
+        let kept = |(worker, block): &(&String, BlockId)| {
+            let seen = format!(
                 "{} of {all} blocks belong to no file, such as one of inode {} on {worker}",
                 orphan.len(),
                 block.file().0
-            )
+            );
+            Wait::new(*worker, "an order to free blocks", seen)
         };
-        orphan
-            .first()
-            .map(kept)
-            .or(over.map(|(worker, bytes)| format!("{worker} holds {bytes} bytes with a quota of {quota}")))
+        orphan.first().map(kept).or(over.map(|(worker, bytes)| {
+            Wait::new(worker, "an eviction", format!("{worker} holds {bytes} bytes with a quota of {quota}"))
+        }))
     }
 }

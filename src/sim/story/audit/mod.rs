@@ -5,12 +5,14 @@
 //! | `storage` | where journals and blocks lie |
 //! | `damage` | what a fault or a removed pod destroys |
 //! | `causes` | why a pod was removed or a process exited |
+//! | `claims` | whether a reported success took effect |
 //! | `imports` | what mounts, backups and snapshots bring into the namespace |
 //! | `quorum` | which masters vote |
 //! | `tolerance` | when the faults were within tolerance |
 //! | `end_state` | what must hold once the load has ended |
 
 mod causes;
+mod claims;
 mod damage;
 mod end_state;
 mod imports;
@@ -50,6 +52,7 @@ pub(super) struct Auditor {
     evidence: Evidence,
     storage: storage::Storage,
     causes: causes::Causes,
+    claims: claims::Claims,
     damage: damage::Damage,
     logs: Logs,
     tolerance: tolerance::Tolerance,
@@ -94,6 +97,10 @@ impl Auditor {
         self.committed.filter(|committed| committed.at == at).map(|committed| committed.cluster)
     }
 
+    pub fn last_warning(&self, host: crate::base::HostId) -> Option<String> {
+        self.logs.warnings.borrow().get(&host).cloned()
+    }
+
     /// Counts a fact of `oracle` as skipped.
     pub fn skip(&mut self, oracle: &'static str, reason: Reason) {
         self.evidence.skipped.push((oracle, reason));
@@ -122,6 +129,7 @@ impl Story<'_> {
         self.follow_removed_pods();
         self.follow_exits();
         self.follow_backoffs();
+        self.follow_claims();
     }
 
     /// Audits once more and returns all evidence.
@@ -133,6 +141,10 @@ impl Story<'_> {
             ledger: self.faults.ledger.clone(),
             observed: self.registered.take_findings(),
             occupied: self.workload.recorder().occupied(),
+            client_errors: self
+                .scenario
+                .is_storm()
+                .then(|| self.workload.errors(self.scenario, &self.cluster, self.slowed())),
             ..std::mem::take(&mut self.auditor.evidence)
         }
     }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{User, Work};
-use crate::base::{Content, Stream, lock};
+use crate::base::{Content, SimTime, Stream, lock};
 use crate::oracle::FinalTree;
 use crate::stack::fuse::posix::{Kind, Owner, Posix, SetAttr};
 use crate::stack::fuse::{Errno, NodeId};
@@ -38,6 +38,7 @@ pub(in crate::sim::workload) struct Model {
     /// The names whose state is certain, and that no command is at work on.
     settled: Vec<String>,
     wrong: Option<String>,
+    pub wrong_at: Option<SimTime>,
 }
 
 impl Model {
@@ -62,7 +63,7 @@ impl Model {
         self.settled.push(name);
     }
 
-    fn judge(&mut self, name: &str, may_be: &[State], seen: &State) {
+    fn judge(&mut self, name: &str, may_be: &[State], seen: &State, at: SimTime) {
         let words = |state: &State| match state {
             State::Absent => "absent".into(),
             State::File { bytes, mode } => format!(
@@ -73,6 +74,7 @@ impl Model {
             State::Link(target) => format!("a link to {target}"),
         };
         if !may_be.contains(seen) {
+            self.wrong_at.get_or_insert(at);
             let may_be: Vec<String> = may_be.iter().map(words).collect();
             self.wrong.get_or_insert(format!("{DIR}/{name} is {}, and should be {}", words(seen), may_be.join(" or ")));
         }
@@ -137,7 +139,11 @@ impl<'a> Kernel<'a> {
 
     /// The last `close`. A program does not hear what `release` says; the model has to.
     async fn close<T>(&self, node: NodeId, done: Result<T, Errno>) -> Result<T, Errno> {
-        let flushed = self.posix.flush(node).await;
+        let flushed = match self.posix.flush(node).await {
+            // A careful program syncs again, and believes a success.
+            Err(_) => self.posix.fsync(node).await,
+            flushed => flushed,
+        };
         self.posix.release(node).await.and(flushed).and(done)
     }
 
@@ -186,7 +192,7 @@ impl Work for Program {
             let seen = kernel.look(name).await?;
             let mut model = lock(model);
             let may_be = model.may_be[name].clone();
-            model.judge(name, &may_be, &seen);
+            model.judge(name, &may_be, &seen, user.recorder().now());
             return Ok(());
         }
         let (name, old) = lock(model).take(dice);
@@ -277,7 +283,7 @@ async fn edit(
             let read = async {
                 posix.unlink(dir, name).await?;
                 let seen = file(&kernel.content(node).await?);
-                lock(model).judge(name, std::slice::from_ref(&old), &seen);
+                lock(model).judge(name, std::slice::from_ref(&old), &seen, user.recorder().now());
                 Ok(State::Absent)
             };
             kernel.close(node, read.await).await
@@ -301,7 +307,7 @@ mod tests {
         ];
         for (seen, wrong) in table {
             let mut model = Model::default();
-            model.judge("f0", &may_be, &seen);
+            model.judge("f0", &may_be, &seen, SimTime::ZERO);
             assert_eq!(model.check("/work", &FinalTree::default()).is_some(), wrong, "{seen:?}");
         }
         let mut model = Model::default();

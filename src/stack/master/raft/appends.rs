@@ -18,16 +18,25 @@ pub fn commits_along<S>(input: S, wait: Duration) -> impl Stream<Item = Request>
 where
     S: Stream<Item = Request> + Send + Unpin + 'static,
 {
-    Box::pin(unfold(input.fuse(), move |mut input| async move {
+    Box::pin(unfold(Some(input.fuse()), move |input| async move {
+        let mut input = input?;
         let mut request = input.next().await?;
         if request.entries.is_empty() {
             let until = Instant::now() + wait;
             while request.entries.is_empty()
+                && !skips_entries(&request)
                 && let Ok(Some(next)) = timeout_at(until, input.next()).await
             {
                 request = next;
             }
         }
+        let input = (!skips_entries(&request)).then_some(input);
         Some((request, input))
     }))
+}
+
+/// Whether committed entries follow, and the request has none. After a snapshot has replaced them, openraft goes on reading the purged
+/// entries until the stream ends, so the follower would get nothing more.
+fn skips_entries(request: &Request) -> bool {
+    request.entries.is_empty() && request.leader_commit > request.prev_log_id
 }

@@ -260,7 +260,7 @@ impl Group for RaftGroup {
             let (applied, since) = (self.metrics.borrow().last_applied, Instant::now());
             // A trigger is ignored while an earlier snapshot is being written.
             while self.metrics.borrow().snapshot < applied {
-                if since.elapsed() > ROUND_TIMEOUT {
+                if since.elapsed() > self.config.raft.snapshot_timeout {
                     return Err(FsError::Unavailable("the snapshot is not written yet".into()));
                 }
                 self.raft.trigger().snapshot().await.map_err(|fatal| FsError::Unavailable(fatal.to_string()))?;

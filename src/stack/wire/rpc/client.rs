@@ -340,12 +340,11 @@ impl<P: Protocol> Reading<P> {
         if let Some(earliest) = earliest
             && table.armed.is_none_or(|armed| armed > earliest)
         {
-            table.armed = Some(earliest);
-            let mut timer = sleep_until(earliest);
-            if Pin::new(&mut timer).poll(cx).is_ready() {
-                cx.waker().wake_by_ref();
-            }
-            self.timer = Some(timer);
+            (self.timer, table.armed) = (Some(sleep_until(earliest)), Some(earliest));
+        }
+        // A timer that woke the task early is armed again only by a poll.
+        if self.timer.as_mut().is_some_and(|timer| Pin::new(timer).poll(cx).is_ready()) {
+            cx.waker().wake_by_ref();
         }
         Poll::Pending
     }

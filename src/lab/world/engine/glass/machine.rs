@@ -139,6 +139,10 @@ impl World for Glass {
         self.net.borrow().any_connection(pairs)
     }
 
+    fn retransmitting(&self) -> Option<(HostId, HostId)> {
+        self.net.borrow().retransmitting()
+    }
+
     fn set_syn_policy(&self, from: HostId, to: HostId, policy: SynPolicy) {
         self.with_net(|net, _| net.set_syn(from, to, policy));
     }

@@ -119,6 +119,18 @@ impl Net {
         !self.standing(pairs).is_empty()
     }
 
+    /// The sender and the receiver of the first bytes that were lost and can still arrive.
+    pub fn retransmitting(&self) -> Option<(HostId, HostId)> {
+        let conns = self.conns.keys_where(|conn| conn.end.iter().all(|end| end.phase == Phase::Up));
+        conns.into_iter().filter_map(|key| self.conns.get(key)).find_map(|conn| {
+            let lost = |side: &usize| {
+                let flow = &conn.flow[*side];
+                flow.delivered < flow.written && (flow.recovering || flow.attempts > 0)
+            };
+            (0..2).find(lost).map(|side| (conn.end[side].host, conn.end[1 - side].host))
+        })
+    }
+
     fn standing(&self, pairs: &[(HostId, HostId)]) -> Vec<SlabKey> {
         let between = |a, b| pairs.contains(&(a, b)) || pairs.contains(&(b, a));
         self.conns

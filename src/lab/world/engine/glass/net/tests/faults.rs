@@ -124,8 +124,10 @@ fn a_segment_in_flight_is_caught_by_a_partition() {
     sim.run(MS);
     sim.mend();
     assert_eq!(sim.read(server, 9), None);
+    assert_eq!(sim.net.retransmitting(), Some((A, B)));
     sim.run(300 * MS);
     assert_eq!(sim.read(server, 9), Some(Ok(b"caught".to_vec())), "one retransmission timeout later");
+    assert_eq!(sim.net.retransmitting(), None);
 }
 
 #[test]

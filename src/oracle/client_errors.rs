@@ -1,0 +1,137 @@
+//! S14, in storms: an error that a client sees has a cause.
+//!
+//! The cache retries through crashes, partitions and slow disks, so those explain only an error that came after the client's timeout.
+//! An earlier one needs a failing disk or store, lost data, a full cache, or another client that took the file away.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::copies::store_differs;
+use super::deadlines::{AFTERMATH, REACTION, RESPONSE};
+use super::evidence::Run;
+use super::fault_ledger::{Effect, Entry, Layer, before};
+use super::model::within;
+use super::tally::Tally;
+use super::{Call, Core, Operation, Reason, Violation};
+use crate::base::{HostId, SimTime};
+use crate::stack::fuse::Errno;
+
+/// A step of a workload that failed, other than with an answer of the namespace such as `ENOENT`.
+#[derive(Debug, Clone)]
+pub(crate) struct ClientError {
+    pub client: u32,
+    pub program: &'static str,
+    pub errno: Errno,
+    pub from: SimTime,
+    pub until: SimTime,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct ClientErrors {
+    pub all: Vec<ClientError>,
+    /// The shortest time after which a client gives up.
+    pub timeout: Duration,
+    /// The smallest quota of a cache directory, in bytes.
+    pub room: u64,
+    /// The largest file that a client writes, in bytes.
+    pub file_size: u64,
+    /// The hosts of the under-stores.
+    pub stores: Vec<HostId>,
+    /// When the storm made the cache slow without a fault: by its disk latency, or by a command that moves the leadership.
+    pub slowed: Vec<RangeInclusive<SimTime>>,
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let mut tally = Tally::default();
+    let Some(errors) = &run.evidence.client_errors else { return tally };
+    for error in &errors.all {
+        let during = |op: &&Operation| op.invoked <= error.until && op.returned().is_none_or(|at| at >= error.from);
+        let own: Vec<&Operation> =
+            run.record.history.iter().filter(during).filter(|op| op.client == error.client).collect();
+        let concurrent = |op: &Operation| op.acked_change() && op.returned() >= Some(error.from);
+        // A request that its client gave up on can still be on its way.
+        let delayed = |op: &Operation| {
+            op.answer().is_none() && op.returned().unwrap_or(op.invoked + errors.timeout) + REACTION >= error.from
+        };
+        if removals(run, error, &own).any(concurrent) {
+            tally.check(None);
+        } else if let Some(reason) = cause(run, errors, error, &own) {
+            tally.skip(reason);
+        } else if removals(run, error, &own).any(delayed) {
+            tally.skip(Reason::Blocked);
+        } else if error.errno == Errno::ENOSPC && may_be_full(run, errors, error) {
+            tally.skip(Reason::NoReference);
+        } else {
+            let ClientError { client, errno, from, until, .. } = error;
+            let last = own.last().map(|op| format!("; its last call was {op}")).unwrap_or_default();
+            let seen = format!(
+                "no fault explains {errno} for client {client} from {from:.3} s to {until:.3} s in `{}`{last}",
+                error.program
+            );
+            tally.check(Some(Violation::ProgramBroken { program: "clients".into(), seen }));
+        }
+    }
+    tally
+}
+
+/// The deletes and renames, by other steps and until the error, of a file that the step used.
+fn removals<'a>(run: Run<'a>, error: &ClientError, own: &[&Operation]) -> impl Iterator<Item = &'a Operation> {
+    let takes = move |gone: &str| own.iter().any(|op| within(op.call.path(), gone));
+    run.record.history.iter().filter(move |op| {
+        op.invoked <= error.until
+            && (op.client != error.client || op.invoked < error.from)
+            && match &op.call {
+                Call::Delete { path, .. } => takes(path),
+                Call::Rename { from, to } => takes(from) || takes(to),
+                _ => false,
+            }
+    })
+}
+
+/// Written blocks cannot be evicted until they are persisted.
+fn may_be_full(run: Run<'_>, errors: &ClientErrors, error: &ClientError) -> bool {
+    let creates =
+        |op: &Operation| matches!(op.call, Call::Create { .. }) && (op.acked_change() || op.answer().is_none());
+    let files = run.history.iter().filter(|op| op.invoked <= error.until && creates(op));
+    files.count() as u64 * errors.file_size * 2 >= errors.room
+}
+
+fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Operation]) -> Option<Reason> {
+    let (ledger, &ClientError { from, until, .. }) = (run.ledger(), error);
+    let used = |file| {
+        own.iter().any(|op| match (&op.call, op.answer()) {
+            (Call::Read { file: own, .. } | Call::Complete { file: own, .. }, _) => *own == file,
+            (_, Some(super::Answer::Info(seen))) => seen.id == file,
+            _ => false,
+        })
+    };
+    let lost = |entry: &Entry| matches!(&entry.effect, Effect::BlocksDestroyed(blocks) | Effect::BlocksStranded(blocks) if blocks.iter().any(|block| used(block.file())));
+    if ledger.during(SimTime::ZERO, until).any(lost) {
+        return Some(Reason::CopiesDestroyed);
+    }
+    let lingers = if run.cluster.is_some() { AFTERMATH } else { REACTION };
+    let no_quorum = matches!(&run.core, Core::Beyond(outages) if outages.iter().any(|outage| outage.from <= until && outage.until.is_none_or(|end| end >= from)));
+    let slowed = errors.slowed.iter().any(|span| *span.start() <= until && from <= *span.end());
+    let timed_out = until.since(from) >= errors.timeout
+        && (no_quorum || slowed || ledger.blocked(before(from, lingers), until).is_some());
+    let fails = |entry: &Entry| match entry.effect {
+        Effect::Blocked { layer: Layer::Service, host, .. } => errors.stores.contains(&host),
+        Effect::Blocked { layer: Layer::Disk, .. } | Effect::ObjectReplaced(_) => true,
+        _ => false,
+    };
+    if timed_out || ledger.during(before(from, RESPONSE), until).any(fails) {
+        return Some(Reason::Blocked);
+    }
+    // The file is of an earlier cluster incarnation, whose workers may have freed it.
+    let restored = |life: &SimTime| {
+        *life >= from
+            || run
+                .history
+                .iter()
+                .any(|op| op.invoked < *life && matches!(op.call, Call::Complete { file, .. } if used(file)))
+    };
+    if run.lives.iter().filter(|life| **life <= until + RESPONSE).any(restored) {
+        return Some(Reason::OlderState);
+    }
+    own.iter().find_map(|op| store_differs(run, op.call.path(), until))
+}

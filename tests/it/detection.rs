@@ -1,0 +1,115 @@
+//! Each check of a storm is quiet on correct code, and gives the bug beside it a signature and a reproducer of its own.
+#![expect(clippy::disallowed_methods, reason = "these tests write plans")]
+
+use std::fs;
+
+use stormglass::hunt::signature::signature;
+use stormglass::sim::outcome::Outcome;
+
+use crate::cli::{stormglass, text};
+
+const REPLACE: &str = "workload: {clients: 1}
+steps:
+  - run: goosefs fsadmin journal quorum elect -address demo-master-0:26002
+  - kill: master/4
+  - wait: 25s
+  - run: goosefs fsadmin journal quorum remove -domain MASTER -address demo-master-4:26002";
+
+/// A bug, a part of its signature, and the rest of the plan.
+const CASES: [(&str, &str, &str); 8] = [
+    ("slow-election", "no-leader", "workload: {clients: 1}\nsteps: [{wait: 5s}, {partition: {from: leader}}]"),
+    (
+        "leader-stays",
+        "no-leader-waits-for-answers-from-a-majority",
+        "workload: {clients: 1}
+steps:
+  - run: goosefs fsadmin journal quorum elect -address demo-master-0:26002
+  - partition: {from: master/4}
+  - partition: {from: master/0, to: [master/2, master/3]}",
+    ),
+    ("remove-unconfirmed", "quorum-remove-succeeded-without", REPLACE),
+    ("learner-not-promoted", "waits-for-admission-to-the-quorum", REPLACE),
+    (
+        "close-before-upload",
+        "not-in-the",
+        "workload: {clients: 3, root: /data/work}
+steps:
+  - moment: {says: 'op * begins: complete', then: {store_fails: {target: store.example, answers: slow, for: 30s}}}
+  - wait: 30s",
+    ),
+    (
+        "failed-sync-forgotten",
+        "program-broken-edits",
+        "workload: {clients: 0, programs: [edits]}
+parameters: {client: {retry_budget: 5s}}
+steps: [{wait: 5s}, {disk_full: {target: workers, for: 30s}}, {wait: 30s}]",
+    ),
+    (
+        "unlink-drops-open-file",
+        "no-fault-explains-eio-after-stat",
+        "workload: {clients: 0, programs: [edits], think_time: {min: 10ms, max: 50ms}}
+parameters: {worker: {heartbeat: 100ms}}
+steps: [{degrade: {from: fuses, to: workers, latency: {const: 200ms}, for: 60s}}, {wait: 60s}]",
+    ),
+    (
+        "write-not-retried",
+        "no-fault-explains-eio-after-create",
+        "steps: [{wait: 5s}, {kill: {target: workers, restart_after: 10s}}]",
+    ),
+];
+
+fn run(words: &[&str]) -> Outcome {
+    let output = stormglass(&[&["run", "--format", "json", "--quiet"], words].concat());
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
+}
+
+fn plan(dir: &tempfile::TempDir, rest: &str) -> String {
+    let path = dir.path().join("plan.yaml");
+    fs::write(&path, format!("{}{rest}\n", include_str!("detection/plan.yaml"))).unwrap();
+    path.display().to_string()
+}
+
+#[test]
+fn a_plan_passes_without_its_bug_and_names_the_cause_with_it() {
+    let dir = tempfile::tempdir().unwrap();
+    for (bug, part, rest) in CASES {
+        let plan = plan(&dir, rest);
+        assert_eq!(run(&[&plan]).violations, [], "{bug}");
+        let found = signature(&run(&[&plan, "--plant", bug])).unwrap_or_default();
+        assert!(found.contains(part), "{bug}: {found}");
+    }
+}
+
+#[test]
+fn a_failure_folder_keeps_several_bugs_and_its_report_begins_with_the_wait() {
+    let dir = tempfile::tempdir().unwrap();
+    let (plan, folder) = (plan(&dir, REPLACE), dir.path().display().to_string());
+    let first = run(&[&plan, "--plant", "learner-not-promoted,late-pin", "--failures", &folder]);
+    let name = signature(&first).unwrap();
+    let report = text(&stormglass(&["run", &format!("{folder}/{name}/{name}.yaml"), "--quiet"]).stdout).to_string();
+    assert!(report.starts_with("stuck\n  demo-master-4 waits for admission to the quorum since "), "{report}");
+    assert!(report.contains(&first.trace_hash.to_string()), "{report}");
+}
+
+#[test]
+fn the_reproducer_of_a_written_scenario_is_not_judged_as_a_storm() {
+    let dir = tempfile::tempdir().unwrap();
+    let (plan, folder) = (plan(&dir, REPLACE), dir.path().display().to_string());
+    fs::write(&plan, fs::read_to_string(&plan).unwrap().replace("seed: 1\n", "")).unwrap();
+    let first = run(&[&plan, "--plant", "learner-not-promoted", "--failures", &folder]);
+    let name = signature(&first).unwrap();
+    assert_eq!(run(&[&format!("{folder}/{name}/{name}.yaml")]).trace_hash, first.trace_hash);
+}
+
+#[test]
+fn the_final_scan_waits_for_requests_that_tcp_still_sends() {
+    let dir = tempfile::tempdir().unwrap();
+    let steps = "parameters: {client: {retry_budget: 5s}}
+steps: [{wait: 5s}, {partition: {from: fuses, to: masters}}, {wait: 60s}]";
+    let (plan, trace) = (plan(&dir, steps), dir.path().join("trace").display().to_string());
+    assert_eq!(run(&[&plan, "--trace", &trace]).violations, []);
+    let trace = fs::read_to_string(trace).unwrap();
+    let settling = trace.split_once("phase settle").unwrap().1;
+    let (before, during) = settling.split_once("the final scan's operation").unwrap();
+    assert!(before.contains("net retransmit") && !during.contains("net retransmit"));
+}
