@@ -7,6 +7,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -192,13 +193,13 @@ impl Drop for Wanted {
 }
 
 /// Writes a new file: it is there with all of the text, or not at all. Another text that is there gives way only if it is
-/// `ours` to the letter.
+/// `ours` to the letter. Only its owner may read it, because it may hold credentials.
 ///
 /// # Errors
 /// As std's; `AlreadyExists` if it is somebody else's.
 pub fn write_new(path: &Path, text: &str, ours: Option<&str>) -> io::Result<()> {
     let whole = |path: &Path| {
-        let mut file = File::create_new(path)?;
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
         file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).inspect_err(|_| remove(path))
     };
     match fs::read(path) {

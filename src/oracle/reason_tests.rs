@@ -443,13 +443,13 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
             ClientErrors { all: vec![error], timeout, room: 1_000, file_size: 100, stores, slowed: Vec::new() };
         let stat = Answer::Info(file("/f", FILE.0, 5));
         healthy()
-            .asked(|history| drop(history.stat("/f").span(200_000, 200_001).acked_with(2, stat)))
+            .asked(|history| _ = history.stat("/f").span(200_000, 200_001).acked_with(2, stat))
             .with(|case| case.evidence.client_errors = Some(errors))
     };
     let service = |host| Effect::Blocked { layer: Layer::Service, member: "s".into(), host: HostId(host) };
     let given_up = |ms| {
         let outcome = Outcome::Unknown { returned: at(ms), error: "no reply".into(), documented: true };
-        move |history: &mut History| drop(history.delete("/f").span(ms - 1, ms).outcome(outcome))
+        move |history: &mut History| _ = history.delete("/f").span(ms - 1, ms).outcome(outcome)
     };
     let blocked = |case: Case| case.excused("S14", Reason::Blocked, Verdict::Pass);
     blocked(failed(Errno::EIO, 1).fault(199_000, service(1)));

@@ -1,6 +1,8 @@
 //! The cache as a [`System`]: variants of one plan run in child processes, from temporary files.
 
-use std::io;
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -67,7 +69,9 @@ impl System for Variants {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let path = files::scratch(&format!("{}.yaml", COUNT.fetch_add(1, Ordering::Relaxed)));
         let scenario = self.at(variant, &path)?;
-        files::write(&path, &scenario.text_with(&scenario.spec)).ok()?;
+        // The folder is shared with other users, and a plan has its credentials.
+        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&path).ok()?;
+        file.write_all(scenario.text_with(&scenario.spec).as_bytes()).ok()?;
         let trial =
             Trial { scenario: &scenario, engine: EngineKind::Glass, seed: scenario.spec.seed.unwrap_or_default() };
         let outcome = children::run_unwatched(&trial, Vec::new(), self.timeout);

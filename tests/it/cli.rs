@@ -280,6 +280,9 @@ fn a_session_at_the_prompt_is_judged_and_saved_as_a_scenario() {
     assert_eq!(again.status.code(), Some(0), "{}{}", text(&again.stdout), text(&again.stderr));
     // Waits and commands at the same times: not only the same story, the same run.
     assert_eq!(text(&again.stdout).lines().last(), out.lines().last());
+    #[expect(clippy::disallowed_methods, reason = "a file of the program")]
+    let mode = std::os::unix::fs::PermissionsExt::mode(&std::fs::metadata(&saved).unwrap().permissions());
+    assert_eq!(mode & 0o777, 0o600, "a session may hold credentials");
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn a_branch_at_an_event_strikes_at_that_event_after_the_same_run() {
 fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
     let (dir, storm) = (tempfile::tempdir().expect("a folder"), short_storm("learning"));
     let [corpus, found] = ["corpus", "found"].map(|name| dir.path().join(name).to_string_lossy().into_owned());
-    let own = ["hunt", &storm, "--plant", "standby-reads", "--seeds", "0..6", "--format", "json"];
+    let own = ["hunt", &storm, "--plant", "completed-early", "--seeds", "6..12", "--format", "json"];
     let runs = lines(&[&own[..], &["--corpus", &corpus, "--failures", &found]].concat());
     let failed = runs.iter().find(|run| run["failure"].is_string() && run["variation"].is_array());
     let signature = failed.and_then(|run| run["failure"].as_str()).expect("a variation that fails");
@@ -73,7 +73,7 @@ fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
     let (seen, plan) = (failed.expect("a run"), format!("{found}/plan.yaml"));
     let (seed, variation) = (seen["seed"].to_string(), seen["variation"].to_string());
     let varied =
-        ["run", &storm, "--plant", "standby-reads", "--seed", &seed, "--variation", &variation, "--format", "json"];
+        ["run", &storm, "--plant", "completed-early", "--seed", &seed, "--variation", &variation, "--format", "json"];
     let written = lines(&[&varied[..], &["--write-plan", &plan]].concat());
     assert_eq!((&written[0]["trace_hash"], &written[0]["path"]), (&lines(&varied)[0]["trace_hash"], &json!(plan)));
     let quoted = json!(variation).to_string();

@@ -113,3 +113,13 @@ steps: [{wait: 5s}, {partition: {from: fuses, to: masters}}, {wait: 60s}]";
     let (before, during) = settling.split_once("the final scan's operation").unwrap();
     assert!(before.contains("net retransmit") && !during.contains("net retransmit"));
 }
+
+#[test]
+fn a_wait_for_a_leader_is_reported_from_before_the_heal() {
+    let dir = tempfile::tempdir().unwrap();
+    let plan = plan(&dir, "workload: {clients: 1}\nsteps: [{kill: {target: leader, restart_after: 1s}}, {wait: 5s}]");
+    let outcome = run(&[&plan, "--plant", "slow-election"]);
+    let stuck = outcome.tables.iter().find(|table| table.title == "stuck").unwrap();
+    let since: u64 = stuck.rows[0][2].parse().unwrap();
+    assert!(since.abs_diff(outcome.faults[0].at.0) <= 2_000_000_000, "{stuck:?}");
+}

@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use super::Scene;
 use super::scene::{direction, whole};
+use super::timing::EARLY;
 use crate::base::Stream;
 use crate::sim::scenario::fault::{Partition, Pause, Stop};
-use crate::sim::scenario::{Fault, Scenario, Span, Target, Targets};
+use crate::sim::scenario::step::Moment;
+use crate::sim::scenario::{Fault, Scenario, Span, Step, Target, Targets};
 
 /// The faults with their times before `end`. A storm that keeps to a `minority` loses its leader first, before that is down too.
 pub(super) fn draw(
@@ -15,7 +17,7 @@ pub(super) fn draw(
     minority: Option<&Targets>,
     end: Duration,
     rng: &mut Stream,
-) -> Vec<(Duration, Fault)> {
+) -> Vec<(Duration, Step)> {
     if !scene.has_standbys() {
         return Vec::new();
     }
@@ -37,7 +39,16 @@ pub(super) fn draw(
             2 => Fault::Kill(Stop { target, restart_after: lasting }),
             _ => Fault::PowerLoss(Stop { target, restart_after: lasting }),
         };
-        faults.push((at, fault));
+        // A leader confirms its majority before it appends. Only one that is cut off in between has entries to truncate.
+        let in_between =
+            matches!(fault, Fault::Partition(_)) && !scene.shares_journal() && scenario.spec.workload.writes();
+        faults.push(if in_between && minority.is_none() && end > EARLY && rng.ratio(2, 3) {
+            let (says, on, then) =
+                ("disk write */log/*.journal".into(), Some(Target::Leader.into()), Some(fault.into()));
+            (at.max(EARLY), Step::Moment(Moment { says, on, within: Span::secs(30), then }))
+        } else {
+            (at, Step::Fault(fault))
+        });
     }
     // A partition without an end outlasts the other faults, and the majority has to recover by itself.
     if rng.ratio(1, 3) {
@@ -45,7 +56,9 @@ pub(super) fn draw(
         // A leader of five that keeps one follower has no majority, and holds that follower back.
         let partly = !scene.shares_journal() && minority.is_none() && rng.ratio(1, 2);
         let (at, direction) = (rng.duration(end * 3 / 4, end), direction(rng));
-        let mut cut = |from, to| faults.push((at, Fault::Partition(Partition { from, to, direction, lasting: None })));
+        let mut cut = |from, to| {
+            faults.push((at, Step::Fault(Fault::Partition(Partition { from, to, direction, lasting: None }))))
+        };
         match scene.shuffled_masters(rng).split_first_chunk() {
             Some(([_, down], rest)) if partly && rest.len() > 2 => {
                 cut(down.clone().into(), others());

@@ -15,7 +15,7 @@ use crate::sim::scenario::{Run, Scenario, Span, Step};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Faults that wait from the storm's first seconds on do so before the file's own steps: what these set up is hit in the middle.
-const EARLY: Duration = Duration::from_secs(20);
+pub(super) const EARLY: Duration = Duration::from_secs(20);
 
 /// One command in so many is typed because something just happened, within 2 to these powers of milliseconds.
 const PROMPTED: u64 = 3;
@@ -39,8 +39,7 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     told.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
     let spare = minority.as_ref().map(|minority| &minority.masters);
     let forced = failovers::draw(scenario, &scene, spare, storm.lasting.0, &mut chance(seed, "failovers", 0));
-    let forced = forced.into_iter().filter(|(_, fault)| allowed(storm, fault.name()));
-    told.extend(forced.map(|(at, fault)| (at, Step::Fault(fault))));
+    told.extend(forced.into_iter().filter(|(_, step)| step.fault().is_some_and(|fault| allowed(storm, fault.name()))));
     let mut struck: Vec<Duration> = told.iter().map(|(at, _)| *at).collect();
     struck.sort_unstable();
     // Commands and operations stay as the seed has them: their order matters.

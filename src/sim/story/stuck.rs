@@ -36,7 +36,9 @@ pub(super) struct Waits {
     /// The first check that missed its limit.
     unrecovered: Option<Stuck>,
     /// What kept the masters from having a leader, from each time on.
-    leaderless: Vec<(Wait, Stuck)>,
+    leaderless: Vec<(SimTime, Wait, Stuck)>,
+    /// The last sample with a leader, or without the quorum for one.
+    led: SimTime,
 }
 
 impl Story<'_> {
@@ -70,9 +72,13 @@ impl Story<'_> {
 
     /// L1 is judged after the run, when the masters may have a leader again.
     pub(super) fn follow_leaderless(&mut self) {
-        let Some(wait) = (!self.led() && !self.core.is_out()).then(|| self.leaderless()) else { return };
-        if self.waits.leaderless.last().is_none_or(|(last, _)| *last != wait) {
-            self.waits.leaderless.push((wait.clone(), self.stuck(wait, self.now())));
+        if self.led() || self.core.is_out() {
+            self.waits.led = self.now();
+            return;
+        }
+        let (wait, since) = (self.leaderless(), self.waits.led);
+        if self.waits.leaderless.last().is_none_or(|(_, last, stuck)| *last != wait || stuck.since != since) {
+            self.waits.leaderless.push((self.now(), wait.clone(), self.stuck(wait, since)));
         }
     }
 
@@ -104,8 +110,9 @@ impl Story<'_> {
     pub(super) fn stuck_table(&self, violation: &Violation) -> Option<Table> {
         let stuck = match violation {
             Violation::NoLeader { since, bound, .. } => {
-                let (_, then) = self.waits.leaderless.iter().rfind(|(_, stuck)| stuck.since <= *since + *bound)?;
-                Stuck { since: *since, ..then.clone() }
+                // The bound may count from the heal, and the wait begin before it.
+                let (.., then) = self.waits.leaderless.iter().rfind(|(at, ..)| *at <= *since + *bound)?;
+                Stuck { since: then.since.min(*since), ..then.clone() }
             }
             Violation::OperationStuck { operation, .. } => {
                 let who = format!("client {}", operation.client);
