@@ -9,12 +9,13 @@ use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::raft::WriteResult;
+use openraft::storage::RaftLogStorage;
 use openraft::{LinearizerOption, RaftMetrics, ServerState};
 
 use super::machine::entry_id;
 use super::types::StoredMembership;
 use super::upkeep::Upkeep;
-use super::{LogStore, Machine, Network, NodeId, Peer, Peers, Raft, TypeConfig, joining, membership};
+use super::{LogReader, LogStore, Machine, Network, NodeId, Peer, Peers, Raft, TypeConfig, joining, membership};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::rt::chan::{oneshot, watch};
@@ -46,6 +47,7 @@ struct RaftGroup {
     raft: Raft,
     /// Raft's, at hand for every request.
     metrics: watch::Receiver<RaftMetrics<TypeConfig>>,
+    log: LogReader,
     replica: Replica,
     observer: Arc<Observer>,
     /// Until it takes part: connections to the others go with the scope that it takes part in.
@@ -94,7 +96,7 @@ pub async fn open(
     if !joined {
         log.forget_leader(config.id).await?;
     }
-    let voted = log.voted();
+    let (voted, reader) = (log.voted(), log.get_log_reader().await);
     let snapshots = SnapshotStore::open(&format!("{dir}/snapshots"), SNAPSHOTS_KEPT).await.map_err(io::Error::from)?;
     let times = config.raft_config(joined).map_err(|e| MasterError::Config(e.to_string()))?;
     let (machine, replica) = Machine::recover(snapshots, observer.clone(), config.retry_cache).await?;
@@ -102,6 +104,7 @@ pub async fn open(
     let group = RaftGroup {
         config: config.clone(),
         metrics: raft.metrics(),
+        log: reader,
         replica: replica.clone(),
         observer: observer.clone(),
         peers: Mutex::new(Some(Peers::new(config, raft.clone(), observer.clone(), joined))),
@@ -222,6 +225,9 @@ impl Group for RaftGroup {
                     }
                     if let Err(fatal) = &now.running_state {
                         return MasterError::Raft(fatal.to_string());
+                    }
+                    if let Some(error) = self.log.failure() {
+                        return MasterError::Journal(error.into());
                     }
                     if let Some(duty) = upkeep.due(&now) {
                         // It may wait for the disk.

@@ -151,6 +151,13 @@ impl LogStore {
     }
 }
 
+impl LogReader {
+    /// Why the journal failed. openraft does not wait for a purge or a truncation, so it would notice only at its next write.
+    pub(super) fn failure(&self) -> Option<JournalError> {
+        lock(&self.shared.state).failed.clone()
+    }
+}
+
 /// Writes batches until the journal fails or the store is dropped.
 async fn write(shared: Arc<Shared>, mut journal: Journal) {
     // Two pairs of buffers take turns: one gathers while the other is written.
