@@ -107,8 +107,7 @@ impl Service {
                     .read(|state, _| state.wanted_file(file))
                     .map(|wanted| wanted.blocks)
                     .unwrap_or_default();
-                let places = term.workers.locations(blocks.iter().map(|(block, _)| *block));
-                let lost = !term.safe_mode() && places.iter().any(Vec::is_empty);
+                let lost = blocks.iter().any(|(block, _)| term.workers.is_gone(*block));
                 return Err(FsError::Unavailable(
                     if lost { BLOCK_LOST } else { "the file is not in its under-store yet" }.into(),
                 ));

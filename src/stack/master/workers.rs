@@ -89,6 +89,11 @@ impl Workers {
         self.with(|registry, _| blocks.map(|block| registry.locations(block)).collect())
     }
 
+    /// Whether it is no use to wait for a worker that has this block.
+    pub(super) fn is_gone(&self, block: BlockId) -> bool {
+        self.with(|registry, now| registry.is_gone(block, now))
+    }
+
     /// Adds to each row how many bytes of its blocks the workers have.
     pub(super) fn with_cached(&self, rows: Vec<(Described, Vec<(BlockId, u64)>)>) -> Vec<Described> {
         let mut places =

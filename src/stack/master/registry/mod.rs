@@ -101,11 +101,13 @@ impl Registry {
         let Some(worker) = self.workers.get_mut(&id) else {
             return WorkerCommand::Register;
         };
+        worker.vanished = std::mem::take(&mut worker.blocks);
         worker.clear();
         worker.standing = Standing::Live;
         worker.tiers = tiers;
         worker.heard = now;
         for block in blocks {
+            worker.vanished.remove(block);
             if worker.report(*block, knows(*block)) {
                 place(&mut self.places, *block, id);
             }
@@ -214,6 +216,15 @@ impl Registry {
         let mut addresses: Vec<_> = holders.filter_map(|id| self.address(*id)).cloned().collect();
         addresses.sort_unstable();
         addresses
+    }
+
+    /// Whether no worker will report the block, `now` after the leadership began. Having no location does not show that: its holder
+    /// may be cut off, or may not have found this leader yet.
+    pub(super) fn is_gone(&self, block: BlockId, now: Duration) -> bool {
+        let heard_all = now > self.times.worker_timeout.max(RegistryTimes::default().worker_timeout)
+            && self.workers.values().all(|worker| worker.standing == Standing::Live);
+        !self.places.contains_key(&block)
+            && (heard_all || self.workers.values().any(|worker| worker.vanished.contains(&block)))
     }
 
     /// Workers that heartbeat, in address order.

@@ -52,6 +52,19 @@ fn an_address_keeps_its_id_until_the_leader_changes() {
 }
 
 #[test]
+fn a_block_is_gone_only_when_no_silent_worker_can_have_it() {
+    let (mut registry, ids) = with_workers(1);
+    registry.register(ids[0], vec![], &blocks(0..2), secs(1), all);
+    registry.register(ids[0], vec![], &blocks(0..1), secs(2), all);
+    // One is held, one went in a restart, and one is from before this leader.
+    let gone = |registry: &Registry, now| [0, 1, 2].map(|n| registry.is_gone(block(n), secs(now)));
+    assert_eq!(gone(&registry, 10), [false, true, false]);
+    assert_eq!(gone(&registry, 301), [false, true, true]);
+    assert_eq!(registry.detect(secs(400)), ids);
+    assert_eq!(gone(&registry, 400), [false, true, false]);
+}
+
+#[test]
 fn strangers_are_asked_to_register() {
     let (mut registry, _) = with_workers(1);
     let mut chance = Seed(2).stream("worker-id", 0);

@@ -46,6 +46,8 @@ pub(super) struct Worker {
     pub doomed: BTreeSet<BlockId>,
     /// Those of `doomed` that had a place. A heartbeat that adds one tells of the copy that was freed, not of a new one.
     pub freed: BTreeSet<BlockId>,
+    /// What it held before its last registration, and did not report then.
+    pub vanished: BTreeSet<BlockId>,
 }
 
 impl Worker {
@@ -59,6 +61,7 @@ impl Worker {
             unsure: BTreeSet::new(),
             doomed: BTreeSet::new(),
             freed: BTreeSet::new(),
+            vanished: BTreeSet::new(),
         }
     }
 
