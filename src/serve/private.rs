@@ -11,8 +11,6 @@ use std::sync::OnceLock;
 use crate::config::SERVER_FILE;
 use crate::data_dir::IDENTITY;
 
-/// The default under-store of `up`: the only public part of its data directory.
-pub const STORE: &str = "store";
 /// A larger file is not searched for the key.
 const CONFIG_BYTES_MAX: u64 = 16 << 10;
 
@@ -56,6 +54,14 @@ fn is_data(dir: &Path) -> bool {
         || is_key(&dir.join(SERVER_FILE)) && dir.join("logs").is_dir() && dir.join("master-1").is_dir()
 }
 
+/// Whether `path` is in a directory that `up` does not use inside its directory `data`, such as the default under-store.
+pub fn is_beside_members(path: &Path, data: &Path) -> bool {
+    let Some(first) = path.strip_prefix(data).ok().and_then(|below| below.iter().next()) else { return false };
+    let name = first.to_string_lossy();
+    let member = matches!(name.split_once('-'), Some(("master" | "worker", number)) if number.parse::<u16>().is_ok());
+    !(member || name == "logs" || name == "spool" || data.join(first).is_file() || data.join(IDENTITY).exists())
+}
+
 fn refusal() -> io::Error {
     io::Error::new(ErrorKind::PermissionDenied, "the cluster's own key and data directories are not served")
 }
@@ -63,7 +69,7 @@ fn refusal() -> io::Error {
 /// Refuses a private path. `/proc` is private because it shows the servers' memory, arguments and environment.
 pub fn check(path: &Path) -> io::Result<()> {
     let real = resolve(path);
-    let in_data = real.ancestors().any(|dir| is_data(dir) && !real.starts_with(dir.join(STORE)));
+    let in_data = real.ancestors().any(|dir| is_data(dir) && !is_beside_members(&real, dir));
     if in_data || real.starts_with("/proc") || is_key(&real) { Err(refusal()) } else { Ok(()) }
 }
 

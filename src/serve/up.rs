@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::child::Child;
 use crate::config::{Address, CLIENT_FILE, Config, DATA, PORTS, SERVER_FILE, Settings};
-use crate::private::{STORE, resolve};
+use crate::private::{is_beside_members, resolve};
 use crate::process::Stop;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::rt::{Either, select2};
@@ -17,6 +17,8 @@ use crate::stack::wire::master::{Admin, Change};
 use crate::stack::wire::{FsError, MountInfo};
 use crate::{Error, Result, data_dir, mount, status, stores};
 
+/// The default under-store, in the data directory.
+const STORE: &str = "store";
 const POLL: Duration = Duration::from_millis(100);
 const RESTART_AFTER: Duration = Duration::from_secs(1);
 /// How long the end waits for the next file to be uploaded, and for the mount to publish its files.
@@ -150,7 +152,7 @@ impl Up {
         let Some(Ok(store)) = writable::local_path(url) else { return Ok(()) };
         self.mount.as_deref().into_iter().chain([data]).try_for_each(|path| stores::require_outside(url, path))?;
         let (real, data) = (resolve(Path::new(store)), resolve(data));
-        if real.starts_with(&data) && !real.starts_with(data.join(STORE)) {
+        if real.starts_with(&data) && !is_beside_members(&real, &data) {
             return Err(Error::Refused(format!(
                 "the under-store {store} lies inside the data directory; name one outside it"
             )));

@@ -46,6 +46,10 @@ fn mounts_expose_nothing(dir: &Path) {
         fails(dir, &format!("fs mount /refused {}", url(store)), 2, "data");
         fails(dir, &format!("up --store {}", url(store)), 2, "lies inside");
     }
+    fs::create_dir(dir.join("stormglass-data/files")).unwrap();
+    fs::write(dir.join("stormglass-data/files/a"), "beside the members").unwrap();
+    run(&format!("fs mount /files {}", url("stormglass-data/files")));
+    assert_eq!(run("fs cat /files/a"), "beside the members");
     run(&format!("fs mount --option fs.s3a.secret.key={SECRET} /links {}", url("links")));
     assert_eq!(run("fs cat /links/server.json"), "a user's file");
     for file in ["key", "hard.json", "master/identity.json", "top/stormglass-data/server.json"] {
