@@ -95,7 +95,7 @@ pub(crate) fn variant(outcome: &Outcome) -> String {
         .rfind(|fault| fault.effects > 0 && fault.at <= at)
         .and_then(|fault| fault.fault.split(' ').next());
     let oracles = outcome.oracles.iter().filter(|oracle| oracle.violations > 0).map(|oracle| oracle.id.as_str());
-    oracles.chain(fault).collect::<Vec<_>>().join(" ")
+    format!("{}; {}", oracles.collect::<Vec<_>>().join(" "), fault.unwrap_or_default())
 }
 
 /// The words of a text that are no names, numbers or paths: `hbase-master-0` is a `master`.

@@ -95,7 +95,8 @@ impl Store {
     /// Lists a run under its signature. If its plan is kept, `write` fills the folder that it is given.
     ///
     /// The shortest plan is in the signature's folder, and up to four others are below it. `variant` is any text that may tell
-    /// two causes apart. The shortest plan of each variant has priority; otherwise shorter plans have.
+    /// two causes apart. The shortest plan of each variant has priority; otherwise shorter plans have. What precedes a `;`
+    /// in a variant counts more than the rest.
     ///
     /// # Errors
     /// As [`Self::keep`].
@@ -211,12 +212,14 @@ fn add_other(
     written
 }
 
-/// The index of the plan to drop: the longest whose variant has a better plan, or else the longest. The last loses a tie.
+/// The index of the plan to drop: the longest of those that are most like a better plan. The last loses a tie.
 fn least_useful(shortest: &Kept, plans: &[&Kept]) -> Option<usize> {
     (0..plans.len()).max_by_key(|&index| {
         let Kept { variant, steps, .. } = plans[index];
-        let better = |(at, other): (usize, &&Kept)| other.variant == *variant && (other.steps, at) < (*steps, index);
-        (shortest.variant == *variant || plans.iter().enumerate().any(better), *steps)
+        let better = plans.iter().enumerate().filter(|(at, other)| (other.steps, *at) < (*steps, index));
+        let likeness =
+            |other: &Kept| (other.variant == *variant, other.variant.split(';').next() == variant.split(';').next());
+        (better.map(|(_, other)| *other).chain([shortest]).map(likeness).max(), *steps)
     })
 }
 
@@ -292,12 +295,13 @@ mod tests {
     /// Keeps plans such as `a7`: variant `a`, with 7 steps.
     fn keep(mut store: Store, plans: &str) {
         for name in plans.split(' ') {
-            let steps = name[1..].parse().unwrap();
+            let (variant, steps) = name.split_at(name.len() - 1);
+            let steps = steps.parse().unwrap();
             let write = |folder: &Path| {
                 files::write(&folder.join("manifests/name"), name)?;
                 files::write(&plan(folder), &format!("name: {name}\nsteps: {:?}", vec![0; steps]))
             };
-            store.keep("bug", run(&name[..1], steps), steps, write).unwrap();
+            store.keep("bug", run(variant, steps), steps, write).unwrap();
         }
     }
 
@@ -323,6 +327,7 @@ mod tests {
             ("a2 a3 a4 a5 a6", "a9 a1", "a1 a2 a3 a4 a5"),
             ("a1 a2 a3 a4 a5", "b9 c8 b7", "a1 a2 a3 b7 c8"),
             ("a2 b3 c4 d5 e6", "f9 a1", "a1 b3 c4 d5 e6"),
+            ("a;a1 a;b2 a;c3 a;d4 a;e5", "b;a9", "a;a1 a;b2 a;c3 a;d4 b;a9"),
         ] {
             let root = tempfile::tempdir().unwrap();
             let [whole, left, right] = ["whole", "left", "right"].map(|name| root.path().join(name));
