@@ -70,7 +70,8 @@ impl System for Variants {
         let path = files::scratch(&format!("{}.yaml", COUNT.fetch_add(1, Ordering::Relaxed)));
         let scenario = self.at(variant, &path)?;
         // The folder is shared with other users, and a plan has its credentials.
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&path).ok()?;
+        files::remove(&path);
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).ok()?;
         file.write_all(scenario.text_with(&scenario.spec).as_bytes()).ok()?;
         let trial =
             Trial { scenario: &scenario, engine: EngineKind::Glass, seed: scenario.spec.seed.unwrap_or_default() };

@@ -21,3 +21,9 @@ spec:
   replicas: 1
   properties: {fs.cosn.userinfo.secretKey: hush-property}
   tieredstore: {levels: [{mediumtype: MEM, path: /dev/shm, quota: 1Gi}]}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: app}
+spec:
+  containers: [{name: app, image: nginx, env: [{name: AWS_SECRET_ACCESS_KEY, value: hush-in-a-pod}]}]

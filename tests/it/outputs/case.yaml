@@ -7,7 +7,7 @@ under_stores:
   - {url: "s3://demo/set/", endpoint: store.example.org, files: [{path: a.bin, size: 1Ki}]}
 workload: {clients: 0, tail: 0s}
 steps:
-  - run: kubectl get dataset,alluxioruntime,configmap -o yaml
+  - run: kubectl get dataset,alluxioruntime,configmap,pod -o yaml
   - run: kubectl get dataset -o json
   - run: kubectl describe dataset demo
   - run: alluxio fs mkdir "/<em>"
