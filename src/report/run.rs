@@ -165,7 +165,9 @@ fn failovers(out: &mut String, outcome: &Outcome, paint: Paint) {
     if !outcome.failovers.is_empty() {
         section(out, "failovers", paint);
         for failover in &outcome.failovers {
-            let served = if failover.serving_at.is_some() { "" } else { ", and no change was acknowledged since" };
+            // Without a new leader, the old one may have gone on serving.
+            let idle = failover.new_leader.is_some() && failover.serving_at.is_none();
+            let served = if idle { ", and no change was acknowledged since" } else { "" };
             let _ = writeln!(out, "  {}{served}", failover_line(failover));
         }
     }
@@ -177,7 +179,7 @@ pub fn failover_line(failover: &Failover) -> String {
     let mut line = format!("{} hit {} at {}", failover.fault, failover.old_leader, seconds(failover.killed_at));
     let _ = match (&failover.new_leader, failover.new_leader_at) {
         (Some(leader), Some(at)) => write!(line, "; {leader} leads after {}", after(at)),
-        _ => write!(line, "; no leader was elected"),
+        _ => write!(line, "; no new leader followed"),
     };
     if let Some(at) = failover.serving_at {
         let _ = write!(line, ", acknowledges a change after {}", after(at));

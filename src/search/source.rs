@@ -34,7 +34,7 @@ pub fn read(path: &str) -> Result<Vec<u8>, String> {
         _ => error.to_string(),
     };
     if Path::new(path).is_dir() {
-        return Err("it is a directory".into());
+        return Err("it is a directory; name the file in it".into());
     }
     let mut bytes = Vec::new();
     if let (false, Some(own)) = (exists(path), builtin(path)) {

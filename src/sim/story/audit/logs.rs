@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::base::HostId;
+use crate::base::{HostId, SimTime};
 use crate::kube::client::BACKS_OFF;
 use crate::oracle::model::within;
 use crate::sim::cluster::{Cluster, StoreServer, StoredObject};
@@ -21,7 +21,7 @@ pub(in crate::sim::story) struct Logs {
     /// The first line since it was taken last.
     pub(super) line: Rc<RefCell<Option<String>>>,
     /// The last warning or error of each host.
-    pub(super) warnings: Rc<RefCell<BTreeMap<HostId, String>>>,
+    pub(super) warnings: Rc<RefCell<BTreeMap<HostId, (SimTime, String)>>>,
     /// The buckets, by URL without the last slash.
     buckets: Rc<[(String, StoreServer)]>,
     /// What each held when a master applied a mount. By the end of that slice of time, clients may have changed it.
@@ -50,7 +50,7 @@ impl Logs {
     pub fn hear(&self, event: &Event) {
         let Kind::Log { level, target, message } = &event.kind else { return };
         if let (Some(host), "WARN" | "ERROR") = (event.host, *level) {
-            self.warnings.borrow_mut().entry(host).or_default().clone_from(message);
+            self.warnings.borrow_mut().insert(host, (event.at, message.clone()));
         }
         if let Some(Ok(seconds)) = message.strip_prefix(BACKS_OFF).map(str::parse) {
             self.backoffs.borrow_mut().push(Duration::from_secs(seconds));

@@ -98,7 +98,7 @@ impl Auditor {
     }
 
     pub fn last_warning(&self, host: crate::base::HostId) -> Option<String> {
-        self.logs.warnings.borrow().get(&host).cloned()
+        self.logs.warnings.borrow().get(&host).map(|(at, message)| format!("{message} (at {at:.3} s)"))
     }
 
     /// Counts a fact of `oracle` as skipped.
