@@ -53,7 +53,7 @@ pub fn run(args: &Args) -> u8 {
             return BAD_INPUT;
         }
     };
-    scenario.spec.seed = Some(seed);
+    scenario.pin_seed(seed);
     if !available(args.engine) {
         return BAD_INPUT;
     }

@@ -89,8 +89,18 @@ impl History {
     /// # Errors
     /// When it would not be read again as it was.
     pub fn scenario(&self, base: &Spec, name: &str) -> Result<String, SaveError> {
+        self.written(base, name, crate::sim::storm::text)
+    }
+
+    /// As [`Self::scenario`], with the function that writes a spec.
+    pub(super) fn written(
+        &self,
+        base: &Spec,
+        name: &str,
+        write: impl Fn(&Spec) -> String,
+    ) -> Result<String, SaveError> {
         let spec = Spec { name: name.to_owned(), steps: self.steps.clone(), ..base.clone() };
-        let text = serde_saphyr::to_string(&spec).map_err(|error| SaveError(error.to_string()))?;
+        let text = write(&spec);
         let again: Spec = Document::whole(name, text.clone()).parse().map_err(|error| SaveError(error.message))?;
         if again == spec {
             Ok(text)

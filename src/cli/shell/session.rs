@@ -168,7 +168,8 @@ impl<'a> Session<'a> {
     fn write(&mut self, path: &str) -> Result<(), String> {
         let stem = Path::new(path).file_stem().map(|stem| stem.to_string_lossy().into_owned());
         let name = stem.ok_or_else(|| format!("{path} is not a file name; write `save FILE.yaml`"))?;
-        let text = self.history.scenario(&self.moved(path), &name).map_err(|error| error.to_string())?;
+        let text = self.history.written(&self.moved(path), &name, |spec| self.scenario.text_with(spec));
+        let text = text.map_err(|error| error.to_string())?;
         let ours = self.written.get(path).map(String::as_str);
         match os::write_new(path.as_ref(), &text, ours) {
             Ok(()) => {}

@@ -14,7 +14,7 @@ const BUGS: &str = "\0planted";
 /// Present if the verdict is [`AS_WRITTEN`].
 const WRITTEN: &str = "\0written";
 /// `by_budget` for a file that has a `seed` and is not the plan of a storm.
-const AS_WRITTEN: &str = "by_budget_as_written";
+pub(super) const AS_WRITTEN: &str = "by_budget_as_written";
 
 impl Scenario {
     /// Takes these values from the parsed file.

@@ -7,6 +7,14 @@ use super::Spec;
 /// The schema (draft 2020-12) as text, ending with a line feed. Kept in `scenarios/schema.json`.
 pub fn schema() -> String {
     let mut schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<Spec>();
+    // A serde alias, which the derived schema leaves out.
+    if let Some(serde_json::Value::Array(verdicts)) = schema.pointer_mut("/$defs/ExpectedVerdict/oneOf") {
+        verdicts.push(serde_json::json!({
+            "description": "`by_budget` with the limits of a written scenario, although the file has a `seed`.",
+            "type": "string",
+            "const": super::extras::AS_WRITTEN,
+        }));
+    }
     // Field docs are written with line breaks of the source.
     schemars::transform::transform_subschemas(&mut unwrap_lines, &mut schema);
     unwrap_lines(&mut schema);
