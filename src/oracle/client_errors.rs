@@ -114,12 +114,27 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     let slowed = errors.slowed.iter().any(|span| *span.start() <= until && from <= *span.end());
     let timed_out = until.since(from) >= errors.timeout
         && (no_quorum || slowed || ledger.blocked(before(from, lingers), until).is_some());
-    let fails = |entry: &Entry| match entry.effect {
-        Effect::Blocked { layer: Layer::Service, host, .. } => errors.stores.contains(&host),
-        Effect::Blocked { layer: Layer::Disk, .. } | Effect::ObjectReplaced(_) => true,
+    let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
+    let fails = |entry: &Entry| match &entry.effect {
+        Effect::Blocked { layer: Layer::Service, host, .. } => errors.stores.contains(host),
+        // Clients retry through a master's failure. On Kubernetes its disk is the node's, which workers use too.
+        Effect::Blocked { layer: Layer::Disk, member, .. } => {
+            run.cluster.is_some() || !run.evidence.masters.contains(member)
+        }
+        Effect::ObjectReplaced(url) => own.iter().any(|op| named(url, op)),
         _ => false,
     };
     if timed_out || ledger.during(before(from, RESPONSE), until).any(fails) {
+        return Some(Reason::Blocked);
+    }
+    // A replaced object stays readable while it is cached. When the masters notice, its path gets a new inode under an open file.
+    let outdated = |read: &Operation| {
+        let Call::Read { file, .. } = read.call else { return false };
+        let mut later = own.iter().filter(|op| op.invoked >= read.invoked && op.call.path() == read.call.path());
+        later.any(|op| matches!(op.answer(), Some(super::Answer::Info(seen)) if seen.id != file))
+    };
+    let replaced = |entry: &Entry| matches!(&entry.effect, Effect::ObjectReplaced(url) if own.iter().any(|op| named(url, op) && outdated(op)));
+    if ledger.during(SimTime::ZERO, until).any(replaced) {
         return Some(Reason::Blocked);
     }
     // The file is of an earlier cluster incarnation, whose workers may have freed it.

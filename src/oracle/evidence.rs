@@ -36,6 +36,8 @@ pub(crate) struct Evidence {
     pub exits: Vec<Exit>,
     /// Whether the run waited for its objects as long as a storm does, so that any that has not settled is late.
     pub objects_awaited: bool,
+    /// The part of the bound on an election that is for a storm's slow disks, which end at the heal.
+    pub slow_votes: Duration,
     /// The status fields that were exact at the end of a storm.
     pub status_fields: u64,
     /// Only storms have them.

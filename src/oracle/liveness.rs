@@ -40,6 +40,7 @@ pub(super) fn tally_leader(run: Run<'_>) -> Tally {
         }
     }
     let Ok(since) = recovery_start(record).map_err(|reason| finding.skip(reason)) else { return finding };
+    let bound = bound.saturating_sub(run.evidence.slow_votes);
     let leads = record.masters.iter().filter(|m| m.role == Role::Leader && m.acks_writes).map(|m| m.at);
     let acks = record.history.iter().filter(|op| op.acked_change()).filter_map(Operation::returned);
     let first = leads.chain(acks).filter(|t| *t >= since).min();

@@ -454,6 +454,18 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     let blocked = |case: Case| case.excused("S14", Reason::Blocked, Verdict::Pass);
     blocked(failed(Errno::EIO, 1).fault(199_000, service(1)));
     failed(Errno::EIO, 1).fault(199_000, service(2)).caught("ProgramBroken");
+    let disk = |member: &str| Effect::Blocked { layer: Layer::Disk, member: member.into(), host: HostId(3) };
+    blocked(failed(Errno::EIO, 1).fault(199_000, disk("worker")));
+    failed(Errno::EIO, 1).fault(199_000, disk("m")).caught("ProgramBroken");
+    blocked(failed(Errno::EIO, 1).fault(199_000, Effect::ObjectReplaced("s3://b/f".into())));
+    failed(Errno::EIO, 1).fault(199_000, Effect::ObjectReplaced("s3://b/g".into())).caught("ProgramBroken");
+    // The object was replaced long before. Only a read of its old inode may fail for that.
+    let read = |inode| {
+        let read = |history: &mut History| _ = history.read("/f", inode).span(200_000, 200_001);
+        failed(Errno::EIO, 1).asked(read).fault(100_000, Effect::ObjectReplaced("s3://b/f".into()))
+    };
+    blocked(read(FILE.0 - 1));
+    read(FILE.0).caught("ProgramBroken");
     blocked(failed(Errno::EIO, 10_000).fault(199_000, cut()));
     failed(Errno::EIO, 1).fault(199_000, cut()).caught("ProgramBroken");
     let slow = |case: &mut Case| case.evidence.client_errors.as_mut().unwrap().slowed.push(at(0)..=at(200_000));
@@ -468,4 +480,14 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
         Reason::NoReference,
         Verdict::Pass,
     );
+}
+
+#[test]
+fn slow_disks_excuse_no_election_after_the_heal() {
+    let late = healthy().with(|case| {
+        case.record.bounds.leader = Duration::from_secs(76);
+        case.record.masters[0].at = at(80_000);
+    });
+    assert_eq!(assess(Run::new(&late.record, &late.evidence)).0.violations, []);
+    late.with(|case| case.evidence.slow_votes = Duration::from_secs(31)).caught("NoLeader");
 }

@@ -215,7 +215,7 @@ pub fn variant(name: &str, replaced: &[(&str, &str)]) -> String {
 }
 
 /// Types lines into `stormglass shell`.
-fn typed(args: &[&str], lines: &[&str]) -> Output {
+pub fn typed(args: &[&str], lines: &[&str]) -> Output {
     let mut child = program()
         .arg("shell")
         .args(args)

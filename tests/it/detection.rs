@@ -6,7 +6,7 @@ use std::fs;
 use stormglass::hunt::signature::signature;
 use stormglass::sim::outcome::Outcome;
 
-use crate::cli::{stormglass, text};
+use crate::cli::{stormglass, text, typed};
 
 const REPLACE: &str = "workload: {clients: 1}
 steps:
@@ -122,4 +122,24 @@ fn a_wait_for_a_leader_is_reported_from_before_the_heal() {
     let stuck = outcome.tables.iter().find(|table| table.title == "stuck").unwrap();
     let since: u64 = stuck.rows[0][2].parse().unwrap();
     assert!(since.abs_diff(outcome.faults[0].at.0) <= 2_000_000_000, "{stuck:?}");
+}
+
+#[test]
+fn a_saved_session_keeps_its_bugs_and_its_limits() {
+    let dir = tempfile::tempdir().unwrap();
+    let plan = plan(&dir, "planted: late-pin,leader-stays\nworkload: {clients: 1}\nsteps: [{wait: 1s}]");
+    fs::write(&plan, fs::read_to_string(&plan).unwrap().replace("seed: 1\n", "")).unwrap();
+    let saved = dir.path().join("saved.yaml");
+    assert!(typed(&[&plan], &["run 1s", &format!("save {}", saved.display())]).status.success());
+    let saved = fs::read_to_string(saved).unwrap();
+    assert!(saved.contains("late-pin,leader-stays") && saved.contains("verdict: by_budget_as_written"), "{saved}");
+}
+
+#[test]
+fn a_wrong_read_is_reported_without_a_final_scan() {
+    let dir = tempfile::tempdir().unwrap();
+    let (bug, _, rest) = CASES[5];
+    let rest = rest.replace("{wait: 30s}", "{wait: 100s}") + "\nlimits: {time: 110s}";
+    let outcome = run(&[&plan(&dir, &rest), "--plant", bug]);
+    assert_eq!((outcome.final_state, signature(&outcome)), (None, Some("program-broken-edits".into())));
 }

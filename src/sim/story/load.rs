@@ -222,6 +222,10 @@ impl Workload {
         self.load.paused.store(paused, std::sync::atomic::Ordering::Relaxed);
     }
 
+    pub fn wrong_edit(&self) -> Option<String> {
+        self.load.wrong_edit()
+    }
+
     pub fn edits_held_until(&self, at: SimTime) -> bool {
         self.load.edits_held_until(at)
     }

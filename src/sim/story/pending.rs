@@ -151,7 +151,7 @@ impl Story<'_> {
             let member = &self.cluster.members[master];
             let applied = if member.running() { member.observer.look(|facts| index(facts.applied)) } else { 0 };
             let seen = || format!("{} has applied {applied} of {committed} changes", member.plan.name);
-            (applied.abs_diff(committed) > lag).then(|| self.master_waits(master, seen()))
+            (applied.abs_diff(committed) > lag).then(|| self.master_waits(master, seen()).with_progress(applied))
         })
     }
 

@@ -214,6 +214,8 @@ impl Story<'_> {
         }
         let spec = &self.scenario.spec;
         let mut checks = vec![Check::Masters, Check::Equal, Check::Objects];
+        // It was excused, and the quorum has come back since.
+        checks.extend((self.recovery.no_quorum && !self.core.is_out()).then_some(Check::Together));
         if spec.verdict == ExpectedVerdict::ByBudget {
             checks.extend((self.scenario.is_storm() && spec.kubernetes.is_some()).then_some(Check::Status));
             // Masters that share a journal leave that to ZooKeeper.

@@ -13,7 +13,7 @@ use crate::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord};
 use crate::rt::interpose;
 use crate::sim::outcome::{Escapes, LEADER_CHANGES, Outcome, STATUS_COMPARED, Table, crossing};
 use crate::sim::scenario::target::Role;
-use crate::sim::scenario::{ExpectedVerdict, Scenario, features};
+use crate::sim::scenario::{ExpectedVerdict, Parameters, Scenario, features};
 use crate::stack::observe::Role as Raft;
 use crate::trace::{Digest, Rolling};
 
@@ -47,8 +47,10 @@ impl Story<'_> {
             }
         }
         let objects_awaited = storm && (end.is_none() || self.recovery.failed.contains(&Check::Objects));
-        let (evidence, masters) =
-            (Evidence { objects_awaited, status_fields, ..self.evidence() }, self.masters_table());
+        let (evidence, masters) = (
+            Evidence { objects_awaited, status_fields, slow_votes: self.slow_votes(), ..self.evidence() },
+            self.masters_table(),
+        );
         let pending = self.pending_table();
         self.recorded = true;
         let end = if checks { self.final_checks().err() } else { end };
@@ -98,8 +100,10 @@ impl Story<'_> {
         if self.scenario.is_storm() {
             self.outcome.reached.extend(features::used(self.scenario).map(|marker| (marker, 1)));
         }
-        let (mut left, destroyed) =
-            self.final_tree.as_ref().map(|tree| self.workload.left(tree, &self.faults.rotten)).unwrap_or_default();
+        let (mut left, destroyed) = match &self.final_tree {
+            Some(tree) => self.workload.left(tree, &self.faults.rotten),
+            None => (Vec::from_iter(self.workload.wrong_edit().map(|wrong| ("edits".into(), Some(wrong)))), 0),
+        };
         (0..destroyed).for_each(|_| self.auditor.skip("S14", Reason::CopiesDestroyed));
         if let Some(&restarted) = lives.first()
             && self.workload.edits_held_until(restarted)
@@ -146,6 +150,14 @@ impl Story<'_> {
         let pods = if self.cluster.kubernetes.is_some() && self.core.is_late() { AFTERMATH } else { Duration::ZERO };
         let bounds = bounds(self.scenario, self.cluster.of(Role::Master).count());
         Bounds { leader: bounds.leader + pods, ..bounds }
+    }
+
+    /// What the calm takes off the bound on an election.
+    fn slow_votes(&self) -> Duration {
+        let with = |sync| choice(self.scenario, self.cluster.of(Role::Master).count(), sync);
+        let drawn = self.scenario.spec.parameters.disk.sync.max.0;
+        let calm = if self.scenario.is_storm() { Parameters::default().disk.sync.max.0 } else { drawn };
+        with(drawn).saturating_sub(with(calm))
     }
 
     fn outcome_of(&mut self, record: &RunRecord) -> Outcome {
@@ -211,19 +223,21 @@ impl Story<'_> {
     }
 }
 
+/// How long so many masters may take to choose a leader, with syncs of up to `sync`.
+fn choice(scenario: &Scenario, masters: usize, sync: Duration) -> Duration {
+    let parameters = &scenario.spec.parameters;
+    let timeout = &parameters.raft.election_timeout;
+    match scenario.runtime.tachyon() {
+        None => election(timeout.min.0, timeout.max.0, if masters == 1 { Duration::ZERO } else { sync }),
+        // ZooKeeper has to form, and counts a dead master's session from then on.
+        Some(_) => 2 * (parameters.zookeeper.session_timeout.0 + TAKEOVER),
+    }
+}
+
 /// What the scenario's parameters promise of so many masters.
 pub(crate) fn bounds(scenario: &Scenario, masters: usize) -> Bounds {
     let parameters = &scenario.spec.parameters;
-    let (raft, client) = (&parameters.raft, &parameters.client);
-    let chosen = match scenario.runtime.tachyon() {
-        None => election(
-            raft.election_timeout.min.0,
-            raft.election_timeout.max.0,
-            if masters == 1 { Duration::ZERO } else { parameters.disk.sync.max.0 },
-        ),
-        // ZooKeeper has to form, and counts a dead master's session from then on.
-        Some(_) => 2 * (parameters.zookeeper.session_timeout.0 + TAKEOVER),
-    };
+    let (client, chosen) = (&parameters.client, choice(scenario, masters, parameters.disk.sync.max.0));
     // A lone master cannot tell an old journal from the latest: it waits for a worker that can, until safe mode ends.
     let doubt = if masters == 1 { parameters.master.safe_mode.0 } else { Duration::ZERO };
     Bounds {

@@ -25,7 +25,7 @@ pub(super) struct Recovery {
     /// The checks that missed their limit. They are not awaited again.
     pub failed: Vec<Check>,
     /// The ledger has excused a quorum that did not come back.
-    no_quorum: bool,
+    pub no_quorum: bool,
 }
 
 /// The check that is pending now.
@@ -57,14 +57,14 @@ impl Story<'_> {
             let Some((check, wait)) = self.pending(&open)? else { break };
             let (now, events) = (self.now(), self.lab.world.events());
             let awaited = match last.take().filter(|last| last.check == check) {
-                Some(last) if last.wait == wait => last,
+                Some(last) if !wait.has_moved_from(&last.wait) => Awaited { wait, ..last },
                 last => Awaited { check, wait, since: last.map_or(asked, |last| last.since), changed: (now, events) },
             };
             let (waited, (from, limit)) = (now.since(awaited.since), self.deadline(&awaited, start));
             let futile = storm && waited >= REACTION && events - awaited.changed.1 > FUTILE_EVENTS;
             let late = futile || now.since(from.max(self.faults.ledger.backoff_end())) >= limit;
             backed_off |= !late && now.since(from) >= limit;
-            if (late || storm && waited >= RESPONSE) && self.excuse(check) {
+            if (late || storm && waited >= RESPONSE && self.may_never_recover()) && self.excuse(check) {
                 open.retain(|other| *other != check);
             } else if late {
                 open.retain(|other| *other != check);
@@ -116,6 +116,11 @@ impl Story<'_> {
             Check::Rest => (from, PODS_CONVERGE),
             Check::Majority | Check::Delivered | Check::Equal | Check::Status => (from, WRITTEN_LIMIT),
         }
+    }
+
+    /// Whether an outage can last for good. Any other one gets the whole limit to end.
+    fn may_never_recover(&self) -> bool {
+        !self.core.has_formed() || self.faults.ledger.journal_damage(SimTime::ZERO, self.now()).is_some()
     }
 
     /// Counts a check as skipped if the ledger says that it cannot hold.

@@ -18,11 +18,22 @@ pub(super) struct Wait {
     what: String,
     /// The evidence, with names and numbers.
     pub seen: String,
+    /// How far it has come, where the evidence also changes without progress.
+    progress: Option<u64>,
 }
 
 impl Wait {
     pub fn new(who: impl Into<String>, what: impl Into<String>, seen: impl Into<String>) -> Self {
-        Self { who: who.into(), what: what.into(), seen: seen.into() }
+        Self { who: who.into(), what: what.into(), seen: seen.into(), progress: None }
+    }
+
+    pub fn with_progress(self, progress: u64) -> Self {
+        Self { progress: Some(progress), ..self }
+    }
+
+    pub fn has_moved_from(&self, last: &Self) -> bool {
+        (&self.who, &self.what, self.progress) != (&last.who, &last.what, last.progress)
+            || self.progress.is_none() && self.seen != last.seen
     }
 
     /// Whether it is a follower that is behind its leader.
@@ -88,7 +99,7 @@ impl Story<'_> {
     }
 
     /// Adds the component's last warning, from Kubernetes' events or from its host's log.
-    fn stuck(&self, Wait { who, what, seen }: Wait, since: SimTime) -> Stuck {
+    fn stuck(&self, Wait { who, what, seen, .. }: Wait, since: SimTime) -> Stuck {
         let name = who.rsplit('/').next().unwrap_or_default();
         let mut events = self.objects("events");
         events.retain(|event| {

@@ -99,6 +99,11 @@ impl Load {
         all.filter_map(|program| Some((program.name().to_owned(), wrong(program)?))).collect()
     }
 
+    /// The first wrong read of `edits`.
+    pub(crate) fn wrong_edit(&self) -> Option<String> {
+        lock(&self.edits).wrong.clone()
+    }
+
     /// Whether `edits` ran, and read nothing wrong before this time.
     pub(crate) fn edits_held_until(&self, at: crate::base::SimTime) -> bool {
         self.spec.programs.contains(&Program::Edits)

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use self::chain::Chain;
-use self::sets::{Sets, Stored};
+use self::sets::{Sets, Stored, is_of_set};
 use crate::base::ByteSize;
 use crate::base::SimTime;
 use crate::kube::client::decoded;
@@ -64,11 +64,17 @@ struct Signs {
 struct Workers(BTreeMap<String, (SimTime, u64)>);
 
 impl Workers {
+    /// Adds a worker that ran until then, which no sample may have seen.
+    fn note_ended(&mut self, node: &str, until: SimTime) {
+        let (ran, _) = self.0.entry(node.to_owned()).or_default();
+        *ran = until.max(*ran);
+    }
+
     /// Takes down those that run now. Gives the bytes of those that ran within `patience` and do not, and how many they are.
     fn note(&mut self, running: BTreeMap<String, u64>, now: SimTime, patience: Duration) -> (u64, u64) {
-        self.0.extend(running.into_iter().map(|(node, bytes)| (node, (now, bytes))));
+        self.0.extend(running.iter().map(|(node, bytes)| (node.clone(), (now, *bytes))));
         self.0.retain(|_, (ran, _)| now.since(*ran) <= patience);
-        let gone = self.0.values().filter(|(ran, _)| *ran != now);
+        let gone = self.0.iter().filter(|(node, _)| !running.contains_key(*node)).map(|(_, worker)| worker);
         gone.fold((0, 0), |(bytes, count), (_, own)| (bytes + own, count + 1))
     }
 }
@@ -248,6 +254,15 @@ impl Rows {
         let quota: u64 = runtime.tieredstore().levels.iter().flat_map(|l| l.dirs()).map(|(_, q)| q).sum();
         let running = running(scene);
         let (cached, capacity) = (running.values().sum(), quota * running.len() as u64);
+        let set = runtime.flavor().worker(&runtime.metadata().name);
+        for machine in scene.kubernetes.nodes.iter().map(|node| &node.machine) {
+            machine.lives(|lives| {
+                let own = lives
+                    .iter()
+                    .filter(|life| is_of_set(&life.pod.name, &set) && !life.container.ends_with("job-worker"));
+                own.filter_map(|life| life.until).for_each(|until| self.workers.note_ended(&machine.id.node, until));
+            });
+        }
         let (bytes, gone) = self.workers.note(running, scene.now, patience(scenario));
         let lost = LostWorkers { cached: bytes, capacity: quota * gone };
         let (under_stores, files) = below(scene.cluster, scenario);
@@ -272,7 +287,7 @@ fn patience(scenario: &Scenario) -> Duration {
 fn running(scene: Scene<'_>) -> BTreeMap<String, u64> {
     let Scene { lab, kubernetes, scenario, .. } = scene;
     let set = scenario.runtime.flavor().worker(&scenario.runtime.metadata().name);
-    let of_set = |pod: &str| pod.rsplit_once('-').is_some_and(|(own, _)| own == set);
+    let of_set = |pod: &str| is_of_set(pod, &set);
     let bytes = |node: &Node| {
         let seen = node.running(of_set, |part| matches!(part, Part::Worker(_)))?;
         let Part::Worker(store) = seen.part else { return None };
@@ -322,5 +337,9 @@ mod tests {
         assert_eq!(workers.note(running(&[("a", 11)]), at(310_000), patience), (20, 1));
         assert_eq!(workers.note(running(&[("a", 11)]), at(311_000), patience), (0, 0));
         assert_eq!(workers.note(running(&[("a", 11), ("b", 0)]), at(320_000), patience), (0, 0), "it is back");
+        for (now, lost) in [(325_000, 1), (632_000, 0)] {
+            workers.note_ended("c", at(321_000));
+            assert_eq!(workers.note(running(&[("a", 11), ("b", 0)]), at(now), patience), (0, lost), "between samples");
+        }
     }
 }

@@ -148,7 +148,7 @@ fn pods(store: &Store, set: &str) -> u32 {
     store.list(kind, &Selection::default()).filter(|pod| is_of_set(&pod.key.name, set)).count() as u32
 }
 
-fn is_of_set(pod: &str, set: &str) -> bool {
+pub(super) fn is_of_set(pod: &str, set: &str) -> bool {
     pod.strip_prefix(set).and_then(|rest| rest.strip_prefix('-')).is_some_and(|rest| !rest.contains('-'))
 }
 

@@ -37,7 +37,7 @@ pub(in crate::sim::workload) struct Model {
     may_be: BTreeMap<String, Vec<State>>,
     /// The names whose state is certain, and that no command is at work on.
     settled: Vec<String>,
-    wrong: Option<String>,
+    pub wrong: Option<String>,
     pub wrong_at: Option<SimTime>,
 }
 
