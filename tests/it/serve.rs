@@ -50,6 +50,7 @@ fn mounts_expose_nothing(dir: &Path) {
     fs::write(dir.join("stormglass-data/files/a"), "beside the members").unwrap();
     run(&format!("fs mount /files {}", url("stormglass-data/files")));
     assert_eq!(run("fs cat /files/a"), "beside the members");
+    fs::remove_file(dir.join("stormglass-data/files/a")).unwrap();
     run(&format!("fs mount --option fs.s3a.secret.key={SECRET} /links {}", url("links")));
     assert_eq!(run("fs cat /links/server.json"), "a user's file");
     for file in ["key", "hard.json", "master/identity.json", "top/stormglass-data/server.json"] {
