@@ -44,6 +44,7 @@ pub(crate) struct ClientErrors {
 pub(super) fn tally(run: Run<'_>) -> Tally {
     let mut tally = Tally::default();
     let Some(errors) = &run.evidence.client_errors else { return tally };
+    let leaderless = super::liveness::tally_leader(run);
     for error in &errors.all {
         let during = |op: &&Operation| op.invoked <= error.until && op.returned().is_none_or(|at| at >= error.from);
         let own: Vec<&Operation> =
@@ -61,6 +62,9 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
             tally.skip(Reason::Blocked);
         } else if error.errno == Errno::ENOSPC && may_be_full(run, errors, error) {
             tally.skip(Reason::NoReference);
+        } else if leaderless.violations.iter().any(|violation| follows_from(violation, errors, error)) {
+            // L1 fails the run, and its report names what is stuck.
+            tally.check(None);
         } else {
             let ClientError { client, errno, from, until, .. } = error;
             let last = own.last().map(|op| format!("; its last call was {op}")).unwrap_or_default();
@@ -72,6 +76,12 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         }
     }
     tally
+}
+
+/// Whether the client timed out while the masters were late with a leader.
+fn follows_from(violation: &Violation, errors: &ClientErrors, error: &ClientError) -> bool {
+    let &Violation::NoLeader { since, waited, .. } = violation else { return false };
+    error.until.since(error.from) >= errors.timeout && since <= error.until && error.from <= since + waited
 }
 
 /// The deletes and renames, by other steps and until the error, of a file that the step used.

@@ -472,6 +472,9 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     blocked(failed(Errno::EIO, 10_000).with(slow));
     failed(Errno::EIO, 1).with(slow).caught("ProgramBroken");
     failed(Errno::EIO, 10_000).caught("ProgramBroken");
+    let leaderless = |case: &mut Case| case.record.masters[0].at = at(300_000);
+    failed(Errno::EIO, 10_000).with(leaderless).caught("NoLeader");
+    failed(Errno::EIO, 1).with(leaderless).caught("ProgramBroken");
     blocked(failed(Errno::EIO, 1).asked(given_up(190_000)));
     failed(Errno::EIO, 1).asked(given_up(20_000)).caught("ProgramBroken");
     failed(Errno::ENOSPC, 1).caught("ProgramBroken");
