@@ -24,8 +24,11 @@ fn strings(value: &Value, (parent, field): (&str, &str), found: &mut Vec<(Option
         Value::String(text) => found.push((option, text.clone())),
         Value::Number(number) => found.push((option, number.to_string())),
         Value::Array(items) => items.iter().for_each(|item| strings(item, ("", ""), found)),
-        // A container's variable, or a probe's header.
-        Value::Object(_) if let (Some(name), Some(own)) = (value["name"].as_str(), value.get("value")) => {
+        // A container's variable, or a probe's header: an item of a list, and never a map of options.
+        Value::Object(_)
+            if field.is_empty()
+                && let (Some(name), Some(own)) = (value["name"].as_str(), value.get("value")) =>
+        {
             found.push((None, name.into()));
             strings(own, ("env", name), found);
         }
