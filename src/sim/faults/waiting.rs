@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::Faults;
 use crate::base::{SimTime, Stream};
 use crate::sim::cluster::{Cluster, Life, Member, whole_blocks};
-use crate::sim::scenario::Fault;
 use crate::sim::scenario::fault::Stop;
+use crate::sim::scenario::{Fault, Target};
 use crate::world::lab::Lab;
 
 /// A fault that has had no effect yet.
@@ -49,7 +49,8 @@ impl Faults {
                 lab.world.any_connection(&members.flat_map(with).collect::<Vec<_>>())
             }
             Fault::BitRot(_) => targets.iter().any(|&member| !whole_blocks(lab, cluster, member).is_empty()),
-            _ => true,
+            // A cluster that the steps create has no leader at first.
+            _ => fault.is_remedy() || !targets.is_empty() || !fault.target().0.contains(&Target::Leader),
         };
         !hits
     }

@@ -215,6 +215,17 @@ mod tests {
     }
 
     #[test]
+    fn a_partition_of_the_leader_waits_for_the_first_one() {
+        let scenario = scenario("{clients: 1}", "[{partition: {from: leader, to: masters, for: 1s}}]");
+        let (seed, mut progress) = (Seed(1), Silent);
+        let mut story = Story::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+        let fault = scenario.spec.steps[0].fault().expect("the partition");
+        assert!(story.is_early(fault, &story.chance));
+        assert_eq!(story.boot(), Ok(()));
+        assert!(!story.is_early(fault, &story.chance));
+    }
+
+    #[test]
     fn a_reset_waits_for_a_connection() {
         let steps = "[{reset_connections: {from: worker/0, to: masters}}, {reset_connections: {from: worker/0, to: masters}}, {wait: 9s}]";
         let acted = |wait| run(steps, wait).faults.iter().map(|fault| fault.effects > 0).collect::<Vec<_>>();
