@@ -23,6 +23,9 @@ use crate::trace::Kind;
 /// The kubectl verbs that can make a pod go.
 const REMOVING: [&str; 8] = ["patch", "delete", "scale", "restart", "drain", "taint", "label", "apply"];
 
+/// Upstream's `backoffLimit` of a Job that has none.
+const DEFAULT_BACKOFF_LIMIT: u64 = 6;
+
 /// A kubectl call that can make pods go.
 struct Command {
     /// Its position in the ledger.
@@ -365,7 +368,22 @@ impl Story<'_> {
         });
         finished(pod)
             || on_demand
+            || surplus && self.faults_used_up_retries(pod)
             || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
+    }
+
+    /// Whether the pod has restarted as often as its Job allows, with a fault in its lifetime or just before. The kubelet's back-off puts the last
+    /// restart minutes after the fault.
+    fn faults_used_up_retries(&self, pod: &Object) -> bool {
+        let Some(created) = self.auditor.causes.created.get(pod.uid()) else { return false };
+        let containers = pod.at("status.containerStatuses").and_then(Value::as_array).into_iter().flatten();
+        let restarts: u64 = containers.filter_map(|container| container["restartCount"].as_u64()).sum();
+        let jobs = pod.meta.owner_references.iter().flatten().filter(|owner| owner.kind == "Job");
+        let mut limits = jobs
+            .filter_map(|job| self.object("job", &pod.key.namespace, &job.name))
+            .map(|job| job.at("spec.backoffLimit").and_then(Value::as_u64).unwrap_or(DEFAULT_BACKOFF_LIMIT));
+        limits.any(|limit| restarts >= limit.max(1))
+            && self.faults.ledger.blocked(before(created.at, REACTION), self.now()).is_some()
     }
 
     /// Whether a rollout has emptied this ReplicaSet: it wants no pods, and another one of its Deployment does.

@@ -324,3 +324,21 @@ fn after_a_fault_a_replicaset_loses_its_last_pod_only_to_a_rollout() {
         assert_eq!(found.iter().any(unexplained), !explained, "{command}: {found:?}");
     }
 }
+
+#[test]
+fn a_job_may_run_out_of_retries_minutes_after_a_fault() {
+    let job =
+        "apiVersion: batch/v1\nkind: Job\nmetadata: {name: copy}\nspec:\n  backoffLimit: 5\n  template:\n    spec:
+      restartPolicy: OnFailure
+      containers: [{name: app, image: busybox, command: [/bin/sh, -c, cat /missing]}]";
+    let files =
+        BTreeMap::from([("runtime.yaml", RUNTIME.into()), ("dataset.yaml", dataset("")), ("job.yaml", job.into())]);
+    let head =
+        "nodes: [a]\nkubernetes: {files: [job.yaml]}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
+    for (step, explained) in [("freeze: {target: workers, for: 2s}", true), ("wait: 1s", false)] {
+        let outcome = told(head, &["run: kubectl create -f job.yaml", step, "wait: 400s"], &files);
+        let found: Vec<_> = outcome.violations.iter().map(ToString::to_string).collect();
+        let unexplained = |one: &String| one.contains("pod copy-") && one.contains("without a cause");
+        assert_eq!(found.iter().any(unexplained), !explained, "{step}: {found:?}");
+    }
+}
