@@ -12,6 +12,8 @@ spec:
         aws.secretKey: hush-secret-key
         fs.s3a.secret.key: 'a "quoted" hush'
         fs.s3a.proxy.password: hush1
+        name: an-option
+        value: another-option
         proxy: http://me:hush-in-url@proxy.example.org
 ---
 apiVersion: data.fluid.io/v1alpha1
