@@ -16,6 +16,10 @@ use super::{FRAME_MAX, Protocol};
 const MAGIC: [u8; 4] = *b"SGL\x01";
 /// Bytes of a frame's length field.
 const LENGTH_BYTES: usize = 4;
+/// A payload of so many bytes gets room for the fields behind it. Otherwise their first byte would move it to a larger buffer.
+const LARGE_PAYLOAD: usize = 4096;
+const AFTER_PAYLOAD: usize = 64;
+
 /// Outcome byte of a reply: a response follows.
 const OUTCOME_RESPONSE: u8 = 0;
 /// Outcome byte of a reply: the response was longer than a frame.
@@ -71,6 +75,9 @@ impl Flavor for Tail<'_> {
     fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
         if self.out.len() + data.len() > self.limit {
             return Err(postcard::Error::SerializeBufferFull);
+        }
+        if data.len() >= LARGE_PAYLOAD {
+            self.out.reserve(data.len() + AFTER_PAYLOAD);
         }
         self.out.extend_from_slice(data);
         Ok(())
