@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema.json
 name: tachyon-scan-outlasts-a-short-retry-budget
 about: >-
-  Rotten blocks are made again one by one, which takes longer than the clients retry. The final scan must wait for them.
+  A rotten block is recomputed only after the next heartbeat, which is later than the clients retry. The final scan must wait for them.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: ../manifests/tachyon/tachyon-env-three-zookeepers.sh}

@@ -264,7 +264,7 @@ impl Workload {
     }
 
     /// What programs say of the tree that everybody left: whose, and what is wrong, if anything is. A file whose blocks are `rotten` is made
-    /// again one by one, as reads find them, and one whose source somebody has replaced is not: both are skipped, and counted.
+    /// again only after a read finds one, and one whose source somebody has replaced is not: both are skipped, and counted.
     pub fn left(&self, tree: &FinalTree, rotten: &BTreeSet<InodeId>) -> (Vec<(String, Option<String>)>, usize) {
         let spec = self.load.spec();
         let (unreadable, mut tree) = (tree.unreadable.len(), tree.clone());

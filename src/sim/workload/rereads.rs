@@ -61,7 +61,7 @@ pub(crate) async fn scan_cold_and_warm(
         wrong = wrong.or((left > 0).then(|| format!("{left} bytes of {path} stay cached after it was freed")));
     }
     let mut tree = scan(fuse, patient, recorder, SCANNER).await?;
-    // Each read finds one more damaged block, and its client may give up before all are made again.
+    // A read may find a damaged block, and its client may give up before that is made again.
     let since = recorder.now();
     while recomputes && !tree.unreadable.is_empty() && recorder.now().since(since) < REACTION {
         sleep(PAUSE).await;

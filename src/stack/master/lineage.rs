@@ -42,12 +42,24 @@ pub(super) async fn run(service: &Service, term: &Term) {
         }
         let mut files = lost(service, term);
         files.retain(|(file, _)| !planted(Bug::JobForgotten) || begun.insert(*file));
-        for some in files.chunks(Threshold::RecomputeBatch.limit(JOBS, files.len())) {
+        let (jobs, mut remade) = (Threshold::RecomputeBatch.limit(JOBS, files.len()), Vec::new());
+        for some in files.chunks(jobs) {
             let made = join_all(some.iter().map(|(file, inputs)| make(service, term, *file, inputs))).await;
-            for ((file, _), made) in some.iter().zip(made) {
+            for ((file, inputs), made) in some.iter().zip(made) {
                 match made {
-                    Ok(()) => reachable!(FileMadeAgain),
+                    Ok(()) => {
+                        reachable!(FileMadeAgain);
+                        remade.push((*file, inputs));
+                    }
                     Err(error) => tracing::warn!(file = file.0, %error, "cannot make a lost file again yet"),
+                }
+            }
+        }
+        for some in remade.chunks(jobs) {
+            let checked = join_all(some.iter().map(|(file, inputs)| repair(service, term, *file, inputs))).await;
+            for ((file, _), checked) in some.iter().zip(checked) {
+                if let Err(error) = checked {
+                    tracing::warn!(file = file.0, %error, "cannot check the other blocks of a recomputed file");
                 }
             }
         }
@@ -78,16 +90,47 @@ fn missing(service: &Service, term: &Term, file: InodeId) -> Vec<(BlockId, u64)>
 async fn make(service: &Service, term: &Term, file: InodeId, inputs: &[InodeId]) -> FsResult<()> {
     let Some((info, _)) = service.replica.read(|state, _| state.file(file)) else { return Ok(()) };
     let mut channels = BTreeMap::new();
-    for (block, length) in missing(service, term, file) {
-        let offset = block.sequence() * info.block_size;
-        let bytes = content(service, term, inputs, (offset, length), &mut channels).await?;
-        let live = term.workers.summaries().0;
-        let turn = usize::try_from(block.sequence()).unwrap_or_default() % live.len().max(1);
-        let worker = live.get(turn).ok_or_else(|| FsError::NoSpace("there is no worker".into()))?;
-        put(&mut channels, &worker.address, block, &bytes).await?;
+    for block in missing(service, term, file) {
+        make_block(service, term, (inputs, info.block_size), block, &mut channels).await?;
     }
     tracing::info!(file = file.0, "a lost file is made again");
     Ok(())
+}
+
+/// Reads every block of a file, and recomputes the damaged ones. A reader would find them one by one, and wait for a heartbeat each time.
+async fn repair(service: &Service, term: &Term, file: InodeId, inputs: &[InodeId]) -> FsResult<()> {
+    let found = service.replica.read(|state, _| state.file(file));
+    let Some((info, blocks)) = found.filter(|(info, _)| info.ufs.is_none()) else { return Ok(()) };
+    let mut channels = BTreeMap::new();
+    for (block, length) in blocks {
+        let places = term.workers.locations(std::iter::once(block)).pop().unwrap_or_default();
+        for offset in (0..length).step_by(CHUNK as usize) {
+            match read(&mut channels, &places, (block, offset, CHUNK.min(length - offset))).await {
+                Ok(_) => {}
+                // The worker has found it damaged, now or earlier.
+                Err(FsError::Io(_) | FsError::Unknown(_)) => {
+                    make_block(service, term, (inputs, info.block_size), (block, length), &mut channels).await?;
+                    break;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn make_block(
+    service: &Service,
+    term: &Term,
+    (inputs, block_size): (&[InodeId], u64),
+    (block, length): (BlockId, u64),
+    channels: &mut Channels,
+) -> FsResult<()> {
+    let bytes = content(service, term, inputs, (block.sequence() * block_size, length), channels).await?;
+    let live = term.workers.summaries().0;
+    let turn = usize::try_from(block.sequence()).unwrap_or_default() % live.len().max(1);
+    let worker = live.get(turn).ok_or_else(|| FsError::NoSpace("there is no worker".into()))?;
+    put(channels, &worker.address, block, &bytes).await
 }
 
 type Channels = BTreeMap<WorkerAddress, Channel<WorkerProtocol>>;
