@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bench::{Bench, CLIENT, Client, Mood};
 use stormglass::base::planted::{Bug, plant};
+use stormglass::base::thresholds::{Threshold, lower};
 use stormglass::base::{Content, lock};
 use stormglass::rt::task::spawn;
 use stormglass::rt::time::sleep;
@@ -163,6 +164,65 @@ fn power_loss_at_any_time_leaves_whole_blocks_or_none() {
             }
         });
     }
+}
+
+#[test]
+fn a_heartbeat_that_arrives_late_is_corrected() {
+    let bench = Bench::new(3, 8 * BLOCK);
+    let cache = |n| {
+        let from = ufs(&bench.mirror, n);
+        bench.client(|client| async move { client.read(block(n), 0, 1000, Some(from)).await.unwrap() });
+    };
+    let discard = |n| {
+        bench.client(|client| async move { client.ask(WorkerRequest::Discard { block: block(n) }).await.unwrap() });
+    };
+    // The heartbeat that gets no answer says that block 0 went and that block 1 came.
+    cache(0);
+    bench.run(Duration::from_secs(2));
+    let (from, master) = (ufs(&bench.mirror, 1), bench.master.clone());
+    bench.client(|client| async move {
+        let beats = lock(&master).heartbeats;
+        while lock(&master).heartbeats == beats {
+            sleep(Duration::from_millis(10)).await;
+        }
+        client.read(block(1), 0, 1000, Some(from)).await.unwrap();
+        client.ask(WorkerRequest::Discard { block: block(0) }).await.unwrap();
+        sleep(Duration::from_millis(500)).await;
+        lock(&master).mood = Mood::Deaf;
+    });
+    bench.run(Duration::from_secs(40));
+    lock(&bench.master).mood = Mood::Well;
+    bench.run(Duration::from_secs(40));
+    cache(0);
+    discard(1);
+    bench.run(Duration::from_secs(100));
+    assert_eq!(bench.places(), [block(0)]);
+
+    lock(&bench.master).places = [block(1)].into();
+    bench.run(Duration::from_secs(2));
+    assert_eq!(bench.places(), [block(0)]);
+}
+
+#[test]
+fn a_backlog_of_persisted_blocks_is_unpinned_in_one_round() {
+    let _two_at_once = lower([Threshold::PinBatch]);
+    let (bench, length) = (Bench::new(3, 4 * BLOCK), BLOCK / 16);
+    let write = |blocks: std::ops::Range<u64>| {
+        bench.client(|client| async move {
+            for n in blocks {
+                client.write(block(n), content(), length).await?;
+                client.commit(block(n), length).await?;
+            }
+            Ok::<(), FsError>(())
+        })
+    };
+    assert_eq!(write(0..56), Ok(()));
+    let before = lock(&bench.master).heartbeats;
+    bench.run(Duration::from_secs(10));
+    assert!(lock(&bench.master).heartbeats - before <= 10, "blocks that stay pinned bring no more heartbeats");
+    lock(&bench.master).persisted = (0..56).map(block).collect();
+    bench.run(Duration::from_secs(11));
+    assert_eq!(write(100..156), Ok(()));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //!
 //! Lock order: the registry's lock, then the replica's.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use super::registry::{Known, Registry, RegistryTimes};
@@ -17,6 +18,8 @@ use crate::stack::wire::{BlockId, FsResult, TierUsage, WorkerAddress, WorkerId};
 /// The workers, as one term's leader knows them.
 pub(super) struct Workers {
     registry: Mutex<Registry>,
+    /// Those that have asked for their id and not registered since.
+    expected: Mutex<BTreeSet<WorkerId>>,
     chance: Mutex<Stream>,
     replica: Replica,
     observer: Arc<Observer>,
@@ -28,6 +31,7 @@ impl Workers {
     pub(super) fn new(times: RegistryTimes, replica: Replica, observer: Arc<Observer>) -> Self {
         Self {
             registry: Mutex::new(Registry::new(times)),
+            expected: Mutex::default(),
             chance: Mutex::new(chance::stream("worker-ids")),
             replica,
             observer,
@@ -37,12 +41,18 @@ impl Workers {
 
     /// First contact.
     pub(super) fn worker_id(&self, address: &WorkerAddress) -> WorkerId {
-        self.with(|registry, now| registry.worker_id(address, now, &mut lock(&self.chance)))
+        let id = self.with(|registry, now| registry.worker_id(address, now, &mut lock(&self.chance)));
+        lock(&self.expected).insert(id);
+        id
     }
 
     /// A worker's full state. What is applied must include all that was committed before the worker asked: blocks that
     /// the state does not know are dropped by the worker.
     pub(super) fn register(&self, worker: WorkerId, tiers: Vec<TierUsage>, blocks: &[BlockId]) -> WorkerCommand {
+        // A worker asks for its id before each attempt. An attempt that it gave up on can arrive after the next, with an older state.
+        if !lock(&self.expected).remove(&worker) {
+            return WorkerCommand::Register;
+        }
         self.change(|registry, now| {
             self.replica.read(|state, _| registry.register(worker, tiers, blocks, now, |block| known(state, block)))
         })

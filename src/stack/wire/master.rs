@@ -199,6 +199,9 @@ pub enum MasterAnswer {
     Page(Page),
 }
 
+/// Most blocks in one [`WorkerCommand::Free`].
+pub(crate) const FREE_MAX: usize = 10_000;
+
 /// What a master tells a worker to do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WorkerCommand {

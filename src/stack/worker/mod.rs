@@ -5,6 +5,7 @@
 //! | `config.rs` | how one worker runs |
 //! | `store/` | blocks on disk: space, eviction, checksums, recovery |
 //! | `report.rs` | what the master has yet to be told; pure |
+//! | `unanswered.rs` | what heartbeats that may still arrive have said |
 //! | `session.rs` | registration, heartbeats, commits |
 //! | `fetch.rs` | reads through, one fetch a block |
 //! | `writes.rs` | blocks that clients write |
@@ -16,6 +17,7 @@ mod fetch;
 pub mod report;
 mod session;
 pub mod store;
+mod unanswered;
 mod writes;
 
 use std::io;

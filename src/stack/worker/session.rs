@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use super::WorkerError;
 use super::config::WorkerConfig;
 use super::store::Store;
+use super::unanswered::Unanswered;
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::base::thresholds::Threshold;
@@ -17,7 +18,7 @@ use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::client::{Leader, LeaderFinder};
 use crate::stack::observe::WorkerFacts;
 use crate::stack::ufs::{MountSource, UfsError, UfsFuture};
-use crate::stack::wire::master::{MasterAnswer, MasterRequest, WorkerCommand};
+use crate::stack::wire::master::{FREE_MAX, MasterAnswer, MasterRequest, WorkerCommand};
 use crate::stack::wire::{BlockId, FsError, FsResult, MountInfo, WorkerAddress, WorkerId};
 
 /// Pinned blocks are asked about with every so many-th heartbeat.
@@ -54,6 +55,7 @@ pub(super) struct Session {
     standing: watch::Sender<Option<Standing>>,
     /// A commit found that the master does not know this worker.
     unknown: Notify,
+    unanswered: Mutex<Unanswered>,
 }
 
 impl Session {
@@ -67,6 +69,7 @@ impl Session {
             give_up_after: config.tuning.give_up_after,
             standing: watch::channel(None).0,
             unknown: Notify::new(),
+            unanswered: Mutex::default(),
         })
     }
 
@@ -136,13 +139,17 @@ impl Session {
 
     /// Heartbeats until the registration is over.
     async fn beat(&self, standing: &Standing, heard: &mut Instant, facts: &Mutex<WorkerFacts>) -> Over {
-        let mut asked = None;
+        let (mut asked, mut freed_up_to) = (None, None);
+        // Blocks that are to be freed or unpinned hold their space, so a backlog of either does not wait for the interval.
+        let (mut more_to_free, mut more_to_unpin) = (false, false);
         for beats in 0u64.. {
             *lock(facts) = WorkerFacts { registered: true, tiers: self.store.usage() };
-            if timeout(self.heartbeat, self.unknown.notified()).await.is_ok() {
+            let pause = if more_to_free || more_to_unpin { Duration::ZERO } else { self.heartbeat };
+            if timeout(pause, self.unknown.notified()).await.is_ok() {
                 return Over::Again;
             }
-            let delta = self.store.take_delta();
+            let mut delta = self.store.take_delta();
+            lock(&self.unanswered).correct(&mut delta, Instant::now(), |block| self.store.claim(block));
             let request = MasterRequest::Heartbeat {
                 worker: standing.worker,
                 tiers: self.store.usage(),
@@ -154,15 +161,19 @@ impl Session {
                 Ok(MasterAnswer::Command(command, mark)) => {
                     self.finder.note(mark);
                     *heard = Instant::now();
+                    // A repeated batch is no progress.
+                    let end = end_of_full_batch(&command);
+                    more_to_free = std::mem::replace(&mut freed_up_to, end) != end && end.is_some();
                     self.obey(command);
                     if planted(Bug::LatePin) {
                         self.store.pin_late();
                     }
-                    if beats % PINS_EVERY == 0 {
-                        asked = self.release(standing, asked).await;
+                    if more_to_unpin || beats % PINS_EVERY == 0 {
+                        (asked, more_to_unpin) = self.release(standing, asked).await;
                     }
                 }
                 other => {
+                    lock(&self.unanswered).note(&delta, Instant::now());
                     self.store.merge_back(delta);
                     tracing::debug!(leader = %standing.leader.address, answer = ?other, "heartbeat failed");
                     return Over::Lost;
@@ -173,18 +184,23 @@ impl Session {
     }
 
     /// Asks about some of the pinned blocks, those after `asked`, and lets go of those that an under-store has by now. Gives
-    /// the last one asked about, if there are more.
-    async fn release(&self, standing: &Standing, asked: Option<BlockId>) -> Option<BlockId> {
+    /// the last one asked about, if there are more, and whether to go on at once because this batch released any.
+    async fn release(&self, standing: &Standing, asked: Option<BlockId>) -> (Option<BlockId>, bool) {
         let blocks = self.store.pinned(asked, Threshold::PinBatch.value(PINS_MAX));
         let last = blocks.last().copied().filter(|_| Threshold::PinBatch.exceeded(PINS_MAX, blocks.len() + 1));
         if blocks.is_empty() {
-            return None;
+            return (None, false);
         }
         match self.ask(&standing.leader, MasterRequest::Persisted { blocks }).await {
-            Ok(MasterAnswer::Persisted(blocks)) => blocks.into_iter().for_each(|b| self.store.set_pinned(b, false)),
-            other => tracing::debug!(answer = ?other, "which blocks are persisted is not known"),
+            Ok(MasterAnswer::Persisted(blocks)) => {
+                blocks.iter().for_each(|block| self.store.set_pinned(*block, false));
+                (last, last.is_some() && !blocks.is_empty())
+            }
+            other => {
+                tracing::debug!(answer = ?other, "which blocks are persisted is not known");
+                (last, false)
+            }
         }
-        last
     }
 
     fn obey(&self, command: WorkerCommand) {
@@ -259,6 +275,14 @@ impl MountSource for Session {
             };
             Err(UfsError::Unavailable { url: "the mounts".to_owned(), reason })
         })
+    }
+}
+
+/// The last block of an order to free as many as one reply holds: the master may have more.
+fn end_of_full_batch(command: &WorkerCommand) -> Option<BlockId> {
+    match command {
+        WorkerCommand::Free(blocks) if blocks.len() >= Threshold::FreeBatch.value(FREE_MAX) => blocks.last().copied(),
+        _ => None,
     }
 }
 

@@ -80,3 +80,18 @@ fn workers_register_again_after_a_failover_and_free_what_is_deleted() {
     assert_eq!(lock(&said).last(), Some(&WorkerCommand::Free(vec![block])));
     assert_eq!(c.observers[second].facts().live_workers, 1);
 }
+
+#[test]
+fn a_registration_that_arrives_after_the_next_one_is_not_applied() {
+    let mut c = Cluster::new(3, fast());
+    c.wait_for_leader(SOON);
+    let hello = MasterRequest::WorkerId { address: WorkerAddress("worker-0:29999".into()) };
+    let Ok(MasterAnswer::WorkerId(worker)) = c.ask(vec![hello], SOON).remove(0).result else { panic!("no id") };
+    let tiers = |used| vec![TierUsage { medium: Medium::Mem, capacity: 1 << 30, used }];
+    let register = |used| MasterRequest::Register { worker, tiers: tiers(used), blocks: Vec::new(), seen: None };
+    let answers = c.ask(vec![register(700), register(0), MasterRequest::Workers], SOON);
+    assert!(matches!(answers[0].result, Ok(MasterAnswer::Command(WorkerCommand::Nothing, _))), "{answers:?}");
+    assert!(matches!(answers[1].result, Ok(MasterAnswer::Command(WorkerCommand::Register, _))), "{answers:?}");
+    let Ok(MasterAnswer::Workers(workers)) = &answers[2].result else { panic!("{answers:?}") };
+    assert_eq!(workers[0].tiers, tiers(700));
+}

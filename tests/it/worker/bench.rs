@@ -35,6 +35,7 @@ pub struct Master {
     pub places: BTreeSet<BlockId>,
     pub lengths: BTreeMap<BlockId, u64>,
     pub free: BTreeSet<BlockId>,
+    pub persisted: BTreeSet<BlockId>,
     pub tiers: Vec<TierUsage>,
     pub registrations: u64,
     pub heartbeats: u64,
@@ -91,6 +92,10 @@ impl Master {
                 self.lengths.insert(block, length);
                 self.places.insert(block);
                 Ok(MasterAnswer::Done)
+            }
+            MasterRequest::Persisted { mut blocks } => {
+                blocks.retain(|block| self.persisted.contains(block));
+                Ok(MasterAnswer::Persisted(blocks))
             }
             other => Err(FsError::Invalid(format!("{other:?}"))),
         }

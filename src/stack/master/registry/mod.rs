@@ -21,7 +21,7 @@ use crate::stack::wire::{BlockId, FsError, FsResult, TierUsage, WorkerAddress, W
 use worker::{Standing, Worker};
 
 /// Most blocks that one heartbeat's answer asks to free, so that it fits a frame; the rest follows with the next.
-pub const FREE_MAX: usize = 10_000;
+pub const FREE_MAX: usize = crate::stack::wire::master::FREE_MAX;
 
 /// Times of worker detection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

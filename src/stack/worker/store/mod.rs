@@ -26,6 +26,7 @@ use std::sync::{Arc, Mutex};
 use self::format::{CHUNK_BYTES, Corrupt, HEADER_BYTES, Origin};
 use self::plan::{Dir, Leaving, Level, NoPlace, Plan};
 use super::report::{Delta, Report};
+use super::unanswered::Claim;
 use crate::base::planted::{Bug, planted};
 use crate::base::{lock, reachable};
 use crate::rt::chan::{self, Notify, watch};
@@ -302,6 +303,15 @@ impl Store {
         lock(&self.inner).report.take()
     }
 
+    /// What a heartbeat may say about a block. Nothing if it is whole and the master is yet to hear of it.
+    pub(super) fn claim(&self, block: BlockId) -> Option<Claim> {
+        let inner = lock(&self.inner);
+        if inner.report.told(block) {
+            return Some(Claim::Held);
+        }
+        (!inner.metas.contains_key(&block)).then_some(Claim::Gone)
+    }
+
     /// The heartbeat with these changes got no answer.
     pub fn merge_back(&self, delta: Delta) {
         lock(&self.inner).report.merge_back(delta);
@@ -416,7 +426,8 @@ pub fn blocks_dir(root: &str) -> String {
 
 /// The block whose file has this name, if any.
 pub fn block_named(name: &str) -> Option<BlockId> {
-    u64::from_str_radix(name, 16).ok().filter(|id| format!("{id:016x}") == name).map(BlockId)
+    let as_written = name.len() == 16 && name.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
+    u64::from_str_radix(name, 16).ok().filter(|_| as_written).map(BlockId)
 }
 
 fn temp_dir(root: &str) -> String {
