@@ -83,7 +83,7 @@ fn workers_register_again_after_a_failover_and_free_what_is_deleted() {
 
 #[test]
 fn a_registration_that_arrives_after_the_next_one_is_not_applied() {
-    let mut c = Cluster::new(3, fast());
+    let c = Cluster::new(3, fast());
     c.wait_for_leader(SOON);
     let hello = MasterRequest::WorkerId { address: WorkerAddress("worker-0:29999".into()) };
     let Ok(MasterAnswer::WorkerId(worker)) = c.ask(vec![hello], SOON).remove(0).result else { panic!("no id") };
