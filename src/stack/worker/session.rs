@@ -30,6 +30,10 @@ const PINS_MAX: usize = 1000;
 /// Wait after a registration or a commit that failed.
 const RETRY_WAIT: Duration = Duration::from_millis(200);
 
+/// How often a lone master hears what this worker has seen, however long the heartbeat interval. After a restart such a master waits
+/// only for its safe mode to learn that its journal is an old one.
+const WITNESS_EVERY: Duration = Duration::from_secs(1);
+
 /// A registration with one leader.
 #[derive(Clone)]
 struct Standing {
@@ -49,6 +53,7 @@ pub(super) struct Session {
     address: WorkerAddress,
     store: Arc<Store>,
     finder: LeaderFinder,
+    lone_master: bool,
     heartbeat: Duration,
     call: Duration,
     give_up_after: Duration,
@@ -64,6 +69,7 @@ impl Session {
             address: config.address.clone(),
             store,
             finder: LeaderFinder::new(config.masters.clone(), config.tuning.leader),
+            lone_master: config.masters.len() == 1,
             heartbeat: config.tuning.heartbeat,
             call: config.tuning.master_call,
             give_up_after: config.tuning.give_up_after,
@@ -145,8 +151,8 @@ impl Session {
         for beats in 0u64.. {
             *lock(facts) = WorkerFacts { registered: true, tiers: self.store.usage() };
             let pause = if more_to_free || more_to_unpin { Duration::ZERO } else { self.heartbeat };
-            if timeout(pause, self.unknown.notified()).await.is_ok() {
-                return Over::Again;
+            if let Some(over) = self.pause(standing, pause).await {
+                return over;
             }
             let mut delta = self.store.take_delta();
             lock(&self.unanswered).correct(&mut delta, Instant::now(), |block| self.store.claim(block));
@@ -181,6 +187,23 @@ impl Session {
             }
         }
         Over::Lost
+    }
+
+    /// Waits until the next heartbeat is due, which is at once if a lone master no longer answers in its term.
+    async fn pause(&self, standing: &Standing, mut left: Duration) -> Option<Over> {
+        loop {
+            let part = if self.lone_master { left.min(WITNESS_EVERY) } else { left };
+            if timeout(part, self.unknown.notified()).await.is_ok() {
+                return Some(Over::Again);
+            }
+            left -= part;
+            let probe = MasterRequest::WhoLeads { seen: self.finder.seen() };
+            let asked = Instant::now();
+            if left.is_zero() || self.ask(&standing.leader, probe).await.is_err() {
+                return None;
+            }
+            left = left.saturating_sub(asked.elapsed());
+        }
     }
 
     /// Asks about some of the pinned blocks, those after `asked`, and lets go of those that an under-store has by now. Gives
