@@ -98,12 +98,30 @@ fn removals<'a>(run: Run<'a>, error: &ClientError, own: &[&Operation]) -> impl I
     })
 }
 
-/// Written blocks cannot be evicted until they are persisted.
+/// Written blocks cannot be evicted until they are persisted. Those of a deleted file are freed, unless a fault keeps a worker from hearing of it.
 fn may_be_full(run: Run<'_>, errors: &ClientErrors, error: &ClientError) -> bool {
-    let creates =
-        |op: &Operation| matches!(op.call, Call::Create { .. }) && (op.acked_change() || op.answer().is_none());
-    let files = run.history.iter().filter(|op| op.invoked <= error.until && creates(op));
-    files.count() as u64 * errors.file_size * 2 >= errors.room
+    let undisturbed = run.ledger().during(before(error.from, lingers(run)), error.until).next().is_none();
+    let freed = |op: &Operation| undisturbed && op.returned().is_some_and(|at| at + RESPONSE <= error.from);
+    let mut files: Vec<String> = Vec::new();
+    for op in run.history.iter().filter(|op| op.invoked <= error.until) {
+        match &op.call {
+            Call::Create { path } if op.acked_change() || op.answer().is_none() => files.push(path.clone()),
+            Call::Delete { path, .. } if op.acked_change() && freed(op) => files.retain(|file| !within(file, path)),
+            Call::Rename { from, to } if op.acked_change() => {
+                files
+                    .iter_mut()
+                    .filter(|file| within(file, from))
+                    .for_each(|file| file.replace_range(..from.len(), to));
+            }
+            _ => {}
+        }
+    }
+    files.len() as u64 * errors.file_size * 2 >= errors.room
+}
+
+/// How long a fault can keep a component away after its end.
+fn lingers(run: Run<'_>) -> Duration {
+    if run.cluster.is_some() { AFTERMATH } else { REACTION }
 }
 
 fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Operation]) -> Option<Reason> {
@@ -119,11 +137,10 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     if ledger.during(SimTime::ZERO, until).any(lost) {
         return Some(Reason::CopiesDestroyed);
     }
-    let lingers = if run.cluster.is_some() { AFTERMATH } else { REACTION };
     let no_quorum = matches!(&run.core, Core::Beyond(outages) if outages.iter().any(|outage| outage.from <= until && outage.until.is_none_or(|end| end >= from)));
     let slowed = errors.slowed.iter().any(|span| *span.start() <= until && from <= *span.end());
     let timed_out = until.since(from) >= errors.timeout
-        && (no_quorum || slowed || ledger.blocked(before(from, lingers), until).is_some());
+        && (no_quorum || slowed || ledger.blocked(before(from, lingers(run)), until).is_some());
     let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
     let fails = |entry: &Entry| match &entry.effect {
         Effect::Blocked { layer: Layer::Service, host, .. } => errors.stores.contains(host),

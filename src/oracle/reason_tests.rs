@@ -478,6 +478,23 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     blocked(failed(Errno::EIO, 1).asked(given_up(190_000)));
     failed(Errno::EIO, 1).asked(given_up(20_000)).caught("ProgramBroken");
     failed(Errno::ENOSPC, 1).caught("ProgramBroken");
+    // The cache is small, and two files fill half of it.
+    let small = || {
+        let create = |history: &mut History| _ = history.create("/d/g").span(40, 50).acked(3);
+        failed(Errno::ENOSPC, 1).asked(create).with(|case| case.evidence.client_errors.as_mut().unwrap().room = 400)
+    };
+    let delete = |path, ms| move |history: &mut History| _ = history.delete(path).span(ms, ms + 1).acked(5);
+    let moved = |history: &mut History| _ = history.rename("/d", "/e").span(60, 70).acked(4);
+    for (case, full) in [
+        (small(), true),
+        (small().asked(delete("/d", 100_000)), false),
+        (small().asked(moved).asked(delete("/e/g", 100_000)), false),
+        (small().asked(delete("/d", 190_000)), true),
+        (small().asked(delete("/d", 100_000)).fault(99_000, cut()), true),
+    ] {
+        let tally = super::client_errors::tally(Run::new(&case.record, &case.evidence));
+        assert_eq!(tally.violations.is_empty(), full, "{:?}", case.record.history);
+    }
     failed(Errno::ENOSPC, 1).with(|case| case.evidence.client_errors.as_mut().unwrap().room = 200).excused(
         "S14",
         Reason::NoReference,
