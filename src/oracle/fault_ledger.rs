@@ -128,6 +128,21 @@ impl FaultLedger {
             .find(|entry| matches!(entry.effect, Effect::Blocked { .. } | Effect::PodRemoved(_) | Effect::Reconfigured))
     }
 
+    /// The time since which this member has run for `span`, not counting the time for which it was frozen.
+    pub fn running_since(&self, name: &str, now: SimTime, span: std::time::Duration) -> SimTime {
+        let frozen = |entry: &&Entry| matches!(&entry.effect, Effect::Blocked { layer: Layer::Scheduling, member, .. } if member == name);
+        let mut freezes: Vec<&Entry> = self.during(SimTime::ZERO, now).filter(frozen).collect();
+        freezes.sort_by_key(|freeze| std::cmp::Reverse(freeze.until));
+        let (mut since, mut counted_from) = (before(now, span), now);
+        for freeze in freezes {
+            if freeze.until >= since {
+                since = before(since, freeze.until.min(counted_from).since(freeze.from));
+                counted_from = counted_from.min(freeze.from);
+            }
+        }
+        since
+    }
+
     /// The latest entry that destroyed or rolled back a journal in this time.
     pub fn journal_damage(&self, from: SimTime, until: SimTime) -> Option<&Entry> {
         self.during(from, until)
@@ -160,3 +175,32 @@ pub(crate) fn before(at: SimTime, span: std::time::Duration) -> SimTime {
 
 /// How long `store_fails` delays a slow answer.
 pub(crate) const SLOW_STORE: std::time::Duration = std::time::Duration::from_secs(5);
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(256))]
+
+        /// The model steps back one second at a time.
+        #[test]
+        fn frozen_time_is_not_running_time(freezes in prop::collection::vec((0u64..120, 1u64..50, any::<bool>()), 0..5)) {
+            let at = |secs| SimTime::ZERO + Duration::from_secs(secs);
+            let mut ledger = FaultLedger::default();
+            for &(from, lasts, own) in &freezes {
+                let member = if own { "m" } else { "other" }.into();
+                let effect = Effect::Blocked { layer: Layer::Scheduling, member, host: HostId(1) };
+                let entry = ledger.open(&Cause::fault("freeze"), effect, at(from));
+                ledger.entries[entry].until = at(from + lasts);
+            }
+            let runs = |second: &u64| !freezes.iter().any(|&(from, lasts, own)| own && (from..from + lasts).contains(second));
+            let since = (0..100).rev().filter(runs).nth(30).map_or(0, |second| second + 1);
+            prop_assert_eq!(ledger.running_since("m", at(100), Duration::from_secs(30)), at(since));
+        }
+    }
+}

@@ -92,7 +92,7 @@ impl FuseDoor {
     }
 }
 
-/// Mounts and serves until the process is asked to end.
+/// Mounts and serves until the process is asked to end, or the last mount of its session is gone.
 ///
 /// # Errors
 /// There is no history to write into, because the run has no clients yet.
@@ -119,8 +119,10 @@ pub async fn serve(
             task::spawn("fuse-call", job(mounted.clone()));
         }
     };
-    select2(serve, signal::terminated()).await;
-    // libfuse unmounts on its way out; a fuse that is killed leaves its mount behind.
-    launch.machine.unmount_fuse(target);
+    if let Either::Right(_) = select2(serve, signal::terminated()).await {
+        // libfuse unmounts by path on its way out, even if another server has mounted over it. A fuse that is killed leaves its mount behind.
+        launch.machine.note_displaced(target, &launch.id.0);
+        launch.machine.unmount_fuse(target);
+    }
     Ok(())
 }

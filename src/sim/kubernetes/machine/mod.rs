@@ -26,7 +26,7 @@ use super::images::Images;
 use crate::base::{HostId, ProcessId, SimTime, lock};
 use crate::kube::csi::driver::CsiDrivers;
 use crate::kube::csi::fluid::FLUID_DRIVER;
-use crate::kube::csi::mount::{FileSystem, MountTable, Place, below};
+use crate::kube::csi::mount::{FileSystem, MountError, MountTable, Place, below};
 use crate::kube::runtime::SandboxStatus;
 use crate::kube::volume::cloud::MemoryCloud;
 use crate::rt::chan::watch;
@@ -75,6 +75,8 @@ pub struct State {
     /// Where the world shows the disks of devices and memory: by file system.
     shown: BTreeMap<FileSystem, String>,
     doors: BTreeMap<u64, FuseDoor>,
+    /// The containers whose fuse another server has unmounted.
+    displaced: BTreeSet<String>,
     /// Containers that are forgotten.
     past: Vec<Lived>,
     next: u32,
@@ -225,7 +227,25 @@ impl Machine {
 
     /// A fuse server has ended in good order; a mount on which others stand stays.
     pub fn unmount_fuse(&self, target: &str) {
-        let _ = lock(&self.state).table.unmount(target);
+        let _ = lock(&self.state).unmount(target);
+    }
+
+    /// Call before `server` unmounts the path: the topmost mount there may be another server's.
+    pub(crate) fn note_displaced(&self, target: &str, server: &str) {
+        let mut state = lock(&self.state);
+        let top = state.table.at(target).last().map(|mount| mount.place.fs.clone());
+        if let Some(FileSystem::Fuse { server: other, .. }) = top
+            && other != server
+        {
+            state.displaced.insert(other);
+        }
+    }
+
+    /// Whether another fuse server had unmounted the container of this pod that ended last.
+    pub(crate) fn was_displaced(&self, pod: &str) -> bool {
+        let state = lock(&self.state);
+        let ended = state.containers.iter().rfind(|one| one.spec.pod.uid == pod && one.record.exit.is_some());
+        ended.is_some_and(|one| state.displaced.contains(&one.record.id.0))
     }
 
     /// Whether the server of a fuse session lives.
@@ -242,6 +262,16 @@ impl Machine {
 }
 
 impl State {
+    /// As in Linux, a fuse session ends with its last mount, and its server is told so.
+    fn unmount(&mut self, target: &str) -> Result<(), MountError> {
+        self.table.unmount(target)?;
+        let mounts = self.table.mounts();
+        self.doors.retain(|door, _| {
+            mounts.iter().any(|mount| matches!(mount.place.fs, FileSystem::Fuse { session, .. } if session == *door))
+        });
+        Ok(())
+    }
+
     fn spot(&self, place: &Place) -> Result<Spot, Errno> {
         match &place.fs {
             FileSystem::Host => Ok(Spot::Disk(place.path.clone())),

@@ -105,7 +105,7 @@ impl VolumeHost for Machine {
             let gone = {
                 let mut state = lock(&self.state);
                 let top = state.table.at(&target).last().map(|mount| mount.place.fs.clone());
-                state.table.unmount(&target)?;
+                state.unmount(&target)?;
                 let used = |fs: &FileSystem| state.table.mounts().iter().any(|mount| mount.place.fs == *fs);
                 let gone = top.filter(|fs| !used(fs));
                 gone.and_then(|fs| state.shown.remove(&fs))

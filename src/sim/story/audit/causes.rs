@@ -1,4 +1,4 @@
-//! Traces each removed pod, each process exit and each long controller back-off to a fault, a command or a rule of upstream.
+//! Traces each removed pod and each long controller back-off to a fault, a command or a rule of upstream.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,20 +11,15 @@ use crate::base::{HostId, SimTime};
 use crate::kube::controllers::manager::Controller;
 use crate::kube::store::{Change, Object};
 use crate::oracle::Reason;
-use crate::oracle::deadlines::{AFTERMATH, REACTION, RECOVERY, RESPONSE, SHORT};
+use crate::oracle::deadlines::{REACTION, RECOVERY, RESPONSE, SHORT};
 use crate::oracle::evidence::Exit;
 use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer, before};
 use crate::sim::scenario::CommandLine;
-use crate::sim::scenario::target::Role;
 use crate::sim::story::Story;
-use crate::stack::observe::Observer;
 use crate::trace::Kind;
 
 /// The kubectl verbs that can make a pod go.
 const REMOVING: [&str; 8] = ["patch", "delete", "scale", "restart", "drain", "taint", "label", "apply"];
-
-/// Upstream's `backoffLimit` of a Job that has none.
-const DEFAULT_BACKOFF_LIMIT: u64 = 6;
 
 /// A kubectl call that can make pods go.
 struct Command {
@@ -73,19 +68,26 @@ impl Deleter {
     }
 }
 
-/// A member's process.
-struct Process {
-    observer: Arc<Observer>,
-    incarnation: u32,
-    host: HostId,
-    pod: Option<String>,
-}
-
-/// When a pod was created.
+/// When a pod was created, and when its containers started again.
 struct Created {
     at: SimTime,
     /// Pods created before it.
     earlier: usize,
+    restarts: u64,
+    /// The start before the latest, and the latest. The creation counts as a start.
+    starts: (SimTime, SimTime),
+}
+
+impl Created {
+    fn follow_restarts(&mut self, pod: &Object, now: SimTime) {
+        let containers = ["status.initContainerStatuses", "status.containerStatuses"]
+            .into_iter()
+            .filter_map(|list| pod.at(list)?.as_array());
+        let restarts = containers.flatten().filter_map(|container| container["restartCount"].as_u64()).sum();
+        if restarts > self.restarts {
+            (self.restarts, self.starts) = (restarts, (self.starts.1, now));
+        }
+    }
 }
 
 #[derive(Default)]
@@ -98,13 +100,15 @@ pub(super) struct Causes {
     /// When the dataset and its runtime were last seen to stand.
     cache_stood: SimTime,
     revision: u64,
-    processes: BTreeMap<usize, Process>,
-    changes: u64,
 }
 
 impl Causes {
     pub fn removal_of(&self, pod: &str) -> Option<&Cause> {
         self.removed.get(pod)?.as_ref()
+    }
+
+    pub fn is_removed(&self, pod: &str) -> bool {
+        self.removed.contains_key(pod)
     }
 
     pub fn removals(&self) -> usize {
@@ -199,7 +203,8 @@ impl Story<'_> {
             for event in pods.and_then(|pods| store.events_after(pods, since).ok()).into_iter().flatten() {
                 let uid = event.object.uid();
                 let earlier = causes.created.len();
-                causes.created.entry(uid.to_owned()).or_insert(Created { at: now, earlier });
+                let new = Created { at: now, earlier, restarts: 0, starts: (now, now) };
+                causes.created.entry(uid.to_owned()).or_insert(new).follow_restarts(&event.object, now);
                 if (event.change == Change::Deleted || event.object.is_deleting()) && !causes.removed.contains_key(uid)
                 {
                     causes.removed.insert(uid.to_owned(), None);
@@ -216,11 +221,13 @@ impl Story<'_> {
                 self.faults.ledger.add(cause, Effect::PodRemoved(pod.key.name.clone()), now);
             }
             let explained = cause.is_some() || self.removed_by_rule(&pod, by, created);
-            self.auditor.evidence.exits.push(Exit {
-                what: format!("{}: pod {} was removed", agent.as_deref().unwrap_or("the API server"), pod.key.name),
-                at: now,
-                explained,
-            });
+            if !explained && by == Deleter::Owner && self.fault_used_up_retries(&pod) {
+                self.auditor.skip("L4", Reason::Blocked);
+            } else {
+                let what =
+                    format!("{}: pod {} was removed", agent.as_deref().unwrap_or("the API server"), pod.key.name);
+                self.auditor.evidence.exits.push(Exit { what, at: now, explained });
+            }
             self.auditor.causes.removed.insert(pod.uid().to_owned(), cause);
         }
     }
@@ -368,22 +375,25 @@ impl Story<'_> {
         });
         finished(pod)
             || on_demand
-            || surplus && self.faults_used_up_retries(pod)
             || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
     }
 
-    /// Whether the pod has restarted as often as its Job allows, with a fault in its lifetime or just before. The kubelet's back-off puts the last
-    /// restart minutes after the fault.
-    fn faults_used_up_retries(&self, pod: &Object) -> bool {
-        let Some(created) = self.auditor.causes.created.get(pod.uid()) else { return false };
-        let containers = pod.at("status.containerStatuses").and_then(Value::as_array).into_iter().flatten();
-        let restarts: u64 = containers.filter_map(|container| container["restartCount"].as_u64()).sum();
+    /// Whether the pod's Job is out of retries, and the pod's last failed attempt was close to a fault or without a quorum. The kubelet's back-off
+    /// puts the restart that the Job counts minutes after that attempt.
+    fn fault_used_up_retries(&self, pod: &Object) -> bool {
+        let Some(&Created { starts: (attempt, _), .. }) = self.auditor.causes.created.get(pod.uid()) else {
+            return false;
+        };
+        let out_of_retries = |job: Arc<Object>| {
+            let mut conditions = job.at("status.conditions").and_then(Value::as_array).into_iter().flatten();
+            conditions.any(|condition| condition["status"] == "True" && condition["reason"] == "BackoffLimitExceeded")
+        };
         let jobs = pod.meta.owner_references.iter().flatten().filter(|owner| owner.kind == "Job");
-        let mut limits = jobs
-            .filter_map(|job| self.object("job", &pod.key.namespace, &job.name))
-            .map(|job| job.at("spec.backoffLimit").and_then(Value::as_u64).unwrap_or(DEFAULT_BACKOFF_LIMIT));
-        limits.any(|limit| restarts >= limit.max(1))
-            && self.faults.ledger.blocked(before(created.at, REACTION), self.now()).is_some()
+        let since = before(attempt, REACTION);
+        jobs.filter_map(|job| self.object("job", &pod.key.namespace, &job.name)).any(out_of_retries)
+            && (self.faults.ledger.blocked(since, self.now()).is_some()
+                || self.core.is_out()
+                || self.core.last_end() > since)
     }
 
     /// Whether a rollout has emptied this ReplicaSet: it wants no pods, and another one of its Deployment does.
@@ -391,80 +401,6 @@ impl Story<'_> {
         let empty = |set: &Object| set.at("spec.replicas").and_then(Value::as_u64) == Some(0);
         let succeeds = |other: &Arc<Object>| !empty(other) && other.meta.owner_references == set.meta.owner_references;
         empty(set) && set.meta.owner_references.is_some() && self.objects("replicasets").iter().any(succeeds)
-    }
-
-    pub(super) fn follow_exits(&mut self) {
-        if std::mem::replace(&mut self.auditor.causes.changes, self.cluster.changes()) == self.cluster.changes() {
-            return;
-        }
-        let running = self.cluster.members.iter().enumerate().filter(|(_, member)| member.running());
-        let running = running.map(|(index, member)| {
-            (
-                index,
-                Process {
-                    observer: member.observer.clone(),
-                    incarnation: member.incarnation,
-                    host: member.host,
-                    pod: member.pod.clone(),
-                },
-            )
-        });
-        for (index, process) in std::mem::replace(&mut self.auditor.causes.processes, running.collect()) {
-            let same = |now: &Process| {
-                (now.incarnation, now.host, &now.pod) == (process.incarnation, process.host, &process.pod)
-            };
-            if !self.auditor.causes.processes.get(&index).is_some_and(same) {
-                let what = format!("{} exited", self.cluster.members[index].plan.name);
-                let exit = Exit { what, at: self.now(), explained: self.exit_has_cause(index, &process) };
-                self.auditor.evidence.exits.push(exit);
-            }
-        }
-    }
-
-    fn exit_has_cause(&self, member: usize, process: &Process) -> bool {
-        let (now, ledger, plan) = (self.now(), &self.faults.ledger, &self.cluster.members[member].plan);
-        let struck = |layers: &[Layer], within| {
-            ledger.during(before(now, within), now).any(|entry| {
-                entry.hits(&plan.name, process.host) && entry.layer().is_some_and(|layer| layers.contains(&layer))
-            })
-        };
-        let no_masters = |within| {
-            self.core.is_out() || self.teardown().is_some() || ledger.blocked(before(now, within), now).is_some()
-        };
-        let parameters = &self.scenario.spec.parameters;
-        let by_rule = match plan.role {
-            // It loses its volume, or must forget a cluster that is gone.
-            Role::Master => {
-                let detached = self
-                    .cluster
-                    .kubernetes
-                    .iter()
-                    .flat_map(|kubernetes| kubernetes.taken())
-                    .any(|(.., at, forced)| *forced && now.since(*at) <= AFTERMATH);
-                let votes = process.observer.look(|facts| facts.may_vote);
-                detached
-                    || ledger.during(before(now, AFTERMATH), now).any(|entry| match &entry.effect {
-                        Effect::JournalDestroyed(_) => !votes,
-                        Effect::RolledBack(_) => now.since(entry.from) <= RESPONSE,
-                        _ => false,
-                    })
-                    || ledger.find(&Effect::JournalDestroyed(plan.name.clone()), before(now, RESPONSE), now).is_some()
-            }
-            // These give up on masters that do not answer.
-            Role::Worker => {
-                now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
-            }
-            Role::Fuse => process.pod.is_some() && no_masters(parameters.client.retry_budget.0 + REACTION),
-            // It loses its leader lease.
-            Role::Control => ledger
-                .during(before(now, RESPONSE), now)
-                .any(|entry| matches!(entry.effect, Effect::Blocked { host, .. } if host == process.host)),
-            Role::UnderStore | Role::ZooKeeper | Role::Node => false,
-        };
-        by_rule
-            || struck(&[Layer::Process, Layer::Power], crate::sim::story::SLICE)
-            || struck(&[Layer::Disk], RESPONSE)
-            || process.pod.as_ref().is_some_and(|pod| self.auditor.causes.removed.contains_key(pod))
     }
 
     /// A back-off counts only if a fault was active when the controller failed, and only up to upstream's limit.

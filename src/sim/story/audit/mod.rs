@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `storage` | where journals and blocks lie |
 //! | `damage` | what a fault or a removed pod destroys |
-//! | `causes` | why a pod was removed or a process exited |
+//! | `causes` | why a pod was removed |
+//! | `exits` | why a process exited |
 //! | `claims` | whether a reported success took effect |
 //! | `imports` | what mounts, backups and snapshots bring into the namespace |
 //! | `quorum` | which masters vote |
@@ -15,6 +16,7 @@ mod causes;
 mod claims;
 mod damage;
 mod end_state;
+mod exits;
 mod imports;
 mod logs;
 mod quorum;
@@ -52,6 +54,7 @@ pub(super) struct Auditor {
     evidence: Evidence,
     storage: storage::Storage,
     causes: causes::Causes,
+    processes: exits::Processes,
     claims: claims::Claims,
     damage: damage::Damage,
     logs: Logs,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::base::Seed;
-use crate::oracle::{Verdict, Violation};
+use crate::oracle::{Reason, Verdict, Violation};
 use crate::sim::outcome::Outcome;
 use crate::sim::progress::Silent;
 use crate::sim::scenario::load;
@@ -326,7 +326,7 @@ fn after_a_fault_a_replicaset_loses_its_last_pod_only_to_a_rollout() {
 }
 
 #[test]
-fn a_job_may_run_out_of_retries_minutes_after_a_fault() {
+fn a_job_may_run_out_of_retries_only_if_its_last_attempt_met_a_fault() {
     let job =
         "apiVersion: batch/v1\nkind: Job\nmetadata: {name: copy}\nspec:\n  backoffLimit: 5\n  template:\n    spec:
       restartPolicy: OnFailure
@@ -335,10 +335,16 @@ fn a_job_may_run_out_of_retries_minutes_after_a_fault() {
         BTreeMap::from([("runtime.yaml", RUNTIME.into()), ("dataset.yaml", dataset("")), ("job.yaml", job.into())]);
     let head =
         "nodes: [a]\nkubernetes: {files: [job.yaml]}\nmanifests: [dataset.yaml, runtime.yaml]\nworkload: {clients: 0}";
-    for (step, explained) in [("freeze: {target: workers, for: 2s}", true), ("wait: 1s", false)] {
-        let outcome = told(head, &["run: kubectl create -f job.yaml", step, "wait: 400s"], &files);
+    // The last attempt fails after about 150 s, and the Job removes the pod at the next restart, after about 310 s.
+    let freeze = "freeze: {target: workers, for: 2s}";
+    for (wait, step, explained) in
+        [("wait: 150s", freeze, true), ("wait: 1s", freeze, false), ("wait: 150s", "wait: 1s", false)]
+    {
+        let outcome = told(head, &["run: kubectl create -f job.yaml", wait, step, "wait: 400s"], &files);
         let found: Vec<_> = outcome.violations.iter().map(ToString::to_string).collect();
         let unexplained = |one: &String| one.contains("pod copy-") && one.contains("without a cause");
-        assert_eq!(found.iter().any(unexplained), !explained, "{step}: {found:?}");
+        assert_eq!(found.iter().any(unexplained), !explained, "{wait}, {step}: {found:?}");
+        let counted = outcome.coverage.skipped.get("L4").is_some_and(|skipped| skipped.contains_key(&Reason::Blocked));
+        assert_eq!(counted, explained, "{wait}, {step}");
     }
 }
