@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../schema.json
 name: jindo-rollback-between-two-heartbeats
 about: >-
-  A lone master restarts on an old snapshot of its disk, and the workers' heartbeat interval is longer than its safe mode. They must tell
-  it what they have seen before it serves.
+  A lone master restarts on an old snapshot of its disk, and the workers' heartbeat interval is longer than its safe mode. They must hear of
+  its last change, and tell it of that before it serves.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:
@@ -32,7 +32,7 @@ steps:
   - wait: 100s
   - snapshot_volumes: {target: masters, name: old}
   - run: kubectl exec nginx -- mkdir /data/results
-  - wait: 80s
+  - wait: 2s
   - kill: masters
   - restore_volumes: {target: masters, name: old}
   - wait: 60s

@@ -30,8 +30,8 @@ const PINS_MAX: usize = 1000;
 /// Wait after a registration or a commit that failed.
 const RETRY_WAIT: Duration = Duration::from_millis(200);
 
-/// How often a lone master hears what this worker has seen, however long the heartbeat interval. After a restart such a master waits
-/// only for its safe mode to learn that its journal is an old one.
+/// How often this worker and a lone master compare how far the journal is, however long the heartbeat interval. After a restart such a
+/// master waits only for its safe mode to learn that its journal is an old one.
 const WITNESS_EVERY: Duration = Duration::from_secs(1);
 
 /// A registration with one leader.
@@ -197,10 +197,13 @@ impl Session {
                 return Some(Over::Again);
             }
             left -= part;
-            let probe = MasterRequest::WhoLeads { seen: self.finder.seen() };
-            let asked = Instant::now();
-            if left.is_zero() || self.ask(&standing.leader, probe).await.is_err() {
+            if left.is_zero() {
                 return None;
+            }
+            let asked = Instant::now();
+            match self.ask(&standing.leader, MasterRequest::WhoLeads { seen: self.finder.seen() }).await {
+                Ok(MasterAnswer::Leader { mark, .. }) => self.finder.note(mark),
+                _ => return None,
             }
             left = left.saturating_sub(asked.elapsed());
         }
