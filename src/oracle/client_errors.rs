@@ -35,6 +35,8 @@ pub(crate) struct ClientErrors {
     pub room: u64,
     /// The largest file that a client writes, in bytes.
     pub file_size: u64,
+    /// The workers' heartbeat interval, at which they hear of blocks to free.
+    pub heartbeat: Duration,
     /// The hosts of the under-stores.
     pub stores: Vec<HostId>,
     /// When the storm made the cache slow without a fault: by its disk latency, or by a command that moves the leadership.
@@ -100,8 +102,11 @@ fn removals<'a>(run: Run<'a>, error: &ClientError, own: &[&Operation]) -> impl I
 
 /// Written blocks cannot be evicted until they are persisted. Those of a deleted file are freed, unless a fault keeps a worker from hearing of it.
 fn may_be_full(run: Run<'_>, errors: &ClientErrors, error: &ClientError) -> bool {
-    let undisturbed = run.ledger().during(before(error.from, lingers(run)), error.until).next().is_none();
-    let freed = |op: &Operation| undisturbed && op.returned().is_some_and(|at| at + RESPONSE <= error.from);
+    let since = before(error.from, lingers(run) + errors.heartbeat);
+    let undisturbed =
+        run.ledger().during(since, error.until).next().is_none() && !stalled(run, errors, since, error.until);
+    let freed =
+        |op: &Operation| undisturbed && op.returned().is_some_and(|at| at + errors.heartbeat + RESPONSE <= error.from);
     let mut files: Vec<String> = Vec::new();
     for op in run.history.iter().filter(|op| op.invoked <= error.until) {
         match &op.call {
@@ -117,6 +122,13 @@ fn may_be_full(run: Run<'_>, errors: &ClientErrors, error: &ClientError) -> bool
         }
     }
     files.len() as u64 * errors.file_size * 2 >= errors.room
+}
+
+/// Whether the masters had no quorum in this time, or the storm made them slow.
+fn stalled(run: Run<'_>, errors: &ClientErrors, from: SimTime, until: SimTime) -> bool {
+    let no_quorum = matches!(&run.core, Core::Beyond(outages) if outages.iter().any(|outage| outage.from <= until && outage.until.is_none_or(|end| end >= from)));
+    let slowed = errors.slowed.iter().any(|span| *span.start() <= until && from <= *span.end());
+    no_quorum || slowed
 }
 
 /// How long a fault can keep a component away after its end.
@@ -137,10 +149,8 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     if ledger.during(SimTime::ZERO, until).any(lost) {
         return Some(Reason::CopiesDestroyed);
     }
-    let no_quorum = matches!(&run.core, Core::Beyond(outages) if outages.iter().any(|outage| outage.from <= until && outage.until.is_none_or(|end| end >= from)));
-    let slowed = errors.slowed.iter().any(|span| *span.start() <= until && from <= *span.end());
     let timed_out = until.since(from) >= errors.timeout
-        && (no_quorum || slowed || ledger.blocked(before(from, lingers(run)), until).is_some());
+        && (stalled(run, errors, from, until) || ledger.blocked(before(from, lingers(run)), until).is_some());
     let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
     let fails = |entry: &Entry| match &entry.effect {
         Effect::Blocked { layer: Layer::Service, host, .. } => errors.stores.contains(host),

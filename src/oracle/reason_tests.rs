@@ -439,8 +439,15 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     let failed = |errno, ms: u64| {
         let error = ClientError { client: 1, program: "mix", errno, from: at(200_000), until: at(200_000 + ms) };
         let (timeout, stores) = (Duration::from_secs(10), vec![HostId(1)]);
-        let errors =
-            ClientErrors { all: vec![error], timeout, room: 1_000, file_size: 100, stores, slowed: Vec::new() };
+        let errors = ClientErrors {
+            all: vec![error],
+            timeout,
+            room: 1_000,
+            file_size: 100,
+            heartbeat: Duration::from_secs(1),
+            stores,
+            slowed: Vec::new(),
+        };
         let stat = Answer::Info(file("/f", FILE.0, 5));
         healthy()
             .asked(|history| _ = history.stat("/f").span(200_000, 200_001).acked_with(2, stat))

@@ -239,7 +239,8 @@ impl Workload {
         let file_size = scenario.spec.workload.file_size.max.get();
         let stores = cluster.members[cluster.of(Role::UnderStore)].iter().map(|store| store.host).collect();
         let all = lock(&self.load.errors).clone();
-        ClientErrors { all, timeout, room: smallest_quota(scenario), file_size, stores, slowed }
+        let heartbeat = scenario.spec.parameters.worker.heartbeat.0;
+        ClientErrors { all, timeout, room: smallest_quota(scenario), file_size, heartbeat, stores, slowed }
     }
 
     /// Asks the clients to end.

@@ -241,11 +241,13 @@ impl Machine {
         }
     }
 
-    /// Whether another fuse server had unmounted the container of this pod that ended last.
+    /// Whether the container of this pod that ended last did so in good order, after another fuse server had unmounted it.
     pub(crate) fn was_displaced(&self, pod: &str) -> bool {
         let state = lock(&self.state);
         let ended = state.containers.iter().rfind(|one| one.spec.pod.uid == pod && one.record.exit.is_some());
-        ended.is_some_and(|one| state.displaced.contains(&one.record.id.0))
+        ended.is_some_and(|one| {
+            state.displaced.contains(&one.record.id.0) && one.record.exit.as_ref().is_some_and(|exit| exit.code == 0)
+        })
     }
 
     /// Whether the server of a fuse session lives.

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::base::{HostId, SimTime};
 use crate::kube::controllers::manager::Controller;
+use crate::kube::csi::mount::{FileSystem, MountTable};
 use crate::kube::store::{Change, Object};
 use crate::oracle::Reason;
 use crate::oracle::deadlines::{REACTION, RECOVERY, RESPONSE, SHORT};
@@ -221,8 +222,11 @@ impl Story<'_> {
                 self.faults.ledger.add(cause, Effect::PodRemoved(pod.key.name.clone()), now);
             }
             let explained = cause.is_some() || self.removed_by_rule(&pod, by, created);
-            if !explained && by == Deleter::Owner && self.fault_used_up_retries(&pod) {
-                self.auditor.skip("L4", Reason::Blocked);
+            if !explained
+                && by == Deleter::Owner
+                && let Some(reason) = self.excuse_for_retries(&pod)
+            {
+                self.auditor.skip("L4", reason);
             } else {
                 let what =
                     format!("{}: pod {} was removed", agent.as_deref().unwrap_or("the API server"), pod.key.name);
@@ -378,22 +382,44 @@ impl Story<'_> {
             || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
     }
 
-    /// Whether the pod's Job is out of retries, and the pod's last failed attempt was close to a fault or without a quorum. The kubelet's back-off
-    /// puts the restart that the Job counts minutes after that attempt.
-    fn fault_used_up_retries(&self, pod: &Object) -> bool {
-        let Some(&Created { starts: (attempt, _), .. }) = self.auditor.causes.created.get(pod.uid()) else {
-            return false;
-        };
+    /// Why a Job that is out of retries may remove this pod: its last failed attempt met a fault, or what an earlier fault left behind. The
+    /// kubelet's back-off puts the restart that the Job counts minutes after that attempt.
+    fn excuse_for_retries(&self, pod: &Object) -> Option<Reason> {
+        let &Created { at: created, starts: (attempt, _), .. } = self.auditor.causes.created.get(pod.uid())?;
         let out_of_retries = |job: Arc<Object>| {
             let mut conditions = job.at("status.conditions").and_then(Value::as_array).into_iter().flatten();
             conditions.any(|condition| condition["status"] == "True" && condition["reason"] == "BackoffLimitExceeded")
         };
         let jobs = pod.meta.owner_references.iter().flatten().filter(|owner| owner.kind == "Job");
-        let since = before(attempt, REACTION);
-        jobs.filter_map(|job| self.object("job", &pod.key.namespace, &job.name)).any(out_of_retries)
-            && (self.faults.ledger.blocked(since, self.now()).is_some()
-                || self.core.is_out()
-                || self.core.last_end() > since)
+        if !jobs.filter_map(|job| self.object("job", &pod.key.namespace, &job.name)).any(out_of_retries) {
+            return None;
+        }
+        let (now, ledger, since) = (self.now(), &self.faults.ledger, before(attempt, REACTION));
+        let own = format!("/pods/{}/", pod.uid());
+        let dead = |table: &MountTable| {
+            let top = table
+                .mounts()
+                .iter()
+                .rfind(|mount| mount.target.contains(&own) && matches!(mount.place.fs, FileSystem::Fuse { .. }));
+            top.is_some_and(|mount| !table.answers(&mount.place.fs))
+        };
+        let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
+        let destroys = |entry: &Entry| {
+            matches!(
+                entry.effect,
+                Effect::BlocksDestroyed(_)
+                    | Effect::BlocksStranded(_)
+                    | Effect::JournalDestroyed(_)
+                    | Effect::RolledBack(_)
+            )
+        };
+        if ledger.blocked(since, now).is_some() || self.core.is_out() || self.core.last_end() > since {
+            Some(Reason::Blocked)
+        } else if ledger.blocked(created, now).is_some() && nodes.any(|node| node.machine.look_at_table(dead)) {
+            Some(Reason::DeadFuseMount)
+        } else {
+            ledger.during(before(created, REACTION), now).any(destroys).then_some(Reason::CopiesDestroyed)
+        }
     }
 
     /// Whether a rollout has emptied this ReplicaSet: it wants no pods, and another one of its Deployment does.

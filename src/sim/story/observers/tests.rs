@@ -328,7 +328,7 @@ fn after_a_fault_a_replicaset_loses_its_last_pod_only_to_a_rollout() {
 #[test]
 fn a_job_may_run_out_of_retries_only_if_its_last_attempt_met_a_fault() {
     let job =
-        "apiVersion: batch/v1\nkind: Job\nmetadata: {name: copy}\nspec:\n  backoffLimit: 5\n  template:\n    spec:
+        "apiVersion: batch/v1\nkind: Job\nmetadata: {name: copy}\nspec:\n  backoffLimit: 6\n  template:\n    spec:
       restartPolicy: OnFailure
       containers: [{name: app, image: busybox, command: [/bin/sh, -c, cat /missing]}]";
     let files =
