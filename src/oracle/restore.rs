@@ -85,11 +85,29 @@ struct Held {
     kept: u64,
 }
 
+impl Held {
+    const fn is_missing_from(self, now: &JournalSeen) -> bool {
+        now.term < self.term || now.last < self.kept
+    }
+}
+
+/// Whether a restore dropped only what a lone master wrote after it last served. Such a master begins a term at each start, also on a
+/// journal that it then refuses, and nobody relies on those terms.
+fn dropped_only_unserved(run: Run<'_>, served: Option<&JournalSeen>, now: &JournalSeen) -> bool {
+    run.evidence.masters.len() == 1
+        && served.is_some_and(|served| {
+            !Held { term: served.term, kept: served.kept }.is_missing_from(now)
+                && run.ledger().during(served.at, now.at).any(|entry| matches!(entry.effect, Effect::RolledBack(_)))
+        })
+}
+
 fn epochs(journals: &[JournalSeen], run: Run<'_>, finding: &mut Tally) {
     let mut homes: BTreeMap<&str, Held> = BTreeMap::new();
+    let mut last_served: BTreeMap<&str, &JournalSeen> = BTreeMap::new();
     for now in journals {
         let held = homes.entry(&now.home).or_default();
-        let back = now.term < held.term || now.last < held.kept;
+        let back = held.is_missing_from(now);
+        let served = if now.serving { last_served.insert(&now.home, now) } else { None };
         match &now.noticed {
             Some(said) if back => {
                 finding.notes.push(format!(
@@ -101,7 +119,7 @@ fn epochs(journals: &[JournalSeen], run: Run<'_>, finding: &mut Tally) {
             }
             // Nothing is promised of a home that nobody works with; what it held before still counts.
             None if back && !now.serving => continue,
-            None if back && rollback_unwitnessed(run, now.at) => {
+            None if back && (dropped_only_unserved(run, served, now) || rollback_unwitnessed(run, now.at)) => {
                 finding.skip(Reason::OlderState);
                 *held = Held { term: now.term, kept: now.kept };
                 continue;
@@ -296,6 +314,28 @@ mod tests {
             ("it is told once", vec![before(), journal(2, "d1", 2, 20), journal(3, "d1", 2, 21)], 1),
         ] {
             assert_eq!(names(all), vec!["EpochWentBack"; want], "{why}");
+        }
+    }
+
+    #[test]
+    fn a_lone_master_may_lose_the_terms_of_a_journal_that_it_refused() {
+        let refused = JournalSeen { serving: false, noticed: Some("it refuses".into()), ..journal(2, "d1", 3, 20) };
+        let served_old = journal(3, "d1", 3, 21);
+        for (why, masters, restored, between, last, want) in [
+            ("the latest is put back", 1, true, None, 41, 0),
+            ("it lacks what was served", 1, true, None, 39, 1),
+            ("the old one served after all", 1, true, Some(served_old), 41, 1),
+            ("nothing was restored", 1, false, None, 41, 1),
+            ("others rely on its votes", 3, true, None, 41, 1),
+        ] {
+            let first = [journal(1, "d1", 1, 40), refused.clone()];
+            let record = record(first.into_iter().chain(between).chain([journal(5, "d1", 2, last)]).collect());
+            let mut evidence = Evidence { masters: vec!["m".into(); masters], ..Evidence::default() };
+            if restored {
+                let cause = crate::oracle::fault_ledger::Cause::fault("restore_volumes");
+                evidence.ledger.add(&cause, Effect::RolledBack(at(1)), at(4));
+            }
+            assert_eq!(tally(Run::new(&record, &evidence)).violations.len(), want, "{why}");
         }
     }
 
