@@ -253,3 +253,15 @@ fn merge_names_a_hunt_that_stopped_before_its_last_seed() {
     assert_eq!(merged.status.code(), Some(13));
     assert!(text(&merged.stdout).contains("of its runs"));
 }
+
+#[test]
+fn missing_names_excuse_no_slow_election_once_they_are_back() {
+    let edits = [
+        ("400ms, election_timeout: {min: 1200ms, max: 2400ms}", "2s, election_timeout: {min: 6s, max: 12s}"),
+        ("how: refused}", "how: refused, for: 280s}"),
+        ("to: masters}\n  - wait: 10s", "to: masters}\n  - wait: 200s\n  - partition: {from: leader}\n  - wait: 70s"),
+    ];
+    let plan = edited("regress/goosefs-reset-while-no-name-resolves", "names-are-back", &edits);
+    assert_eq!(run(&plan, &[]).violations, []);
+    assert_finds(&run(&plan, &["--plant", "slow-election"]), "no leader for");
+}

@@ -28,6 +28,8 @@ pub struct CoreWatch {
     formed: bool,
     /// How often masters had started when a master's name was last known; none once something parted it from the others without one.
     found: BTreeMap<usize, Option<u32>>,
+    /// When each master's name was last known.
+    named: BTreeMap<usize, SimTime>,
     /// All masters had never worked at once when everything was healed.
     late: bool,
     /// How many waited for what their journals should hold, whether nobody had any entry, and when that look was.
@@ -136,7 +138,7 @@ impl CoreWatch {
             waiting.extend(self.waits_for_journal(cluster, faults, i).then_some(i));
         }
         let waits = move |i: &usize| waiting.contains(i);
-        let lost = self.lost(cluster, faults);
+        let lost = self.lost(cluster, faults, now);
         let found = |i: &usize| !lost.contains(i);
         let running = || cluster.of(Role::Master).filter(|&i| cluster.members[i].is_free());
         let waiting = running().filter(&waits).count();
@@ -203,8 +205,8 @@ impl CoreWatch {
     }
 
     /// Masters that others may not find: some have started since their names were known, or something parted them. Those who know each
-    /// other go on without names.
-    fn lost(&mut self, cluster: &Cluster, faults: &Faults) -> Vec<usize> {
+    /// other go on without names, until a fault on a master costs them their leader: an election needs new connections.
+    fn lost(&mut self, cluster: &Cluster, faults: &Faults, now: SimTime) -> Vec<usize> {
         let Some(kubernetes) = &cluster.kubernetes else { return Vec::new() };
         let starts = cluster.of(Role::Master).map(|i| cluster.members[i].incarnation).sum();
         let is_lost = |i: &usize| {
@@ -217,6 +219,7 @@ impl CoreWatch {
                 // A record that resolves helps later only if the masters have connected meanwhile.
                 let connected = cluster.leader().is_some() && !cluster.of(Role::Master).any(parted);
                 self.found.insert(*i, connected.then_some(starts));
+                self.named.insert(*i, now);
                 return false;
             }
             if let Some(known) = self.found.get_mut(i)
@@ -224,7 +227,16 @@ impl CoreWatch {
             {
                 *known = None;
             }
-            member.life == Life::Up && self.found.get(i).is_some_and(|known| *known != Some(starts))
+            let on_a_master = |entry: &Entry| {
+                cluster.members[cluster.of(Role::Master)]
+                    .iter()
+                    .any(|master| entry.hits(&master.plan.name, master.host))
+            };
+            let deposed =
+                |named: &SimTime| cluster.leader().is_none() && faults.ledger.during(*named, now).any(on_a_master);
+            member.life == Life::Up
+                && (self.found.get(i).is_some_and(|known| *known != Some(starts))
+                    || self.named.get(i).is_some_and(deposed))
         };
         cluster.of(Role::Master).filter(is_lost).collect()
     }
