@@ -67,6 +67,8 @@ impl Story<'_> {
         let no_masters = |within| {
             self.core.is_out() || self.teardown().is_some() || ledger.blocked(before(now, within), now).is_some()
         };
+        // A crash loop's back-off keeps the masters away long after the fault, and a wait that began then can end just after they are back.
+        let outage = |wait| self.core.last_end() > before(now, wait);
         let parameters = &self.scenario.spec.parameters;
         let by_rule = match plan.role {
             // It loses its volume, or must forget a cluster that is gone.
@@ -88,12 +90,14 @@ impl Story<'_> {
             }
             // These give up on masters that do not answer.
             Role::Worker => {
-                now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
+                let wait = parameters.worker.connect_retry.0;
+                now.elapsed() >= wait && (no_masters(wait) || outage(wait))
             }
             // The removal of the pod that unmounted it needs a cause of its own.
             Role::Fuse => process.pod.as_ref().is_some_and(|pod| {
                 let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
                 no_masters(parameters.client.retry_budget.0 + REACTION)
+                    || outage(parameters.client.retry_budget.0)
                     || nodes.any(|node| node.machine.was_displaced(pod))
             }),
             // It loses its leader lease.
