@@ -382,7 +382,7 @@ impl Story<'_> {
             || recent && (surplus || pod.at("spec.nodeName").is_none() || pod.key.name.starts_with(&fuses))
     }
 
-    /// Why a Job that is out of retries may remove this pod: its last failed attempt met a fault, or what an earlier fault left behind. The
+    /// Why a Job that is out of retries may remove this pod: its last failed attempt met a fault, or the dead mount of an earlier one. The
     /// kubelet's back-off puts the restart that the Job counts minutes after that attempt.
     fn excuse_for_retries(&self, pod: &Object) -> Option<Reason> {
         let &Created { at: created, starts: (attempt, _), .. } = self.auditor.causes.created.get(pod.uid())?;
@@ -404,21 +404,11 @@ impl Story<'_> {
             top.is_some_and(|mount| !table.answers(&mount.place.fs))
         };
         let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
-        let destroys = |entry: &Entry| {
-            matches!(
-                entry.effect,
-                Effect::BlocksDestroyed(_)
-                    | Effect::BlocksStranded(_)
-                    | Effect::JournalDestroyed(_)
-                    | Effect::RolledBack(_)
-            )
-        };
         if ledger.blocked(since, now).is_some() || self.core.is_out() || self.core.last_end() > since {
             Some(Reason::Blocked)
-        } else if ledger.blocked(created, now).is_some() && nodes.any(|node| node.machine.look_at_table(dead)) {
-            Some(Reason::DeadFuseMount)
         } else {
-            ledger.during(before(created, REACTION), now).any(destroys).then_some(Reason::CopiesDestroyed)
+            (ledger.blocked(created, now).is_some() && nodes.any(|node| node.machine.look_at_table(dead)))
+                .then_some(Reason::DeadFuseMount)
         }
     }
 

@@ -90,8 +90,7 @@ impl Story<'_> {
             }
             // These give up on masters that do not answer.
             Role::Worker => {
-                let wait = parameters.worker.connect_retry.0;
-                now.elapsed() >= wait && (no_masters(wait) || outage(wait))
+                now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
             }
             // The removal of the pod that unmounted it needs a cause of its own.
             Role::Fuse => process.pod.as_ref().is_some_and(|pod| {
