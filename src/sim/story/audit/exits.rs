@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::base::HostId;
+use crate::base::{HostId, SimTime};
+use crate::oracle::Reason;
 use crate::oracle::deadlines::{AFTERMATH, REACTION, RESPONSE};
 use crate::oracle::evidence::Exit;
 use crate::oracle::fault_ledger::{Effect, Layer, before};
@@ -48,17 +49,37 @@ impl Story<'_> {
                 (now.incarnation, now.host, &now.pod) == (process.incarnation, process.host, &process.pod)
             };
             if !self.auditor.processes.running.get(&index).is_some_and(same) {
-                let what = format!("{} exited", self.cluster.members[index].plan.name);
-                let exit = Exit { what, at: self.now(), explained: self.exit_has_cause(index, &process) };
-                self.auditor.evidence.exits.push(exit);
+                let explained = self.exit_has_cause(index, &process, before(self.now(), RESPONSE));
+                if !explained && let Some(reason) = self.excuse_for_exit(index, &process) {
+                    self.auditor.skip("L4", reason);
+                } else {
+                    let what = format!("{} exited", self.cluster.members[index].plan.name);
+                    self.auditor.evidence.exits.push(Exit { what, at: self.now(), explained });
+                }
             }
         }
     }
 
-    fn exit_has_cause(&self, member: usize, process: &Process) -> bool {
-        let (now, ledger, plan) = (self.now(), &self.faults.ledger, &self.cluster.members[member].plan);
+    /// Why an exit may come later than its fault, or from a fault on another pod.
+    fn excuse_for_exit(&self, member: usize, process: &Process) -> Option<Reason> {
+        let (now, plan) = (self.now(), &self.cluster.members[member].plan);
         // A frozen process responds to an event only when it thaws.
-        let responds_since = ledger.running_since(&plan.name, now, RESPONSE);
+        if self.exit_has_cause(member, process, self.faults.ledger.running_since(&plan.name, now, RESPONSE)) {
+            return Some(Reason::Blocked);
+        }
+        let pod = process.pod.as_ref().filter(|_| plan.role == Role::Fuse)?;
+        // A crash loop's back-off keeps the masters away long after the fault, and a wait that began then can end just after they are back.
+        if self.core.last_end() > before(now, self.scenario.spec.parameters.client.retry_budget.0) {
+            return Some(Reason::NoQuorum);
+        }
+        // The removal of the pod that unmounted it needs a cause of its own.
+        let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
+        nodes.any(|node| node.machine.was_displaced(pod)).then_some(Reason::Blocked)
+    }
+
+    /// Events count as causes from `responds_since` on.
+    fn exit_has_cause(&self, member: usize, process: &Process, responds_since: SimTime) -> bool {
+        let (now, ledger, plan) = (self.now(), &self.faults.ledger, &self.cluster.members[member].plan);
         let struck = |layers: &[Layer], since| {
             ledger.during(since, now).any(|entry| {
                 entry.hits(&plan.name, process.host) && entry.layer().is_some_and(|layer| layers.contains(&layer))
@@ -67,8 +88,6 @@ impl Story<'_> {
         let no_masters = |within| {
             self.core.is_out() || self.teardown().is_some() || ledger.blocked(before(now, within), now).is_some()
         };
-        // A crash loop's back-off keeps the masters away long after the fault, and a wait that began then can end just after they are back.
-        let outage = |wait| self.core.last_end() > before(now, wait);
         let parameters = &self.scenario.spec.parameters;
         let by_rule = match plan.role {
             // It loses its volume, or must forget a cluster that is gone.
@@ -92,13 +111,7 @@ impl Story<'_> {
             Role::Worker => {
                 now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
             }
-            // The removal of the pod that unmounted it needs a cause of its own.
-            Role::Fuse => process.pod.as_ref().is_some_and(|pod| {
-                let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
-                no_masters(parameters.client.retry_budget.0 + REACTION)
-                    || outage(parameters.client.retry_budget.0)
-                    || nodes.any(|node| node.machine.was_displaced(pod))
-            }),
+            Role::Fuse => process.pod.is_some() && no_masters(parameters.client.retry_budget.0 + REACTION),
             // It loses its leader lease.
             Role::Control => ledger
                 .during(responds_since, now)
