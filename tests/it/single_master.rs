@@ -463,6 +463,44 @@ fn removing_and_renaming_go_through() {
 }
 
 #[test]
+fn a_delete_that_has_reached_the_bucket_outlives_its_client() {
+    let jindo = Jindo::writing(13, 64 << 20, "ASYNC_THROUGH");
+    let store = jindo.store.clone();
+    jindo.fuse(|fuse| async move {
+        store.set_faults(S3Faults { lose_answer: Ratio { num: 1, den: 1 }, ..S3Faults::default() });
+        let gone = async {
+            while store.with_bucket("data", |bucket| bucket.get("d/a.bin").is_some()) {
+                stormglass::rt::time::sleep(Duration::from_micros(100)).await;
+            }
+        };
+        let delete = Change::Delete { path: "/a.bin".into(), recursive: false };
+        stormglass::rt::select2(gone, fuse.client().change(delete, fuse.client().deadline())).await;
+        store.set_faults(S3Faults::default());
+    });
+    jindo.run_for(Duration::from_secs(30));
+    let found = jindo.fuse(|fuse| async move { fuse.client().stat("/a.bin", fuse.client().deadline()).await });
+    assert_eq!(found, Err(FsError::NotFound("/a.bin".into())), "the file is listed, and its object is gone");
+}
+
+#[test]
+fn a_file_is_not_moved_while_its_object_may_have_been_replaced() {
+    let jindo = Jindo::writing(13, 64 << 20, "CACHE_THROUGH");
+    let store = jindo.store.clone();
+    let rename = |from: &str, to: &str| Change::Rename { from: from.into(), to: to.into() };
+    jindo.fuse(|fuse| async move {
+        put(&fuse, "old", 1_000).await.unwrap();
+        put(&fuse, "new", 2_000).await.unwrap();
+        store.set_faults(S3Faults { lose_answer: Ratio { num: 1, den: 1 }, ..S3Faults::default() });
+        fuse.client().change(rename("/new", "/old"), fuse.client().deadline()).await.unwrap_err();
+        store.set_faults(S3Faults::default());
+        fuse.client().change(rename("/old", "/kept"), fuse.client().deadline()).await.unwrap();
+        assert_eq!(fuse.client().stat("/kept", fuse.client().deadline()).await.unwrap().length, 2_000);
+    });
+    assert_eq!(jindo.keys(), ["d/a.bin", "d/kept", "d/sub/b.bin"]);
+    assert_eq!(jindo.object("d/kept", "new"), Some((2_000, true)));
+}
+
+#[test]
 fn a_master_that_starts_again_goes_on_with_what_is_not_persisted() {
     let mut jindo = Jindo::writing(15, 64 << 20, "ASYNC_THROUGH");
     jindo.store.set_faults(S3Faults { throttle: Ratio { num: 1, den: 1 }, ..S3Faults::default() });

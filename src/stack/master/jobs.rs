@@ -1,4 +1,4 @@
-//! Under-store work that may outlast a request: listing a directory, copying or deleting a tree.
+//! Under-store work that may outlast a request: listing a directory, renaming or deleting.
 //!
 //! A job runs for as long as the term does, whether or not its client still waits. It holds a lock that a retry waits for, after
 //! which the retry finds the work done.
@@ -66,12 +66,14 @@ pub(super) async fn run(service: &Service, term: &Term) {
     loop {
         let queued = lock(&term.jobs.queue).as_mut().map(std::mem::take).unwrap_or_default();
         running.extend(queued.into_iter().map(|(job, turn, reply)| async move {
-            let done = match job {
-                Job::Load(unloaded) => service.list(term, unloaded).await,
-                Job::Through(op, change, effect) => service.through(term, op, change, effect).await,
+            let answer = |done| {
+                drop(turn);
+                let _gone = reply.send(done);
             };
-            drop(turn);
-            let _gone = reply.send(done);
+            match job {
+                Job::Load(unloaded) => answer(service.list(term, unloaded).await),
+                Job::Through(op, change, effect) => service.through(term, op, change, effect, answer).await,
+            }
         }));
         if let Either::Right(None) = select2(term.jobs.more.notified(), running.next()).await {
             term.jobs.more.notified().await;

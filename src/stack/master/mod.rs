@@ -44,6 +44,7 @@ mod shared;
 pub mod state;
 mod term;
 mod through;
+mod unfinished;
 mod workers;
 mod writes;
 

@@ -132,6 +132,7 @@ impl Service {
             // It was removed meanwhile.
             return Ok(self.ufs.delete(&wanted.temporary, false).await?);
         };
+        term.unfinished.admit(&self.replica.read(|state, _| state.path_of(file)))?;
         step(now.length, self.ufs.rename(&wanted.temporary, &now.target, false)).await?;
         let there = step(0, self.ufs.stat(&now.target)).await?;
         if there.length != now.length {

@@ -11,6 +11,7 @@ use super::group::Group;
 use super::jobs::Jobs;
 use super::reads::Reads;
 use super::replica::Replica;
+use super::unfinished::Unfinished;
 use super::workers::Workers;
 use super::writes::Writes;
 use crate::base::lock;
@@ -39,6 +40,7 @@ pub(super) struct Term {
     /// Changes that go through to an under-store, and files that come into place there, take turns.
     pub(super) through: SharedLock,
     pub(super) jobs: Jobs,
+    pub(super) unfinished: Unfinished,
     /// The directory that was listed last, and the journal index of that.
     listed: Mutex<Option<(InodeId, u64)>>,
     /// The backup that is being read in pages, and its journal index.
@@ -113,6 +115,7 @@ impl Term {
             loads: Mutex::default(),
             through: SharedLock::default(),
             jobs: Jobs::new(),
+            unfinished: Unfinished::default(),
             listed: Mutex::default(),
             backup: Mutex::default(),
             mounting: chan::Mutex::new(()),

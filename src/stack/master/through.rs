@@ -11,13 +11,15 @@ use super::jobs::Job;
 use super::service::{Service, paths, wall_ms};
 use super::state::{Command, Effect, Part, Reply};
 use super::term::Term;
-use crate::rt::time::timeout;
+use crate::rt::time::{Duration, sleep, timeout};
 use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsResult, child_url};
 use crate::stack::wire::master::Change;
 use crate::stack::wire::{FsError, FsResult, InodeId, OpId, UfsRef};
 
 /// Copies that one journal entry names.
 const COPIES_MAX: usize = 500;
+/// Between attempts at a change that the under-store did not answer.
+const FINISH_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Service {
     /// `plain` is the change without its POSIX attributes.
@@ -40,22 +42,60 @@ impl Service {
         if let Some(reply) = self.replica.read(|state, _| state.recall(op)) {
             return Ok(reply);
         }
+        paths(plain).try_for_each(|path| term.unfinished.admit(path))?;
         if let Some(url) = self.replica.read(|state, _| state.directory_to_store(plain)) {
             self.in_time(self.ufs.make_dir(&url)).await?;
         }
         match self.replica.read(|state, _| state.effect(plain)) {
-            Ok(Some(effect @ Effect::Delete { dir: false, .. })) => self.through(term, op, change, effect).await,
+            // As a job it outlives its client, and not the term.
             Ok(Some(effect)) => term.jobs.run(Job::Through(op, change, effect), turn).await,
             // A change that will be refused is refused by the journal, which remembers it.
             _ => self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await,
         }
     }
 
-    /// The caller has the turn.
-    ///
+    /// The caller has the turn, which ends with `answer`. If the under-store does not answer, the work goes on without the turn.
+    pub(super) async fn through(
+        &self,
+        term: &Term,
+        op: OpId,
+        change: Change,
+        effect: Effect,
+        answer: impl FnOnce(FsResult<Reply>),
+    ) {
+        // The wait for the turn may have been long, and a deposed leader could not journal what it does to the under-store.
+        if let Err(error) = self.confirm(term).await {
+            return answer(Err(error));
+        }
+        // A directory is renamed onto nothing, so its copy destroys nothing.
+        let destroys = !matches!(effect, Effect::Rename { dir: true, .. });
+        let done = self.attempt(term, op, change.clone(), effect).await;
+        let in_doubt = destroys && matches!(done, Err(FsError::Unavailable(_)));
+        let _claim = in_doubt.then(|| term.unfinished.claim(paths(&change)));
+        answer(done);
+        if in_doubt {
+            self.finish(term, op, change).await;
+        }
+    }
+
+    /// Repeats a change until the under-store answers, or nothing is left to do.
+    async fn finish(&self, term: &Term, op: OpId, change: Change) {
+        loop {
+            sleep(FINISH_INTERVAL).await;
+            if self.confirm(term).await.is_err() {
+                continue;
+            }
+            let left = self.replica.read(|state, _| state.effect(&change).ok()?.filter(|_| state.recall(op).is_none()));
+            let Some(effect) = left else { return };
+            if !matches!(self.attempt(term, op, change.clone(), effect).await, Err(FsError::Unavailable(_))) {
+                return;
+            }
+        }
+    }
+
     /// A rename leaves the old name until the journal has the new one: nobody knows whether an under-store that does not answer has
     /// moved a file, and it would be looked for at the wrong place.
-    pub(super) async fn through(&self, term: &Term, op: OpId, change: Change, effect: Effect) -> FsResult<Reply> {
+    async fn attempt(&self, term: &Term, op: OpId, change: Change, effect: Effect) -> FsResult<Reply> {
         match (&effect, &change) {
             (Effect::Rename { from, to, dir }, Change::Rename { from: path, .. }) => {
                 let known = self.replica.read(|state, _| state.stored_files(path));
