@@ -107,7 +107,7 @@ impl<'a> Files<'a> {
             };
             let since = intact.map_or(SimTime::ZERO, |then| then.at);
             let persisted = copies.object.is_some();
-            let running = |op: &Operation| op.invoked <= audit.at && op.returned().is_none_or(|at| at >= audit.at);
+            let running = |op: &Operation| op.invoked <= audit.at && at_work_until(op) >= audit.at;
             let fate = if self.changed_before_restore(*file, copies, audit) {
                 Fate::Excused(Reason::OlderState)
             } else if persisted && removals(self.run, &copies.path).any(running) {
@@ -249,24 +249,37 @@ fn removals<'a>(run: Run<'a>, path: &str) -> impl Iterator<Item = &'a Operation>
     })
 }
 
+/// A leader goes on with the request of a client that has died or given up.
+fn at_work_until(op: &Operation) -> SimTime {
+    match op.returned() {
+        Some(at) if op.answer().is_none() => at + IN_FLIGHT,
+        returned => returned.unwrap_or(SimTime::NEVER),
+    }
+}
+
+/// Whether something can have stopped that work after the client was gone: a missing quorum, another fault, or a new term.
+fn disturbed_later(run: Run<'_>, op: &Operation) -> bool {
+    let Some(gone) = op.returned() else { return false };
+    let until = at_work_until(op);
+    let during = |outage: &Outage| outage.from <= until && outage.until.is_none_or(|end| op.invoked <= end);
+    let term_at = |at| run.masters.iter().take_while(|seen| seen.at <= at).map(|seen| seen.term).max();
+    matches!(&run.core, Core::Beyond(outages) if outages.iter().any(during))
+        || run.ledger().during(gone, until).any(|entry| entry.from > gone)
+        || term_at(gone) < term_at(until)
+}
+
 /// Whether a fault interrupted a delete or rename of `path` in this time.
 fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool {
-    removals(run, path).any(|op| {
-        let ended = op.returned().unwrap_or(SimTime::NEVER);
+    removals(run, path).filter(|op| (op.answer().is_none() || op.attempts > 1) && op.invoked <= until).any(|op| {
+        let returned = op.returned().unwrap_or(SimTime::NEVER);
+        let ended = if disturbed_later(run, op) { at_work_until(op) } else { returned };
         // The master's request to the under-store outlives the operation on a held link, or in a store that is slow.
         let lands = run.ledger().during(op.invoked, ended).filter_map(|entry| match entry.layer()? {
             Layer::Network => Some(entry.until),
             Layer::Service => Some(entry.until.min(run.ended) + SLOW_STORE),
             _ => None,
         });
-        // So does a request that waits for a quorum, if its client dies without closing the connection.
-        let during = |outage: &Outage| outage.from <= ended && outage.until.is_none_or(|until| op.invoked <= until);
-        let held = op.answer().is_none() && matches!(&run.core, Core::Beyond(outages) if outages.iter().any(during));
-        let lands = lands.chain(held.then(|| ended.min(run.ended) + IN_FLIGHT));
-        (op.answer().is_none() || op.attempts > 1)
-            && op.invoked <= until
-            && from <= lands.fold(ended, SimTime::max)
-            && run.ledger().blocked(op.invoked, ended).is_some()
+        from <= lands.fold(ended, SimTime::max) && run.ledger().blocked(op.invoked, returned).is_some()
     })
 }
 

@@ -175,6 +175,8 @@ pub(crate) struct Audit {
     pub committed: LogId,
     /// The masters whose journal holds it.
     pub holders: Vec<String>,
+    /// The masters whose journal has writes that are only in the page cache.
+    pub unsynced: Vec<String>,
     /// The configurations that may have committed it. A joint one has two sets of voters, and needs a majority of each.
     pub configurations: Vec<Vec<Vec<String>>>,
     /// Which of its own invariants the replayed state breaks, or how the holders' states differ.

@@ -13,12 +13,13 @@ use crate::base::SimTime;
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
     let mut tally = Tally::default();
-    // When each master was last seen to hold everything: what was destroyed before that excuses nothing.
+    // When each master was last seen to hold everything durably: what was destroyed before that excuses nothing.
     let mut whole: BTreeMap<&str, SimTime> = BTreeMap::new();
     for audits in run.evidence.audits.chunk_by(|a, b| a.incarnation == b.incarnation) {
         let mut lost = None;
         for audit in audits {
-            whole.extend(audit.holders.iter().map(|master| (master.as_str(), audit.at)));
+            let durable = audit.holders.iter().filter(|master| !audit.unsynced.contains(master));
+            whole.extend(durable.map(|master| (master.as_str(), audit.at)));
             let masters = &run.evidence.masters;
             let destroyed = |master: &String| {
                 let since = whole.get(master.as_str()).copied().unwrap_or_default();

@@ -32,6 +32,7 @@ fn healthy() -> Case {
         incarnation: 0,
         committed: LogId { term: 1, index: 2 },
         holders: vec!["m".into()],
+        unsynced: Vec::new(),
         configurations: vec![vec![vec!["m".into()]]],
         inconsistent: None,
         superseded: false,
@@ -193,6 +194,9 @@ fn copies_destroyed_needs_every_journal() {
     let destroyed = |ms| journal_gone().fault(ms, Effect::JournalDestroyed("m".into()));
     destroyed(5_000).excused("S6", Reason::CopiesDestroyed, Verdict::DataLoss);
     destroyed(500).caught("CommittedLost");
+    // The master was still catching up, and had synced nothing.
+    let catching_up = destroyed(500).with(|case| case.evidence.audits[0].unsynced.push("m".into()));
+    catching_up.excused("S6", Reason::CopiesDestroyed, Verdict::DataLoss);
     destroyed(5_000).with(|case| case.evidence.masters.push("other".into())).caught("CommittedLost");
 }
 
@@ -406,6 +410,8 @@ fn mount_point_occupied_needs_a_destroyed_journal_and_a_refused_mount() {
 fn store_changed_first_needs_an_interrupted_removal_of_that_file() {
     let removal = |path, ms| {
         healthy()
+            .with(|case| case.evidence.audits[1].at = at(30_000))
+            .with(|case| case.record.masters.insert(0, MasterObservation { role: Role::Leader, ..master(0, 0, 1) }))
             .copies(|copies| copies.object = Some(false))
             .asked(|history| _ = history.delete(path).span(ms, ms + 100))
     };
@@ -420,9 +426,12 @@ fn store_changed_first_needs_an_interrupted_removal_of_that_file() {
         Verdict::ExpectedUnavailability,
     );
     removal("/f", 500).fault(550, cut()).caught("LostAckedBytes");
-    let intact_after_the_wait = |case: &mut Case| {
-        (case.evidence.audits[0].at, case.evidence.audits[1].at) = (at(20_601), at(30_000));
-    };
+    // The leader is still at work for a dead client, or something has stopped it.
+    let early = |case: &mut Case| case.evidence.audits[1].at = at(20_600);
+    removal("/f", 500).with(early).fault(550, cut()).excused("S2", Reason::NotDue, Verdict::Pass);
+    removal("/f", 500).fault(550, cut()).fault(1_000, cut()).excused("S2", Reason::StoreChangedFirst, Verdict::Pass);
+    removal("/f", 500).fault(550, cut()).fault(20_601, cut()).caught("LostAckedBytes");
+    let intact_after_the_wait = |case: &mut Case| case.evidence.audits[0].at = at(20_601);
     removal("/f", 500).with(intact_after_the_wait).fault(550, cut()).with(no_quorum).caught("LostAckedBytes");
     let slow = || Effect::Blocked { layer: Layer::Service, member: "bucket".into(), host: HostId(1) };
     removal("/f", 500).fault(550, slow()).excused("S2", Reason::StoreChangedFirst, Verdict::Pass);

@@ -397,6 +397,14 @@ impl FileSystem {
         entries.into_iter().flatten().filter_map(|(name, inode)| Some((name.as_str(), self.file(*inode).ok()?.bytes())))
     }
 
+    /// Whether a crash would leave the files directly in `dir` as they are.
+    #[doc(hidden)]
+    pub fn is_synced(&self, dir: &str) -> bool {
+        let synced = |inode: &Inode| self.file(*inode).ok().is_none_or(FileData::is_durable);
+        let dir = self.lookup(dir).and_then(|inode| self.dir(inode)).ok();
+        dir.is_none_or(|dir| dir.entries == dir.durable && dir.entries.values().all(synced))
+    }
+
     /// All files with their contents and all directories (`None`), by absolute path.
     pub fn walk(&self) -> BTreeMap<String, Option<&[u8]>> {
         let mut found = BTreeMap::new();

@@ -212,6 +212,7 @@ impl Story<'_> {
             incarnation,
             committed,
             holders: Vec::new(),
+            unsynced: Vec::new(),
             configurations: self.configurations(),
             inconsistent: None,
             superseded: false,
@@ -235,6 +236,8 @@ impl Story<'_> {
             audit.holders.extend(masters);
             found = Some(state);
         }
+        let unsynced = self.auditor.storage.journals.values().filter(|place| !place.journal_is_synced(&self.lab));
+        audit.unsynced = unsynced.map(|place| place.owner.clone()).collect();
         if let Some(state) = found {
             let checkpoint = imports::checkpoint(&state, committed.entry.index, committed.at);
             audit.inconsistent = state.check().err().map(|broken| broken.to_string()).or(audit.inconsistent);

@@ -55,6 +55,12 @@ impl Place {
         blocks
     }
 
+    /// Whether a power loss would leave its journal as it is.
+    pub fn journal_is_synced(&self, lab: &Lab) -> bool {
+        let dirs = ["log", "snapshots"].map(|name| format!("{}/{name}", self.dir.as_deref().unwrap_or_default()));
+        lab.disks.look(self.disk, |disk| dirs.iter().all(|dir| disk.is_synced(dir))).unwrap_or(true)
+    }
+
     pub fn journal(&self, lab: &Lab) -> Option<StoredJournal> {
         let read = lab.disks.look(self.disk, |disk| match &self.dir {
             Some(dir) => {
