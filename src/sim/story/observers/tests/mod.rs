@@ -12,6 +12,8 @@ use crate::sim::story::Story;
 use crate::world::engine::{Budget, EngineKind, Plan, Schedule, build};
 use crate::world::lab::Lab;
 
+mod late_causes;
+
 const NODES: &str = "nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]";
 
 const RUNTIME: &str = "
@@ -220,7 +222,7 @@ spec:
 /// Runs the steps and then a command that the ledger does not hear of, as a bug would act. Gives the violations.
 fn behind_the_ledger(steps: &[&str], command: &str) -> Vec<String> {
     let runtime = RUNTIME.replace("replicas: 1", "replicas: 1\n  master: {replicas: 5}");
-    let load = include_str!("../../../../scenarios/manifests/alluxio/dataload.yaml").replace("hbase", "demo");
+    let load = include_str!("../../../../../scenarios/manifests/alluxio/dataload.yaml").replace("hbase", "demo");
     let files = BTreeMap::from([
         ("runtime.yaml", runtime),
         ("dataset.yaml", dataset("")),
