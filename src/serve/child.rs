@@ -2,6 +2,7 @@
 
 use std::fs::OpenOptions;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -19,6 +20,15 @@ pub struct Child {
     log_from: u64,
 }
 
+/// The running program, even if its file has been replaced or removed. The file's name is preferred, because `ps` and `pkill` use it.
+fn this_program() -> io::Result<Command> {
+    let (named, running) = (std::env::current_exe()?, Path::new("/proc/self/exe"));
+    let file = |path: &Path| std::fs::metadata(path).ok().map(|found| (found.dev(), found.ino()));
+    let mut command = Command::new(if running.exists() && file(running) != file(&named) { running } else { &named });
+    command.arg0(std::env::args_os().next().unwrap_or_default());
+    Ok(command)
+}
+
 impl Child {
     /// Starts `stormglass ARGS`, which appends to `log`.
     ///
@@ -26,7 +36,7 @@ impl Child {
     /// The system's.
     pub fn start(name: &str, args: &[String], log: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).open(log)?;
-        let (log_from, mut command) = (file.metadata()?.len(), Command::new(std::env::current_exe()?));
+        let (log_from, mut command) = (file.metadata()?.len(), this_program()?);
         command.args(args).env(crate::process::NAME, name).stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
         // Keys of under-stores reach servers through the journal, and a mount not at all.
         for variable in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"] {

@@ -7,7 +7,7 @@ use crate::config::Source;
 use crate::stack::client::{FileSystemClient, OperatorCommand, Printed, run_words};
 use crate::stack::ufs::access::options_of;
 use crate::stack::ufs::writable;
-use crate::stack::wire::MountInfo;
+use crate::stack::wire::{MountInfo, MountOptions};
 use crate::{Error, Result, stores};
 
 /// How long a command looks for a leader before it begins.
@@ -60,6 +60,9 @@ impl Fs {
             let all = mount.options.options.iter().map(|(name, value)| (name, &**value)).chain(secrets);
             words.extend(all.map(|(name, value)| format!("--option={name}={value}")));
         }
+        if let Some((options, _)) = arguments("updateMount", &words) {
+            stores::check_options(&options)?;
+        }
         let client = Arc::new(FileSystemClient::new(config.client_options()));
         let found = client.leader(crate::rt::time::Instant::now() + FIND_LEADER).await;
         found.map_err(|error| Error::Failed(format!("{error}; asked {}", client.options().masters.join(", "))))?;
@@ -67,10 +70,10 @@ impl Fs {
     }
 }
 
-/// The under-store that a well-formed `fs mount` names.
-fn mount_of(words: &[String]) -> Option<MountInfo> {
+/// The options and the other words after `fs COMMAND`.
+fn arguments<'a>(command: &str, words: &'a [String]) -> Option<(MountOptions, Vec<&'a String>)> {
     let (mut words, mut options, mut operands) =
-        (words.strip_prefix(&["alluxio", "fs", "mount"].map(str::to_owned))?.iter(), Vec::new(), Vec::new());
+        (words.strip_prefix(&["alluxio", "fs", command].map(str::to_owned))?.iter(), Vec::new(), Vec::new());
     while let Some(word) = words.next() {
         match word.strip_prefix("--option") {
             Some("") => options.extend(words.next().map(String::as_str)),
@@ -78,12 +81,13 @@ fn mount_of(words: &[String]) -> Option<MountInfo> {
             None => operands.push(word),
         }
     }
+    Some((options_of(options), operands))
+}
+
+/// The under-store that a well-formed `fs mount` names.
+fn mount_of(words: &[String]) -> Option<MountInfo> {
+    let (options, mut operands) = arguments("mount", words)?;
     let read_only = operands.extract_if(.., |word| *word == "--readonly").count() > 0;
     let [path, url] = operands[..] else { return None };
-    Some(MountInfo {
-        path: path.clone(),
-        url: url.clone(),
-        read_only: read_only || !writable::is(url),
-        options: options_of(options),
-    })
+    Some(MountInfo { path: path.clone(), url: url.clone(), read_only: read_only || !writable::is(url), options })
 }

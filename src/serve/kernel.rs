@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Waker};
@@ -17,7 +18,9 @@ use fuser::{
 use tokio::runtime::Handle;
 
 use crate::base::lock;
+use crate::caller::{self, Abandoned};
 use crate::rt::chan::SharedLock;
+use crate::rt::{Either, select2};
 use crate::stack::fuse::posix::{Kind, Owner, Posix, SetAttr, Stat};
 use crate::stack::fuse::{Errno, NodeId};
 
@@ -32,20 +35,50 @@ pub struct Kernel {
     runtime: Handle,
     /// Shared by every request under way.
     requests: SharedLock,
+    abandoned: Abandoned,
     listings: Arc<Mutex<BTreeMap<u64, Listing>>>,
     next_listing: AtomicU64,
 }
 
+/// Whether a later request may overtake one whose caller was killed.
+#[derive(PartialEq)]
+enum Order {
+    /// It changes nothing, or its file's lock keeps the order.
+    Any,
+    /// The kernel's locks kept the order, and they go with the caller: a late `unlink` would remove a newer file.
+    Kept,
+}
+
 /// Answers with what an async block gives. Most writes and reads end at once, so the first poll is on this thread.
+///
+/// A caller that is killed gets its answer at once. The call still runs to its end, and `undo` then gives back the lookup or
+/// the handle that the kernel never got.
 macro_rules! answer {
-    ($self:ident, $reply:ident, |$posix:ident| $call:expr, |$value:pat_param| $send:expr) => {{
-        let ($posix, requests) = ($self.posix.clone(), $self.requests.clone());
+    (($self:ident, $request:ident, $reply:ident), $order:expr, |$posix:ident| $call:expr, |$value:pat_param| $send:expr
+        $(, undo |$unsent:pat_param| $undo:expr)?) => {{
+        let ($posix, requests, abandoned) = ($self.posix.clone(), $self.requests.clone(), $self.abandoned.clone());
+        let (thread, order) = ($request.pid(), $order);
         $self.begin(Box::pin(async move {
             let _under_way = requests.shared().await;
-            let result: Result<_, Errno> = async { $call }.await;
-            match result {
-                Ok($value) => $send,
-                Err(errno) => $reply.error(errno_for_kernel(errno)),
+            let mut killed = pin!(caller::killed(thread));
+            if let Either::Right(()) = select2(abandoned.ended(), &mut killed).await {
+                return $reply.error(fuser::Errno::EINTR);
+            }
+            let mut call = pin!(async {
+                let result: Result<_, Errno> = $call;
+                result
+            });
+            match select2(&mut call, killed).await {
+                Either::Left(Ok($value)) => $send,
+                Either::Left(Err(errno)) => $reply.error(errno_for_kernel(errno)),
+                Either::Right(()) => {
+                    let _first = (order == Order::Kept).then(|| abandoned.add());
+                    $reply.error(fuser::Errno::EINTR);
+                    let _unsent = call.await;
+                    $(if let Ok($unsent) = _unsent {
+                        $undo;
+                    })?
+                }
             }
         }));
     }};
@@ -104,9 +137,17 @@ fn millis(time: TimeOrNow) -> u64 {
     time.duration_since(UNIX_EPOCH).map_or(0, |since| u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
+/// No program hears of an error here.
+async fn release(posix: &Posix, node: NodeId) {
+    if let Err(errno) = posix.release(node).await {
+        tracing::error!(inode = node.0, %errno, "the changes of a closed file are lost");
+    }
+}
+
 impl Kernel {
     pub fn new(posix: Arc<Posix>, requests: SharedLock) -> Self {
-        Self { posix, runtime: Handle::current(), requests, listings: Arc::default(), next_listing: AtomicU64::new(0) }
+        let (abandoned, listings, next_listing) = Default::default();
+        Self { posix, runtime: Handle::current(), requests, abandoned, listings, next_listing }
     }
 
     fn begin(&self, mut request: crate::rt::backend::BoxFuture) {
@@ -127,26 +168,29 @@ impl Filesystem for Kernel {
         Ok(())
     }
 
-    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+    fn lookup(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let name = text(name);
-        answer!(self, reply, |posix| posix.lookup(NodeId(parent.0), &name?).await, |stat| reply.entry(
-            &TTL,
-            &attr(stat),
-            Generation(0)
-        ));
+        answer!(
+            (self, request, reply),
+            Order::Any,
+            |posix| posix.lookup(NodeId(parent.0), &name?).await,
+            |stat| reply.entry(&TTL, &attr(stat), Generation(0)),
+            undo | stat | posix.forget(stat.node, 1)
+        );
     }
 
     fn forget(&self, _: &Request, node: INodeNo, lookups: u64) {
         self.posix.forget(NodeId(node.0), lookups);
     }
 
-    fn getattr(&self, _: &Request, node: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        answer!(self, reply, |posix| posix.getattr(NodeId(node.0)).await, |stat| reply.attr(&TTL, &attr(stat)));
+    fn getattr(&self, request: &Request, node: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
+        answer!((self, request, reply), Order::Any, |posix| posix.getattr(NodeId(node.0)).await, |stat| reply
+            .attr(&TTL, &attr(stat)));
     }
 
     fn setattr(
         &self,
-        _: &Request,
+        request: &Request,
         node: INodeNo,
         mode: Option<u32>,
         uid: Option<u32>,
@@ -173,16 +217,17 @@ impl Filesystem for Kernel {
                 _ => Ok(stat),
             }
         };
-        answer!(self, reply, |posix| change(posix).await, |stat| reply.attr(&TTL, &attr(stat)));
+        answer!((self, request, reply), Order::Kept, |posix| change(posix).await, |stat| reply.attr(&TTL, &attr(stat)));
     }
 
-    fn readlink(&self, _: &Request, node: INodeNo, reply: ReplyData) {
-        answer!(self, reply, |posix| posix.readlink(NodeId(node.0)), |target| reply.data(target.as_bytes()));
+    fn readlink(&self, request: &Request, node: INodeNo, reply: ReplyData) {
+        answer!((self, request, reply), Order::Any, |posix| posix.readlink(NodeId(node.0)), |target| reply
+            .data(target.as_bytes()));
     }
 
     fn mknod(
         &self,
-        _: &Request,
+        request: &Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
@@ -196,12 +241,18 @@ impl Filesystem for Kernel {
             let stat = posix.create(NodeId(parent.0), &name?, permissions(mode), owner(by)).await?;
             posix.release(stat.node).await.map(|()| stat)
         };
-        answer!(self, reply, |posix| made(&posix).await, |stat| reply.entry(&TTL, &attr(stat), Generation(0)));
+        answer!(
+            (self, request, reply),
+            Order::Kept,
+            |posix| made(&posix).await,
+            |stat| reply.entry(&TTL, &attr(stat), Generation(0)),
+            undo | stat | posix.forget(stat.node, 1)
+        );
     }
 
     fn mkdir(
         &self,
-        _: &Request,
+        request: &Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
@@ -210,32 +261,49 @@ impl Filesystem for Kernel {
         reply: ReplyEntry,
     ) {
         let (name, mode) = (text(name), permissions(mode));
-        answer!(self, reply, |posix| posix.mkdir(NodeId(parent.0), &name?, mode, owner(by)).await, |stat| reply.entry(
-            &TTL,
-            &attr(stat),
-            Generation(0)
-        ));
+        answer!(
+            (self, request, reply),
+            Order::Kept,
+            |posix| posix.mkdir(NodeId(parent.0), &name?, mode, owner(by)).await,
+            |stat| reply.entry(&TTL, &attr(stat), Generation(0)),
+            undo | stat | posix.forget(stat.node, 1)
+        );
     }
 
-    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+    fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
         let name = text(name);
-        answer!(self, reply, |posix| posix.unlink(NodeId(parent.0), &name?).await, |()| reply.ok());
+        answer!((self, request, reply), Order::Kept, |posix| posix.unlink(NodeId(parent.0), &name?).await, |()| reply
+            .ok());
     }
 
-    fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+    fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
         let name = text(name);
-        answer!(self, reply, |posix| posix.rmdir(NodeId(parent.0), &name?).await, |()| reply.ok());
+        answer!((self, request, reply), Order::Kept, |posix| posix.rmdir(NodeId(parent.0), &name?).await, |()| reply
+            .ok());
     }
 
-    fn symlink(&self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, by: fuser::Owner, reply: ReplyEntry) {
+    fn symlink(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        target: &Path,
+        by: fuser::Owner,
+        reply: ReplyEntry,
+    ) {
         let (name, target) = (text(name), text(target.as_os_str()));
-        answer!(self, reply, |posix| posix.symlink(NodeId(parent.0), &name?, &target?, owner(by)).await, |stat| reply
-            .entry(&TTL, &attr(stat), Generation(0)));
+        answer!(
+            (self, request, reply),
+            Order::Kept,
+            |posix| posix.symlink(NodeId(parent.0), &name?, &target?, owner(by)).await,
+            |stat| reply.entry(&TTL, &attr(stat), Generation(0)),
+            undo | stat | posix.forget(stat.node, 1)
+        );
     }
 
     fn rename(
         &self,
-        _: &Request,
+        request: &Request,
         parent: INodeNo,
         name: &OsStr,
         new_parent: INodeNo,
@@ -247,8 +315,8 @@ impl Filesystem for Kernel {
         // Programs fall back to a plain rename.
         let (from, to) = (if flags.is_empty() { text(name) } else { Err(Errno::EINVAL) }, text(new_name));
         answer!(
-            self,
-            reply,
+            (self, request, reply),
+            Order::Kept,
             |posix| posix.rename((NodeId(parent.0), &from?), (NodeId(new_parent.0), &to?)).await,
             |()| reply.ok()
         );
@@ -256,7 +324,7 @@ impl Filesystem for Kernel {
 
     fn create(
         &self,
-        _: &Request,
+        request: &Request,
         parent: INodeNo,
         name: &OsStr,
         mode: u32,
@@ -274,24 +342,39 @@ impl Filesystem for Kernel {
                 Err(Errno::EEXIST) if flags & libc::O_EXCL == 0 => Err(Errno::ESTALE),
                 created => created,
             };
-        answer!(self, reply, |posix| created(&posix).await, |stat| reply.created(
-            &TTL,
-            &attr(stat),
-            Generation(0),
-            FileHandle(0),
-            FopenFlags::FOPEN_KEEP_CACHE
-        ));
+        answer!(
+            (self, request, reply),
+            Order::Kept,
+            |posix| created(&posix).await,
+            |stat| reply.created(&TTL, &attr(stat), Generation(0), FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE),
+            undo | stat | {
+                release(&posix, stat.node).await;
+                posix.forget(stat.node, 1)
+            }
+        );
     }
 
-    fn open(&self, _: &Request, node: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
+    fn open(&self, request: &Request, node: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let reads = flags.0 & libc::O_ACCMODE == libc::O_RDONLY;
-        let kept = FopenFlags::FOPEN_KEEP_CACHE | if reads { FopenFlags::FOPEN_NOFLUSH } else { FopenFlags::empty() };
-        answer!(self, reply, |posix| posix.open(NodeId(node.0), flags.0).await, |()| reply.opened(FileHandle(0), kept));
+        let order = if flags.0 & libc::O_TRUNC == 0 { Order::Any } else { Order::Kept };
+        let opened = move |posix: &Posix| {
+            let mut flags = FopenFlags::empty();
+            flags.set(FopenFlags::FOPEN_KEEP_CACHE, !posix.take_dropped(NodeId(node.0)));
+            flags.set(FopenFlags::FOPEN_NOFLUSH, reads);
+            flags
+        };
+        answer!(
+            (self, request, reply),
+            order,
+            |posix| posix.open(NodeId(node.0), flags.0).await,
+            |()| reply.opened(FileHandle(0), opened(&posix)),
+            undo | () | release(&posix, NodeId(node.0)).await
+        );
     }
 
     fn read(
         &self,
-        _: &Request,
+        request: &Request,
         node: INodeNo,
         _: FileHandle,
         offset: u64,
@@ -300,12 +383,17 @@ impl Filesystem for Kernel {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        answer!(self, reply, |posix| posix.read(NodeId(node.0), offset, size.into()).await, |bytes| reply.data(&bytes));
+        answer!(
+            (self, request, reply),
+            Order::Any,
+            |posix| posix.read(NodeId(node.0), offset, size.into()).await,
+            |bytes| reply.data(&bytes)
+        );
     }
 
     fn write(
         &self,
-        _: &Request,
+        request: &Request,
         node: INodeNo,
         _: FileHandle,
         offset: u64,
@@ -316,16 +404,18 @@ impl Filesystem for Kernel {
         reply: ReplyWrite,
     ) {
         let (data, length) = (data.to_vec(), data.len() as u32);
-        answer!(self, reply, |posix| posix.write(NodeId(node.0), offset, &data).await, |()| reply.written(length));
+        answer!((self, request, reply), Order::Any, |posix| posix.write(NodeId(node.0), offset, &data).await, |()| {
+            reply.written(length)
+        });
     }
 
-    fn flush(&self, _: &Request, node: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
-        answer!(self, reply, |posix| posix.flush(NodeId(node.0)).await, |()| reply.ok());
+    fn flush(&self, request: &Request, node: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
+        answer!((self, request, reply), Order::Any, |posix| posix.flush(NodeId(node.0)).await, |()| reply.ok());
     }
 
     fn release(
         &self,
-        _: &Request,
+        request: &Request,
         node: INodeNo,
         _: FileHandle,
         _: OpenFlags,
@@ -333,21 +423,22 @@ impl Filesystem for Kernel {
         _: bool,
         reply: ReplyEmpty,
     ) {
-        // Nobody hears this answer.
-        let lost =
-            move |errno: &Errno| tracing::error!(inode = node.0, %errno, "the changes of a closed file are lost");
-        answer!(self, reply, |posix| posix.release(NodeId(node.0)).await.inspect_err(lost), |()| reply.ok());
+        let released = async move |posix: &Posix| {
+            release(posix, NodeId(node.0)).await;
+            Ok(())
+        };
+        answer!((self, request, reply), Order::Any, |posix| released(&posix).await, |()| reply.ok());
     }
 
-    fn fsync(&self, _: &Request, node: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        answer!(self, reply, |posix| posix.fsync(NodeId(node.0)).await, |()| reply.ok());
+    fn fsync(&self, request: &Request, node: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        answer!((self, request, reply), Order::Any, |posix| posix.fsync(NodeId(node.0)).await, |()| reply.ok());
     }
 
     fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
         reply.opened(FileHandle(self.next_listing.fetch_add(1, Ordering::Relaxed)), FopenFlags::empty());
     }
 
-    fn readdir(&self, _: &Request, node: INodeNo, handle: FileHandle, offset: u64, mut reply: ReplyDirectory) {
+    fn readdir(&self, request: &Request, node: INodeNo, handle: FileHandle, offset: u64, mut reply: ReplyDirectory) {
         let listings = self.listings.clone();
         let listing = async move |posix: &Posix| {
             if let Some(listing) = lock(&listings).get(&handle.0).filter(|_| offset > 0) {
@@ -358,7 +449,7 @@ impl Filesystem for Kernel {
             lock(&listings).insert(handle.0, listing.clone());
             Ok(listing)
         };
-        answer!(self, reply, |posix| listing(&posix).await, |listing| {
+        answer!((self, request, reply), Order::Any, |posix| listing(&posix).await, |listing| {
             let mut rest = listing.iter().skip(offset as usize).zip(offset + 1..);
             let _full = rest.any(|((name, kind, node), next)| reply.add(INodeNo(node.0), next, file_type(*kind), name));
             reply.ok();
@@ -375,8 +466,8 @@ impl Filesystem for Kernel {
         reply.ok();
     }
 
-    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        answer!(self, reply, |posix| posix.fuse().statfs().await, |space| {
+    fn statfs(&self, request: &Request, _: INodeNo, reply: ReplyStatfs) {
+        answer!((self, request, reply), Order::Any, |posix| posix.fuse().statfs().await, |space| {
             let unit = space.block_size as u32;
             reply.statfs(space.blocks, space.free, space.free, 0, 0, unit, space.name_max, unit);
         });

@@ -7,7 +7,7 @@
 //! | `process` | signals, logs and the runtime of one process |
 //! | `status` | health, metrics and facts over HTTP |
 //! | `servers` | a master and a worker |
-//! | `mount`, `kernel` | the kernel mount |
+//! | `mount`, `mount_point`, `kernel`, `caller` | the kernel mount |
 //! | `stores`, `local` | under-stores, and a directory as one |
 //! | `private` | the files that no mount serves |
 //! | `fs` | the cache's own commands |
@@ -20,6 +20,8 @@ use stormglass_base::base;
 use stormglass_lab::rt;
 use stormglass_stack::stack;
 
+#[cfg(target_os = "linux")]
+mod caller;
 pub mod child;
 pub mod config;
 mod data_dir;
@@ -28,6 +30,8 @@ pub mod fs;
 mod kernel;
 mod local;
 pub mod mount;
+#[cfg(target_os = "linux")]
+mod mount_point;
 mod private;
 pub mod process;
 pub mod servers;

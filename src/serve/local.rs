@@ -31,9 +31,13 @@ impl LocalStore {
         lock(&self.roots).iter().any(|root| path.starts_with(root)).then_some(path).ok_or_else(outside)
     }
 
-    /// Refuses a place in a directory that is, or lies in, a symbolic link: the change would be made somewhere else.
+    /// Refuses a place in a directory that is, or lies in, a symbolic link: the change would be made somewhere else. So would one in a
+    /// store that has been moved away, which would be made again.
     fn own(&self, url: &str, dir: bool) -> UfsResult<PathBuf> {
         let (path, roots) = (self.path(url)?, lock(&self.roots).clone());
+        if !roots.iter().any(|root| path.starts_with(root) && root.is_dir()) {
+            return Err(UfsError::Refused { url: url.into(), reason: "the store's directory is missing".into() });
+        }
         let mut above =
             path.ancestors().skip(usize::from(!dir)).take_while(|dir| !roots.iter().any(|root| root == dir));
         if above.any(Path::is_symlink) {

@@ -36,15 +36,14 @@ impl Mount {
 
 #[cfg(target_os = "linux")]
 mod linux {
-    use std::path::Path;
     use std::sync::Arc;
 
-    use fuser::{Config, MountOption, Session, SessionACL};
-    use rustix::mount::UnmountFlags;
     use rustix::process::{Signal, getegid, geteuid};
 
     use super::Mount;
     use crate::kernel::Kernel;
+    use crate::mount_point::MountPoint;
+    use crate::private::resolve;
     use crate::process::{self, Stop};
     use crate::rt::chan::SharedLock;
     use crate::rt::time::{Duration, Instant};
@@ -65,13 +64,13 @@ mod linux {
         pub async fn run(&self) -> Result {
             let config = self.source.read()?.into_client();
             config.authenticate(&process::daemon("mount", Signal::TERM)?)?;
-            let spool = self.spool.clone().unwrap_or_else(std::env::temp_dir);
-            data_dir::create(&spool)?;
-            let spool = std::fs::canonicalize(&spool).map_err(Error::at(&spool))?;
-            let point = prepare(&self.point)?;
-            if spool.starts_with(&point) {
+            let point = MountPoint::new(&self.point);
+            point.require_free()?;
+            let spool = resolve(&self.spool.clone().unwrap_or_else(std::env::temp_dir));
+            if spool.starts_with(point.path()) {
                 return Err(Error::Refused("the spool cannot be inside the mount; name another --spool".into()));
             }
+            data_dir::create(&spool)?;
             let client = Arc::new(FileSystemClient::new(config.client_options()));
             let found = client.leader(Instant::now() + FIND_LEADER).await;
             found.map_err(|error| Error::Failed(format!("{error}; asked {}", client.options().masters.join(", "))))?;
@@ -84,11 +83,15 @@ mod linux {
                 status::serve(http, move || status(&posix)).await?;
             }
             let (mut stop, requests) = (Stop::listen()?, SharedLock::default());
-            let session = self.session(Kernel::new(posix.clone(), requests.clone()), &point)?;
-            tracing::info!(point = %point.display(), cluster = config.cluster_id(), "mounted");
+            let session = point.mount(Kernel::new(posix.clone(), requests.clone()), self.allow_other)?;
+            tracing::info!(point = %point.path().display(), cluster = config.cluster_id(), "mounted");
             let served = select2(stop.asked(), tokio::task::spawn_blocking(|| session.run())).await;
-            if let Either::Left(()) = served {
-                detach(&point);
+            // `up` may start this process again, and uncovers the directory when it ends itself.
+            if std::env::var_os(process::NAME).is_none() {
+                if let Either::Left(()) = served {
+                    point.detach();
+                }
+                point.detach_dead();
             }
             let finish = async {
                 let _no_more = requests.exclusive().await;
@@ -101,41 +104,6 @@ mod linux {
                 (Either::Right(()), _) => Err(Error::Failed("stopped before open files were published".into())),
                 (_, Either::Right(Ok(Err(error)))) => Err(Error::Failed(format!("the FUSE session failed: {error}"))),
                 (Either::Left(finished), _) => finished.inspect(|()| tracing::info!("unmounted")),
-            }
-        }
-
-        fn session(&self, kernel: Kernel, point: &Path) -> Result<Session<Kernel>> {
-            let mut config = Config::default();
-            config.mount_options =
-                vec![MountOption::FSName("stormglass".into()), MountOption::DefaultPermissions, MountOption::NoAtime];
-            config.acl = if self.allow_other { SessionACL::All } else { SessionACL::Owner };
-            Session::new(kernel, point, &config).map_err(|error| {
-                let needs = "mounting needs /dev/fuse, and root or the package fuse3";
-                Error::Refused(format!("cannot mount {}: {error}; {needs}", point.display()))
-            })
-        }
-    }
-
-    /// The absolute path of an empty directory. A mount whose process was killed is taken away first.
-    fn prepare(point: &Path) -> Result<std::path::PathBuf> {
-        if std::fs::read_dir(point).is_err_and(|error| error.raw_os_error() == Some(libc::ENOTCONN)) {
-            detach(point);
-        }
-        data_dir::create(point)?;
-        let point = std::fs::canonicalize(point).map_err(Error::at(point))?;
-        match std::fs::read_dir(&point).map_err(Error::at(&point))?.next() {
-            _ if super::is_mounted(&point) => Err(Error::Refused(format!("{} is mounted already", point.display()))),
-            Some(_) => Err(Error::Refused(format!("{} is not empty; name an empty directory", point.display()))),
-            None => Ok(point),
-        }
-    }
-
-    /// Unmounts even if somebody is still in it.
-    fn detach(point: &Path) {
-        if rustix::mount::unmount(point, UnmountFlags::DETACH).is_err() {
-            let by_helper = std::process::Command::new("fusermount3").arg("-uzq").arg(point).status();
-            if !by_helper.is_ok_and(|status| status.success()) {
-                tracing::warn!(point = %point.display(), "cannot unmount");
             }
         }
     }
@@ -153,6 +121,14 @@ mod linux {
         status.metric("mount_written_bytes_total", "Bytes written to workers.", bytes.written);
         status
     }
+}
+
+/// Unmounts what ended processes have left on this directory.
+pub(crate) fn uncover(point: &std::path::Path) {
+    #[cfg(target_os = "linux")]
+    crate::mount_point::MountPoint::new(point).detach_dead();
+    #[cfg(not(target_os = "linux"))]
+    let _ = point;
 }
 
 /// Whether a FUSE file system answers at this directory.

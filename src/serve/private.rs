@@ -5,6 +5,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -15,10 +16,30 @@ use crate::data_dir::IDENTITY;
 const CONFIG_BYTES_MAX: u64 = 16 << 10;
 
 static CLUSTER: OnceLock<String> = OnceLock::new();
+static OWN: OnceLock<PathBuf> = OnceLock::new();
 
 /// Sets the ID of this process's cluster.
 pub fn protect(cluster: String) {
     CLUSTER.get_or_init(|| cluster);
+}
+
+/// Notes the data directory of `up` that this process belongs to, if `data` is one or lies directly in one.
+pub fn belong_to(data: &Path) {
+    let data = resolve(data);
+    if let Some(up) = data.ancestors().take(2).find(|dir| is_data_of_up(dir)) {
+        OWN.get_or_init(|| up.into());
+    }
+}
+
+/// Whether a data directory is not the one that this process belongs to. The stores in a copy are that copy's alone.
+fn is_other_copy(data: &Path) -> bool {
+    let file = |path: &Path| fs::metadata(path).ok().map(|found| (found.dev(), found.ino()));
+    OWN.get().is_some_and(|own| file(own) != file(data))
+}
+
+/// The other copy of this process's data directory that holds `path`.
+pub fn other_copy(path: &Path) -> Option<PathBuf> {
+    resolve(path).ancestors().find(|dir| is_data(dir) && is_other_copy(dir)).map(Path::to_owned)
 }
 
 /// The absolute path without links or `..`. It need not exist.
@@ -50,8 +71,11 @@ fn is_key(file: &Path) -> bool {
 
 /// Whether it is the data directory of a master, of a worker or of `up`.
 fn is_data(dir: &Path) -> bool {
-    names_cluster(&dir.join(IDENTITY), "")
-        || is_key(&dir.join(SERVER_FILE)) && dir.join("logs").is_dir() && dir.join("master-1").is_dir()
+    names_cluster(&dir.join(IDENTITY), "") || is_data_of_up(dir)
+}
+
+fn is_data_of_up(dir: &Path) -> bool {
+    is_key(&dir.join(SERVER_FILE)) && dir.join("logs").is_dir() && dir.join("master-1").is_dir()
 }
 
 /// Whether `path` is in a directory that `up` does not use inside its directory `data`, such as the default under-store.
@@ -69,7 +93,7 @@ fn refusal() -> io::Error {
 /// Refuses a private path. `/proc` is private because it shows the servers' memory, arguments and environment.
 pub fn check(path: &Path) -> io::Result<()> {
     let real = resolve(path);
-    let in_data = real.ancestors().any(|dir| is_data(dir) && !is_beside_members(&real, dir));
+    let in_data = real.ancestors().any(|dir| is_data(dir) && (is_other_copy(dir) || !is_beside_members(&real, dir)));
     if in_data || real.starts_with("/proc") || is_key(&real) { Err(refusal()) } else { Ok(()) }
 }
 

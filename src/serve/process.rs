@@ -1,6 +1,7 @@
 //! What every real process of the cache does first: private files, logs, signals and a runtime.
 
 use std::fmt;
+use std::task::Poll;
 
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit};
@@ -8,7 +9,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 
-use crate::rt::select2;
 use crate::{Error, Result};
 
 /// Set for a child of `up` or of a live run: its name, which peers are told.
@@ -58,18 +58,31 @@ pub(crate) fn daemon(default_name: &str, on_parent_death: rustix::process::Signa
     Ok(name)
 }
 
-/// SIGTERM, SIGINT and SIGHUP, from the moment it is made.
-pub(crate) struct Stop([Signal; 3]);
+/// A line of `/proc/PID/status`, such as `SigIgn`. Bit 0 is signal 1.
+pub(crate) fn signal_set(status: &str, name: &str) -> u64 {
+    let mask = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
+}
+
+/// SIGTERM, SIGINT and SIGHUP, from the moment it is made. A SIGHUP that `nohup` has ignored stays ignored.
+pub(crate) struct Stop(Vec<Signal>);
 
 impl Stop {
     pub fn listen() -> Result<Self> {
-        let [a, b, c] = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()]
-            .map(|kind| signal(kind).map_err(failed));
-        Ok(Self([a?, b?, c?]))
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let hangup = (signal_set(&status, "SigIgn") & 1 << (libc::SIGHUP - 1) == 0).then(SignalKind::hangup);
+        let kinds = [SignalKind::terminate(), SignalKind::interrupt()].into_iter().chain(hangup);
+        kinds.map(signal).collect::<std::io::Result<_>>().map(Self).map_err(failed)
     }
 
     pub async fn asked(&mut self) {
-        let [a, b, c] = &mut self.0;
-        select2(a.recv(), select2(b.recv(), c.recv())).await;
+        std::future::poll_fn(|context| {
+            if self.0.iter_mut().any(|signal| signal.poll_recv(context).is_ready()) {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
+            }
+        })
+        .await;
     }
 }

@@ -60,6 +60,7 @@ impl Common {
         config.require_server()?;
         let dir = DataDir::open(&self.data, Identity { cluster: config.cluster_id(), member: member.clone() }, own)?;
         config.authenticate(&process::daemon(&member, Signal::KILL)?)?;
+        crate::private::belong_to(&self.data);
         Ok(dir)
     }
 }

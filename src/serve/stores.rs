@@ -12,7 +12,7 @@ use crate::private::resolve;
 use crate::stack::ufs::access::is_key;
 use crate::stack::ufs::location::Location;
 use crate::stack::ufs::{Dated, Stores, UfsEntry, UfsError, UfsFuture, UfsWriter, UnderStore, WebOptions, writable};
-use crate::stack::wire::{MountInfo, MountOptions};
+use crate::stack::wire::{MountInfo, MountOptions, WriteType, property};
 use crate::{Error, Result};
 
 /// Options, and the variables that Amazon's tools take them from.
@@ -123,8 +123,29 @@ pub(crate) fn require_outside(url: &str, path: &Path) -> Result {
     }
 }
 
-/// Refuses a mount whose under-store cannot be listed from here.
+/// Refuses options that would silently give weaker guarantees than their user asked for.
+pub(crate) fn check_options(options: &MountOptions) -> Result {
+    for (name, value) in &options.options {
+        let expected = if MountOptions::WRITE_TYPE.contains(&&**name) {
+            WriteType::of(value).is_none().then_some("ASYNC_THROUGH, CACHE_THROUGH, THROUGH or MUST_CACHE")
+        } else if name.to_lowercase().contains("writetype") {
+            return Err(Error::Refused(format!("`{name}` is no option; write {}", MountOptions::WRITE_TYPE[0])));
+        } else if name.ends_with(".user.file.metadata.sync.interval") {
+            let never = value.trim().strip_prefix('-').unwrap_or(value);
+            property::duration(never).is_none().then_some("a time such as 30s, or -1 for never")
+        } else {
+            None
+        };
+        if let Some(expected) = expected {
+            return Err(Error::Refused(format!("the option {name} cannot be `{value}`; write {expected}")));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a mount whose options are wrong, or whose under-store cannot be listed from here.
 pub(crate) async fn probe(mount: &MountInfo) -> Result {
+    check_options(&mount.options)?;
     if !writable::is(&mount.url) && origin(&mount.url).is_none() {
         let known = "file://, s3://, oss://, cosn://, http:// or https://";
         return Err(Error::Refused(format!("cannot mount {}: write a URL that begins with {known}", mount.url)));

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::child::Child;
 use crate::config::{Address, CLIENT_FILE, Config, DATA, PORTS, SERVER_FILE, Settings};
-use crate::private::{is_beside_members, resolve};
+use crate::private::{self, is_beside_members, resolve};
 use crate::process::Stop;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::rt::{Either, select2};
@@ -82,6 +82,17 @@ struct Cluster<'a> {
     logs: PathBuf,
     members: Vec<Member>,
     say: &'a dyn Fn(&str),
+    /// False if the stores are not this cluster's, so that the end waits for no upload.
+    can_upload: bool,
+    /// The directory of the mount, once that was started.
+    point: Option<PathBuf>,
+}
+
+impl Drop for Cluster<'_> {
+    fn drop(&mut self) {
+        self.members.clear();
+        self.point.iter().for_each(|point| mount::uncover(point));
+    }
 }
 
 fn failed(error: FsError) -> Error {
@@ -119,8 +130,15 @@ impl Up {
         }
         let config = self.configure(&data, &plan)?;
         config.authenticate("up")?;
+        private::belong_to(&data);
         let client = FileSystemClient::new(config.client_options());
-        let mut cluster = Cluster { logs: data.join("logs"), members: self.servers(&data, &config, &plan), say };
+        let mut cluster = Cluster {
+            logs: data.join("logs"),
+            members: self.servers(&data, &config, &plan),
+            say,
+            can_upload: true,
+            point: None,
+        };
         data_dir::create(&cluster.logs)?;
         let served = select2(stop.asked(), self.serve(&mut cluster, &client, (&data, plan))).await;
         let stopped = match select2(stop.asked(), cluster.stop()).await {
@@ -205,8 +223,13 @@ impl Up {
     }
 
     async fn serve(&self, cluster: &mut Cluster<'_>, client: &FileSystemClient, (data, plan): (&Path, Plan)) -> Result {
+        let mounted = cluster.until(client.mounts(false, client.deadline())).await?.map_err(failed)?;
+        mounted
+            .iter()
+            .try_for_each(|mount| self.require_own(mount, data))
+            .inspect_err(|_| cluster.can_upload = false)?;
         let formed = async {
-            self.mount_stores(client, data, plan.mounts).await?;
+            self.mount_stores(client, data, &mounted, plan.mounts).await?;
             while client.workers(client.deadline()).await.map_err(failed)?.len() < plan.workers.into() {
                 sleep(POLL).await;
             }
@@ -232,6 +255,7 @@ impl Up {
                     .into_iter()
                     .chain(["--".into(), point.display().to_string()]),
             );
+            cluster.point = Some(point.clone());
             cluster.members.push(Member { name: "mount".into(), args, port, child: Err(Instant::now()) });
             let mounted = async {
                 while !mount::is_mounted(point) {
@@ -248,9 +272,38 @@ impl Up {
         cluster.until(std::future::pending()).await
     }
 
+    /// The journal has the absolute path of a store, also of one in the data directory. A copy must not change the original's.
+    fn require_own(&self, mount: &MountInfo, data: &Path) -> Result {
+        let Some(Ok(store)) = writable::local_path(&mount.url) else { return Ok(()) };
+        let (store, own) = (Path::new(store), resolve(data).join(STORE));
+        if store == own {
+            return data_dir::create(store);
+        }
+        let moved = !store.exists() && store.ends_with(STORE) && own.is_dir();
+        let Some(original) =
+            private::other_copy(store).or_else(|| store.parent().filter(|_| moved).map(Path::to_owned))
+        else {
+            return Ok(());
+        };
+        let files = self.data.join(store.file_name().unwrap_or_default());
+        let (data, original) = (self.data.display(), original.display());
+        Err(Error::Refused(format!(
+            "{data} was copied or moved from {original}, and still stores {} in {}; put it back there, or serve its stored files \
+             with `up --data NEW --store {}`",
+            mount.path,
+            store.display(),
+            files.display()
+        )))
+    }
+
     /// Mounts what is not mounted yet. What is, gets the options and keys that were given now.
-    async fn mount_stores(&self, client: &FileSystemClient, data: &Path, mut wanted: Vec<MountInfo>) -> Result {
-        let mounted = client.mounts(false, client.deadline()).await.map_err(failed)?;
+    async fn mount_stores(
+        &self,
+        client: &FileSystemClient,
+        data: &Path,
+        mounted: &[MountInfo],
+        mut wanted: Vec<MountInfo>,
+    ) -> Result {
         if wanted.is_empty() && mounted.is_empty() {
             data_dir::create(&data.join(STORE))?;
             wanted.push(self.root_mount(&data.join(STORE).to_string_lossy())?);
@@ -304,7 +357,9 @@ impl Cluster<'_> {
                 }
                 Err(due) if *due <= Instant::now() => {
                     let log = self.logs.join(format!("{name}.log"));
-                    let started = Child::start(name, args, &log).map_err(Error::at(&log))?;
+                    let started = Child::start(name, args, &log).map_err(|error| {
+                        Error::Refused(format!("cannot start {name} with the log {}: {error}", log.display()))
+                    })?;
                     let rpc = if name == "mount" { String::new() } else { Address::local(*port).to_string() };
                     (self.say)(&format!(
                         "{name:<9} pid {:<7} {rpc:<15}  http://127.0.0.1:{}/metrics",
@@ -331,7 +386,8 @@ impl Cluster<'_> {
                 self.logs.join("mount.log").display()
             )));
         }
-        let known = self.unpersisted().await;
+        self.point.take().iter().for_each(|point| mount::uncover(point));
+        let known = if self.can_upload { self.unpersisted().await } else { Some(0) };
         if known.is_none() {
             (self.say)("no master tells whether every file is in the under-store. Keep the data directory.");
         }

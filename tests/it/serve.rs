@@ -9,6 +9,9 @@ use std::fs::{self, Permissions};
 use std::io::{Read, Write};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::Signal;
 
 use self::up::{Up, stdout, stormglass, until};
 
@@ -117,6 +120,83 @@ fn a_cluster_outlives_its_leader_and_guards_its_data() {
     }
     fs::set_permissions(data.join("server.json"), Permissions::from_mode(0o644)).unwrap();
     fails(dir, "fs ls /", 2, "chmod 600");
+}
+
+#[test]
+fn up_outlives_its_terminal_and_its_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    // Another process copies it: a thread that forks while this one has the copy open would make it busy.
+    stdout(Command::new("cp").arg(env!("CARGO_BIN_EXE_stormglass")).arg(dir.join("program")));
+    let up = Up::run(dir, Command::new("nohup").args(["./program", "up"]));
+    up.signal("up", Signal::SIGHUP);
+    fs::remove_file(dir.join("program")).unwrap();
+    fs::write(dir.join("program"), "half of a newer one").unwrap();
+    up.kill("worker-1");
+    until("health", || up.get("worker-1", "/health").filter(|answer| answer.ends_with("\nok\n")));
+    up.stop();
+}
+
+#[test]
+fn a_copied_or_moved_data_directory_leaves_the_original_store_alone() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let run = |line: &str| stdout(&mut stormglass(dir, &line.split(' ').collect::<Vec<_>>()));
+    let up = Up::start(dir, &["--data", "first"]);
+    run("fs --config first/server.json mkdir /kept");
+    up.stop();
+    stdout(Command::new("cp").args(["-a", "first", "copy"]).current_dir(dir));
+    fails(dir, "up --data copy", 2, "up --data NEW --store copy/store");
+
+    // Its masters refuse too, whoever starts them.
+    let master = |id| {
+        stormglass(dir, &["serve", "master", "--config=copy/server.json"])
+            .args([format!("--id={id}"), format!("--data=copy/master-{id}")])
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap()
+    };
+    let masters = [1, 2].map(master);
+    let made = stormglass(dir, &["fs", "--config", "copy/server.json", "mkdir", "/from-the-copy"]).output().unwrap();
+    for mut master in masters {
+        master.kill().unwrap();
+        master.wait().unwrap();
+    }
+    assert_eq!(made.status.code(), Some(255), "{made:?}");
+    assert!(!dir.join("first/store/from-the-copy").exists());
+
+    fs::rename(dir.join("first"), dir.join("moved")).unwrap();
+    fails(dir, "up --data moved", 2, "copied or moved");
+    assert!(!dir.join("first").exists());
+    symlink("moved", dir.join("first")).unwrap();
+    let up = Up::start(dir, &["--data", "moved"]);
+    run("fs --config moved/server.json mkdir /kept/more");
+    up.stop();
+    assert!(dir.join("moved/store/kept/more").is_dir());
+}
+
+#[test]
+fn an_option_that_would_weaken_a_guarantee_unnoticed_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    fs::create_dir(dir.join("store")).unwrap();
+    stdout(&mut stormglass(dir, &["serve", "init", "--masters", "127.0.0.1:19998", "conf"]));
+    for (option, why) in [
+        ("alluxio.user.file.writetype.default=CACHE_THRU", "CACHE_THROUGH"),
+        ("goosefs.user.file.writetype.default=through", "CACHE_THROUGH"),
+        ("alluxio.user.file.writetype=THROUGH", "writetype.default"),
+        ("alluxio.user.file.metadata.sync.interval=soon", "30s"),
+    ] {
+        fails(dir, &format!("up --store store --option {option}"), 2, why);
+        fails(dir, &format!("fs --config conf/server.json updateMount --option {option} /"), 2, why);
+        let store = dir.join("store");
+        fails(
+            dir,
+            &format!("fs --config conf/server.json mount --option={option} /a file://{}", store.display()),
+            2,
+            why,
+        );
+    }
 }
 
 #[test]

@@ -1,7 +1,11 @@
 //! The mount, as the kernel and ordinary programs use it.
 
+mod deaths;
+mod model;
+
 use std::fs::{self, File};
 use std::io::Write;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
@@ -13,8 +17,15 @@ fn bash(dir: &Path, script: &str) -> String {
     stdout(Command::new("bash").args(["-euc", script]).current_dir(dir).env("GIT_CONFIG_GLOBAL", "/dev/null"))
 }
 
+/// Returns once a live mount is on the directory.
+fn remounted(point: &Path) {
+    let device = |path: &Path| fs::metadata(path).ok().map(|found| found.dev());
+    until("the new mount", || fs::read_dir(point).ok().filter(|_| device(point) != device(point.parent().unwrap())));
+}
+
 /// Each prints the same on a local disk and in the mount, and leaves the same files.
-const USES: [&str; 12] = [
+const USES: [&str; 13] = [
+    "mkdir -m 2775 s; chgrp $(test $UID = 0 && echo 1234 || id -g) s; chmod g+s s; mkdir s/d; touch s/d/f; stat -c '%a %g' s/d s/d/f",
     "echo first >f; echo hi >f; echo more >>f; cat f",
     "seq 90000 >n; printf XY | dd of=n bs=1 seek=70000 conv=notrunc status=none; truncate -s 80000 n; truncate -s +9 n; cksum n",
     "touch -d 2020-01-02 t; chmod 750 t; cp -a t t2; stat -c '%a %Y %s' t2",
@@ -104,4 +115,16 @@ fn a_directory_of_other_programs_keeps_its_modes() {
     up.stop();
     assert_eq!(bash(dir, "cd store; stat -c %a run new new/file; cat run"), "750\n755\n644\ntrue\nfalse\n");
     assert!(fs::read_to_string(dir.join("stormglass-data/logs/mount.log")).unwrap().contains("does not exist"));
+}
+
+#[test]
+fn bytes_that_a_failed_close_dropped_are_not_read_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    bash(dir, "mkdir store; head -c 12M /dev/zero | tr '\\0' o >store/image");
+    let up = Up::start(dir, &["--mount", "mnt", "--store", "store", "--quota", "8MB"]);
+    bash(dir, "head -c 4096 /dev/zero | dd of=mnt/image bs=4096 conv=notrunc status=none && exit 1; true");
+    until("the release", || up.get("mount", "/metrics").filter(|all| all.contains("\nstormglass_mount_open_files 0")));
+    assert_eq!(bash(dir, "head -c 4 mnt/image"), "oooo");
+    up.stop();
 }

@@ -47,8 +47,13 @@ pub struct Up {
 impl Up {
     /// Returns once it is ready.
     pub fn start(dir: &Path, args: &[&str]) -> Self {
+        Self::run(dir, stormglass(dir, &["up"]).args(args))
+    }
+
+    /// As [`Self::start`], for a command that becomes `up`.
+    pub fn run(dir: &Path, command: &mut Command) -> Self {
         let log = File::create(dir.join("up.log")).unwrap();
-        let child = stormglass(dir, &["up"]).args(args).stderr(log.try_clone().unwrap()).stdout(log).spawn().unwrap();
+        let child = command.current_dir(dir).stderr(log.try_clone().unwrap()).stdout(log).spawn().unwrap();
         let mut up = Self { dir: dir.into(), child };
         until("the cluster", || {
             assert!(up.child.try_wait().unwrap().is_none(), "*** `up` cannot run here:\n{}", up.said());
@@ -78,9 +83,15 @@ impl Up {
 
     /// `kill -9`. Returns when `up` has started it again.
     pub fn kill(&self, name: &str) {
-        let pid = self.member(name).0;
-        kill(pid, Signal::SIGKILL).unwrap();
+        let pid = self.signal(name, Signal::SIGKILL);
         until("a restart", || (self.member(name).0 != pid).then_some(()));
+    }
+
+    /// Signals a member, or `up` itself.
+    pub fn signal(&self, name: &str, signal: Signal) -> Pid {
+        let pid = if name == "up" { Pid::from_raw(self.child.id().try_into().unwrap()) } else { self.member(name).0 };
+        kill(pid, signal).unwrap();
+        pid
     }
 
     pub fn leader(&self) -> &'static str {
@@ -96,7 +107,7 @@ impl Up {
 
     fn end(&mut self) -> bool {
         if self.child.try_wait().unwrap().is_none() {
-            kill(Pid::from_raw(self.child.id().try_into().unwrap()), Signal::SIGTERM).unwrap();
+            self.signal("up", Signal::SIGTERM);
         }
         self.child.wait().unwrap().success()
     }

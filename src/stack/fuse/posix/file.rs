@@ -64,7 +64,8 @@ impl Content {
 impl Posix {
     /// Makes a file and opens it; `EEXIST` if the name is taken.
     pub async fn create(&self, parent: NodeId, name: &str, mode: u16, owner: Owner) -> Result<Stat, Errno> {
-        let (stat, info) = self.make((parent, name), Kind::File, self.attributes(Kind::File, mode, owner)).await?;
+        let (stat, info) =
+            self.make((parent, name), Kind::File, self.attributes(parent, Kind::File, mode, owner)?).await?;
         let file = lock(&self.table).open(stat.node)?;
         let mut content = file.content.lock().await;
         (content.spool, content.fresh) = (Some(Spool::default()), Some(info));
@@ -90,6 +91,11 @@ impl Posix {
             Ok(())
         };
         opened.await.inspect_err(|_| lock(&self.table).close(node))
+    }
+
+    /// Whether changes of the file were lost since the last call. The kernel must then drop the pages that it has.
+    pub fn take_dropped(&self, node: NodeId) -> bool {
+        lock(&self.table).get(node).is_ok_and(|known| std::mem::take(&mut known.dropped))
     }
 
     async fn require_writable(&self, node: NodeId) -> Result<(), Errno> {

@@ -10,6 +10,7 @@ use crate::stack::wire::{Attributes, FileInfo, FsError};
 
 /// A staged file of this age was left by a mount that died: a day.
 const ABANDONED_AFTER_MS: u64 = 24 * 3600 * 1000;
+const SET_GROUP_ID: u16 = 0o2000;
 
 impl Posix {
     /// Finds a name. It counts as a lookup, as does every call that makes one.
@@ -103,13 +104,13 @@ impl Posix {
 
     /// Makes a directory.
     pub async fn mkdir(&self, parent: NodeId, name: &str, mode: u16, owner: Owner) -> Result<Stat, Errno> {
-        Ok(self.make((parent, name), Kind::Dir, self.attributes(Kind::Dir, mode, owner)).await?.0)
+        Ok(self.make((parent, name), Kind::Dir, self.attributes(parent, Kind::Dir, mode, owner)?).await?.0)
     }
 
     /// Makes a symbolic link. It is kept by the masters alone.
     pub async fn symlink(&self, parent: NodeId, name: &str, target: &str, owner: Owner) -> Result<Stat, Errno> {
         let attributes =
-            Attributes { link: Some(target.into()), ..self.attributes(Kind::Link, Kind::Link.mode(), owner) };
+            Attributes { link: Some(target.into()), ..self.attributes(parent, Kind::Link, Kind::Link.mode(), owner)? };
         Ok(self.make((parent, name), Kind::Link, attributes).await?.0)
     }
 
@@ -118,11 +119,23 @@ impl Posix {
         lock(&self.table).get(node)?.attributes.link.clone().ok_or(Errno::EINVAL)
     }
 
-    /// Only what differs from the defaults, so that most inodes need none.
-    pub(super) fn attributes(&self, kind: Kind, mode: u16, owner: Owner) -> Attributes {
+    /// Those of a new inode: only what differs from the defaults, so that most inodes need none.
+    pub(super) fn attributes(
+        &self,
+        parent: NodeId,
+        kind: Kind,
+        mut mode: u16,
+        mut owner: Owner,
+    ) -> Result<Attributes, Errno> {
+        // FUSE leaves set-group-ID directories to the file system.
+        let dir = self.known(parent)?;
+        if dir.mode & SET_GROUP_ID != 0 {
+            owner.gid = dir.owner.gid;
+            mode |= if kind == Kind::Dir { SET_GROUP_ID } else { 0 };
+        }
         let (uid, gid) =
             ((owner.uid != self.owner.uid).then_some(owner.uid), (owner.gid != self.owner.gid).then_some(owner.gid));
-        Attributes { mode: (mode != kind.mode()).then_some(mode), uid, gid, link: None }
+        Ok(Attributes { mode: (mode != kind.mode()).then_some(mode), uid, gid, link: None })
     }
 
     pub(super) async fn make(

@@ -38,6 +38,8 @@ pub(super) struct Node {
     pub attributes: Attributes,
     /// It has changes that are not published. Then the masters' size and time are out of date.
     pub changed: bool,
+    /// Changes were lost with its last handle, and the kernel may still have their pages.
+    pub dropped: bool,
     /// While it is open, and how often.
     pub file: Option<(Arc<OpenFile>, u32)>,
     lookups: u64,
@@ -59,7 +61,7 @@ pub(super) const fn node_of(inode: InodeId) -> NodeId {
 
 impl Node {
     fn new(place: Place, inode: InodeId, dir: bool) -> Self {
-        let (size, mtime_ms, attributes, changed, file, lookups, children) = Default::default();
+        let (size, mtime_ms, attributes, changed, dropped, file, lookups, children) = Default::default();
         Self {
             place,
             inodes: vec![inode],
@@ -69,6 +71,7 @@ impl Node {
             mtime_ms,
             attributes,
             changed,
+            dropped,
             file,
             lookups,
             children,
@@ -232,7 +235,7 @@ impl Table {
         let Ok(found) = self.get(node) else { return };
         found.file.iter_mut().for_each(|(_, users)| *users -= 1);
         if found.file.take_if(|(_, users)| *users == 0).is_some() {
-            found.changed = false;
+            found.dropped |= std::mem::take(&mut found.changed);
             self.open -= 1;
             self.forget(node, 0);
         }
