@@ -491,9 +491,9 @@ fn a_file_is_not_moved_while_its_object_may_have_been_replaced() {
         put(&fuse, "old", 1_000).await.unwrap();
         put(&fuse, "new", 2_000).await.unwrap();
         store.set_faults(S3Faults { lose_answer: Ratio { num: 1, den: 1 }, ..S3Faults::default() });
-        fuse.client().change(rename("/new", "/old"), fuse.client().deadline()).await.unwrap_err();
+        fuse.client().change(rename("/new", "/old"), fuse.client().deadline()).await.reply.unwrap_err();
         store.set_faults(S3Faults::default());
-        fuse.client().change(rename("/old", "/kept"), fuse.client().deadline()).await.unwrap();
+        fuse.client().change(rename("/old", "/kept"), fuse.client().deadline()).await.reply.unwrap();
         assert_eq!(fuse.client().stat("/kept", fuse.client().deadline()).await.unwrap().length, 2_000);
     });
     assert_eq!(jindo.keys(), ["d/a.bin", "d/kept", "d/sub/b.bin"]);
