@@ -66,6 +66,14 @@ impl Fs {
         let client = Arc::new(FileSystemClient::new(config.client_options()));
         let found = client.leader(crate::rt::time::Instant::now() + FIND_LEADER).await;
         found.map_err(|error| Error::Failed(format!("{error}; asked {}", client.options().masters.join(", "))))?;
+        if let Some((_, operands)) = arguments("unmount", &words)
+            && let [path] = operands[..]
+            && let Ok(Some((count, first))) = client.cache_only(path).await
+        {
+            return Err(Error::Refused(format!(
+                "{count} files below {path} are in the cache alone, such as {first}; `fs persist` or `fs rm` them first"
+            )));
+        }
         Ok(run_words(&words, &client).await)
     }
 }

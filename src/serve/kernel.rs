@@ -467,7 +467,7 @@ impl Filesystem for Kernel {
     }
 
     fn statfs(&self, request: &Request, _: INodeNo, reply: ReplyStatfs) {
-        answer!((self, request, reply), Order::Any, |posix| posix.fuse().statfs().await, |space| {
+        answer!((self, request, reply), Order::Any, |posix| posix.statfs().await, |space| {
             let unit = space.block_size as u32;
             reply.statfs(space.blocks, space.free, space.free, 0, 0, unit, space.name_max, unit);
         });

@@ -15,6 +15,7 @@ use crate::base::lock;
 use crate::private;
 use crate::rt::chance;
 use crate::stack::master::state::PERSISTENCE_DIR;
+use crate::stack::reserve;
 use crate::stack::ufs::writable::local_path;
 use crate::stack::ufs::{Dated, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
 use crate::stack::wire::MountInfo;
@@ -75,6 +76,7 @@ async fn blocking<T: Send + 'static>(url: &str, work: impl FnOnce() -> io::Resul
         match error.kind() {
             ErrorKind::NotFound => UfsError::NotFound(url),
             ErrorKind::StaleNetworkFileHandle => UfsError::Changed(url),
+            ErrorKind::CrossesDevices => UfsError::Unsupported(format!("{url} would move to another file system")),
             _ => UfsError::Refused { url, reason },
         }
     })
@@ -140,6 +142,9 @@ fn check_transfer(from: &Path, to: &Path) -> io::Result<()> {
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     if fs::symlink_metadata(from)?.is_dir() {
         make_dirs(to)?;
+        let like = fs::metadata(from)?;
+        let _only_root_may = std::os::unix::fs::chown(to, Some(like.uid()), Some(like.gid()));
+        let _not_every_file_system_has_modes = fs::set_permissions(to, like.permissions());
         for child in fs::read_dir(from)? {
             let name = child?.file_name();
             copy(&from.join(&name), &to.join(&name))?;
@@ -154,15 +159,38 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     renamed
 }
 
+/// One `rename(2)`, except that a link to a file is listed as that file, and would point elsewhere from another directory.
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    let source = fs::symlink_metadata(from)?;
+    make_dirs(parent(to))?;
+    let same_file = |other: Metadata| (other.dev(), other.ino()) == (source.dev(), source.ino());
+    if source.is_symlink() && parent(from) != parent(to) {
+        copy(&fs::canonicalize(from)?, to)?;
+    } else if source.is_dir() || source.nlink() == 1 || !fs::symlink_metadata(to).is_ok_and(same_file) {
+        fs::rename(from, to)?;
+        return sync(parent(to)).and_then(|()| sync(parent(from)));
+    }
+    // A rename onto another link of the same file would leave both names.
+    sync(parent(to))?;
+    fs::remove_file(from).and_then(|()| sync(parent(from)))
+}
+
 impl UnderStore for LocalStore {
     fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
         Box::pin(async move { Ok(self.list_dated(dir).await?.into_iter().map(|(entry, _)| entry).collect()) })
     }
 
     fn list_dated<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<Dated>> {
-        self.at(dir, |dir| {
+        let roots = lock(&self.roots).clone();
+        self.at(dir, move |dir| {
             let mut entries = Vec::new();
-            for child in fs::read_dir(dir)? {
+            // As in a bucket, a directory that another program has removed is empty. One whose store is away is not.
+            let in_store = || roots.iter().filter(|root| dir.starts_with(root)).all(|root| root.is_dir());
+            let children = match fs::read_dir(dir) {
+                Err(error) if error.kind() == ErrorKind::NotFound && in_store() && !dir.is_symlink() => None,
+                children => Some(children?),
+            };
+            for child in children.into_iter().flatten() {
                 let child = child?;
                 if private::is_hidden(&child) {
                     continue;
@@ -213,6 +241,13 @@ impl UnderStore for LocalStore {
         })
     }
 
+    fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        self.change((url, false), |path| {
+            let dir = path.ancestors().skip(1).find(|dir| dir.exists()).unwrap_or(path);
+            Ok(rustix::fs::access(dir, rustix::fs::Access::WRITE_OK)?)
+        })
+    }
+
     fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         self.change((url, true), make_dirs)
     }
@@ -238,11 +273,11 @@ impl UnderStore for LocalStore {
             let to = to?;
             self.change((from, dir), move |from| {
                 check_transfer(from, &to)?;
-                make_dirs(parent(&to))?;
                 if parent(from).ends_with(PERSISTENCE_DIR) {
+                    make_dirs(parent(&to))?;
                     let _not_every_file_system_has_modes = fit(from, &to);
                 }
-                fs::rename(from, &to).and_then(|()| sync(parent(&to)))
+                rename(from, &to)
             })
             .await
         })
@@ -283,7 +318,10 @@ struct Writer {
 impl UfsWriter for Writer {
     fn write(&mut self, bytes: Bytes) -> UfsFuture<'_, ()> {
         let file = self.file.clone();
-        Box::pin(blocking(&self.url, move || (&*file).write_all(&bytes)))
+        Box::pin(async move {
+            let room = reserve::admit(&self.aside.to_string_lossy(), bytes.len() as u64).await;
+            blocking(&self.url, move || room.and_then(|()| (&*file).write_all(&bytes))).await
+        })
     }
 
     fn close(&mut self) -> UfsFuture<'_, UfsEntry> {

@@ -65,6 +65,8 @@ impl UnderStore for AllStores {
 
         create(url) -> Box<dyn UfsWriter>;
         create_sized(url, length: u64) -> Box<dyn UfsWriter>;
+        create_like(url, length: u64, like: &'a str) -> Box<dyn UfsWriter>;
+        admit(url) -> ();
         make_dir(url) -> ();
         delete(url, dir: bool) -> ();
         rename(url, to: &'a str, dir: bool) -> ();

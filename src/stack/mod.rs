@@ -10,6 +10,9 @@ pub mod client;
 pub mod fuse;
 pub mod master;
 pub mod observe;
+mod path_locks;
+#[doc(hidden)]
+pub mod reserve;
 pub mod ufs;
 pub mod wire;
 pub mod worker;

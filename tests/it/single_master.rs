@@ -5,6 +5,7 @@ mod commands;
 mod foreign;
 mod formats;
 mod large;
+mod unfinished;
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -487,7 +488,7 @@ fn a_file_is_not_moved_while_its_object_may_have_been_replaced() {
     let jindo = Jindo::writing(13, 64 << 20, "CACHE_THROUGH");
     let store = jindo.store.clone();
     let rename = |from: &str, to: &str| Change::Rename { from: from.into(), to: to.into() };
-    jindo.fuse(|fuse| async move {
+    jindo.fuse(move |fuse| async move {
         put(&fuse, "old", 1_000).await.unwrap();
         put(&fuse, "new", 2_000).await.unwrap();
         store.set_faults(S3Faults { lose_answer: Ratio { num: 1, den: 1 }, ..S3Faults::default() });

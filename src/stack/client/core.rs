@@ -193,7 +193,19 @@ impl FileSystemClient {
                 }
                 _ => None,
             };
-            match leader.channel.call(anew.as_ref().unwrap_or(request), within).await {
+            let version =
+                if request.version() > 1 { leader.channel.version(Instant::now() + within).await } else { Ok(1) };
+            let called = match version {
+                Ok(version) if version < request.version() => {
+                    return Err(FsError::Unknown(format!(
+                        "request: {} speaks protocol version {version}",
+                        leader.address
+                    )));
+                }
+                Ok(_) => leader.channel.call(anew.as_ref().unwrap_or(request), within).await,
+                Err(error) => Err(error),
+            };
+            match called {
                 Ok(reply) => {
                     if !matches!(reply.result, Err(FsError::NotLeader { .. })) {
                         self.finder.believe(reply.term);
@@ -203,7 +215,7 @@ impl FileSystemClient {
                         Err(FsError::Unavailable(why)) => {
                             let since = *unavailable_since.get_or_insert_with(Instant::now);
                             if since.elapsed() >= UNAVAILABLE_PATIENCE {
-                                self.finder.forget(&leader);
+                                self.finder.doubt(&leader, deadline).await;
                                 unavailable_since = None;
                             }
                             last = FsError::Unavailable(why);

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 
 use crate::base::{Stream, lock};
@@ -21,6 +22,9 @@ use crate::stack::wire::{FsError, FsResult, Mark};
 
 /// How long a master may be silent before the next one is asked too.
 const PATIENCE: Duration = Duration::from_secs(1);
+
+/// How long a search goes on before it suspects its connections. A master on a node that was given up can run on beside its successor.
+const REDIAL_AFTER: Duration = Duration::from_secs(20);
 
 /// How long to ask and to wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +77,8 @@ struct State {
     in_doubt: bool,
     /// Why the master that was asked last does not serve.
     why: Option<String>,
+    /// Since when rounds have found no leader over the present connections.
+    lost: Option<Instant>,
     /// The address to ask last.
     last: Option<String>,
     /// The address to ask first in the next round.
@@ -89,6 +95,7 @@ impl LeaderFinder {
             term: 0,
             seen: None,
             why: None,
+            lost: None,
             last: None,
             first: None,
             chance: chance::stream("leader-finder"),
@@ -199,7 +206,7 @@ impl LeaderFinder {
                 match asked {
                     Asked::Leads(leader) => {
                         let mut state = lock(&self.state);
-                        (state.leader, state.last) = (Some(leader.clone()), None);
+                        (state.leader, state.last, state.lost) = (Some(leader.clone()), None, None);
                         return Ok(leader);
                     }
                     Asked::Hint(hint) => self.ask_next(&mut to_ask, &hint),
@@ -211,9 +218,24 @@ impl LeaderFinder {
             }
             if next.is_none() {
                 sleep_until(until).await;
+                self.redial_if_lost().await;
                 (to_ask, wait) = (self.round(), self.times.wait_cap.min(wait * 2));
             }
         }
+    }
+
+    async fn redial_if_lost(&self) {
+        let since = *lock(&self.state).lost.get_or_insert_with(Instant::now);
+        if since.elapsed() >= REDIAL_AFTER {
+            lock(&self.state).lost = None;
+            join_all(self.masters.iter().map(|master| master.redial(Instant::now() + PATIENCE))).await;
+        }
+    }
+
+    /// As [`Self::forget`], for a leader that answers and does not serve: its name may stand for another process by now.
+    pub(super) async fn doubt(&self, leader: &Leader, deadline: Instant) {
+        leader.channel.redial(deadline.min(Instant::now() + PATIENCE)).await;
+        self.forget(leader);
     }
 
     /// The masters in the order in which the next round asks them.

@@ -2,13 +2,56 @@
 
 use super::core::{FileSystemClient, nonsense};
 use crate::stack::wire::master::{Described, MasterAnswer, MasterRequest, Page, Query};
-use crate::stack::wire::{Attributes, FileInfo, FsResult};
+use crate::stack::wire::{Attributes, FileInfo, FsError, FsResult, InodeId};
+
+/// See [`Page::Uploads`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Uploads {
+    pub unstored: u64,
+    pub pending: bool,
+    pub steps: u64,
+}
 
 impl FileSystemClient {
     async fn query(&self, query: Query) -> FsResult<Page> {
         match self.call(MasterRequest::Query(query), self.deadline()).await.answer()? {
             MasterAnswer::Page(page) => Ok(page),
             other => Err(nonsense(&other)),
+        }
+    }
+
+    /// None if the leader is too old to know the query.
+    async fn new_query(&self, query: Query) -> FsResult<Option<Page>> {
+        match self.query(query).await {
+            Err(FsError::Unknown(_)) => Ok(None),
+            answered => answered.map(Some),
+        }
+    }
+
+    /// Where an inode is now. None if it is gone, or the leader cannot tell.
+    pub(crate) async fn locate(&self, inode: InodeId) -> FsResult<Option<String>> {
+        match self.new_query(Query::Locate { inode }).await? {
+            Some(Page::Path(path)) => Ok(path),
+            None => Ok(None),
+            Some(other) => Err(nonsense(&other)),
+        }
+    }
+
+    pub(crate) async fn uploads(&self) -> FsResult<Option<Uploads>> {
+        match self.new_query(Query::Uploads).await? {
+            Some(Page::Uploads { unstored, pending, steps }) => Ok(Some(Uploads { unstored, pending, steps })),
+            None => Ok(None),
+            Some(other) => Err(nonsense(&other)),
+        }
+    }
+
+    /// How many files below `path` will never be uploaded unless somebody asks, and one of them.
+    #[doc(hidden)]
+    pub async fn cache_only(&self, path: &str) -> FsResult<Option<(u64, String)>> {
+        match self.new_query(Query::CacheOnly { path: path.into() }).await? {
+            Some(Page::Files { count, first }) => Ok(first.map(|first| (count, first))),
+            None => Ok(None),
+            Some(other) => Err(nonsense(&other)),
         }
     }
 

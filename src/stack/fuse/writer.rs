@@ -122,24 +122,56 @@ impl Writer {
 /// How often a block is offered to full workers. One whose disk is full below its quota evicts only when a write fails.
 const FULL_ROUNDS: u32 = 5;
 
+/// What a writer that found the cache full has last heard of the uploads: their count of steps, and since when.
+#[derive(Default)]
+struct UploadWatch(Option<(u64, Instant)>);
+
+impl UploadWatch {
+    /// Whether it is worth waiting: uploads go on, and the blocks of uploaded files can be evicted.
+    async fn make_room(&mut self, data: &DataPath) -> bool {
+        let Ok(Some(now)) = Box::pin(data.client.uploads()).await else { return false };
+        if self.0.is_none_or(|(steps, _)| steps != now.steps) {
+            self.0 = Some((now.steps, Instant::now()));
+            // The last upload may have ended since the block was refused.
+            return true;
+        }
+        now.pending && self.0.is_some_and(|(_, since)| since.elapsed() < data.times.patience)
+    }
+}
+
 /// Writes a block to one worker after the other until one has committed it.
 ///
 /// # Errors
 /// The last one, when all workers refused for good or at `deadline`.
 async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Instant) -> FsResult<()> {
     let mut pause = Pause::new();
-    let mut tries = 0u64;
-    let (mut unknown_rounds, mut full_rounds) = (0, 0);
+    let (mut tries, mut spoiled) = (0u64, Vec::new());
+    let (mut unknown_rounds, mut full_rounds, mut uploads) = (0, 0, UploadWatch::default());
     loop {
         let workers = data.workers.for_block(&data.client, block, deadline).await?;
         let mut last = FsError::NoSpace("there is no worker".into());
         let mut again = workers.is_empty();
         let (mut unknown, mut full) = (false, false);
         for worker in &workers {
+            if spoiled.contains(worker) {
+                continue;
+            }
             if tries > 0 {
                 data.counters.rewritten_blocks.fetch_add(1, Ordering::Relaxed);
             }
-            match put_to(data, worker, block, bytes, deadline, tries >= workers.len() as u64).await {
+            let mut put = put_to(data, worker, block, bytes, deadline).await;
+            if matches!(put, Err(FsError::Invalid(_))) {
+                // It has other bytes under this id. An unanswered request to drop them could arrive after the next commit.
+                match data
+                    .workers
+                    .call(worker, WorkerRequest::Discard { block }, data.times.worker.min(deadline - Instant::now()))
+                    .await
+                {
+                    Ok(_) => put = put_to(data, worker, block, bytes, deadline).await,
+                    Err(_) => spoiled.push(worker.clone()),
+                }
+            }
+            match put {
                 Ok(()) => {
                     data.counters.written.fetch_add(bytes.len() as u64, Ordering::Relaxed);
                     return Ok(());
@@ -162,6 +194,7 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
         unknown_rounds += u32::from(unknown);
         full_rounds += u32::from(full);
         again |= full && full_rounds < FULL_ROUNDS;
+        again = again || full && uploads.make_room(data).await;
         if !again && (!unknown || unknown_rounds > 1) {
             return Err(last);
         }
@@ -173,14 +206,13 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
     }
 }
 
-/// Writes a block to one worker and commits it. With `afresh`, drops what an earlier try left there.
+/// Writes a block to one worker and commits it. What an earlier try left there is kept, as the bytes are the same.
 async fn put_to(
     data: &DataPath,
     worker: &WorkerAddress,
     block: BlockId,
     bytes: &[u8],
     deadline: Instant,
-    afresh: bool,
 ) -> FsResult<()> {
     let call = async |request, within: crate::rt::time::Duration| {
         let within = within.min(deadline - Instant::now());
@@ -189,9 +221,6 @@ async fn put_to(
             WorkerAnswer::Data { .. } => Err(FsError::Io(format!("worker {worker} answered another question"))),
         }
     };
-    if afresh {
-        call(WorkerRequest::Discard { block }, data.times.worker).await?;
-    }
     let mut offset = 0u64;
     for chunk in bytes.chunks(Threshold::ClientChunk.limit(CHUNK as usize, bytes.len())) {
         match call(WorkerRequest::Write { block, offset, data: chunk.to_vec() }, data.times.worker).await {

@@ -82,6 +82,11 @@ pub(super) trait Group: Send + Sync {
         needs_raft()
     }
 
+    /// The newest protocol version that all members are known to speak.
+    fn common_version(&self) -> BoxFuture<'_, u16> {
+        Box::pin(std::future::ready(1))
+    }
+
     /// Begins a snapshot.
     fn checkpoint(&self) -> BoxFuture<'_, FsResult<()>> {
         needs_raft()

@@ -8,23 +8,26 @@ use std::sync::Mutex;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-use super::service::Service;
-use super::state::{Effect, Reply, Unloaded};
+use super::service::{Service, paths};
+use super::state::{Intent, Reply, Unloaded};
 use super::term::Term;
+use super::through::Work;
 use crate::base::lock;
-use crate::rt::chan::{Notify, SharedLockGuard, oneshot};
+use crate::rt::chan::{Notify, oneshot};
 use crate::rt::{Either, select2};
-use crate::stack::wire::master::Change;
-use crate::stack::wire::{FsError, FsResult, OpId};
+use crate::stack::path_locks::{Mode, PathLocks};
+use crate::stack::wire::{FsError, FsResult};
 
 pub(super) enum Job {
     /// Lists a directory and journals its entries.
     Load(Unloaded),
+    /// The same for a directory that has been listed before.
+    Reload(Unloaded),
     /// Makes a change in the under-store, then in the journal.
-    Through(OpId, Change, Effect),
+    Through(Box<Work>),
 }
 
-type Queued = (Job, SharedLockGuard, oneshot::Sender<FsResult<Reply>>);
+type Queued = (Job, Box<dyn Send>, oneshot::Sender<FsResult<Reply>>);
 
 /// The jobs of one term.
 pub(super) struct Jobs {
@@ -34,14 +37,19 @@ pub(super) struct Jobs {
 }
 
 impl Jobs {
-    pub fn new() -> Self {
-        Self { queue: Mutex::new(Some(Vec::new())), more: Notify::new() }
+    /// Begins with what earlier leaders left unfinished. Their paths never overlap, so their locks are granted at once.
+    pub fn new(intents: Vec<Intent>, locks: &PathLocks) -> Self {
+        let resume = |intent: Intent| -> Queued {
+            let turn = Box::new(locks.enqueue(paths(&intent.change), Mode::Exclusive));
+            (Job::Through(Box::new(Work::resumed(intent))), turn, oneshot::channel().0)
+        };
+        Self { queue: Mutex::new(Some(intents.into_iter().map(resume).collect())), more: Notify::new() }
     }
 
     /// Starts a job, which holds `turn` until it ends, and waits for it.
-    pub async fn run(&self, job: Job, turn: SharedLockGuard) -> FsResult<Reply> {
+    pub async fn run(&self, job: Job, turn: impl Send + 'static) -> FsResult<Reply> {
         let (reply, replied) = oneshot::channel();
-        let queued = (job, turn, reply);
+        let queued: Queued = (job, Box::new(turn), reply);
         match &mut *lock(&self.queue) {
             Some(queue) => queue.push(queued),
             None => drop(queued),
@@ -66,14 +74,13 @@ pub(super) async fn run(service: &Service, term: &Term) {
     loop {
         let queued = lock(&term.jobs.queue).as_mut().map(std::mem::take).unwrap_or_default();
         running.extend(queued.into_iter().map(|(job, turn, reply)| async move {
-            let answer = |done| {
-                drop(turn);
-                let _gone = reply.send(done);
-            };
+            let answer = |done| drop(reply.send(done));
             match job {
-                Job::Load(unloaded) => answer(service.list(term, unloaded).await),
-                Job::Through(op, change, effect) => service.through(term, op, change, effect, answer).await,
+                Job::Load(unloaded) => answer(service.list(term, unloaded, false).await),
+                Job::Reload(unloaded) => answer(service.list(term, unloaded, true).await),
+                Job::Through(work) => service.through(term, *work, answer).await,
             }
+            drop(turn);
         }));
         if let Either::Right(None) = select2(term.jobs.more.notified(), running.next()).await {
             term.jobs.more.notified().await;

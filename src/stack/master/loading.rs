@@ -10,8 +10,8 @@ use super::term::Term;
 use crate::base::planted::{Bug, planted};
 use crate::base::sometimes;
 use crate::rt::time::{Duration, timeout};
+use crate::stack::path_locks::Mode;
 use crate::stack::ufs;
-
 use crate::stack::wire::{FileInfo, FsError, FsResult, UfsRef};
 
 /// Directories on one path that are loaded for one request, at most.
@@ -44,9 +44,13 @@ impl Service {
             return Ok(());
         }
         // A rename of our own replaces the object before it is journaled: wait for it, and ask again.
-        let _turn = term.through.exclusive().await;
+        let _turn = term.paths.lock(path, Mode::Exclusive).await;
         let Some(found) = replacement().await else { return Ok(()) };
         let dir = if dir.is_empty() { "/" } else { dir };
+        if self.replica.read(|state, _| state.stat(path)).as_ref() == Ok(file) {
+            self.adopt(term, dir).await?;
+            self.upgrade_for_attributes(term, dir).await?;
+        }
         let (now, parent) = self.replica.read(|state, _| (state.stat(path), state.stat(dir)));
         let Some(parent) = parent.ok().and_then(|parent| parent.ufs).filter(|_| now.as_ref() == Ok(file)) else {
             return Ok(());
@@ -55,6 +59,29 @@ impl Service {
         let found = ufs::UfsEntry { name: file.name.clone(), ..found };
         let listing = self.listing(&Unloaded { dir: dir.into(), url: parent.url }, vec![(found, None)])?;
         self.journal(term, Command::LoadUfs(listing)).await.map(drop)
+    }
+
+    /// Ties the directories down to `dir` that were made through the cache to their URLs, so that a listing can be journaled for it.
+    async fn adopt(&self, term: &Term, dir: &str) -> FsResult<()> {
+        for (parent, name) in self.replica.read(|state, _| state.unlisted_down_to(dir)) {
+            let own = Unloaded {
+                dir: format!("{}/{name}", parent.dir.trim_end_matches('/')),
+                url: ufs::child_url(&parent.url, &name, true)?,
+            };
+            let entry = ufs::UfsEntry { name, dir: true, length: 0, fingerprint: String::new() };
+            self.journal(term, Command::Part(Part::Listing(self.listing(&parent, vec![(entry, None)])?))).await?;
+            // It counted as listed before.
+            self.journal(term, Command::LoadUfs(self.listing(&own, Vec::new())?)).await?;
+        }
+        Ok(())
+    }
+
+    /// A file that is replaced from outside keeps its mode and owner from protocol version 2 on. Only a writable mount has any.
+    async fn upgrade_for_attributes(&self, term: &Term, dir: &str) -> FsResult<()> {
+        if self.replica.read(|state, _| state.goes_through(dir)) {
+            self.upgrade(term).await?;
+        }
+        Ok(())
     }
 
     /// Loads what has to be known before `path` (or, if `listing`, its entries) can be judged. After it a read of the
@@ -83,21 +110,60 @@ impl Service {
         let asked = self.replica.read(|_, index| index);
         self.loaded(term, path, true).await?;
         // No rename or delete may come between the listing and its journal entry.
-        let turn = term.through.exclusive().await;
+        let turn = term.paths.lock(path, Mode::Exclusive).await;
+        self.adopt(term, path).await?;
+        self.upgrade_for_attributes(term, path).await?;
         let dir = self.replica.read(|state, _| state.stat(path))?;
         match dir.ufs {
             _ if !dir.dir => Err(FsError::NotADirectory(path.into())),
             // A listing ended while this request waited: an earlier attempt of it, or the first listing.
-            _ if term.listed_since(dir.id, asked) => Ok(()),
+            _ if term.listed_since(dir.id, asked) && self.unreadable(term, path).is_empty() => Ok(()),
             Some(UfsRef { url, .. }) => {
-                term.jobs.run(Job::Load(Unloaded { dir: path.into(), url }), turn).await?.result.map(drop)
+                term.jobs.run(Job::Reload(Unloaded { dir: path.into(), url }), turn).await?.result.map(drop)
             }
-            None => Err(FsError::Invalid(format!("{path} was not listed from an under-store; load its parent first"))),
+            None => Err(FsError::Invalid(format!("{path} lies on no under-store"))),
         }
     }
 
+    /// The files in `dir` that wait for their first upload, and of which a block is on no live worker.
+    fn unreadable(&self, term: &Term, dir: &str) -> Vec<FileInfo> {
+        let waiting = self.replica.read(|state, _| {
+            let files = state.list(dir).unwrap_or_default().into_iter();
+            let waiting = files.filter(|file| state.is_wanted(file.id) && !state.shadows(file.id));
+            waiting.map(|file| (state.blocks_of_file(file.id), file)).collect::<Vec<_>>()
+        });
+        let missing = |blocks: Vec<_>| term.workers.locations(blocks.into_iter()).iter().any(Vec::is_empty);
+        waiting.into_iter().filter_map(|(blocks, file)| missing(blocks).then_some(file)).collect()
+    }
+
+    /// Such a file was uploaded after the backup that it comes from, if an object of its length has its name.
+    async fn recover(&self, term: &Term, dir: &str, found: &[ufs::Dated]) -> FsResult<()> {
+        for file in self.unreadable(term, dir) {
+            let same = |(object, _): &&ufs::Dated| {
+                (&object.name, object.dir, object.length) == (&file.name, false, file.length)
+            };
+            let wanted = self.replica.read(|state, _| state.wanted_file(file.id));
+            let (Some((object, _)), Some(wanted)) = (found.iter().find(same), wanted) else { continue };
+            term.past_safe_mode()?;
+            let (live, lost) = term.workers.summaries();
+            if live.is_empty() && lost.is_empty() {
+                return Err(FsError::Unavailable("no worker has registered yet".into()));
+            }
+            if !lost.is_empty() {
+                tracing::warn!(
+                    url = wanted.target,
+                    "not taken for the file: a worker that is away may have other content"
+                );
+                continue;
+            }
+            let fingerprint = object.fingerprint.clone();
+            self.journal(term, Command::Persisted { file: file.id, url: wanted.target, fingerprint }).await?;
+        }
+        Ok(())
+    }
+
     /// Lists a directory and journals what it holds.
-    pub(super) async fn list(&self, term: &Term, unloaded: Unloaded) -> FsResult<Reply> {
+    pub(super) async fn list(&self, term: &Term, unloaded: Unloaded, again: bool) -> FsResult<Reply> {
         let found = timeout(self.config.ufs_timeout, self.ufs.list_dated(&unloaded.url)).await;
         sometimes!(!matches!(found, Ok(Ok(_))), ListingFailed);
         let found = match found {
@@ -105,6 +171,9 @@ impl Service {
             Ok(found) => found?,
             Err(_) => return Err(FsError::Unavailable(format!("{} does not answer", unloaded.url))),
         };
+        if again {
+            self.recover(term, &unloaded.dir, &found).await?;
+        }
         let mut found = found.into_iter();
         loop {
             let listing = self.listing(&unloaded, found.by_ref().take(LISTING_MAX).collect())?;

@@ -44,7 +44,10 @@ mod shared;
 pub mod state;
 mod term;
 mod through;
-mod unfinished;
+mod transfer;
+mod unmount;
+mod upgrade;
+mod uploads;
 mod workers;
 mod writes;
 

@@ -44,6 +44,11 @@ impl StoredJournal {
         self.ids().last().unwrap_or_default()
     }
 
+    /// Whether it has neither an entry nor a snapshot.
+    pub fn is_blank(&self) -> bool {
+        self.ids().next().is_none()
+    }
+
     /// Whether it can be replayed to exactly this entry.
     pub fn holds(&self, id: EntryId) -> bool {
         self.ids().any(|held| held == id)

@@ -2,26 +2,27 @@
 //!
 //! The leader looks every second for files that are wanted ([`super::state::Wanted`]), reads them from the workers, writes
 //! each under a temporary name, renames it into place and journals that it is there. What fails is tried again, after 1 s at
-//! first and 1 h at last. Changes below such a mount and the renaming into place take turns, so that a file that is removed
-//! or renamed meanwhile does not come back under its old name.
-//! Differs: there is no job service; the bytes go through the leader. A leader that was deposed unawares may rename once
-//! more what it was about to.
+//! first and 1 h at last. The renaming into place locks the file's path, so that a file that is removed or renamed meanwhile does not
+//! come back under its old name. A file that gets a new version meanwhile is still uploaded, or a busy one would never be.
+//! Differs: there is no job service; the bytes go through the leader.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 
 use super::service::Service;
-use super::state::{Command, Wanted};
+use super::state::{Command, Part, Wanted};
 use super::term::Term;
 use crate::base::lock;
 use crate::base::planted::Defect;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
-use crate::stack::ufs::{UfsResult, UfsWriter};
+use crate::rt::{Either, select2};
+use crate::stack::path_locks::{Mode, PathGuard};
+use crate::stack::ufs::{UfsError, UfsResult, UfsWriter};
 use crate::stack::wire::master::BLOCK_LOST;
-
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
 use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, WorkerAddress};
@@ -44,44 +45,53 @@ const SLOWEST: u64 = 1 << 20;
 /// How long one request to close a file waits for its under-store; less than a client waits for an attempt.
 const CLOSE_WITHIN: Duration = Duration::from_secs(2);
 
+/// How long a close waits for a block that no worker delivers. A running worker finds a new leader well within it.
+const UNREAD_MAX: Duration = Duration::from_secs(20);
+
 /// When a file that failed is tried again.
 struct Later {
     at: Instant,
     wait: Duration,
 }
 
-/// Writes wanted files for as long as the term lasts.
+/// Writes wanted files for as long as the term lasts. A slow one does not hold up the others.
 pub(super) async fn run(service: &Service, term: &Term) {
-    let mut later: BTreeMap<InodeId, Later> = BTreeMap::new();
+    let (mut later, mut running) = (BTreeMap::<InodeId, Later>::new(), FuturesUnordered::new());
     loop {
         let now = Instant::now();
         for file in std::mem::take(&mut *lock(&term.urgent)) {
             later.remove(&file);
         }
-        let mut due: Vec<InodeId> = service.replica.read(|state, _| {
+        let (due, idle): (Vec<InodeId>, _) = service.replica.read(|state, _| {
             later.retain(|file, _| state.is_wanted(*file));
-            let ready = |file: &InodeId| later.get(file).is_none_or(|later| later.at <= now);
-            state.wanted().filter(ready).take(FILES_MAX + 1).collect()
+            lock(&term.uploads.unread).retain(|file, _| state.is_wanted(*file));
+            let ready =
+                |file: &InodeId| later.get(file).is_none_or(|later| later.at <= now) && !term.uploads.is_running(*file);
+            (state.wanted().filter(ready).take(FILES_MAX + 1).collect(), state.wanted().next().is_none())
         });
-        due.truncate(Threshold::PersistBatch.limit(FILES_MAX, due.len()));
-        let done = join_all(due.iter().map(|file| service.persist(term, *file))).await;
-        let progress = done.iter().any(Result::is_ok);
-        for (file, done) in due.into_iter().zip(done) {
-            match done {
-                Ok(()) => drop(later.remove(&file)),
-                Err(error) => {
-                    let wait = later.get(&file).map_or(WAITS.0, |later| WAITS.1.min(later.wait * 2));
-                    let path = service.replica.read(|state, _| state.path_of(file));
-                    tracing::warn!(file = file.0, path, %error, ?wait, "not in the under-store yet");
-                    later.insert(file, Later { at: Instant::now() + wait, wait });
-                }
-            }
+        let room = Threshold::PersistBatch.limit(FILES_MAX, running.len() + due.len()).saturating_sub(running.len());
+        for file in due.into_iter().take(room) {
+            term.uploads.begin(file);
+            running.push(async move { (file, service.persist(term, file).await) });
         }
-        if service.replica.read(|state, _| state.wanted().next().is_none()) {
+        let told = async {
             // Only the completion of a file makes it wanted, and that is told.
-            term.wanted.notified().await;
-        } else if !progress {
-            let _ = timeout(INTERVAL, term.wanted.notified()).await;
+            if idle {
+                term.wanted.notified().await
+            } else {
+                timeout(INTERVAL, term.wanted.notified()).await.unwrap_or(())
+            }
+        };
+        if running.is_empty() {
+            told.await;
+        } else if let Either::Left(Some((file, done))) = select2(running.next(), told).await {
+            term.workers.free(&term.uploads.end(file));
+            if let Err(error) = done {
+                let wait = later.get(&file).map_or(WAITS.0, |later| WAITS.1.min(later.wait * 2));
+                let path = service.replica.read(|state, _| state.path_of(file));
+                tracing::warn!(file = file.0, path, %error, ?wait, "not in the under-store yet");
+                later.insert(file, Later { at: Instant::now() + wait, wait });
+            }
         }
     }
 }
@@ -107,7 +117,8 @@ impl Service {
                     .read(|state, _| state.wanted_file(file))
                     .map(|wanted| wanted.blocks)
                     .unwrap_or_default();
-                let lost = blocks.iter().any(|(block, _)| term.workers.is_gone(*block));
+                let lost = blocks.iter().any(|(block, _)| term.workers.is_gone(*block))
+                    || term.uploads.unread_for(file) >= UNREAD_MAX;
                 return Err(FsError::Unavailable(
                     if lost { BLOCK_LOST } else { "the file is not in its under-store yet" }.into(),
                 ));
@@ -120,20 +131,57 @@ impl Service {
     /// Writes one wanted file to its under-store.
     async fn persist(&self, term: &Term, file: InodeId) -> FsResult<()> {
         let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Ok(()) };
-        self.upload(term, &wanted).await?;
-        // A later listing would put a directory of the same name in the place of a persisted file.
-        let path = self.replica.read(|state, _| state.path_of(file));
-        if self.replica.read(|state, _| matches!(state.unloaded(&path, false), Ok(Some(_)))) {
-            self.loaded(term, &path, false).await?;
-        }
-        let _turn = term.through.shared().await;
-        self.confirm(term).await?;
-        let Some(now) = self.replica.read(|state, _| state.wanted_file(file)) else {
-            // It was removed meanwhile.
-            return Ok(self.ufs.delete(&wanted.temporary, false).await?);
+        let landed = async {
+            if self.upload(term, file, &wanted).await? {
+                self.land(term, file, &wanted).await?;
+            }
+            Ok(())
         };
-        term.unfinished.admit(&self.replica.read(|state, _| state.path_of(file)))?;
-        step(now.length, self.ufs.rename(&wanted.temporary, &now.target, false)).await?;
+        // A request that was not answered may still arrive, and would copy the temporary object over a later version.
+        landed.await.inspect_err(|_| _ = lock(&term.uploads.swept).remove(temporaries(&wanted).0))
+    }
+
+    /// The file, or the later version of it, that is wanted now.
+    fn newest(&self, term: &Term, file: InodeId) -> Option<InodeId> {
+        let versions = term.uploads.versions(file);
+        self.replica.read(|state, _| versions.into_iter().find(|version| state.is_wanted(*version)))
+    }
+
+    /// Locks the path of [`Self::newest`], and returns that.
+    async fn lock_newest(&self, term: &Term, file: InodeId) -> FsResult<Option<(InodeId, PathGuard)>> {
+        let placed = || self.newest(term, file).map(|now| (now, self.replica.read(|state, _| state.path_of(now))));
+        while let Some((_, path)) = placed() {
+            // A later listing would put a directory of the same name in the place of a persisted file.
+            if self.replica.read(|state, _| matches!(state.unloaded(&path, false), Ok(Some(_)))) {
+                self.loaded(term, &path, false).await?;
+            }
+            let turn = term.paths.lock(&path, Mode::Shared).await;
+            self.confirm(term).await?;
+            if let Some((now, _)) = placed().filter(|(_, now)| *now == path) {
+                return Ok(Some((now, turn)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Moves the uploaded content of `file` to its place.
+    async fn land(&self, term: &Term, file: InodeId, uploaded: &Wanted) -> FsResult<()> {
+        self.sweep(term, uploaded).await?;
+        let locked = self.lock_newest(term, file).await?;
+        let newest =
+            locked.as_ref().and_then(|(now, _)| Some((*now, self.replica.read(|state, _| state.wanted_file(*now))?)));
+        let now = match newest {
+            Some((newest, now)) if newest == file => now,
+            Some((newest, now)) if self.upgrade(term).await? => {
+                self.journal(term, Command::Part(Part::Shadow(newest))).await?.result?;
+                return step(uploaded.length, self.ufs.rename(&uploaded.temporary, &now.target, false)).await;
+            }
+            _ => {
+                drop(locked);
+                return step(0, self.ufs.delete(&uploaded.temporary, false)).await;
+            }
+        };
+        step(now.length, self.ufs.rename(&uploaded.temporary, &now.target, false)).await?;
         let there = step(0, self.ufs.stat(&now.target)).await?;
         if there.length != now.length {
             return Err(FsError::Io(format!("{} has {} bytes, not {}", now.target, there.length, now.length)));
@@ -144,10 +192,40 @@ impl Service {
         Ok(())
     }
 
-    async fn upload(&self, term: &Term, wanted: &Wanted) -> FsResult<()> {
-        let mut writer = step(0, self.ufs.create_sized(&wanted.temporary, wanted.length)).await?;
-        let written = Self::write(term, wanted, &mut *writer).await;
-        if written.is_err()
+    /// Removes this cluster's temporary objects that no upload of this term uses. A deposed leader can then not move them into place.
+    async fn sweep(&self, term: &Term, wanted: &Wanted) -> FsResult<()> {
+        let (dir, cluster) = temporaries(wanted);
+        if lock(&term.uploads.swept).contains(dir) {
+            return Ok(());
+        }
+        let sweep = async {
+            for object in self.ufs.list(dir).await? {
+                let file = object.name.strip_prefix(cluster).map(|rest| rest.trim_end_matches(".part"));
+                let file = file.and_then(|file| u64::from_str_radix(file, 16).ok());
+                if file.is_some_and(|file| !term.uploads.is_running(InodeId(file))) {
+                    self.ufs.delete(&format!("{dir}{}", object.name), false).await?;
+                }
+            }
+            Ok::<_, UfsError>(())
+        };
+        match step(0, sweep).await {
+            Err(error) if error.retryable() => return Err(error),
+            Err(error) => tracing::warn!(%error, "temporary objects of earlier uploads may stay"),
+            Ok(()) => {}
+        }
+        lock(&term.uploads.swept).insert(dir.into());
+        Ok(())
+    }
+
+    /// Returns whether it was wanted to the end.
+    async fn upload(&self, term: &Term, file: InodeId, wanted: &Wanted) -> FsResult<bool> {
+        let mut writer = if self.replica.read(|state, _| state.shadows(file)) {
+            step(0, self.ufs.create_like(&wanted.temporary, wanted.length, &wanted.target)).await?
+        } else {
+            step(0, self.ufs.create_sized(&wanted.temporary, wanted.length)).await?
+        };
+        let written = self.write(term, file, wanted, &mut *writer).await;
+        if written != Ok(true)
             && let Err(error) = step(0, writer.abort()).await
         {
             tracing::info!(url = %wanted.temporary, %error, "the parts of a failed upload stay until the next try");
@@ -155,25 +233,38 @@ impl Service {
         written
     }
 
-    async fn write(term: &Term, wanted: &Wanted, writer: &mut dyn UfsWriter) -> FsResult<()> {
+    async fn write(&self, term: &Term, file: InodeId, wanted: &Wanted, writer: &mut dyn UfsWriter) -> FsResult<bool> {
         let places = term.workers.locations(wanted.blocks.iter().map(|(block, _)| *block));
         let mut channels = BTreeMap::new();
         for ((block, length), places) in wanted.blocks.iter().zip(places) {
             let mut at = 0;
             while at < *length {
+                if self.newest(term, file).is_none() {
+                    return Ok(false);
+                }
                 let part = (*block, at, Threshold::CopyChunk.piece(CHUNK, length - at));
-                let bytes = read(&mut channels, &places, part).await?;
+                let bytes =
+                    read(&mut channels, &places, part).await.inspect_err(|_| term.uploads.note_read(file, false))?;
                 at += bytes.len() as u64;
                 step(wanted.length / 10_000, writer.write(bytes)).await?;
+                term.uploads.progress();
             }
         }
+        term.uploads.note_read(file, true);
         let entry = step(wanted.length, writer.close()).await?;
         if entry.length != wanted.length {
             let why = format!("{} has {} bytes, not {}", wanted.temporary, entry.length, wanted.length);
             return Err(FsError::Io(why));
         }
-        Ok(())
+        term.uploads.progress();
+        Ok(true)
     }
+}
+
+/// The directory of a file's temporary object, and how the names of this cluster's objects there begin.
+fn temporaries(wanted: &Wanted) -> (&str, &str) {
+    let (dir, name) = wanted.temporary.split_at(wanted.temporary.rfind('/').map_or(0, |slash| slash + 1));
+    (dir, name.split_inclusive('-').next().unwrap_or(name))
 }
 
 /// A call that may move so many bytes.

@@ -1,16 +1,20 @@
 //! Reads with POSIX attributes, and reads in pages.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::backup;
 use super::service::{Refusal, Service};
 use super::term::Term;
 use crate::base::lock;
+use crate::rt::time::{Duration, Instant};
 use crate::stack::wire::master::{Described, MasterAnswer, Page, Query};
 use crate::stack::wire::{FsError, HiddenBytes};
 
 /// Entries of one page. With the longest names, URLs and link targets it still fits a frame.
 const PAGE_ENTRIES: usize = 800;
+/// How long a count of the unstored bytes is used: it reads all blocks.
+const COUNT_AGAIN: Duration = Duration::from_secs(1);
 
 impl Service {
     pub(super) async fn query(&self, term: &Term, query: Query) -> Result<(u64, MasterAnswer), Refusal> {
@@ -31,8 +35,35 @@ impl Service {
                 Page::Entries { entries: described.into_iter().zip(attributes).collect(), more }
             }
             Query::Backup { id, offset } => self.backup_page(term, id, offset).await?,
+            Query::Locate { inode } => {
+                self.confirm(term).await?;
+                Page::Path(self.replica.read(|state, _| state.locate(inode)))
+            }
+            Query::Uploads => self.uploads(term),
+            Query::CacheOnly { path } => {
+                self.confirm(term).await?;
+                self.replica.read(|state, _| {
+                    let mut files = state.unstored_files(&path)?;
+                    files.retain(|file| !state.is_wanted(*file));
+                    let first = files.first().and_then(|file| state.locate(*file));
+                    Ok::<_, FsError>(Page::Files { count: files.len() as u64, first })
+                })?
+            }
         };
         Ok((0, MasterAnswer::Page(page)))
+    }
+
+    fn uploads(&self, term: &Term) -> Page {
+        let mut counted = lock(&term.unstored);
+        counted.take_if(|(at, _)| at.elapsed() >= COUNT_AGAIN);
+        let count = || (Instant::now(), self.replica.read(|state, _| state.unstored_bytes()));
+        let (_, unstored) = *counted.get_or_insert_with(count);
+        let wanted: Vec<_> = self
+            .replica
+            .read(|state, _| state.wanted().take(PAGE_ENTRIES).map(|file| state.blocks_of_file(file)).collect());
+        let readable = |blocks: Vec<_>| term.workers.locations(blocks.into_iter()).iter().all(|at| !at.is_empty());
+        let pending = wanted.into_iter().filter(|blocks| !blocks.is_empty()).any(readable);
+        Page::Uploads { unstored, pending, steps: term.uploads.steps.load(Ordering::Relaxed) }
     }
 
     /// The term keeps one backup, until its last page is asked for.

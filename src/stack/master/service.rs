@@ -237,6 +237,11 @@ impl Service {
         if let Some(reply) = self.recall(op) {
             return answered(reply);
         }
+        if let Change::Unmount { path } = &change
+            && self.replica.read(|state, _| state.goes_through(path))
+        {
+            return answered(Box::pin(self.unmount(term, op, path.clone())).await?);
+        }
         // A change that is journaled after a mount must see it, or it would bypass the under-store.
         let _mounting = Some(term.mounting.lock().await).filter(|_| matches!(change, Change::Mount { .. }));
         let plain = match &change {
@@ -270,6 +275,7 @@ impl Service {
         term.past_safe_mode()?;
         self.loaded(term, path, false).await?;
         self.sync(term, path).await?;
+        self.await_move(term, path).await?;
         if let Ok((info, blocks)) = self.replica.read(|state, _| state.blocks(path))
             && term.workers.locations(blocks.iter().map(|(id, _)| *id)).iter().any(Vec::is_empty)
         {

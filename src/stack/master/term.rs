@@ -11,7 +11,7 @@ use super::group::Group;
 use super::jobs::Jobs;
 use super::reads::Reads;
 use super::replica::Replica;
-use super::unfinished::Unfinished;
+use super::uploads::Uploads;
 use super::workers::Workers;
 use super::writes::Writes;
 use crate::base::lock;
@@ -19,6 +19,7 @@ use crate::rt::chan::{self, Notify, SharedLock};
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::stack::observe::{Observer, Role};
+use crate::stack::path_locks::PathLocks;
 use crate::stack::wire::master::MasterRequest;
 use crate::stack::wire::{FsError, FsResult, InodeId};
 
@@ -37,15 +38,19 @@ pub(super) struct Term {
     pub(super) workers: Arc<Workers>,
     /// Listings of under-stores under way, by directory, so that each is made once.
     loads: Mutex<BTreeMap<String, SharedLock>>,
-    /// Changes that go through to an under-store, and files that come into place there, take turns.
-    pub(super) through: SharedLock,
+    /// Changes that go through to an under-store, and files that come into place there, lock their paths.
+    pub(super) paths: PathLocks,
     pub(super) jobs: Jobs,
-    pub(super) unfinished: Unfinished,
+    pub(super) uploads: Arc<Uploads>,
+    /// When a master last turned out to be older, or did not tell its version.
+    pub(super) versions_asked: Mutex<Option<Instant>>,
+    /// The bytes that no worker may evict, and when they were counted.
+    pub(super) unstored: Mutex<Option<(Instant, u64)>>,
     /// The directory that was listed last, and the journal index of that.
     listed: Mutex<Option<(InodeId, u64)>>,
     /// The backup that is being read in pages, and its journal index.
     pub(super) backup: Mutex<Option<(u64, Arc<Vec<u8>>)>>,
-    /// Held while a mount is being journaled.
+    /// Held while a mount or an unmount is being journaled.
     pub(super) mounting: chan::Mutex<()>,
     /// Another file may be wanted in an under-store.
     pub(super) wanted: Notify,
@@ -78,7 +83,9 @@ impl Term {
         // More than its own office: its journal was there before it.
         let recovered_alone = config.members.len() == 1 && replica.read(|state, _| state.offices() > 1);
         let (reads, writes) = (Arc::new(Reads::default()), Arc::new(Writes::default()));
-        let workers = Arc::new(Workers::new(config.registry, replica, observer.clone()));
+        let (paths, uploads) = (PathLocks::default(), Arc::new(Uploads::default()));
+        let jobs = Jobs::new(replica.read(|state, _| state.intents().cloned().collect()), &paths);
+        let workers = Arc::new(Workers::new(config.registry, replica, uploads.clone(), observer.clone()));
         let safe_until = Instant::now() + config.safe_mode;
         let serving = (!recovered_alone).then_some(number);
         // Whether its journal is an old one is found out anew.
@@ -113,9 +120,11 @@ impl Term {
             writes,
             workers,
             loads: Mutex::default(),
-            through: SharedLock::default(),
-            jobs: Jobs::new(),
-            unfinished: Unfinished::default(),
+            paths,
+            jobs,
+            uploads,
+            versions_asked: Mutex::default(),
+            unstored: Mutex::default(),
             listed: Mutex::default(),
             backup: Mutex::default(),
             mounting: chan::Mutex::new(()),

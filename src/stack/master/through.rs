@@ -1,25 +1,43 @@
 //! Changes below a writable mount: in the under-store first, then in the journal.
 //!
-//! Deletes and renames run alone. Creates, and files that come into place in the under-store, run beside each other.
-
-use std::collections::BTreeSet;
-
-use futures_util::future::try_join;
-use futures_util::{StreamExt, TryStreamExt, stream};
+//! Each holds a lock on its paths. A delete or rename is journaled as an intent before the under-store is touched, and keeps its lock
+//! until it is finished or undone, by this leader or the next. While a master of protocol version 1 is in the group, intents last for
+//! one term only.
 
 use super::jobs::Job;
 use super::service::{Service, paths, wall_ms};
-use super::state::{Command, Effect, Part, Reply};
+use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage};
 use super::term::Term;
-use crate::rt::time::{Duration, sleep, timeout};
-use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsResult, child_url};
-use crate::stack::wire::master::Change;
-use crate::stack::wire::{FsError, FsResult, InodeId, OpId, UfsRef};
+use super::transfer::Versions;
+use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
+use crate::stack::path_locks::{Mode, within};
+use crate::stack::ufs::{UfsError, UfsResult, writable};
+use crate::stack::wire::master::{Change, MasterRequest, is_staged};
+use crate::stack::wire::{FsError, FsResult, OpId};
 
-/// Copies that one journal entry names.
-const COPIES_MAX: usize = 500;
 /// Between attempts at a change that the under-store did not answer.
 const FINISH_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a request waits for its paths and for the under-store. A client whose attempt times out closes its connection, and so fails
+/// its calls on other paths too.
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const WAITING: &str = "a change of this path waits for the under-store";
+
+/// A delete or rename that a leader works on.
+pub(super) struct Work {
+    intent: Intent,
+    /// Whether its intent belongs in the journal.
+    journaled: bool,
+    /// Whether an earlier leader began it.
+    resumed: bool,
+    /// The objects of a rename's source before they were copied.
+    copied: Option<Versions>,
+}
+
+impl Work {
+    pub fn resumed(intent: Intent) -> Self {
+        Self { intent, journaled: true, resumed: true, copied: None }
+    }
+}
 
 impl Service {
     /// `plain` is the change without its POSIX attributes.
@@ -34,144 +52,172 @@ impl Service {
         for path in paths(plain) {
             self.loaded(term, path, true).await?;
         }
-        let turn = match plain {
-            Change::Create { .. } => term.through.shared().await,
-            _ => term.through.exclusive().await,
+        let (by, late) = (Instant::now() + ANSWER_WITHIN, |_| FsError::Unavailable(WAITING.into()));
+        let mode = match plain {
+            // It will be refused, and need not wait for what is under way below.
+            Change::Mkdir { path, .. } | Change::Create { path, .. } if self.exists(path) => Mode::Shared,
+            _ => Mode::Exclusive,
         };
+        let turn = timeout_at(by, term.paths.enqueue(paths(plain), mode).granted()).await.map_err(late)?;
         // An earlier attempt may have held the turn.
         if let Some(reply) = self.replica.read(|state, _| state.recall(op)) {
             return Ok(reply);
         }
-        paths(plain).try_for_each(|path| term.unfinished.admit(path))?;
+        if let Some((path, url)) = self.replica.read(|state, _| state.local_place(plain)) {
+            self.ufs.admit(&url).await.map_err(|error| {
+                tracing::warn!(path, %error, "the under-store cannot take it");
+                FsError::ReadOnly(path.into())
+            })?;
+        }
         if let Some(url) = self.replica.read(|state, _| state.directory_to_store(plain)) {
             self.in_time(self.ufs.make_dir(&url)).await?;
         }
-        match self.replica.read(|state, _| state.effect(plain)) {
+        if let Ok(Some(effect)) = self.replica.read(|state, _| state.effect(plain)) {
+            let journaled = self.upgrade(term).await?;
+            let stage = match &effect {
+                // Without an intent, nobody would know after a failover that the files have moved.
+                Effect::Rename { from, .. } if !journaled || writable::local_path(from).is_none() => Stage::Copying,
+                _ => Stage::InPlace,
+            };
+            let work = Work { intent: Intent { op, change, effect, stage }, journaled, resumed: false, copied: None };
             // As a job it outlives its client, and not the term.
-            Ok(Some(effect)) => term.jobs.run(Job::Through(op, change, effect), turn).await,
-            // A change that will be refused is refused by the journal, which remembers it.
-            _ => self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await,
+            return timeout_at(by, term.jobs.run(Job::Through(Box::new(work)), turn)).await.map_err(late)?;
         }
+        if let Change::Rename { from, to } = plain
+            && is_staged(from)
+            && let Ok((old, new)) = self.replica.read(|state, _| Ok::<_, FsError>((state.stat(to)?, state.stat(from)?)))
+        {
+            term.uploads.succeeds(old.id, new.id);
+        }
+        // A change that will be refused is refused by the journal, which remembers it.
+        self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await
     }
 
-    /// The caller has the turn, which ends with `answer`. If the under-store does not answer, the work goes on without the turn.
-    pub(super) async fn through(
-        &self,
-        term: &Term,
-        op: OpId,
-        change: Change,
-        effect: Effect,
-        answer: impl FnOnce(FsResult<Reply>),
-    ) {
-        // The wait for the turn may have been long, and a deposed leader could not journal what it does to the under-store.
-        if let Err(error) = self.confirm(term).await {
-            return answer(Err(error));
+    /// Waits while the object of `path` may have been renamed in the under-store and not yet in the journal.
+    pub(super) async fn await_move(&self, term: &Term, path: &str) -> FsResult<()> {
+        let moves = |intent: &Intent| {
+            matches!((intent.stage, &intent.effect), (Stage::InPlace, Effect::Rename { .. }))
+                && paths(&intent.change).any(|top| within(path, top))
+        };
+        if self.replica.read(|state, _| state.intents().any(moves)) {
+            let waited = timeout(ANSWER_WITHIN, term.paths.lock(path, Mode::Shared)).await;
+            waited.map_err(|_| FsError::Unavailable(format!("{path} is being renamed")))?;
         }
-        // A directory is renamed onto nothing, so its copy destroys nothing.
-        let destroys = !matches!(effect, Effect::Rename { dir: true, .. });
-        let done = self.attempt(term, op, change.clone(), effect).await;
-        let in_doubt = destroys && matches!(done, Err(FsError::Unavailable(_)));
-        let _claim = in_doubt.then(|| term.unfinished.claim(paths(&change)));
-        answer(done);
-        if in_doubt {
-            self.finish(term, op, change).await;
-        }
+        Ok(())
     }
 
-    /// Repeats a change until the under-store answers, or nothing is left to do.
-    async fn finish(&self, term: &Term, op: OpId, change: Change) {
-        loop {
+    fn exists(&self, path: &str) -> bool {
+        self.replica.read(|state, _| state.stat(path).is_ok())
+    }
+
+    /// Works on a change until it is finished or undone. The caller has the turn. The client is answered after the first attempt.
+    pub(super) async fn through(&self, term: &Term, mut work: Work, answer: impl FnOnce(FsResult<Reply>)) {
+        let op = work.intent.op;
+        let mut done = self.attempt(term, &mut work).await;
+        let mut tidied = self.tidy(term, &work, &done).await;
+        answer(done.clone());
+        while unanswered(&tidied) {
             sleep(FINISH_INTERVAL).await;
-            if self.confirm(term).await.is_err() {
-                continue;
+            if unanswered(&done) {
+                done = self.attempt(term, &mut work).await;
             }
-            let left = self.replica.read(|state, _| state.effect(&change).ok()?.filter(|_| state.recall(op).is_none()));
-            let Some(effect) = left else { return };
-            if !matches!(self.attempt(term, op, change.clone(), effect).await, Err(FsError::Unavailable(_))) {
-                return;
-            }
+            tidied = self.tidy(term, &work, &done).await;
+        }
+        if let Err(error) = tidied {
+            tracing::warn!(change = ?work.intent.change, %error, "a second copy of what was renamed stays in the under-store");
+        }
+        while self.replica.read(|state, _| state.intents().any(|intent| intent.op == op))
+            && self.journal(term, Command::Part(Part::End(op))).await.is_err()
+        {
+            sleep(FINISH_INTERVAL).await;
         }
     }
 
-    /// A rename leaves the old name until the journal has the new one: nobody knows whether an under-store that does not answer has
-    /// moved a file, and it would be looked for at the wrong place.
-    async fn attempt(&self, term: &Term, op: OpId, change: Change, effect: Effect) -> FsResult<Reply> {
-        match (&effect, &change) {
-            (Effect::Rename { from, to, dir }, Change::Rename { from: path, .. }) => {
-                let known = self.replica.read(|state, _| state.stored_files(path));
-                for copies in self.in_time(self.copy(from, to, *dir, known)).await?.chunks(COPIES_MAX) {
-                    self.journal(term, Command::Part(Part::Copies(copies.to_vec()))).await?;
+    /// Makes the change in the under-store and journals it. Repeating it is harmless.
+    async fn attempt(&self, term: &Term, work: &mut Work) -> FsResult<Reply> {
+        let Intent { op, change, effect, stage } = work.intent.clone();
+        // A journal that may be an old copy must not repeat its deletes.
+        term.may_answer(&MasterRequest::Report)?;
+        // Both also show that this master still leads: a deposed one could not journal what it does to the under-store.
+        if work.journaled && !self.replica.read(|state, _| state.intents().any(|intent| intent.op == op)) {
+            self.journal(term, Command::Part(Part::Begin(work.intent.clone()))).await?;
+        } else {
+            self.confirm(term).await?;
+        }
+        let (recalled, now) = self.replica.read(|state, index| {
+            let forgotten = Reply { index, result: Ok(Outcome::Done), freed: Vec::new() };
+            (state.recall(op).or((stage == Stage::Removing).then_some(forgotten)), state.effect(&change))
+        });
+        match (recalled, now) {
+            (Some(reply), _) => return Ok(reply),
+            (None, Ok(Some(now))) if now == effect => {}
+            // An entry whose client had given up was applied only now. The journal decides what becomes of the change.
+            (None, Ok(None) | Err(_)) => {
+                return self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await;
+            }
+            (None, Ok(Some(_))) => return Err(FsError::Busy(paths(&change).collect::<Vec<_>>().join(", "))),
+        }
+        let source = paths(&change).next().unwrap_or_default();
+        let known = self.replica.read(|state, _| state.stored_files(source));
+        match &effect {
+            Effect::Delete { url, dir } => {
+                let version = known.first().filter(|(_, file)| work.resumed && file.url == *url);
+                self.in_time(self.delete(url, *dir, version.map(|(_, file)| &*file.fingerprint))).await?;
+            }
+            Effect::Rename { from, to, dir } if stage == Stage::InPlace => {
+                match self.in_time(self.rename(from, to, *dir, &known)).await {
+                    Err(FsError::Invalid(_)) => return Err(FsError::CrossMount(source.into())),
+                    renamed => renamed?,
                 }
             }
-            (Effect::Delete { url, dir }, _) => self.in_time(self.ufs.delete(url, *dir)).await?,
-            (Effect::Rename { .. }, _) => unreachable!("only a rename has this effect"),
+            Effect::Rename { from, to, dir } => self.copy(term, (from, to, *dir), known, &mut work.copied).await?,
         }
         // Not in the queue, where it would be given up with its request: it is done in the under-store.
-        let reply = self.group.propose(Command::Through { op, wall_ms: wall_ms(), change }).await?;
-        if let (Effect::Rename { from, to, dir }, Ok(_)) = (&effect, &reply.result)
-            && let Err(error) = self.in_time(self.remove_copied(from, to, *dir)).await
-        {
-            tracing::warn!(url = %from, %error, "the old name of what was renamed stays in the under-store");
-        }
-        Ok(reply)
+        self.group.propose(Command::Through { op, wall_ms: wall_ms(), change }).await
     }
 
-    /// Removes the old name of what was renamed, unless another program has added to it since it was copied.
-    async fn remove_copied(&self, from: &str, to: &str, dir: bool) -> UfsResult<()> {
-        let list = |url: String| async move {
-            match self.ufs.list(&url).await {
-                Err(UfsError::NotFound(_)) => Ok(Vec::new()),
-                listed => listed,
-            }
+    /// After a rename by copying, removes the old names. After one that has failed, removes the copies.
+    async fn tidy(&self, term: &Term, work: &Work, done: &FsResult<Reply>) -> FsResult<()> {
+        if unanswered(done) {
+            return done.clone().map(drop);
+        }
+        let (Effect::Rename { from, to, dir }, Change::Rename { from: old, to: new }) =
+            (&work.intent.effect, &work.intent.change)
+        else {
+            return Ok(());
         };
-        let mut dirs = Vec::from_iter(dir.then(|| (from.to_owned(), to.to_owned())));
-        while let Some((old, new)) = dirs.pop() {
-            let (entries, copies) = try_join(list(old.clone()), list(new.clone())).await?;
-            let copied: BTreeSet<String> = copies.into_iter().map(|copy| copy.name).collect();
-            for UfsEntry { name, dir, .. } in entries {
-                if dir {
-                    dirs.push((child_url(&old, &name, true)?, child_url(&new, &name, true)?));
-                } else if !copied.contains(&name) {
-                    return Err(UfsError::Changed(child_url(&old, &name, false)?));
-                }
-            }
+        if work.intent.stage == Stage::InPlace {
+            return Ok(());
         }
-        self.ufs.delete(from, dir).await
+        self.confirm(term).await?;
+        if done.as_ref().is_ok_and(|reply| reply.result.is_ok()) {
+            self.in_time(self.remove_copied((from, to, *dir), work.copied.as_ref())).await
+        } else if *dir && self.exists(old) {
+            self.in_time(self.remove_copies(from, to, self.exists(new))).await
+        } else {
+            Ok(())
+        }
     }
 
-    async fn in_time<T>(&self, work: impl Future<Output = UfsResult<T>>) -> FsResult<T> {
+    pub(super) async fn in_time<T>(&self, work: impl Future<Output = UfsResult<T>>) -> FsResult<T> {
         let late = |_| FsError::Unavailable("the under-store does not answer".into());
         Ok(timeout(self.config.ufs_timeout, work).await.map_err(late)??)
     }
 
-    /// Copies what is renamed. Returns the copies of `known` files that got another fingerprint, as multipart objects do.
-    async fn copy(
-        &self,
-        from: &str,
-        to: &str,
-        dir: bool,
-        known: Vec<(InodeId, UfsRef)>,
-    ) -> UfsResult<Vec<(InodeId, UfsRef)>> {
-        self.ufs.copy(from, to, dir).await?;
-        let verify = |(id, file): (InodeId, UfsRef)| async move {
-            let Some(rest) = file.url.strip_prefix(from) else { return Ok(None) };
-            let url = format!("{to}{rest}");
-            let copy = match self.ufs.stat(&url).await {
-                Ok(copy) if copy.fingerprint == file.fingerprint => return Ok(None),
-                Ok(copy) if !dir => copy,
-                // The listing may have been older than the file.
-                Ok(_) | Err(UfsError::NotFound(_)) => {
-                    self.ufs.copy(&file.url, &url, false).await?;
-                    self.ufs.stat(&url).await?
-                }
+    /// With a `version`, an object that has been replaced since stays.
+    pub(super) async fn delete(&self, url: &str, dir: bool, version: Option<&str>) -> UfsResult<()> {
+        if let Some(version) = version {
+            match self.ufs.stat(url).await {
+                Ok(found) if found.fingerprint == version => {}
+                Ok(_) | Err(UfsError::NotFound(_)) => return Ok(()),
                 Err(error) => return Err(error),
-            };
-            // The copy of an object that was replaced from outside is not the file's content.
-            let same =
-                copy.fingerprint != file.fingerprint && self.ufs.stat(&file.url).await?.fingerprint == file.fingerprint;
-            Ok(same.then_some((id, UfsRef { url, fingerprint: copy.fingerprint })))
-        };
-        let copies: Vec<_> = stream::iter(known).map(verify).buffered(REQUESTS_AT_ONCE).try_collect().await?;
-        Ok(copies.into_iter().flatten().collect())
+            }
+        }
+        self.ufs.delete(url, dir).await
     }
+}
+
+/// Whether it may or may not have been done.
+fn unanswered<T>(result: &FsResult<T>) -> bool {
+    result.as_ref().is_err_and(FsError::retryable)
 }

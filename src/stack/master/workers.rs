@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use super::registry::{Known, Registry, RegistryTimes};
 use super::replica::Replica;
 use super::state::State;
+use super::uploads::Uploads;
 use crate::base::{Stream, lock};
 use crate::rt::chance;
 use crate::rt::time::{Duration, Instant, sleep};
@@ -22,18 +23,20 @@ pub(super) struct Workers {
     expected: Mutex<BTreeSet<WorkerId>>,
     chance: Mutex<Stream>,
     replica: Replica,
+    uploads: Arc<Uploads>,
     observer: Arc<Observer>,
     /// The registry's time 0.
     began: Instant,
 }
 
 impl Workers {
-    pub(super) fn new(times: RegistryTimes, replica: Replica, observer: Arc<Observer>) -> Self {
+    pub(super) fn new(times: RegistryTimes, replica: Replica, uploads: Arc<Uploads>, observer: Arc<Observer>) -> Self {
         Self {
             registry: Mutex::new(Registry::new(times)),
             expected: Mutex::default(),
             chance: Mutex::new(chance::stream("worker-ids")),
             replica,
+            uploads,
             observer,
             began: Instant::now(),
         }
@@ -134,8 +137,9 @@ impl Workers {
     /// Runs `f` on the registry, which has heard of all freed blocks.
     fn with<R>(&self, f: impl FnOnce(&mut Registry, Duration) -> R) -> R {
         let mut registry = lock(&self.registry);
-        let freed = self.replica.take_freed();
+        let mut freed = self.replica.take_freed();
         if !freed.is_empty() {
+            self.uploads.keep_back(&mut freed);
             registry.free(&freed);
         }
         f(&mut registry, self.began.elapsed())

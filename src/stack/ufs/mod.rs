@@ -99,6 +99,20 @@ pub trait UnderStore: Send + Sync {
         self.create(url)
     }
 
+    /// As [`Self::create_sized`], with the content type and user metadata of the file at `like`, if there is one.
+    #[doc(hidden)]
+    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        let _ = like;
+        self.create_sized(url, length)
+    }
+
+    /// Refuses a place at which it can be told beforehand that no file could be stored.
+    #[doc(hidden)]
+    fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        let _ = url;
+        Box::pin(async { Ok(()) })
+    }
+
     /// Makes an empty directory. One that is there is made already.
     fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move { self.create(url).await?.close().await.map(drop) })

@@ -1,7 +1,7 @@
 //! An under-store whose keys come from the mounts of the namespace.
 //!
 //! The masters hold the options of mounts; whoever needs them asks when a URL is met that no known mount covers, and once
-//! more when a known one fails, for its keys may have been changed. Nobody is asked for under-stores that need no keys.
+//! more when a known one fails, for its keys may have been changed. An upload always asks first.
 
 use std::sync::Arc;
 
@@ -32,6 +32,12 @@ impl Mounted {
     async fn refresh(&self) -> UfsResult<bool> {
         let mounts = self.source.mounts().await?;
         Ok(self.store.learn(&mounts))
+    }
+
+    /// A writer keeps the keys that it begins with, and its failures do not pass through here.
+    async fn begin<'a, T>(&'a self, create: impl FnOnce() -> UfsFuture<'a, T>) -> UfsResult<T> {
+        self.refresh().await?;
+        create().await
     }
 
     /// Calls the store, with the mounts known; once more if it fails and the mounts are others by now.
@@ -66,7 +72,15 @@ impl UnderStore for Mounted {
     }
 
     fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(self.call(url, move || self.store.create_sized(url, length)))
+        Box::pin(self.begin(move || self.store.create_sized(url, length)))
+    }
+
+    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        Box::pin(self.begin(move || self.store.create_like(url, length, like)))
+    }
+
+    fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(url, move || self.store.admit(url)))
     }
 
     fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
@@ -82,7 +96,7 @@ impl UnderStore for Mounted {
     }
 
     fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(self.call(url, move || self.store.create(url)))
+        Box::pin(self.begin(move || self.store.create(url)))
     }
 
     fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {

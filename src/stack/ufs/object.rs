@@ -9,6 +9,7 @@
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
+use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::Method;
 use opendal::options::{DeleteOptions, ListOptions, ReadOptions, StatOptions};
@@ -207,7 +208,14 @@ impl ObjectStore {
             self.retry.run_longer(from, more, || bucket.copy(from, &source, &target)).await?;
             if remove { self.retry.run(from, || bucket.delete(from, &source, None)).await } else { Ok(()) }
         };
-        stream::iter(moves).map(one).buffered(REQUESTS_AT_ONCE).try_collect::<()>().await?;
+        // The copies under way are awaited after a failure, or they could appear after the rename has been undone.
+        let (mut moves, mut running, mut outcome) = (moves.into_iter(), FuturesUnordered::new(), Ok(()));
+        running.extend(moves.by_ref().take(REQUESTS_AT_ONCE).map(one));
+        while let Some(done) = running.next().await {
+            outcome = outcome.and(done);
+            running.extend(moves.next().filter(|_| outcome.is_ok()).map(one));
+        }
+        outcome?;
         match version {
             Some(version) => self.purge(bucket, place, version).await,
             None => Ok(()),
@@ -275,7 +283,19 @@ impl UnderStore for ObjectStore {
     fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
         Box::pin(async move {
             let place: BucketUrl = url.parse()?;
-            Ok(Box::new(Upload::begin(self.bucket(&place)?, place, length).await?) as Box<dyn UfsWriter>)
+            Ok(Box::new(Upload::begin(self.bucket(&place)?, place, length, None).await?) as Box<dyn UfsWriter>)
+        })
+    }
+
+    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        Box::pin(async move {
+            let (place, old): (BucketUrl, BucketUrl) = (url.parse()?, like.parse()?);
+            let bucket = self.bucket(&place)?;
+            let headers = match self.retry.run(like, || bucket.head(&old)).await {
+                Err(UfsError::NotFound(_)) => None,
+                found => Some(found?),
+            };
+            Ok(Box::new(Upload::begin(bucket, place, length, headers).await?) as Box<dyn UfsWriter>)
         })
     }
 
@@ -354,9 +374,13 @@ impl Bucket {
 
     /// An object, and its version ID in a bucket with versioning.
     pub async fn stat(&self, place: &BucketUrl) -> UfsResult<(UfsEntry, Option<String>)> {
-        let found = self.operator(self.fence(None)).stat_options(&sealed(&place.key), StatOptions::default()).await;
-        let metadata = found.map_err(|error| self.failed(&place.to_string(), error))?;
+        let metadata = self.head(place).await?;
         Ok((dated(place.name(), &metadata).0, metadata.version().map(str::to_owned)))
+    }
+
+    async fn head(&self, place: &BucketUrl) -> UfsResult<opendal::Metadata> {
+        let found = self.operator(self.fence(None)).stat_options(&sealed(&place.key), StatOptions::default()).await;
+        found.map_err(|error| self.failed(&place.to_string(), error))
     }
 
     async fn read(&self, place: &BucketUrl, expected: Expected) -> UfsResult<Bytes> {

@@ -64,6 +64,10 @@ impl UnderStore for Stores {
         self.store(url).create_sized(url, length)
     }
 
+    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        self.store(url).create_like(url, length, like)
+    }
+
     fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         self.store(url).make_dir(url)
     }

@@ -29,8 +29,13 @@ pub(super) struct Upload {
 }
 
 impl Upload {
-    /// `length` is 0 if it is not known.
-    pub async fn begin(bucket: Bucket, place: BucketUrl, length: u64) -> UfsResult<Self> {
+    /// `length` is 0 if it is not known. The content encoding of `like` is left out: it describes the old bytes.
+    pub async fn begin(
+        bucket: Bucket,
+        place: BucketUrl,
+        length: u64,
+        like: Option<opendal::Metadata>,
+    ) -> UfsResult<Self> {
         if length > OBJECT_BYTES_MAX {
             return Err(UfsError::Unsupported(format!(
                 "{place} would have {length} bytes; an object has 5 TiB at most"
@@ -42,7 +47,15 @@ impl Upload {
         {
             tracing::info!(%error, "earlier uploads may stay");
         }
-        let options = WriteOptions { chunk: Some(part_bytes(length) as usize), ..WriteOptions::default() };
+        let mut options = WriteOptions { chunk: Some(part_bytes(length) as usize), ..WriteOptions::default() };
+        if let Some(like) = like {
+            options.content_type = like.content_type().map(Into::into);
+            options.content_disposition = like.content_disposition().map(Into::into);
+            options.cache_control = like.cache_control().map(Into::into);
+            options.user_metadata = like
+                .user_metadata()
+                .map(|all| all.into_iter().map(|(name, value)| (name.to_string(), value.to_string())).collect());
+        }
         let opened = bucket.operator(bucket.fence(None)).writer_options(&sealed(&place.key), options).await;
         let writer = opened.map_err(|error| bucket.failed(&place.to_string(), error))?;
         Ok(Self { bucket, place, writer })

@@ -63,6 +63,19 @@ pub enum Query {
     List { path: String, after: String },
     /// Part of a backup. An offset of 0 takes a new one, and the answer gives its `id`.
     Backup { id: u64, offset: u64 },
+    /// Where an inode is now. Since protocol version 2, as are those below.
+    Locate { inode: InodeId },
+    /// How much of the cache waits for uploads.
+    Uploads,
+    /// The files at and below `path` that are in the cache alone and not on their way to an under-store.
+    CacheOnly { path: String },
+}
+
+impl MasterRequest {
+    /// The protocol version that added it.
+    pub(crate) fn version(&self) -> u16 {
+        if matches!(self, Self::Query(Query::Locate { .. } | Query::Uploads | Query::CacheOnly { .. })) { 2 } else { 1 }
+    }
 }
 
 /// The answer to a [`Query`].
@@ -75,6 +88,12 @@ pub enum Page {
     Entries { entries: Vec<(Described, Attributes)>, more: bool },
     /// To `Backup`: the next bytes of `length` in all.
     Backup { id: u64, length: u64, bytes: HiddenBytes },
+    /// To `Locate`; none if the inode is gone.
+    Path(Option<String>),
+    /// To `Uploads`: bytes that no worker may evict, whether an upload can free some, and a count that grows while uploads go on.
+    Uploads { unstored: u64, pending: bool, steps: u64 },
+    /// To `CacheOnly`: how many, and one of them.
+    Files { count: u64, first: Option<String> },
 }
 
 /// Why a write-through `close` is unavailable and not worth a retry. The file is complete, so this is not a refusal.

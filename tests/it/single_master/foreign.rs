@@ -18,5 +18,5 @@ fn a_rename_keeps_an_object_that_came_after_the_copy() {
         let rename = Change::Rename { from: "/sub".into(), to: "/moved".into() };
         join(fuse.client().change(rename, fuse.client().deadline()), add).await.0.answer().unwrap();
     });
-    assert_eq!(jindo.keys(), ["d/a.bin", "d/moved/b.bin", "d/sub/b.bin", "d/sub/late"]);
+    assert_eq!(jindo.keys(), ["d/a.bin", "d/moved/b.bin", "d/sub/late"]);
 }

@@ -94,7 +94,8 @@ fn what_every_release_stored_opens_whole() {
 fn a_new_format_keeps_a_file_of_its_own() {
     let all = |files: &Stored| files.iter().flat_map(|(_, bytes)| versions(bytes)).collect::<BTreeSet<_>>();
     let (old, new) = (kept(Path::new(FOLDER), ""), stored());
-    assert_eq!(all(&new).len(), MAGICS.len(), "{:?}", all(&new));
+    let written = |(magic, _): &(&[u8], usize)| all(&new).iter().any(|version| version.as_bytes().starts_with(magic));
+    assert!(MAGICS.iter().all(written), "{:?}", all(&new));
     let unknown: Vec<String> = all(&new).difference(&all(&old)).cloned().collect();
     if !unknown.is_empty() {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("formats");

@@ -80,6 +80,9 @@ impl Posix {
             let mut content = file.content.lock().await;
             if content.spool.is_none() {
                 content.source = Some(self.source(node).await?);
+            } else if content.due == Due::Never && self.known(node)?.linked {
+                // A reader keeps the spool of a published file, which another mount may have replaced since.
+                self.source(node).await?;
             }
             if content.spool.is_none() && flags & (libc::O_ACCMODE | libc::O_TRUNC) != libc::O_RDONLY {
                 self.require_writable(node).await?;
@@ -154,7 +157,12 @@ impl Posix {
                 return Err(errno);
             }
             match source.read(self.fuse.data(), offset, size).await {
-                Err(errno) => failed = Some((source, errno)),
+                Err(errno) => {
+                    // A rename through this mount may have moved the object. Wait until it has ended.
+                    drop(file.name.shared().await);
+                    drop(self.path(node, None).await);
+                    failed = Some((source, errno));
+                }
                 read => return read,
             }
         }

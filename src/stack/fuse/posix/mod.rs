@@ -24,10 +24,10 @@ mod table;
 use std::sync::{Arc, Mutex};
 
 use self::table::Table;
-use super::{Errno, Fuse, NodeId};
+use super::{Errno, Fuse, NodeId, StatFs};
 use crate::base::lock;
-use crate::rt::chan::{SharedLock, SharedLockGuard};
 use crate::stack::client::FileSystemClient;
+use crate::stack::path_locks::{Mode, PathGuard, PathLocks};
 use crate::stack::wire::FsResult;
 use crate::stack::wire::master::{Change, MasterAnswer};
 
@@ -100,14 +100,14 @@ pub struct Posix {
     owner: Owner,
     spool_dir: String,
     table: Mutex<Table>,
-    /// Shared while a path is in use, and held alone while a directory is renamed.
-    paths: SharedLock,
+    /// Shared while a path is in use, and exclusive while a directory is renamed.
+    paths: PathLocks,
 }
 
 impl Posix {
     /// Changed files of more than 256 KiB are kept in `spool_dir`, as files without a name.
     pub fn new(fuse: Arc<Fuse>, owner: Owner, spool_dir: String) -> Self {
-        Self { fuse, owner, spool_dir, table: Mutex::new(Table::new()), paths: SharedLock::default() }
+        Self { fuse, owner, spool_dir, table: Mutex::new(Table::new()), paths: PathLocks::default() }
     }
 
     /// The client underneath.
@@ -120,6 +120,15 @@ impl Posix {
         lock(&self.table).counts()
     }
 
+    /// The cache's space. Blocks that can be evicted count as free.
+    pub async fn statfs(&self) -> Result<StatFs, Errno> {
+        let mut space = self.fuse.statfs().await?;
+        if let Some(uploads) = self.client().uploads().await? {
+            space.free = space.blocks.saturating_sub(uploads.unstored.div_ceil(space.block_size));
+        }
+        Ok(space)
+    }
+
     fn client(&self) -> &FileSystemClient {
         self.fuse.client()
     }
@@ -129,9 +138,29 @@ impl Posix {
     }
 
     /// The path of a node, or of a name in it. No directory above is renamed here while the guard lives.
-    async fn path(&self, node: NodeId, name: Option<&str>) -> Result<(String, SharedLockGuard), Errno> {
-        let guard = self.paths.shared().await;
-        Ok((lock(&self.table).path(node, name)?, guard))
+    async fn path(&self, node: NodeId, name: Option<&str>) -> Result<(String, PathGuard), Errno> {
+        let ([path], guard) = self.lock_paths([(node, name)], Mode::Shared).await?;
+        Ok((path, guard))
+    }
+
+    async fn lock_paths<const N: usize>(
+        &self,
+        names: [(NodeId, Option<&str>); N],
+        mode: Mode,
+    ) -> Result<([String; N], PathGuard), Errno> {
+        let now = || {
+            let table = lock(&self.table);
+            let paths = names.map(|(node, name)| table.path(node, name));
+            paths.iter().find_map(|path| path.as_ref().err()).copied().map_or(Ok(()), Err)?;
+            Ok::<_, Errno>(paths.map(Result::unwrap_or_default))
+        };
+        loop {
+            let paths = now()?;
+            let guard = self.paths.enqueue(paths.iter().map(String::as_str), mode).granted().await;
+            if now()? == paths {
+                return Ok((paths, guard));
+            }
+        }
     }
 
     /// What is known of a node, without asking.

@@ -5,6 +5,7 @@ use super::{Kind, Owner, Posix, SetAttr, Stat};
 use crate::base::lock;
 use crate::stack::fuse::{Errno, NodeId};
 use crate::stack::master::wall_ms;
+use crate::stack::path_locks::Mode;
 use crate::stack::wire::master::{Change, MasterAnswer, PosixChange, is_staged};
 use crate::stack::wire::{Attributes, FileInfo, FsError};
 
@@ -207,9 +208,9 @@ impl Posix {
         // The kernel locks both inodes, so no other rename takes these two in the other order.
         let _held = (self.hold(source, false).await, self.hold(target, true).await);
         let is_dir = source.is_none_or(|node| self.known(node).is_ok_and(|stat| stat.kind == Kind::Dir));
-        let _guard = if is_dir { self.paths.exclusive().await } else { self.paths.shared().await };
-        let [old, new] = [from, to].map(|(parent, name)| lock(&self.table).path(parent, Some(name)));
-        self.change(Change::Rename { from: old?, to: new? }).await?;
+        let mode = if is_dir { Mode::Exclusive } else { Mode::Shared };
+        let ([old, new], _guard) = self.lock_paths([from, to].map(|(parent, name)| (parent, Some(name))), mode).await?;
+        self.change(Change::Rename { from: old, to: new }).await?;
         let mut table = lock(&self.table);
         table.moves += 1;
         target.into_iter().for_each(|node| table.relocate(node, Place::Unlinked));

@@ -12,8 +12,9 @@ use crate::rt::chance;
 use crate::stack::fuse::data::CHUNK;
 use crate::stack::fuse::writer::Writer;
 use crate::stack::fuse::{Errno, NodeId};
-use crate::stack::wire::master::{Change, PosixChange, STAGING_PREFIX};
-use crate::stack::wire::{Attributes, FileInfo};
+use crate::stack::path_locks::PathGuard;
+use crate::stack::wire::master::{Change, PosixChange, STAGING_PREFIX, is_staged};
+use crate::stack::wire::{Attributes, FileInfo, InodeId};
 
 impl Posix {
     pub(super) async fn publish(&self, node: NodeId, file: &OpenFile, content: &mut Content) -> Result<(), Errno> {
@@ -24,12 +25,11 @@ impl Posix {
         let (place, Some(spool)) = (lock(&self.table).get(node)?.place.clone(), &content.spool) else { return Ok(()) };
         let mut info = match (place, content.fresh.take()) {
             (Place::Unlinked, _) => return Ok(()),
-            (Place::In(..), Some(fresh)) => self.upload(node, fresh, spool).await?,
-            (Place::In(parent, _), None) => self.replace(node, parent, spool).await?,
-            (Place::Replaced | Place::Root, _) => return Err(Errno::ESTALE),
+            (_, Some(fresh)) => self.first_version(node, fresh, spool).await?,
+            (_, None) => self.replace(node, spool).await?,
         };
         if let Some(mtime_ms) = content.mtime_ms {
-            let (path, _guard) = self.path(node, None).await?;
+            let (path, _guard) = self.locate(node, info.id).await?;
             self.change(Change::Posix(PosixChange::Set {
                 path,
                 attributes: Attributes::default(),
@@ -46,9 +46,26 @@ impl Posix {
         Ok(())
     }
 
+    /// Where the file belongs now: another mount may have renamed it, or a directory above it.
+    async fn locate(&self, node: NodeId, inode: InodeId) -> Result<(String, Option<PathGuard>), Errno> {
+        let (own, guard) = match self.path(node, None).await {
+            Ok((path, guard)) => (Ok(path), Some(guard)),
+            Err(errno) => (Err(errno), None),
+        };
+        if let Some(path) = self.client().locate(inode).await? {
+            return Ok((path, guard));
+        }
+        // Another mount has replaced or removed it. The last one to publish wins.
+        let Place::In(parent, name) = lock(&self.table).get(node)?.place.clone() else { return Err(Errno::ESTALE) };
+        let dir = lock(&self.table).get(parent)?.inode();
+        let moved = self.client().locate(dir).await?.map(|dir| format!("{}/{name}", dir.trim_end_matches('/')));
+        Ok((moved.map_or(own, Ok)?, guard))
+    }
+
     /// Writes the spool into an empty inode, and completes that.
     async fn upload(&self, node: NodeId, empty: FileInfo, spool: &Spool) -> Result<FileInfo, Errno> {
-        let writer = Writer::new(lock(&self.table).path(node, None)?, empty);
+        let name = lock(&self.table).path(node, None).unwrap_or_else(|_| empty.name.clone());
+        let writer = Writer::new(name, empty);
         while writer.length() < spool.length() {
             let bytes = spool.read(writer.length(), CHUNK).await?;
             writer.write(self.fuse.data(), writer.length(), &bytes, self.client().deadline()).await?;
@@ -56,29 +73,41 @@ impl Posix {
         writer.complete(self.fuse.data(), self.client().deadline()).await
     }
 
-    async fn replace(&self, node: NodeId, parent: NodeId, spool: &Spool) -> Result<FileInfo, Errno> {
+    async fn first_version(&self, node: NodeId, fresh: FileInfo, spool: &Spool) -> Result<FileInfo, Errno> {
+        let inode = fresh.id;
+        let uploaded = self.upload(node, fresh, spool).await;
+        if uploaded == Err(Errno::ENOSPC) {
+            // It stays empty, and its blocks must not keep the cache full.
+            let _first_error_counts = self.client().complete(inode, 0, self.client().deadline()).await;
+        }
+        uploaded
+    }
+
+    async fn replace(&self, node: NodeId, spool: &Spool) -> Result<FileInfo, Errno> {
         let name = format!("{STAGING_PREFIX}{:016x}", chance::stream("staging").bits());
-        // Directories may be renamed during the upload.
-        let staged = || async {
-            let (dir, guard) = self.path(parent, None).await?;
-            Ok::<_, Errno>((format!("{}/{name}", dir.trim_end_matches('/')), guard))
-        };
-        let (path, guard) = staged().await?;
-        let attributes = lock(&self.table).get(node)?.attributes.clone();
-        let empty = self.make_at(path, Kind::File, attributes).await?;
+        let beside = |path: &str| format!("{}/{name}", path.rsplit_once('/').map_or("", |(dir, _)| dir));
+        let (old, attributes) = lock(&self.table).get(node).map(|known| (known.inode(), known.attributes.clone()))?;
+        let (path, guard) = self.locate(node, old).await?;
+        let mut staged = beside(&path);
+        let empty = self.make_at(staged.clone(), Kind::File, attributes).await?;
         drop(guard);
+        let new = empty.id;
         let replaced = async {
             let info = self.upload(node, empty, spool).await?;
-            let (from, _guard) = staged().await?;
-            let to = lock(&self.table).path(node, None)?;
-            lock(&self.table).get(node)?.becomes(info.id);
-            self.change(Change::Rename { from, to }).await?;
+            // Directories may have been renamed during the upload.
+            let (to, _guard) = self.locate(node, old).await?;
+            if to != path {
+                staged = self.client().locate(new).await?.unwrap_or_else(|| beside(&to));
+            }
+            lock(&self.table).get(node)?.becomes(new);
+            self.change(Change::Rename { from: staged.clone(), to }).await?;
             Ok(info)
         };
         let replaced = replaced.await;
         // Without a leader it would only wait once more. A later listing removes what stays.
         if replaced.as_ref().is_err_and(|errno| *errno != Errno::EAGAIN) {
-            let _left = self.delete(staged().await?.0).await;
+            let moved = self.client().locate(new).await.ok().flatten().filter(|path| is_staged(path));
+            let _left = self.delete(moved.unwrap_or(staged)).await;
         }
         replaced
     }

@@ -7,9 +7,12 @@ use bytes::Bytes;
 use crate::rt::chance;
 use crate::rt::fs::{self, File, OpenOptions};
 use crate::stack::fuse::Errno;
+use crate::stack::reserve;
 
 /// Bytes that are kept in memory.
 const MEMORY_MAX: u64 = 256 << 10;
+/// The free space is looked at each time that writes pass a multiple of this.
+const RESERVE_STEP: u64 = 1 << 20;
 
 pub(super) enum Spool {
     Memory(Vec<u8>),
@@ -53,6 +56,9 @@ impl Spool {
                 bytes[offset as usize..end as usize].copy_from_slice(data);
             }
             Self::Disk(file, length) => {
+                if offset / RESERVE_STEP != end / RESERVE_STEP {
+                    reserve::admit(dir, RESERVE_STEP).await.map_err(errno)?;
+                }
                 if let Err(error) = file.write_all_at(offset, data).await {
                     // A part beyond the end would show in a later hole.
                     let _first_error_counts = file.set_len(*length).await;
@@ -80,6 +86,7 @@ impl Spool {
         if let Self::Memory(bytes) = self
             && size > MEMORY_MAX
         {
+            reserve::admit(dir, RESERVE_STEP).await?;
             let path = format!("{dir}/stormglass-spool-{:016x}", chance::stream("spool").bits());
             let file = OpenOptions::new().read(true).write(true).create_new(true).open(&path).await?;
             fs::remove_file(&path).await?;

@@ -82,6 +82,11 @@ impl Node {
         self.inodes.contains(&inode)
     }
 
+    /// The inode that the masters last had for it.
+    pub fn inode(&self) -> InodeId {
+        self.seen.0
+    }
+
     /// This inode is about to replace it.
     pub fn becomes(&mut self, inode: InodeId) {
         if self.inodes.len() == VERSIONS_KEPT {

@@ -5,7 +5,7 @@ use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::{Stream, StreamExt};
 use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::raft::WriteResult;
@@ -15,6 +15,7 @@ use openraft::{LinearizerOption, RaftMetrics, ServerState};
 use super::machine::entry_id;
 use super::types::StoredMembership;
 use super::upkeep::Upkeep;
+use super::wire::RaftProtocol;
 use super::{LogReader, LogStore, Machine, Network, NodeId, Peer, Peers, Raft, TypeConfig, joining, membership};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
@@ -30,6 +31,7 @@ use crate::stack::master::group::{Group, Standing, Waiting, leads};
 use crate::stack::master::replica::Replica;
 use crate::stack::master::state::{Command, Reply};
 use crate::stack::observe::{Observer, Role, Voters};
+use crate::stack::wire::rpc::{Channel, Protocol};
 use crate::stack::wire::{FsError, FsResult};
 
 /// How often facts that change with every entry are noted. Leadership is noted at once.
@@ -38,6 +40,8 @@ const NOTE_INTERVAL: Duration = Duration::from_millis(100);
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long one confirmation may take. Heartbeats are repeated meanwhile.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the others have to tell their protocol version.
+const ASK_VERSION: Duration = Duration::from_secs(1);
 /// Snapshots kept, the newest included, as Alluxio keeps.
 const SNAPSHOTS_KEPT: usize = 3;
 
@@ -144,6 +148,20 @@ impl Group for RaftGroup {
     fn voters(&self) -> Option<BTreeMap<NodeId, Peer>> {
         let alone = self.config.members.len() == 1;
         Some(membership::voters(&membership::latest(&self.raft))).filter(|voters| !alone && !voters.is_empty())
+    }
+
+    /// Learners count too: they apply the same entries.
+    fn common_version(&self) -> BoxFuture<'_, u16> {
+        let ask = |address: String| async move {
+            Channel::<RaftProtocol>::new(address).ask_version(Instant::now() + ASK_VERSION).await
+        };
+        let members = membership::latest(&self.raft);
+        let others = members.nodes().filter(|(id, _)| **id != self.config.id);
+        let asked = join_all(others.map(|(_, peer)| ask(peer.journal.to_string())).collect::<Vec<_>>());
+        Box::pin(async {
+            let versions = asked.await.into_iter().map(|version| version.unwrap_or(RaftProtocol::VERSION));
+            versions.fold(RaftProtocol::NEWEST, u16::min)
+        })
     }
 
     fn remove(&self, member: NodeId) -> BoxFuture<'_, FsResult<()>> {

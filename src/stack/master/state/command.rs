@@ -7,6 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::Intent;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply};
 use crate::stack::wire::{BlockId, FileInfo, FsResult, HiddenBytes, InodeId, MountOptions, OpId, UfsRef};
 
@@ -98,6 +99,14 @@ pub enum Part {
         /// Whether the image is whole with them.
         last: bool,
     },
+    /// All masters speak protocol version 2. This kind of entry and those after it need that.
+    Upgrade,
+    /// A delete or rename is about to begin in the under-store.
+    Begin(Intent),
+    /// It has been finished or undone there.
+    End(OpId),
+    /// An older version of this wanted file is about to come to its place in the under-store.
+    Shadow(InodeId),
 }
 
 impl Command {
@@ -199,6 +208,12 @@ impl fmt::Display for Command {
             Self::Part(Part::Listing(listing)) => write!(f, "{} entries of {}", listing.entries.len(), listing.dir),
             Self::Part(Part::Copies(copies)) => write!(f, "{} copies", copies.len()),
             Self::Part(Part::Backup { offset, bytes, .. }) => write!(f, "Restore {bytes:?} at {offset}"),
+            Self::Part(Part::Upgrade) => write!(f, "Upgrade"),
+            Self::Part(Part::Begin(Intent { op, change, .. })) => {
+                write!(f, "{change:?}, begun below, as {:x}.{}", op.client, op.seq)
+            }
+            Self::Part(Part::End(op)) => write!(f, "End of {:x}.{}", op.client, op.seq),
+            Self::Part(Part::Shadow(file)) => write!(f, "Shadow {}", file.0),
             Self::UpdateMount { path, .. } => write!(f, "UpdateMount {path}"),
             Self::Restore { image } => write!(f, "Restore {image:?}"),
             Self::LoadUfs(listing) => write!(f, "LoadUfs {} with {} entries", listing.dir, listing.entries.len()),

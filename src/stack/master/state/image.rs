@@ -26,8 +26,10 @@ const MAGIC: [u8; 4] = *b"SGst";
 const PLAIN: u16 = 2;
 /// With them, after all else.
 const WITH_LINEAGES: u16 = 3;
-/// Then also the extras of inodes, and the parts of a backup. A state is written in the oldest version that holds it.
-const VERSION: u16 = 4;
+/// Then also the extras of inodes, and the parts of a backup.
+const WITH_EXTRAS: u16 = 4;
+/// Then also intents. A state is written in the oldest version that holds it.
+const VERSION: u16 = 5;
 
 /// Why bytes are not a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -110,8 +112,10 @@ impl State {
         };
         let lineages: Vec<(InodeId, &Vec<InodeId>)> = self.lineages.iter().collect();
         let extras: Vec<(InodeId, &Extra)> = self.extras.iter().collect();
-        let written = if !extras.is_empty() || !self.restoring.is_empty() {
-            postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages, extras, &self.restoring))
+        let written = if let Some(upgraded) = &self.upgraded {
+            postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages, extras, &self.restoring, upgraded))
+        } else if !extras.is_empty() || !self.restoring.is_empty() {
+            postcard::to_stdvec(&(MAGIC, WITH_EXTRAS.to_le_bytes(), image, lineages, extras, &self.restoring))
         } else if !lineages.is_empty() {
             postcard::to_stdvec(&(MAGIC, WITH_LINEAGES.to_le_bytes(), image, lineages))
         } else {
@@ -141,11 +145,16 @@ impl State {
             rest = more;
         }
         let (mut extras, mut restoring) = (Extras::default(), Vec::new());
-        if version == VERSION {
+        if version >= WITH_EXTRAS {
             let ((all, parts), more) = postcard::take_from_bytes::<(Vec<(InodeId, Extra)>, Vec<u8>)>(rest)
                 .map_err(|e| malformed(&e.to_string()))?;
             all.into_iter().for_each(|(id, extra)| extras.edit(id, |own| *own = extra));
             (restoring, rest) = (parts, more);
+        }
+        let mut upgraded = None;
+        if version == VERSION {
+            let (found, more) = postcard::take_from_bytes(rest).map_err(|e| malformed(&e.to_string()))?;
+            (upgraded, rest) = (Some(found), more);
         }
         if !rest.is_empty() {
             return Err(malformed("bytes follow its end"));
@@ -176,6 +185,7 @@ impl State {
             lineages,
             extras,
             restoring,
+            upgraded,
             applied: image.applied,
         };
         state.check()?;

@@ -96,6 +96,9 @@ impl State {
                 }
             }),
             Verdict::Make(old) => {
+                // Masters of version 1 drop them, and all must do the same.
+                let same_kind = there.is_some_and(|old| old.is_dir() == entry.dir);
+                let kept = old.filter(|_| same_kind && self.is_upgraded()).map(|old| self.extras.attributes(old));
                 if let Some(old) = old {
                     self.forget(old, freed);
                 }
@@ -103,7 +106,8 @@ impl State {
                     true => Kind::dir(false),
                     false => Kind::File { length: entry.length, block_size: listing.block_size, completed: true },
                 };
-                self.tree.create(dir, &entry.name, Some(ufs), kind, at);
+                let new = self.tree.create(dir, &entry.name, Some(ufs), kind, at);
+                self.extras.edit(new, |extra| extra.attributes = kept.unwrap_or_default());
             }
         }
         true

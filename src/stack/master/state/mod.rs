@@ -12,6 +12,7 @@ mod describe;
 mod extras;
 mod hash;
 mod image;
+mod intents;
 mod lineage;
 mod load;
 mod mounts;
@@ -23,10 +24,14 @@ mod retry;
 mod tests;
 mod through;
 mod tree;
+mod unstored;
 
 pub use check::Broken;
 pub use command::{Command, Outcome, Part, Reply, UfsEntry, UfsListing};
 pub use image::DecodeError;
+#[doc(hidden)]
+pub use intents::Intent;
+pub(crate) use intents::Stage;
 pub use mounts::Mount;
 pub use offices::Standing;
 pub use path::{FsPath, NAME_MAX, PATH_MAX};
@@ -35,6 +40,7 @@ pub use through::{Effect, PERSISTENCE_DIR, Wanted};
 
 use blocks::BlockMap;
 use extras::Extras;
+use intents::Upgraded;
 use lineage::Lineages;
 use mounts::MountTable;
 use offices::Offices;
@@ -42,7 +48,6 @@ use retry::RetryCache;
 use through::WantedFiles;
 use tree::{Inode, Kind, Stamp, Tree, block_count, block_length};
 
-use crate::stack::wire::master::Change;
 use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, Mark, OpId};
 
 /// Everything that the journal builds.
@@ -58,6 +63,7 @@ pub struct State {
     extras: Extras,
     /// The parts of a backup that have been journaled so far.
     restoring: Vec<u8>,
+    upgraded: Option<Upgraded>,
     applied: u64,
 }
 
@@ -92,6 +98,7 @@ impl State {
             lineages: Lineages::default(),
             extras: Extras::default(),
             restoring: Vec::new(),
+            upgraded: None,
             applied: 0,
         }
     }
@@ -109,10 +116,11 @@ impl State {
                 if let Some(reply) = self.recall(*op) {
                     return reply;
                 }
-                let result = self.change(Stamp { index, wall_ms: *wall_ms }, change, &mut freed);
-                if let (Command::Through { change: Change::Rename { to, .. }, .. }, Ok(_)) = (command, &result) {
-                    self.moved(to);
-                }
+                let at = Stamp { index, wall_ms: *wall_ms };
+                let result = match command {
+                    Command::Through { .. } => self.change_through((*op, at), change, &mut freed),
+                    _ => self.change(at, change, &mut freed),
+                };
                 self.retries.record(*op, Recorded { index, result: result.clone() });
                 result
             }
@@ -121,6 +129,13 @@ impl State {
             Command::Part(Part::Listing(listing)) => self.load(index, listing, false, &mut freed),
             Command::Part(Part::Copies(copies)) => Ok(self.copied(copies)),
             Command::Part(Part::Backup { offset, bytes, last }) => self.restore_part(index, (*offset, &bytes.0), *last),
+            Command::Part(Part::Upgrade) => {
+                self.upgraded.get_or_insert_default();
+                Ok(Outcome::Done)
+            }
+            Command::Part(Part::Begin(intent)) => Ok(self.begin(intent)),
+            Command::Part(Part::End(op)) => Ok(self.end(*op)),
+            Command::Part(Part::Shadow(file)) => self.shadow(*file),
             Command::Persisted { file, url, fingerprint } => self.persist(*file, url, fingerprint, &mut freed),
             Command::Office { name } => {
                 self.offices.take(index, *name);
@@ -270,6 +285,7 @@ impl State {
         all.wrapping_add(self.lineages.hash())
             .wrapping_add(self.extras.hash())
             .wrapping_add(self.restoring.len() as u128)
+            .wrapping_add(self.upgraded.as_ref().map_or(0, Upgraded::hash))
     }
 
     fn commit_block(&mut self, block: BlockId, length: u64, freed: &mut Vec<BlockId>) -> FsResult<Outcome> {

@@ -54,7 +54,7 @@ impl State {
         self.restore(index, &image)
     }
 
-    /// Takes over what an image of another state holds. Offices and retries stay: they are this group's own. Every inode
+    /// Takes over what an image of another state holds. Offices, retries and intents stay: they are this group's own. Every inode
     /// counts as changed now, since the index of its last change means nothing here.
     ///
     /// # Errors

@@ -7,6 +7,8 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use super::command::Outcome;
 use super::hash::SetHash;
 use super::path::FsPath;
@@ -20,7 +22,7 @@ use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, MountOptions, UfsR
 pub const PERSISTENCE_DIR: &str = ".alluxio_ufs_persistence";
 
 /// What is to be done in the under-store before a change is journaled.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Effect {
     /// Remove a file, or the mark of an empty directory; or a directory with all below.
     Delete {
@@ -168,6 +170,33 @@ impl State {
         Ok(writable::check(&url)?)
     }
 
+    /// The new name that a change makes in a local directory, and its URL there.
+    pub(crate) fn local_place<'a>(&self, change: &'a Change) -> Option<(&'a str, String)> {
+        let (Change::Mkdir { path, .. } | Change::Create { path, .. } | Change::Rename { to: path, .. }) = change
+        else {
+            return None;
+        };
+        let parsed = FsPath::parse(path).ok()?;
+        let (point, mount) = self.through(parsed)?;
+        let stored = mount.options.write_type() != WriteType::MustCache && writable::local_path(&mount.url).is_some();
+        Some((path.as_str(), self.target_of(parsed, false).filter(|_| stored && point != path)?))
+    }
+
+    /// The directories down to `path` that were made through the cache and never listed, from the top: the parent's path and URL, and
+    /// the name.
+    pub(crate) fn unlisted_down_to(&self, path: &str) -> Vec<(super::Unloaded, String)> {
+        let (mut found, mut at) = (Vec::new(), FsPath::parse(path).ok());
+        let own = |path: &FsPath<'_>| self.tree.walk(*path).is_ok_and(|dir| dir.is_dir() && dir.ufs.is_none());
+        while let Some((parent, name)) = at.filter(own).and_then(FsPath::split) {
+            let listed = self.tree.walk(parent).ok().and_then(|dir| Some(dir.ufs.as_ref()?.url.clone()));
+            let Some(url) = listed.or_else(|| self.target_of(parent, true)) else { return Vec::new() };
+            found.push((super::Unloaded { dir: parent.as_str().into(), url }, name.to_owned()));
+            at = Some(parent);
+        }
+        found.reverse();
+        found
+    }
+
     /// What `change` does in an under-store.
     ///
     /// # Errors
@@ -187,10 +216,9 @@ impl State {
             Change::Rename { from, to } => {
                 let (from, to) = (FsPath::parse(from)?, FsPath::parse(to)?);
                 let Some(moving) = self.may_rename(from, to)? else { return Ok(None) };
-                if self.extras.shadows(moving.source) {
-                    return Ok(self.target(moving.source).map(|url| Effect::Delete { url, dir: false }));
-                }
-                let stored = self.tree.get(moving.source).filter(|inode| self.through(to).is_some() && stored(inode));
+                // The object of an older version moves too: it is the only copy that outlives a worker.
+                let has_object = |inode: &&Inode| stored(inode) || self.extras.shadows(inode.id);
+                let stored = self.tree.get(moving.source).filter(has_object).filter(|_| self.through(to).is_some());
                 let Some(inode) = stored else { return Ok(None) };
                 let urls = self.target(moving.source).zip(self.target_of(to, inode.is_dir()));
                 Ok(urls.map(|(from, to)| Effect::Rename { from, to, dir: inode.is_dir() }))

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::marker::PhantomData;
 use std::pin::{Pin, pin};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, Waker};
 
 use bytes::BytesMut;
@@ -72,10 +72,50 @@ impl<P: Protocol> Channel<P> {
         call.await
     }
 
+    /// The newest version that both sides speak. It is asked once for each connection: an upgraded server is another process.
+    pub(crate) async fn version(&self, deadline: Instant) -> Result<u16, RpcError> {
+        let connection = match self.connected() {
+            Some(connection) => connection,
+            None => self.connect(deadline).await?,
+        };
+        match connection.version.get() {
+            Some(version) => Ok(*version),
+            None => Box::pin(self.ask_version(deadline)).await.map(|asked| *connection.version.get_or_init(|| asked)),
+        }
+    }
+
+    /// Greets with the newest version, on a connection of its own: a server that knows only version 1 answers and then closes it.
+    pub(crate) async fn ask_version(&self, deadline: Instant) -> Result<u16, RpcError> {
+        let Halves(mut reader, writer) = self.dial(deadline).await?;
+        let answer = async {
+            let (link, mut received, mut cutter) = (Link::new(writer), BytesMut::with_capacity(64), Cutter::new());
+            link.append(|out| frame::append_version::<P>(out, P::NEWEST));
+            poll_fn(|cx| link.poll_flush(cx)).await?;
+            loop {
+                if let Some(frame) = cutter.next(&mut received).map_err(RpcError::Malformed)? {
+                    return frame::check_greeting::<P>(&frame).map_err(|e| RpcError::Protocol(e.to_string()));
+                }
+                match reader.read_buf(&mut received).await {
+                    Ok(0) => return Err(RpcError::Closed("by the peer".into())),
+                    Ok(_) => {}
+                    Err(error) => return Err(RpcError::Closed(error.to_string())),
+                }
+            }
+        };
+        timeout_at(deadline, answer).await.unwrap_or(Err(RpcError::Timeout))
+    }
+
     /// Closes the connection; calls on it fail. The next call connects again.
     pub fn disconnect(&self) {
         if let Some(connection) = lock(&self.shared.current).take() {
             connection.link.close(RpcError::Closed("by this side".into()));
+        }
+    }
+
+    /// Looks the name up again and sends further calls there, if that can be reached. Calls under way end where they began.
+    pub(crate) async fn redial(&self, deadline: Instant) {
+        if let Ok(Halves(reader, writer)) = self.dial(deadline).await {
+            *lock(&self.shared.current) = Some(Arc::new(Connection::start_up(reader, Link::new(writer))));
         }
     }
 
@@ -94,13 +134,20 @@ impl<P: Protocol> Channel<P> {
         if let Some(connection) = self.connected() {
             return Ok(connection);
         }
+        let Halves(reader, writer) = self.dial(deadline).await?;
+        let connection = Arc::new(Connection::start_up(reader, Link::new(writer)));
+        *lock(&self.shared.current) = Some(Arc::clone(&connection));
+        Ok(connection)
+    }
+
+    async fn dial(&self, deadline: Instant) -> Result<Halves, RpcError> {
         let failed = |reason: String| RpcError::Connect { address: self.shared.address.clone(), reason };
         let stream = match timeout_at(deadline, net::connect(&self.shared.address)).await {
             Err(_) => return Err(failed("no answer in time".into())),
             Ok(Err(error)) => return Err(failed(error.to_string())),
             Ok(Ok(stream)) => stream,
         };
-        let Halves(reader, writer) = match secure::installed() {
+        Ok(match secure::installed() {
             None => Halves::plain(stream),
             Some(security) => match timeout_at(deadline, Box::pin(security.connect::<P>(stream))).await {
                 Ok(Ok(halves)) => halves,
@@ -110,10 +157,7 @@ impl<P: Protocol> Channel<P> {
                 Ok(Err(error)) => return Err(failed(error.to_string())),
                 Err(_) => return Err(failed("no handshake in time".into())),
             },
-        };
-        let connection = Arc::new(Connection::start_up(reader, Link::new(writer)));
-        *lock(&self.shared.current) = Some(Arc::clone(&connection));
-        Ok(connection)
+        })
     }
 }
 
@@ -122,6 +166,7 @@ struct Connection<P: Protocol> {
     link: Arc<Link>,
     table: Arc<Mutex<Table<P::Response>>>,
     task: JoinHandle<()>,
+    version: OnceLock<u16>,
 }
 
 /// Who waits for what.
@@ -163,7 +208,7 @@ impl<P: Protocol> Connection<P> {
             table: Arc::clone(&table),
             protocol: PhantomData,
         };
-        Self { link, table, task: task::spawn("rpc-client", reading.run()) }
+        Self { link, table, task: task::spawn("rpc-client", reading.run()), version: OnceLock::new() }
     }
 
     /// Sends the request; the future waits for its reply.

@@ -121,17 +121,27 @@ fn take<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Fram
     }
 }
 
-/// Appends this side's greeting.
+/// Appends a greeting with the oldest version.
 pub(super) fn append_greeting<P: Protocol>(out: &mut BytesMut) {
-    let appended = append(out, &(MAGIC, P::NAME, P::VERSION));
+    append_version::<P>(out, P::VERSION);
+}
+
+pub(super) fn append_version<P: Protocol>(out: &mut BytesMut, version: u16) {
+    let appended = append(out, &(MAGIC, P::NAME, version));
     assert!(appended.is_ok(), "a greeting is short");
 }
 
-/// Checks the other side's greeting.
-pub(super) fn check_greeting<P: Protocol>(frame: &[u8]) -> Result<(), FrameError> {
+/// Answers a client's greeting with the nearest version that this side speaks.
+pub(super) fn answer_greeting<P: Protocol>(out: &mut BytesMut, frame: &[u8]) {
+    let asked = take::<([u8; 4], String, u16)>("greeting", frame).map_or(P::VERSION, |(.., version)| version);
+    append_version::<P>(out, asked.clamp(P::VERSION, P::NEWEST));
+}
+
+/// Checks the other side's greeting, and returns its version.
+pub(super) fn check_greeting<P: Protocol>(frame: &[u8]) -> Result<u16, FrameError> {
     let (magic, name, version): ([u8; 4], String, u16) = take("greeting", frame)?;
-    if magic == MAGIC && name == P::NAME && version == P::VERSION {
-        return Ok(());
+    if magic == MAGIC && name == P::NAME && (P::VERSION..=P::NEWEST).contains(&version) {
+        return Ok(version);
     }
     let short: String = name.chars().take(32).collect();
     Err(FrameError::Greeting(format!("{:?} version {version}, not {:?} version {}", short, P::NAME, P::VERSION)))
@@ -237,7 +247,7 @@ mod tests {
                     frames.push(frame);
                 }
             }
-            prop_assert_eq!(check_greeting::<MasterProtocol>(&frames[0]), Ok(()));
+            prop_assert_eq!(check_greeting::<MasterProtocol>(&frames[0]), Ok(1));
             let got: Vec<_> = frames[1..].iter().map(|f| take_request::<MasterProtocol>(f).unwrap().2).collect();
             prop_assert_eq!(got, sent);
         }

@@ -46,8 +46,10 @@ pub const FRAME_MAX: usize = 8 << 20;
 pub trait Protocol: Send + Sync + 'static {
     /// Names the protocol in the greeting.
     const NAME: &'static str;
-    /// Raised with every change of the encoding; both sides must have the same.
+    /// The oldest version that this build speaks. A connection for requests greets with it.
     const VERSION: u16;
+    /// The newest one. Later versions only add messages, which are sent after the peer has named such a version.
+    const NEWEST: u16 = Self::VERSION;
     /// Whether a client's key cannot even connect.
     const SERVERS_ONLY: bool = false;
     /// Whether a connection on loopback goes without TLS. It authenticates all the same.
@@ -71,6 +73,7 @@ pub struct MasterProtocol;
 impl Protocol for MasterProtocol {
     const NAME: &'static str = "master";
     const VERSION: u16 = 1;
+    const NEWEST: u16 = 2;
     type Request = MasterRequest;
     type Response = MasterReply;
 

@@ -222,7 +222,7 @@ impl<P: Protocol, H: Handler<P>> Serving<P, H> {
                 self.answer((id, now + Duration::from_millis(wait_ms.into())), request, cx)?;
             } else {
                 // Answered even if it is refused: the client then knows why.
-                self.link.append(|out| frame::append_greeting::<P>(out));
+                self.link.append(|out| frame::answer_greeting::<P>(out, &frame));
                 frame::check_greeting::<P>(&frame).map_err(|e| RpcError::Protocol(e.to_string()))?;
                 self.greeted = true;
             }

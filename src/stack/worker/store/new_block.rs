@@ -69,6 +69,10 @@ impl NewBlock {
             self.claim.place.store.grow(self.claim.place.block, length - self.room).await?;
             self.room = length;
         }
+        let dir = &self.claim.place.store.paths[self.claim.place.dir];
+        crate::stack::reserve::admit(dir, data.len() as u64)
+            .await
+            .map_err(|error| self.claim.failed(error, self.room))?;
         self.file
             .write_all_at(HEADER_BYTES as u64 + self.length(), data)
             .await

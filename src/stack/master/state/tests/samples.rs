@@ -1,4 +1,4 @@
-//! Stored samples of the state `SGst` 4, and of the journal entries that came with it.
+//! Stored samples of the states `SGst` 4 and 5, and of the journal entries that came with them.
 
 use super::*;
 use crate::stack::wire::master::PosixChange;
@@ -45,4 +45,32 @@ fn stored_entries_and_the_stored_state_open_whole() {
     assert_eq!(stored.stat_posix("/l").unwrap().1, link());
     let (info, attributes) = stored.stat_posix("/m/a").unwrap();
     assert_eq!((info.mtime_ms, attributes.mode), (7, Some(0o600)));
+}
+
+/// After [`entries`]: a delete that has ended, and a rename of which the old name is still to be removed.
+fn upgraded_entries() -> Vec<Command> {
+    let (op, url) = (|seq| OpId { client: 2, seq }, |name: &str| format!("s3://b/{name}"));
+    let begin = |seq, change, effect, stage| Command::Part(Part::Begin(Intent { op: op(seq), change, effect, stage }));
+    let (delete, rename) =
+        (Change::Delete { path: s("/m/b"), recursive: false }, Change::Rename { from: s("/m/a"), to: s("/m/c") });
+    vec![
+        Command::Part(Part::Upgrade),
+        begin(1, delete, Effect::Delete { url: url("b"), dir: false }, Stage::InPlace),
+        Command::Part(Part::End(op(1))),
+        begin(2, rename.clone(), Effect::Rename { from: url("a"), to: url("c"), dir: false }, Stage::Copying),
+        Command::Through { op: op(2), wall_ms: 2000, change: rename },
+        Command::Part(Part::Shadow(InodeId(99))),
+    ]
+}
+
+#[test]
+fn stored_intents_open_whole() {
+    let mut bench = Bench::new();
+    entries().iter().chain(&upgraded_entries()).for_each(|entry| drop(bench.command(entry)));
+    assert_eq!(postcard::from_bytes::<Vec<Command>>(include_bytes!("intents.entries")).unwrap(), upgraded_entries());
+    let stored = State::decode(include_bytes!("version-5.state")).unwrap();
+    assert_eq!(stored.state_hash(), bench.state.state_hash());
+    assert_eq!(bench.names("/m"), ["b", "c"]);
+    let intents: Vec<_> = stored.intents().map(|intent| (intent.op.seq, intent.stage)).collect();
+    assert_eq!(intents, [(2, Stage::Removing)]);
 }

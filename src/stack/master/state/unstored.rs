@@ -1,0 +1,54 @@
+//! What the cache alone holds: files that are not in an under-store.
+
+use super::State;
+use super::command::Outcome;
+use super::path::FsPath;
+use super::tree::Kind;
+use crate::stack::wire::master::is_staged;
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId};
+
+impl State {
+    /// Bytes of the blocks that no worker may evict.
+    pub(crate) fn unstored_bytes(&self) -> u64 {
+        self.blocks.iter().filter(|(block, _)| !self.persisted(*block)).map(|(_, length)| length).sum()
+    }
+
+    /// The complete files at and below `path` that no under-store has.
+    pub(crate) fn unstored_files(&self, path: &str) -> FsResult<Vec<InodeId>> {
+        let (mut open, mut found) = (vec![self.tree.walk(FsPath::parse(path)?)?], Vec::new());
+        while let Some(inode) = open.pop() {
+            match &inode.kind {
+                Kind::Dir { children, .. } => open.extend(children.values().filter_map(|id| self.tree.get(*id))),
+                Kind::File { completed: true, .. } if inode.ufs.is_none() && !is_staged(&inode.name) => {
+                    found.push(inode.id);
+                }
+                Kind::File { .. } => {}
+            }
+        }
+        Ok(found)
+    }
+
+    pub(crate) fn blocks_of_file(&self, file: InodeId) -> Vec<BlockId> {
+        self.blocks.of(file, 0).map(|(block, _)| block).collect()
+    }
+
+    /// Where an inode is now, if it still exists.
+    pub(crate) fn locate(&self, inode: InodeId) -> Option<String> {
+        let path = self.tree.get(inode).map(|_| self.tree.path_of(inode))?;
+        Some(if path.is_empty() { "/".into() } else { path })
+    }
+
+    /// Whether the object at a file's place is an older version of it.
+    pub(crate) fn shadows(&self, file: InodeId) -> bool {
+        self.extras.shadows(file)
+    }
+
+    /// An older version of a wanted file is about to come to its place.
+    pub(super) fn shadow(&mut self, file: InodeId) -> FsResult<Outcome> {
+        if !self.is_wanted(file) {
+            return Err(FsError::NotFound(format!("file {} that is wanted in an under-store", file.0)));
+        }
+        self.extras.edit(file, |extra| extra.shadows = true);
+        Ok(Outcome::Done)
+    }
+}

@@ -1,0 +1,171 @@
+//! The steps of a rename in an under-store. Each can be repeated, and none removes an object that has no copy.
+//!
+//! A bucket cannot rename. Its objects are copied, and the old names stay until the journal has the new ones.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::try_join;
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::service::Service;
+use super::state::{Command, Part};
+use super::term::Term;
+use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsResult, child_url};
+use crate::stack::wire::{FsResult, InodeId, UfsRef};
+
+/// Copies that one journal entry names.
+const COPIES_MAX: usize = 500;
+
+/// The objects at a URL and below it, by the rest of their URLs.
+pub(super) type Versions = BTreeMap<String, UfsEntry>;
+
+/// From where, where to, and whether it is a directory.
+type Move<'a> = (&'a str, &'a str, bool);
+
+impl Service {
+    /// Renames in one call. `known` are the source's files that the journal counts as stored.
+    pub(super) async fn rename(&self, from: &str, to: &str, dir: bool, known: &[(InodeId, UfsRef)]) -> UfsResult<()> {
+        // After an earlier attempt, whatever has the old name is another program's.
+        if let Some((_, file)) = known.first()
+            && let Some(rest) = file.url.strip_prefix(from)
+            && self.version(&format!("{to}{rest}")).await?.is_some_and(|there| there.fingerprint == file.fingerprint)
+            && self.version(&file.url).await?.is_none_or(|here| here.fingerprint != file.fingerprint)
+        {
+            return Ok(());
+        }
+        match self.ufs.rename(from, to, dir).await {
+            // It has been moved, or the store never had it.
+            Err(UfsError::NotFound(_)) if dir || known.is_empty() => Ok(()),
+            renamed => renamed,
+        }
+    }
+
+    /// Copies what is renamed, and journals the copies of `known` files that got another fingerprint, as multipart objects do.
+    pub(super) async fn copy(
+        &self,
+        term: &Term,
+        (from, to, dir): Move<'_>,
+        known: Vec<(InodeId, UfsRef)>,
+        copied: &mut Option<Versions>,
+    ) -> FsResult<()> {
+        let sources = self.in_time(self.versions(from, dir)).await?;
+        if dir || !known.is_empty() || !sources.is_empty() {
+            for copies in self.in_time(self.copy_all((from, to, dir), known)).await?.chunks(COPIES_MAX) {
+                self.journal(term, Command::Part(Part::Copies(copies.to_vec()))).await?;
+            }
+        }
+        *copied = Some(sources);
+        Ok(())
+    }
+
+    async fn copy_all(
+        &self,
+        (from, to, dir): Move<'_>,
+        known: Vec<(InodeId, UfsRef)>,
+    ) -> UfsResult<Vec<(InodeId, UfsRef)>> {
+        self.ufs.copy(from, to, dir).await?;
+        let verify = |(id, file): (InodeId, UfsRef)| async move {
+            let Some(rest) = file.url.strip_prefix(from) else { return Ok(None) };
+            let url = format!("{to}{rest}");
+            let copy = match self.ufs.stat(&url).await {
+                Ok(copy) if copy.fingerprint == file.fingerprint => return Ok(None),
+                Ok(copy) if !dir => copy,
+                // Another program has removed it.
+                Err(UfsError::NotFound(_)) if dir && self.version(&file.url).await?.is_none() => return Ok(None),
+                // The listing may have been older than the file.
+                Ok(_) | Err(UfsError::NotFound(_)) => {
+                    self.ufs.copy(&file.url, &url, false).await?;
+                    self.ufs.stat(&url).await?
+                }
+                Err(error) => return Err(error),
+            };
+            // The copy of an object that was replaced from outside is not the file's content.
+            let same =
+                copy.fingerprint != file.fingerprint && self.ufs.stat(&file.url).await?.fingerprint == file.fingerprint;
+            Ok(same.then_some((id, UfsRef { url, fingerprint: copy.fingerprint })))
+        };
+        let copies: Vec<_> = stream::iter(known).map(verify).buffered(REQUESTS_AT_ONCE).try_collect().await?;
+        Ok(copies.into_iter().flatten().collect())
+    }
+
+    /// Removes the old names of exactly the versions that were copied. A later leader does not know `copied`, and goes by the copies.
+    pub(super) async fn remove_copied(&self, (from, to, dir): Move<'_>, copied: Option<&Versions>) -> UfsResult<()> {
+        let (old, new) = try_join(self.versions(from, dir), self.versions(to, dir)).await?;
+        let has = |all: Option<&Versions>, rest: &str, object: &UfsEntry| {
+            all.and_then(|all| all.get(rest)).is_some_and(|other| other.fingerprint == object.fingerprint)
+        };
+        let moved = |rest: &str, object: &UfsEntry| {
+            has(Some(&new), rest, object) || new.contains_key(rest) && has(copied, rest, object)
+        };
+        self.remove_those(from, dir, old, moved).await
+    }
+
+    /// Undoes the copying of a directory. With `keep`, the target was an empty directory before.
+    pub(super) async fn remove_copies(&self, from: &str, to: &str, keep: bool) -> UfsResult<()> {
+        let (old, new) = try_join(self.versions(from, true), self.versions(to, true)).await?;
+        let is_copy =
+            |rest: &str, object: &UfsEntry| old.get(rest).is_some_and(|source| source.length == object.length);
+        self.remove_those(to, true, new, is_copy).await?;
+        if keep { self.ufs.make_dir(to).await } else { Ok(()) }
+    }
+
+    /// Removes the chosen objects, and their directory if nothing else is left in it.
+    async fn remove_those(
+        &self,
+        top: &str,
+        dir: bool,
+        objects: Versions,
+        chosen: impl Fn(&str, &UfsEntry) -> bool,
+    ) -> UfsResult<()> {
+        let (goes, mut stays): (Versions, Versions) =
+            objects.into_iter().partition(|(rest, object)| chosen(rest, object));
+        let remove = |(rest, object): (String, UfsEntry)| async move {
+            // The listing of a large directory is old by now.
+            self.delete(&format!("{top}{rest}"), false, dir.then_some(object.fingerprint.as_str())).await
+        };
+        stream::iter(goes).map(remove).buffered(REQUESTS_AT_ONCE).try_collect::<()>().await?;
+        if dir && stays.is_empty() {
+            stays = self.versions(top, dir).await?;
+        }
+        match stays.keys().next() {
+            Some(rest) => Err(UfsError::Changed(format!("{top}{rest}"))),
+            // Directory markers, and keys that are no paths.
+            None if dir => self.ufs.delete(top, true).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn version(&self, url: &str) -> UfsResult<Option<UfsEntry>> {
+        match self.ufs.stat(url).await {
+            Err(UfsError::NotFound(_)) => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    async fn versions(&self, top: &str, dir: bool) -> UfsResult<Versions> {
+        if !dir {
+            return Ok(self.version(top).await?.map(|object| (String::new(), object)).into_iter().collect());
+        }
+        let list = |url: String| async move {
+            match self.ufs.list(&url).await {
+                Err(UfsError::NotFound(_)) => Ok((url, Vec::new())),
+                listed => listed.map(|entries| (url, entries)),
+            }
+        };
+        let (mut dirs, mut found) = (vec![top.to_owned()], Versions::new());
+        while !dirs.is_empty() {
+            let level = stream::iter(std::mem::take(&mut dirs)).map(list).buffered(REQUESTS_AT_ONCE);
+            for (parent, entries) in level.try_collect::<Vec<_>>().await? {
+                for entry in entries {
+                    let url = child_url(&parent, &entry.name, entry.dir)?;
+                    if entry.dir {
+                        dirs.push(url);
+                    } else {
+                        found.insert(url.strip_prefix(top).unwrap_or(&url).to_owned(), entry);
+                    }
+                }
+            }
+        }
+        Ok(found)
+    }
+}

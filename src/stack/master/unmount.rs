@@ -1,0 +1,38 @@
+//! An unmount forgets the files below its mount point, so it waits for those that are on their way to the under-store.
+
+use super::service::{Service, wall_ms};
+use super::state::{Command, Part, Reply};
+use super::term::Term;
+use crate::stack::path_locks::Mode;
+use crate::stack::wire::master::Change;
+use crate::stack::wire::{FsError, FsResult, InodeId, OpId};
+
+impl Service {
+    /// Checked here and not when the entry is applied, so that old journals replay as before.
+    pub(super) async fn unmount(&self, term: &Term, op: OpId, path: String) -> FsResult<Reply> {
+        self.require_uploaded(term, &path)?;
+        let _turn = term.paths.lock(&path, Mode::Exclusive).await;
+        let _no_more_changes = term.mounting.lock().await;
+        // An entry without effect: the completions that were admitted before it have been applied after it.
+        self.journal(term, Command::Part(Part::Copies(Vec::new()))).await?;
+        self.require_uploaded(term, &path)?;
+        self.journal(term, Command::Change { op, wall_ms: wall_ms(), change: Change::Unmount { path } }).await
+    }
+
+    fn require_uploaded(&self, term: &Term, path: &str) -> FsResult<()> {
+        let wanted: Vec<_> = self.replica.read(|state, _| {
+            let is_point = state.mounts().any(|(point, _)| point == path && point != "/");
+            let files = state.unstored_files(path).into_iter().flatten().filter(|_| is_point);
+            files.filter(|file| state.is_wanted(*file)).map(|file| (file, state.blocks_of_file(file))).collect()
+        });
+        let whole = wanted.into_iter().filter(|(_, blocks)| !blocks.iter().any(|block| term.workers.is_gone(*block)));
+        let pending: Vec<InodeId> = whole.map(|(file, _)| file).collect();
+        pending.iter().for_each(|file| term.hurry(*file));
+        let Some(first) = pending.first() else { return Ok(()) };
+        Err(FsError::Unavailable(format!(
+            "{} files are not in the under-store yet, such as {}; repair the store or remove them, and unmount again",
+            pending.len(),
+            self.replica.read(|state, _| state.path_of(*first))
+        )))
+    }
+}

@@ -1,0 +1,186 @@
+//! Work in the bucket that takes several steps, and what interrupts it.
+
+use stormglass::rt::select2;
+use stormglass::rt::time::sleep;
+use stormglass::stack::fuse::posix::{Owner, Posix};
+use stormglass::world::disk::DiskFault;
+
+use super::*;
+
+const ALWAYS: Ratio = Ratio { num: 1, den: 1 };
+const OWNER: Owner = Owner { uid: 0, gid: 0 };
+
+impl Jindo {
+    fn stat(&self, path: &'static str) -> Result<u64, FsError> {
+        self.fuse(move |fuse| async move { Ok(fuse.client().stat(path, fuse.client().deadline()).await?.length) })
+    }
+
+    /// Begins a change, and kills its client and the master once the bucket has made so many changes for it.
+    fn interrupt(&mut self, change: Change, changes: u64) {
+        let (store, before) = (self.store.clone(), self.store.counters().changes);
+        self.fuse(move |fuse| async move {
+            let reached = async {
+                while store.counters().changes < before + changes {
+                    sleep(Duration::from_micros(10)).await;
+                }
+            };
+            select2(reached, fuse.client().change(change, fuse.client().deadline())).await;
+            store.set_faults(S3Faults { errors: ALWAYS, ..S3Faults::default() });
+        });
+        self.restart_master(|jindo| jindo.store.set_faults(S3Faults::default()));
+        self.until_it_serves();
+        self.run_for(Duration::from_secs(30));
+    }
+
+    /// Starts to write a file. Gives the answer to its close, once there is one.
+    fn begin_put(&self) -> Arc<Mutex<Option<Result<(), Errno>>>> {
+        let closed = Arc::new(Mutex::new(None));
+        let told = closed.clone();
+        let program = async move {
+            let client = Arc::new(FileSystemClient::new(ClientOptions::new(vec![MASTER.into()])));
+            let fuse = Fuse::new(client, Arc::new(Stores::new(WebOptions::default())), FuseOptions::default());
+            let result = put(&fuse, "new", 1_000).await;
+            *lock(&told) = Some(result);
+        };
+        self.lab.world.start(self.client, "program", Box::pin(program)).unwrap();
+        closed
+    }
+
+    /// Runs a program with a POSIX mount.
+    fn posix<F: Future<Output = ()> + Send + 'static>(&self, f: impl FnOnce(Posix) -> F + Send + 'static) {
+        self.fuse(|fuse| async move {
+            fs::create_dir_all("/spool").await.unwrap();
+            f(Posix::new(Arc::new(fuse), OWNER, "/spool".into())).await;
+        });
+    }
+}
+
+async fn append(posix: &Posix, name: &str, length: usize) {
+    let file = posix.lookup(NodeId::ROOT, name).await.unwrap();
+    posix.open(file.node, libc::O_WRONLY).await.unwrap();
+    posix.write(file.node, file.size, &Content::of(name, 1).bytes(file.size, length)).await.unwrap();
+    posix.flush(file.node).await.unwrap();
+    posix.release(file.node).await.unwrap();
+}
+
+fn writing(write: &'static str) -> Jindo {
+    let jindo = Jindo::writing(31, 64 << 20, write);
+    jindo.lab.disks.mount(jindo.client, "/", jindo.lab.disks.add_disk(DiskConfig::default())).unwrap();
+    jindo
+}
+
+#[test]
+fn the_next_master_finishes_a_rename_at_whichever_step_it_stopped() {
+    for changes in 1..=3 {
+        let mut jindo = writing("ASYNC_THROUGH");
+        jindo.store.with_bucket("data", |bucket| bucket.seed("data", "d/sub/c.bin", 9, 1_618_864_380));
+        jindo.interrupt(Change::Rename { from: "/sub".into(), to: "/moved".into() }, changes);
+        let objects: Vec<_> = jindo.keys().into_iter().filter(|key| !key.ends_with('/')).collect();
+        assert_eq!(objects, ["d/a.bin", "d/moved/b.bin", "d/moved/c.bin"], "after {changes} changes");
+        assert_eq!((jindo.stat("/moved/b.bin"), jindo.stat("/sub").is_ok()), (Ok(70_000), false));
+    }
+}
+
+#[test]
+fn the_next_master_finishes_a_delete() {
+    let mut jindo = writing("ASYNC_THROUGH");
+    jindo.store.set_faults(S3Faults { lose_answer: ALWAYS, ..S3Faults::default() });
+    jindo.interrupt(Change::Delete { path: "/a.bin".into(), recursive: false }, 1);
+    assert_eq!(jindo.stat("/a.bin"), Err(FsError::NotFound("/a.bin".into())));
+    assert_eq!(jindo.keys(), ["d/sub/b.bin"]);
+}
+
+#[test]
+fn a_rotated_file_stays_stored_until_its_next_version_is() {
+    let jindo = writing("ASYNC_THROUGH");
+    jindo.fuse(|fuse| async move { put(&fuse, "log", 5_000).await.unwrap() });
+    jindo.run_for(Duration::from_secs(5));
+    let store = jindo.store.clone();
+    jindo.posix(|posix| async move {
+        store.set_faults(S3Faults { errors: ALWAYS, ..S3Faults::default() });
+        append(&posix, "log", 100).await;
+    });
+    // The master cannot fetch the new version from the worker, and can reach the bucket again.
+    jindo.lab.world.block(jindo.master, jindo.worker);
+    jindo.store.set_faults(S3Faults::default());
+    jindo.posix(|posix| async move { posix.rename((NodeId::ROOT, "log"), (NodeId::ROOT, "log.1")).await.unwrap() });
+    assert_eq!((jindo.object("d/log", "log"), jindo.object("d/log.1", "log")), (None, Some((5_000, true))));
+    jindo.lab.world.unblock(jindo.master, jindo.worker);
+    jindo.run_for(Duration::from_secs(120));
+    assert_eq!(jindo.object("d/log.1", "log"), Some((5_100, true)));
+}
+
+#[test]
+fn a_file_that_changes_faster_than_it_uploads_still_reaches_the_bucket() {
+    let jindo = writing("ASYNC_THROUGH");
+    jindo.fuse(|fuse| async move { put(&fuse, "log", 1_000).await.unwrap() });
+    jindo.run_for(Duration::from_secs(5));
+    jindo.store.set_faults(S3Faults { delay: Duration::from_millis(300), ..S3Faults::default() });
+    let store = jindo.store.clone();
+    jindo.posix(|posix| async move {
+        for _ in 0..100 {
+            append(&posix, "log", 10).await;
+            sleep(Duration::from_millis(100)).await;
+        }
+        let stored = store.with_bucket("data", |bucket| bucket.get("d/log").unwrap().length);
+        assert!(stored > 1_500, "only {stored} bytes are stored");
+    });
+    jindo.run_for(Duration::from_secs(30));
+    assert_eq!(jindo.object("d/log", "log"), Some((2_000, true)));
+    assert_eq!(jindo.keys(), ["d/a.bin", "d/log", "d/sub/b.bin"]);
+}
+
+#[test]
+fn an_unmount_waits_for_pending_files() {
+    let jindo = Jindo::new(32);
+    jindo.until_it_serves();
+    jindo.run_for(Duration::from_secs(10));
+    let store = jindo.store.clone();
+    jindo.fuse(|fuse| async move {
+        let (client, Change::Mount { url, options, .. }) = (fuse.client(), writable("ASYNC_THROUGH")) else { return };
+        let mount = Change::Mount { path: "/m".into(), url, read_only: false, options };
+        client.change(mount, client.deadline()).await.answer().unwrap();
+        fuse.readdir(fuse.node("/m").unwrap()).await.unwrap();
+        store.set_faults(S3Faults { errors: ALWAYS, ..S3Faults::default() });
+        let (_, open) = fuse.create(fuse.node("/m").unwrap(), "new").await.unwrap();
+        fuse.write(open.handle, 0, &Content::of("new", 1).bytes(0, 1_000)).await.unwrap();
+        fuse.flush(open.handle).await.unwrap();
+        let unmount = || client.change(Change::Unmount { path: "/m".into() }, client.deadline());
+        assert!(matches!(unmount().await.answer(), Err(FsError::Unavailable(why)) if why.contains("/m/new")));
+        store.set_faults(S3Faults::default());
+        unmount().await.answer().unwrap();
+    });
+    assert_eq!(jindo.object("d/new", "new"), Some((1_000, true)));
+}
+
+#[test]
+fn a_close_fails_in_time_when_no_worker_delivers_its_block() {
+    let jindo = writing("CACHE_THROUGH");
+    jindo.store.set_faults(S3Faults { errors: ALWAYS, ..S3Faults::default() });
+    let closed = jindo.begin_put();
+    jindo.run_for(Duration::from_secs(1));
+    jindo.lab.world.power_loss(jindo.worker);
+    jindo.store.set_faults(S3Faults::default());
+    jindo.run_for(Duration::from_secs(15));
+    assert_eq!(*lock(&closed), None, "the worker may come back");
+    jindo.run_for(Duration::from_secs(25));
+    assert!(matches!(*lock(&closed), Some(Err(_))), "{:?}", lock(&closed));
+}
+
+/// Such a request could arrive late, after the commit that follows it.
+#[test]
+fn a_writer_that_tries_again_does_not_ask_to_drop_its_block() {
+    let jindo = writing("ASYNC_THROUGH");
+    jindo.lab.world.block(jindo.worker, jindo.master);
+    let closed = jindo.begin_put();
+    let blocks = || jindo.lab.disks.look(jindo.cache, |disk| disk.files_of("/cache/blocks").count()).unwrap();
+    jindo.run_for(Duration::from_secs(1));
+    assert_eq!(blocks(), 1);
+    // With a full disk, a block that was dropped would not come back.
+    jindo.lab.disks.inject(jindo.cache, DiskFault::Full { free: 0 }).unwrap();
+    jindo.run_for(Duration::from_secs(70));
+    assert_eq!((blocks(), *lock(&closed)), (1, None));
+    jindo.lab.world.unblock(jindo.worker, jindo.master);
+    jindo.run_for(Duration::from_secs(40));
+    assert_eq!(*lock(&closed), Some(Ok(())));
+}
