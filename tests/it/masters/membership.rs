@@ -73,3 +73,18 @@ fn the_others_elect_a_leader_if_the_first_candidate_dies_before_it_sends_an_entr
         c.wait_till_equal(SOON);
     }
 }
+
+#[test]
+fn a_master_does_not_vote_in_the_name_of_another() {
+    let mut c = Cluster::new(5, small());
+    let leader = c.wait_for_leader(SOON);
+    c.wait_till_equal(SOON);
+    let left = (leader + 1) % 3;
+    for gone in [leader, (leader + 2) % 3] {
+        c.kill(gone);
+        c.lab.world.set_dns(&format!("master-{gone}"), &[[10, 0, 0, 1 + left as u8].into()]);
+    }
+    let term = c.facts()[left].term;
+    c.run_for(SOON * 2);
+    assert_eq!((c.leader(), c.facts()[left].term), (None, term));
+}

@@ -6,6 +6,7 @@
 //! | `log_store` | the log on the journal |
 //! | `machine` | applies entries to the state, makes and installs snapshots |
 //! | `wire` | what masters say to each other |
+//! | `line` | keeps a request from reaching another member than its receiver |
 //! | `network` | openraft's way to the others |
 //! | `appends` | which requests to append go there, and when |
 //! | `peers` | answers them |
@@ -16,6 +17,7 @@
 
 pub mod appends;
 mod group;
+mod line;
 pub mod log_store;
 pub mod joining;
 pub mod machine;

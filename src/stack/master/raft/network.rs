@@ -20,14 +20,15 @@ use openraft::raft::{
 use openraft::{RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 
 use super::appends::commits_along;
+use super::line::Line;
 use super::types::{LogId, Snapshot, TypeConfig, Vote};
-use super::wire::{RaftProtocol, RaftReply, RaftRequest};
+use super::wire::{RaftReply, RaftRequest};
 use super::{NodeId, Peer};
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::Duration;
 use crate::rt::{Either, select2};
-use crate::stack::wire::rpc::{Channel, FRAME_MAX, RpcError};
+use crate::stack::wire::rpc::{FRAME_MAX, RpcError};
 
 /// A snapshot's chunk is never longer, in bytes.
 const CHUNK_MAX: usize = FRAME_MAX / 2;
@@ -41,7 +42,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Makes connections to the other masters, and keeps them.
 pub struct Network {
     id: NodeId,
-    channels: Mutex<BTreeMap<(String, Purpose), Channel<RaftProtocol>>>,
+    channels: Mutex<BTreeMap<(NodeId, String, Purpose), Line>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,7 +56,7 @@ enum Purpose {
 pub struct Connection {
     id: NodeId,
     target: NodeId,
-    channel: Channel<RaftProtocol>,
+    line: Line,
 }
 
 impl Network {
@@ -66,11 +67,9 @@ impl Network {
 
     fn connection(&self, target: NodeId, peer: &Peer, purpose: Purpose) -> Connection {
         let mut channels = lock(&self.channels);
-        let channel = channels
-            .entry((peer.journal.to_string(), purpose))
-            .or_insert_with(|| Channel::new(peer.journal.to_string()))
-            .clone();
-        Connection { id: self.id, target, channel }
+        let line =
+            channels.entry((target, peer.journal.to_string(), purpose)).or_insert_with(|| Line::new(target, peer));
+        Connection { id: self.id, target, line: line.clone() }
     }
 }
 
@@ -94,7 +93,7 @@ type Failure = RPCError<TypeConfig>;
 
 impl Connection {
     async fn ask(&self, request: RaftRequest, kind: RPCTypes, within: Duration) -> Result<RaftReply, Failure> {
-        self.answered(self.channel.call(request, within).await, kind, within)
+        self.answered(self.line.call(request, within).await, kind, within)
     }
 
     fn answered(
@@ -179,11 +178,11 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, Failure> {
-        let (mut request, mut cut) = (RaftRequest::Append(rpc), None);
+        let (mut request, mut cut) = (self.line.address(RaftRequest::Append(rpc)), None);
         let reply = loop {
-            match self.channel.call(&request, option.soft_ttl()).await {
+            match self.line.send(&mut request, option.soft_ttl()).await {
                 // Too long for a frame: the first half, and openraft sends the rest.
-                Err(RpcError::TooLarge) if halve(&mut request, &mut cut) => {}
+                Err(RpcError::TooLarge) if halve(&mut request.request, &mut cut) => {}
                 answered => break self.answered(answered, RPCTypes::AppendEntries, option.soft_ttl())?,
             }
         };

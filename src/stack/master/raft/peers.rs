@@ -10,9 +10,10 @@ use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest};
 
 use super::joining::{self, Plan};
+use super::line::{ANOTHER_MEMBER, Addressed, Addressing, Line};
 use super::membership;
 use super::types::{LogId, Membership, Raft, Snapshot, SnapshotMeta, TypeConfig, Vote};
-use super::wire::{MemberStatus, RaftProtocol, RaftReply, RaftRequest};
+use super::wire::{MemberStatus, RaftReply, RaftRequest};
 use super::{NodeId, Peer};
 use crate::base::lock;
 use crate::rt::chan::Notify;
@@ -21,7 +22,7 @@ use crate::rt::net::TcpListener;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::master::config::MasterConfig;
 use crate::stack::observe::Observer;
-use crate::stack::wire::rpc::{Channel, serve};
+use crate::stack::wire::rpc::serve;
 
 /// How often an empty master asks the others.
 const ASK_INTERVAL: Duration = Duration::from_millis(500);
@@ -35,7 +36,7 @@ pub struct Peers {
     id: NodeId,
     members: BTreeMap<NodeId, Peer>,
     /// To the other members.
-    others: BTreeMap<NodeId, Channel<RaftProtocol>>,
+    others: BTreeMap<NodeId, Line>,
     journal_dir: String,
     raft: Raft,
     observer: Arc<Observer>,
@@ -84,7 +85,7 @@ impl Peers {
         observer.update(|facts| facts.may_vote = joined);
         let (id, members) = (config.id, config.members.clone());
         let others = members.iter().filter(|(other, _)| **other != id);
-        let others = others.map(|(other, peer)| (*other, Channel::new(peer.journal.to_string()))).collect();
+        let others = others.map(|(other, peer)| (*other, Line::new(*other, peer))).collect();
         let journal_dir = config.journal_dir.clone();
         // As far apart as election timeouts are.
         let apart = config.raft.election_max.saturating_sub(config.raft.election_min);
@@ -110,11 +111,13 @@ impl Peers {
 
     /// Answers for ever.
     pub async fn serve(self: Arc<Self>, listener: TcpListener) {
-        let handler = move |request, _| {
+        let handler = move |Addressed { request, to }, _| {
             let peers = Arc::clone(&self);
-            async move { peers.answer(request).await }
+            async move {
+                if to.is_none_or(|to| to == peers.id) { peers.answer(request).await } else { not_now(ANOTHER_MEMBER) }
+            }
         };
-        serve::<RaftProtocol>(listener, handler).await;
+        serve::<Addressing>(listener, handler).await;
     }
 
     /// Brings an empty master into the group; ready when it is a full member.
@@ -274,12 +277,12 @@ impl Peers {
         let mut answers = self.ask(&self.others).await;
         let voters = answers.values().flat_map(|(_, quorum)| membership::voters(quorum));
         let further = voters.filter(|(id, _)| !self.members.contains_key(id));
-        let further = further.map(|(id, peer)| (id, Channel::new(peer.journal.to_string()))).collect();
+        let further = further.map(|(id, peer)| (id, Line::new(id, &peer))).collect();
         answers.extend(self.ask(&further).await);
         answers
     }
 
-    async fn ask(&self, others: &BTreeMap<NodeId, Channel<RaftProtocol>>) -> Answers {
+    async fn ask(&self, others: &BTreeMap<NodeId, Line>) -> Answers {
         let own = self.members.get(&self.id).cloned().unwrap_or_default();
         let asked = others.iter().map(|(id, other)| async {
             match other.call(RaftRequest::Join(self.id, own.clone()), ASK_TIMEOUT).await {
