@@ -3,6 +3,8 @@
 //! The cache retries through crashes, partitions and slow disks, so those explain only an error that came after the client's timeout.
 //! An earlier one needs a failing disk or store, lost data, a full cache, or another client that took the file away.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -47,6 +49,12 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     let mut tally = Tally::default();
     let Some(errors) = &run.evidence.client_errors else { return tally };
     let leaderless = super::liveness::tally_leader(run);
+    // A full cache fails thousands of writes. One pass over the history settles most of them.
+    let fewest = LazyCell::new(|| file_counts(run, |_| true).collect::<Vec<_>>());
+    let full = |error: &ClientError| {
+        let before = &fewest[..fewest.partition_point(|(at, _)| *at <= error.until)];
+        before.last().is_some_and(|(_, files)| errors.fill(*files)) || may_be_full(run, errors, error)
+    };
     for error in &errors.all {
         let during = |op: &&Operation| op.invoked <= error.until && op.returned().is_none_or(|at| at >= error.from);
         let own: Vec<&Operation> =
@@ -56,13 +64,13 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         let delayed = |op: &Operation| {
             op.answer().is_none() && op.returned().unwrap_or(op.invoked + errors.timeout) + REACTION >= error.from
         };
-        if removals(run, error, &own).any(concurrent) {
+        if removed(run, error, &own, concurrent) {
             tally.check(None);
         } else if let Some(reason) = cause(run, errors, error, &own) {
             tally.skip(reason);
-        } else if removals(run, error, &own).any(delayed) {
+        } else if removed(run, error, &own, delayed) {
             tally.skip(Reason::Blocked);
-        } else if error.errno == Errno::ENOSPC && may_be_full(run, errors, error) {
+        } else if error.errno == Errno::ENOSPC && full(error) {
             tally.skip(Reason::NoReference);
         } else if leaderless.violations.iter().any(|violation| follows_from(violation, errors, error)) {
             // L1 fails the run, and its report names what is stuck.
@@ -86,11 +94,12 @@ fn follows_from(violation: &Violation, errors: &ClientErrors, error: &ClientErro
     error.until.since(error.from) >= errors.timeout && since <= error.until && error.from <= since + waited
 }
 
-/// The deletes and renames, by other steps and until the error, of a file that the step used.
-fn removals<'a>(run: Run<'a>, error: &ClientError, own: &[&Operation]) -> impl Iterator<Item = &'a Operation> {
+/// Whether such a delete or rename, by another step and until the error, took a file that the step used.
+fn removed(run: Run<'_>, error: &ClientError, own: &[&Operation], such: impl Fn(&Operation) -> bool) -> bool {
     let takes = move |gone: &str| own.iter().any(|op| within(op.call.path(), gone));
-    run.record.history.iter().filter(move |op| {
+    run.record.history.iter().any(|op| {
         op.invoked <= error.until
+            && such(op)
             && (op.client != error.client || op.invoked < error.from)
             && match &op.call {
                 Call::Delete { path, .. } => takes(path),
@@ -107,21 +116,43 @@ fn may_be_full(run: Run<'_>, errors: &ClientErrors, error: &ClientError) -> bool
         run.ledger().during(since, error.until).next().is_none() && !stalled(run, errors, since, error.until);
     let freed =
         |op: &Operation| undisturbed && op.returned().is_some_and(|at| at + errors.heartbeat + RESPONSE <= error.from);
-    let mut files: Vec<String> = Vec::new();
-    for op in run.history.iter().filter(|op| op.invoked <= error.until) {
+    file_counts(run, freed).take_while(|(at, _)| *at <= error.until).last().is_some_and(|(_, files)| errors.fill(files))
+}
+
+/// How many files have blocks after each change, if the deletes that are `freed` have taken theirs away.
+fn file_counts(run: Run<'_>, freed: impl Fn(&Operation) -> bool) -> impl Iterator<Item = (SimTime, usize)> {
+    // A path that was deleted and created again has several.
+    let (mut files, mut total) = (BTreeMap::<String, usize>::new(), 0);
+    let take = |files: &mut BTreeMap<String, usize>, above: &str| -> Vec<(String, usize)> {
+        let near = files.range(above.to_owned()..).map(|(path, _)| path).take_while(|path| path.starts_with(above));
+        let below: Vec<String> = near.filter(|path| within(path, above)).cloned().collect();
+        below.iter().filter_map(|path| files.remove_entry(path)).collect()
+    };
+    run.record.history.iter().filter_map(move |op| {
         match &op.call {
-            Call::Create { path } if op.acked_change() || op.answer().is_none() => files.push(path.clone()),
-            Call::Delete { path, .. } if op.acked_change() && freed(op) => files.retain(|file| !within(file, path)),
-            Call::Rename { from, to } if op.acked_change() => {
-                files
-                    .iter_mut()
-                    .filter(|file| within(file, from))
-                    .for_each(|file| file.replace_range(..from.len(), to));
+            Call::Create { path } if op.acked_change() || op.answer().is_none() => {
+                *files.entry(path.clone()).or_default() += 1;
+                total += 1;
             }
-            _ => {}
+            Call::Delete { path, .. } if op.acked_change() && freed(op) => {
+                total -= take(&mut files, path).iter().map(|(_, count)| count).sum::<usize>();
+            }
+            Call::Rename { from, to } if op.acked_change() => {
+                for (path, count) in take(&mut files, from) {
+                    *files.entry(format!("{to}{}", &path[from.len()..])).or_default() += count;
+                }
+            }
+            _ => return None,
         }
+        Some((op.invoked, total))
+    })
+}
+
+impl ClientErrors {
+    /// Whether so many files can fill the cache.
+    const fn fill(&self, files: usize) -> bool {
+        files as u64 * self.file_size * 2 >= self.room
     }
-    files.len() as u64 * errors.file_size * 2 >= errors.room
 }
 
 /// Whether the masters had no quorum in this time, or the storm made them slow.

@@ -108,9 +108,11 @@ impl<'a> Files<'a> {
             let since = intact.map_or(SimTime::ZERO, |then| then.at);
             let persisted = copies.object.is_some();
             let running = |op: &Operation| op.invoked <= audit.at && at_work_until(op) >= audit.at;
+            // A later leader finishes what a client asked for, however long ago that was.
+            let resumed = |op: &Operation| copies.leaving && op.invoked <= audit.at && op.answer().is_none();
             let fate = if self.changed_before_restore(*file, copies, audit) {
                 Fate::Excused(Reason::OlderState)
-            } else if persisted && removals(self.run, &copies.path).any(running) {
+            } else if persisted && removals(self.run, &copies.path).any(|op| running(op) || resumed(op)) {
                 self.tally.skip(Reason::NotDue);
                 continue;
             } else if persisted && interrupted(self.run, &copies.path, since.max(write.invoked), audit.at) {
@@ -241,12 +243,16 @@ fn lost(write: &Operation, path: &str, error: String) -> Violation {
 }
 
 /// The operations that can remove or replace the object of `path`.
-fn removals<'a>(run: Run<'a>, path: &str) -> impl Iterator<Item = &'a Operation> {
-    run.record.history.iter().filter(move |op| match &op.call {
+fn removes(op: &Operation, path: &str) -> bool {
+    match &op.call {
         Call::Delete { path: removed, .. } => within(path, removed),
         Call::Rename { from, to } => within(path, from) || within(path, to),
         _ => false,
-    })
+    }
+}
+
+fn removals<'a>(run: Run<'a>, path: &str) -> impl Iterator<Item = &'a Operation> {
+    run.record.history.iter().filter(move |op| removes(op, path))
 }
 
 /// A leader goes on with the request of a client that has died or given up.
@@ -270,7 +276,8 @@ fn disturbed_later(run: Run<'_>, op: &Operation) -> bool {
 
 /// Whether a fault interrupted a delete or rename of `path` in this time.
 fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool {
-    removals(run, path).filter(|op| (op.answer().is_none() || op.attempts > 1) && op.invoked <= until).any(|op| {
+    let retried = run.history.iter().filter(|op| (op.answer().is_none() || op.attempts > 1) && op.invoked <= until);
+    retried.filter(|op| removes(op, path)).any(|op| {
         let returned = op.returned().unwrap_or(SimTime::NEVER);
         let ended = if disturbed_later(run, op) { at_work_until(op) } else { returned };
         // The master's request to the under-store outlives the operation on a held link, or in a store that is slow.

@@ -177,6 +177,8 @@ pub(crate) struct Audit {
     pub holders: Vec<String>,
     /// The masters whose journal has writes that are only in the page cache.
     pub unsynced: Vec<String>,
+    /// The masters whose journal has no entry.
+    pub blank: Vec<String>,
     /// The configurations that may have committed it. A joint one has two sets of voters, and needs a majority of each.
     pub configurations: Vec<Vec<Vec<String>>>,
     /// Which of its own invariants the replayed state breaks, or how the holders' states differ.
@@ -199,6 +201,8 @@ pub(crate) struct Copies {
     pub object: Option<bool>,
     /// Whether it is not persisted, although its write type promises that at `close`.
     pub owed: bool,
+    /// Whether the journal has the intent to delete or replace its object.
+    pub leaving: bool,
 }
 
 impl Copies {

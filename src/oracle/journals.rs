@@ -1,5 +1,5 @@
 //! S6, from the disks: the last committed entry is in a majority of the voters' journals, and masters bootstrap again only after the
-//! ledger has destroyed all of them.
+//! ledger has destroyed every journal that had entries.
 
 use std::collections::BTreeMap;
 
@@ -26,10 +26,13 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                 run.ledger().find(&Effect::JournalDestroyed(master.clone()), since, audit.at)
             };
             let counts = |master: &&String| audit.holders.contains(master) || destroyed(master).is_some();
+            let majority = |set: &Vec<String>| set.iter().filter(counts).count() * 2 > set.len();
             let safe = if audit.superseded {
-                masters.iter().all(|master| counts(&master))
+                let held = || audits.iter().filter(|before| !before.holders.is_empty());
+                let never_wrote =
+                    |master| held().next().is_some() && held().all(|before| before.blank.contains(master));
+                majority(masters) && masters.iter().all(|master| counts(&master) || never_wrote(master))
             } else {
-                let majority = |set: &Vec<String>| set.iter().filter(counts).count() * 2 > set.len();
                 audit.configurations.iter().any(|sets| sets.iter().all(majority))
             };
             let others = masters.iter().filter(|master| !audit.holders.contains(master));

@@ -33,6 +33,7 @@ fn healthy() -> Case {
         committed: LogId { term: 1, index: 2 },
         holders: vec!["m".into()],
         unsynced: Vec::new(),
+        blank: Vec::new(),
         configurations: vec![vec![vec!["m".into()]]],
         inconsistent: None,
         superseded: false,
@@ -198,6 +199,33 @@ fn copies_destroyed_needs_every_journal() {
     let catching_up = destroyed(500).with(|case| case.evidence.audits[0].unsynced.push("m".into()));
     catching_up.excused("S6", Reason::CopiesDestroyed, Verdict::DataLoss);
     destroyed(5_000).with(|case| case.evidence.masters.push("other".into())).caught("CommittedLost");
+}
+
+#[test]
+fn an_intent_excuses_a_missing_object_only_with_its_unanswered_request() {
+    let gone = |leaving| healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
+    let asked = |case: Case| {
+        let outcome = Outcome::Unknown { returned: at(2_100), error: "no reply".into(), documented: true };
+        let case = case.asked(|history| _ = history.delete("/f").span(2_000, 2_100).outcome(outcome));
+        case.with(|case| case.evidence.audits[1].at = at(60_000))
+    };
+    asked(gone(true)).excused("S2", Reason::NotDue, Verdict::Pass);
+    asked(gone(false)).caught("LostAckedBytes");
+    gone(true).caught("LostAckedBytes");
+}
+
+#[test]
+fn a_journal_that_never_had_an_entry_need_not_be_destroyed() {
+    let three = |blank: &[&str]| {
+        let destroyed = |master: &str| Effect::JournalDestroyed(master.into());
+        journal_gone().fault(5_000, destroyed("m")).fault(5_000, destroyed("n")).with(|case| {
+            case.evidence.masters = ["m", "n", "o"].map(String::from).into();
+            case.evidence.audits[0].blank = blank.iter().map(|master| (*master).into()).collect();
+        })
+    };
+    three(&["o"]).excused("S6", Reason::CopiesDestroyed, Verdict::DataLoss);
+    three(&[]).caught("CommittedLost");
+    three(&["n", "o"]).with(|case| drop(case.evidence.ledger.entries.pop())).caught("CommittedLost");
 }
 
 #[test]

@@ -40,6 +40,7 @@ impl Kubernetes {
     }
 
     /// After a deletion by force, the old pod's container may run on beside its successor's. The member follows the successor.
+    /// A kubelet that is behind may also start a pod that has been deleted since.
     fn master(&self, member: &Member) -> Option<(&Node, Seen)> {
         let name = &member.plan.name;
         let all = self
@@ -48,7 +49,12 @@ impl Kubernetes {
             .filter_map(|node| Some((node, node.running(|pod| pod == name, |part| matches!(part, Part::Master(..)))?)));
         let (own, others): (Vec<_>, Vec<_>) = all.partition(|(_, seen)| member.pod.as_ref() == Some(&seen.uid));
         let exists = |uid: &str| member.pod.is_none() || self.objects("pods").iter().any(|pod| pod.uid() == uid);
-        others.into_iter().find(|(_, seen)| exists(&seen.uid)).or(own.into_iter().next())
+        let (current, deleted): (Vec<_>, Vec<_>) = others.into_iter().partition(|(_, seen)| exists(&seen.uid));
+        current
+            .into_iter()
+            .chain(own)
+            .chain(deleted.into_iter().filter(|(_, seen)| seen.process > member.process))
+            .next()
     }
 
     /// A worker by its pod's name, or, where workers are a DaemonSet, by its place among the nodes.

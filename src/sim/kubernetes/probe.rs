@@ -171,14 +171,14 @@ pub async fn count(client: &FileSystemClient) -> Result<Content, FsError> {
 
 impl CacheProbe for ExecProbe {
     fn ready<'a>(&'a self, master: &'a PodRef) -> Answer<'a, ()> {
-        Box::pin(
-            self.run(
-                master,
-                "report",
-                READY_MAX,
-                |client| async move { client.report(client.deadline()).await.map(drop) },
-            ),
-        )
+        Box::pin(async move {
+            // A round waits for the answer, and has a use for a failure too.
+            let before = self.unanswered.swap(true, Ordering::Relaxed);
+            let report = |client: FileSystemClient| async move { client.report(client.deadline()).await.map(drop) };
+            let answer = self.run(master, "report", READY_MAX, report).await;
+            self.unanswered.store(before, Ordering::Relaxed);
+            answer
+        })
     }
 
     fn mounts<'a>(&'a self, master: &'a PodRef) -> Answer<'a, Vec<String>> {

@@ -213,6 +213,7 @@ impl Story<'_> {
             committed,
             holders: Vec::new(),
             unsynced: Vec::new(),
+            blank: Vec::new(),
             configurations: self.configurations(),
             inconsistent: None,
             superseded: false,
@@ -225,7 +226,10 @@ impl Story<'_> {
         self.follow_storage();
         let Some(committed) = self.auditor.committed else { return };
         let (mut audit, mut found) = (self.empty_audit(committed), None::<State>);
-        for (masters, journal) in self.journals().into_iter().filter(|(_, journal)| journal.holds(committed.entry)) {
+        let journals = self.journals();
+        let blank = journals.iter().filter(|(_, journal)| journal.is_blank());
+        audit.blank = blank.flat_map(|(masters, _)| masters.clone()).collect();
+        for (masters, journal) in journals.into_iter().filter(|(_, journal)| journal.holds(committed.entry)) {
             let state =
                 self.replay(&journal, committed.entry.index).filter(|state| state.cluster() == Some(committed.cluster));
             let Some(state) = state else { continue };
@@ -305,7 +309,14 @@ impl Story<'_> {
             let owed = state.wanted_file(file).is_some_and(|wanted| wanted.write.waits());
             all.insert(
                 file,
-                Copies { path: path.clone(), missing: those(None), unattended: those(Some(false)), object, owed },
+                Copies {
+                    path: path.clone(),
+                    missing: those(None),
+                    unattended: those(Some(false)),
+                    object,
+                    owed,
+                    leaving: state.is_leaving(path),
+                },
             );
         }
         all
