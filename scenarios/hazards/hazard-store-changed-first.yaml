@@ -1,24 +1,44 @@
 # yaml-language-server: $schema=../schema.json
 name: hazard-store-changed-first
 about: >-
-  The bucket deletes an object and its replies are lost. The delete fails, and the file stays listed without its bytes.
+  A master has not told its version, so the journal has no intents yet. The bucket deletes an object, its replies are lost, and the leader
+  dies. The file stays listed without its bytes.
 
-nodes: [node-a, node-b, node-c]
-kubernetes:
-  storage_classes: [alicloud-disk-topology-alltype]
-  nodes: {node-a: {zone: a, memory: 64Gi}, node-b: {zone: a, memory: 64Gi}, node-c: {zone: a, memory: 64Gi}}
-manifests: [../manifests/jindo/secret.yaml, ../manifests/jindo/pvc.yaml, ../manifests/jindo/dataset-read-write.yaml]
+nodes: [n1, n2, n3]
+manifests:
+  - inline: |
+      apiVersion: data.fluid.io/v1alpha1
+      kind: Dataset
+      metadata: {name: demo}
+      spec:
+        mounts:
+          - mountPoint: s3://bucket/
+            name: data
+            options:
+              fs.s3.endpoint: store.example
+              fs.s3.accessKeyId: made-up-id
+              fs.s3.accessKeySecret: made-up-key
+      ---
+      apiVersion: data.fluid.io/v1alpha1
+      kind: GooseFSRuntime
+      metadata: {name: demo}
+      spec:
+        replicas: 1
+        master: {replicas: 3}
+        tieredstore: {levels: [{mediumtype: SSD, path: /mnt/cache, quota: 1Gi}]}
 under_stores:
-  - url: oss://stormglass-demo/data/
-    endpoint: oss-cn-beijing-internal.aliyuncs.com
-    credentials: {secret: {name: access-key, id: fs.oss.accessKeyId, secret: fs.oss.accessKeySecret}}
+  - url: s3://bucket/
+    endpoint: store.example
     files: [{path: CHANGES.md, size: 90000}]
 
 workload: {clients: 0}
 verdict: by_budget
 
 steps:
-  - wait: 10s
+  - run: goosefs fs ls /data
+  - run: goosefs fsadmin journal quorum elect -address demo-master-0:26002
+  - kill: {target: demo-master-2, restart_after: 60s}
   - store_fails: {target: under_store/0, answers: lost, for: 170s}
-  - run: jindo fs -rm /CHANGES.md || true
+  - run: goosefs fs rm /data/CHANGES.md || true
+  - kill: {target: leader, restart_after: 1s}
   - wait: 60s

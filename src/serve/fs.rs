@@ -68,20 +68,33 @@ impl Fs {
         found.map_err(|error| Error::Failed(format!("{error}; asked {}", client.options().masters.join(", "))))?;
         if let Some((_, operands)) = arguments("unmount", &words)
             && let [path] = operands[..]
-            && let Ok(Some((count, first))) = client.cache_only(path).await
         {
-            return Err(Error::Refused(format!(
-                "{count} files below {path} are in the cache alone, such as {first}; `fs persist` or `fs rm` them first"
-            )));
+            require_stored(&client, path.trim_end_matches('/')).await?;
         }
         Ok(run_words(&words, &client).await)
     }
 }
 
+/// Refuses an unmount that would drop the only copy of a file.
+async fn require_stored(client: &FileSystemClient, path: &str) -> Result {
+    match client.cache_only(path).await {
+        Ok(Some((count, first))) => Err(Error::Refused(format!(
+            "{count} files below {path} are in the cache alone, such as {first}; `fs persist` or `fs rm` them first"
+        ))),
+        Err(error) if error.retryable() => Err(Error::Failed(error.to_string())),
+        // The unmount itself reports a wrong path.
+        Ok(None) | Err(_) => Ok(()),
+    }
+}
+
 /// The options and the other words after `fs COMMAND`.
 fn arguments<'a>(command: &str, words: &'a [String]) -> Option<(MountOptions, Vec<&'a String>)> {
-    let (mut words, mut options, mut operands) =
-        (words.strip_prefix(&["alluxio", "fs", command].map(str::to_owned))?.iter(), Vec::new(), Vec::new());
+    let (given, words) = words.strip_prefix(&["alluxio", "fs"].map(str::to_owned))?.split_first()?;
+    // Hadoop's spelling has a hyphen.
+    if given.trim_start_matches('-') != command {
+        return None;
+    }
+    let (mut words, mut options, mut operands) = (words.iter(), Vec::new(), Vec::new());
     while let Some(word) = words.next() {
         match word.strip_prefix("--option") {
             Some("") => options.extend(words.next().map(String::as_str)),

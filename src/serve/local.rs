@@ -111,10 +111,22 @@ fn make_dirs(dir: &Path) -> io::Result<()> {
         Err(error) if error.kind() != ErrorKind::AlreadyExists || dir.is_file() => Err(error),
         Err(_) => sync(parent(dir)),
         Ok(()) => {
-            let _not_every_file_system_has_modes = fs::set_permissions(dir, fs::metadata(parent(dir))?.permissions());
+            make_like(dir, &fs::metadata(parent(dir))?);
             sync(parent(dir))
         }
     }
+}
+
+fn make_like(dir: &Path, like: &Metadata) {
+    let _only_root_may = std::os::unix::fs::chown(dir, Some(like.uid()), Some(like.gid()));
+    let _not_every_file_system_has_modes = fs::set_permissions(dir, like.permissions());
+}
+
+/// Whether a file has only what [`fit`] gives a new one: nobody has chosen its mode or owner.
+fn looks_new(file: &Metadata, dir: &Path) -> bool {
+    let owners = |dir: &Metadata| [dir.uid(), rustix::process::geteuid().as_raw()];
+    let like = |dir: Metadata| file.mode() & 0o7777 == dir.mode() & 0o666 && owners(&dir).contains(&file.uid());
+    file.is_file() && file.nlink() == 1 && fs::metadata(dir).is_ok_and(like)
 }
 
 /// Gives a file the mode and owner of the one that it will replace, or else of its directory. This process makes only private ones.
@@ -142,9 +154,7 @@ fn check_transfer(from: &Path, to: &Path) -> io::Result<()> {
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     if fs::symlink_metadata(from)?.is_dir() {
         make_dirs(to)?;
-        let like = fs::metadata(from)?;
-        let _only_root_may = std::os::unix::fs::chown(to, Some(like.uid()), Some(like.gid()));
-        let _not_every_file_system_has_modes = fs::set_permissions(to, like.permissions());
+        make_like(to, &fs::metadata(from)?);
         for child in fs::read_dir(from)? {
             let name = child?.file_name();
             copy(&from.join(&name), &to.join(&name))?;
@@ -159,12 +169,16 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     renamed
 }
 
-/// One `rename(2)`, except that a link to a file is listed as that file, and would point elsewhere from another directory.
+/// One `rename(2)`, except that a link to a file is listed as that file, and could point elsewhere from another directory, or to itself.
 fn rename(from: &Path, to: &Path) -> io::Result<()> {
     let source = fs::symlink_metadata(from)?;
     make_dirs(parent(to))?;
     let same_file = |other: Metadata| (other.dev(), other.ino()) == (source.dev(), source.ino());
-    if source.is_symlink() && parent(from) != parent(to) {
+    // Editors save to a new file and rename it. The mount does not show them the mode that they should keep.
+    if to.is_file() && looks_new(&source, parent(from)) {
+        let _not_every_file_system_has_modes = fit(from, to);
+    }
+    if source.is_symlink() && (parent(from) != parent(to) || to.exists()) {
         copy(&fs::canonicalize(from)?, to)?;
     } else if source.is_dir() || source.nlink() == 1 || !fs::symlink_metadata(to).is_ok_and(same_file) {
         fs::rename(from, to)?;
@@ -242,7 +256,11 @@ impl UnderStore for LocalStore {
     }
 
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
-        self.change((url, false), |path| {
+        let file = !url.ends_with('/');
+        self.change((url, false), move |path| {
+            if file && path.is_dir() {
+                return Err(ErrorKind::IsADirectory.into());
+            }
             let dir = path.ancestors().skip(1).find(|dir| dir.exists()).unwrap_or(path);
             Ok(rustix::fs::access(dir, rustix::fs::Access::WRITE_OK)?)
         })

@@ -59,6 +59,7 @@ fn mounts_expose_nothing(dir: &Path) {
     for file in ["key", "hard.json", "master/identity.json", "top/stormglass-data/server.json"] {
         fails(dir, &format!("fs cat /links/{file}"), 255, "");
     }
+    fails(dir, &format!("fs -mount /refused {}", url("")), 2, "");
     assert!(run("fs --config stormglass-data/client.json mount").contains("fs.s3a.secret.key=******"));
 }
 

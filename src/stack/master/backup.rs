@@ -110,6 +110,7 @@ pub(super) async fn begin(service: &Service) -> Result<(), BackupError> {
         }
     }
     if let Some(path) = path {
+        *crate::base::lock(&service.restored) = Some(service.replica.read(|_, index| index));
         tracing::info!(path, "begins from the backup");
     }
     Ok(())

@@ -8,7 +8,7 @@ use super::service::Service;
 use super::state::{Command, PERSISTENCE_DIR, Part, Reply, UfsEntry, UfsListing, Unloaded};
 use super::term::Term;
 use crate::base::planted::{Bug, planted};
-use crate::base::sometimes;
+use crate::base::{lock, sometimes};
 use crate::rt::time::{Duration, timeout};
 use crate::stack::path_locks::Mode;
 use crate::stack::ufs;
@@ -68,6 +68,8 @@ impl Service {
                 dir: format!("{}/{name}", parent.dir.trim_end_matches('/')),
                 url: ufs::child_url(&parent.url, &name, true)?,
             };
+            // Between the two entries it looks unlisted.
+            let _turn = term.load_lock(&own.dir).exclusive().await;
             let entry = ufs::UfsEntry { name, dir: true, length: 0, fingerprint: String::new() };
             self.journal(term, Command::Part(Part::Listing(self.listing(&parent, vec![(entry, None)])?))).await?;
             // It counted as listed before.
@@ -109,6 +111,7 @@ impl Service {
     pub(super) async fn reload(&self, term: &Term, path: &str) -> FsResult<()> {
         let asked = self.replica.read(|_, index| index);
         self.loaded(term, path, true).await?;
+        self.require_no_intent(path)?;
         // No rename or delete may come between the listing and its journal entry.
         let turn = term.paths.lock(path, Mode::Exclusive).await;
         self.adopt(term, path).await?;
@@ -125,22 +128,25 @@ impl Service {
         }
     }
 
-    /// The files in `dir` that wait for their first upload, and of which a block is on no live worker.
+    /// The files in `dir` that wait for their upload, and of which a block is on no live worker.
     fn unreadable(&self, term: &Term, dir: &str) -> Vec<FileInfo> {
         let waiting = self.replica.read(|state, _| {
             let files = state.list(dir).unwrap_or_default().into_iter();
-            let waiting = files.filter(|file| state.is_wanted(file.id) && !state.shadows(file.id));
+            let waiting = files.filter(|file| state.is_wanted(file.id));
             waiting.map(|file| (state.blocks_of_file(file.id), file)).collect::<Vec<_>>()
         });
         let missing = |blocks: Vec<_>| term.workers.locations(blocks.into_iter()).iter().any(Vec::is_empty);
         waiting.into_iter().filter_map(|(blocks, file)| missing(blocks).then_some(file)).collect()
     }
 
-    /// Such a file was uploaded after the backup that it comes from, if an object of its length has its name.
+    /// Such a file was uploaded after the backup that it comes from, if its object is not older. A first version can be told by its length too.
     async fn recover(&self, term: &Term, dir: &str, found: &[ufs::Dated]) -> FsResult<()> {
         for file in self.unreadable(term, dir) {
-            let same = |(object, _): &&ufs::Dated| {
-                (&object.name, object.dir, object.length) == (&file.name, false, file.length)
+            let first = !self.replica.read(|state, _| state.shadows(file.id));
+            let same = |(object, mtime_ms): &&ufs::Dated| {
+                // Buckets tell whole seconds.
+                let later = mtime_ms.is_some_and(|mtime_ms| mtime_ms / 1000 >= file.mtime_ms / 1000);
+                object.name == file.name && !object.dir && (later || first && object.length == file.length)
             };
             let wanted = self.replica.read(|state, _| state.wanted_file(file.id));
             let (Some((object, _)), Some(wanted)) = (found.iter().find(same), wanted) else { continue };
@@ -149,14 +155,16 @@ impl Service {
             if live.is_empty() && lost.is_empty() {
                 return Err(FsError::Unavailable("no worker has registered yet".into()));
             }
-            if !lost.is_empty() {
+            let restored = lock(&self.restored).is_some_and(|index| file.version <= index) && lost.is_empty();
+            if !restored && !wanted.blocks.iter().any(|(block, _)| term.workers.is_gone(*block)) {
                 tracing::warn!(
                     url = wanted.target,
                     "not taken for the file: a worker that is away may have other content"
                 );
                 continue;
             }
-            let fingerprint = object.fingerprint.clone();
+            // With a fingerprint that no object has, the listing replaces the file by the object.
+            let fingerprint = if object.length == file.length { object.fingerprint.clone() } else { "replaced".into() };
             self.journal(term, Command::Persisted { file: file.id, url: wanted.target, fingerprint }).await?;
         }
         Ok(())
@@ -171,6 +179,10 @@ impl Service {
             Ok(found) => found?,
             Err(_) => return Err(FsError::Unavailable(format!("{} does not answer", unloaded.url))),
         };
+        // The listing may be of the place that the directory has just left.
+        if self.is_moving(&unloaded.dir) {
+            return Err(FsError::Unavailable(format!("{} is being renamed", unloaded.dir)));
+        }
         if again {
             self.recover(term, &unloaded.dir, &found).await?;
         }

@@ -7,12 +7,13 @@
 //! Differs: there is no job service; the bytes go through the leader.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-use super::service::Service;
+use super::service::{Service, paths};
 use super::state::{Command, Part, Wanted};
 use super::term::Term;
 use crate::base::lock;
@@ -20,7 +21,7 @@ use crate::base::planted::Defect;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::rt::{Either, select2};
-use crate::stack::path_locks::{Mode, PathGuard};
+use crate::stack::path_locks::{Mode, PathGuard, within};
 use crate::stack::ufs::{UfsError, UfsResult, UfsWriter};
 use crate::stack::wire::master::BLOCK_LOST;
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
@@ -65,11 +66,16 @@ pub(super) async fn run(service: &Service, term: &Term) {
         let (due, idle): (Vec<InodeId>, _) = service.replica.read(|state, _| {
             later.retain(|file, _| state.is_wanted(*file));
             lock(&term.uploads.unread).retain(|file, _| state.is_wanted(*file));
-            let ready =
-                |file: &InodeId| later.get(file).is_none_or(|later| later.at <= now) && !term.uploads.is_running(*file);
+            let locked = |file| {
+                state.intents().flat_map(|intent| paths(&intent.change)).any(|top| within(&state.path_of(file), top))
+            };
+            let ready = |file: &InodeId| {
+                later.get(file).is_none_or(|later| later.at <= now) && !term.uploads.is_running(*file) && !locked(*file)
+            };
             (state.wanted().filter(ready).take(FILES_MAX + 1).collect(), state.wanted().next().is_none())
         });
-        let room = Threshold::PersistBatch.limit(FILES_MAX, running.len() + due.len()).saturating_sub(running.len());
+        let busy = running.len().saturating_sub(term.uploads.waiting.load(Ordering::Relaxed));
+        let room = Threshold::PersistBatch.limit(FILES_MAX, busy + due.len()).saturating_sub(busy);
         for file in due.into_iter().take(room) {
             term.uploads.begin(file);
             running.push(async move { (file, service.persist(term, file).await) });
@@ -155,7 +161,10 @@ impl Service {
             if self.replica.read(|state, _| matches!(state.unloaded(&path, false), Ok(Some(_)))) {
                 self.loaded(term, &path, false).await?;
             }
+            // An upload is cancelled only with its term, and the count with it.
+            term.uploads.waiting.fetch_add(1, Ordering::Relaxed);
             let turn = term.paths.lock(&path, Mode::Shared).await;
+            term.uploads.waiting.fetch_sub(1, Ordering::Relaxed);
             self.confirm(term).await?;
             if let Some((now, _)) = placed().filter(|(_, now)| *now == path) {
                 return Ok(Some((now, turn)));
@@ -166,13 +175,15 @@ impl Service {
 
     /// Moves the uploaded content of `file` to its place.
     async fn land(&self, term: &Term, file: InodeId, uploaded: &Wanted) -> FsResult<()> {
+        // Early, so that a master that is down later does not keep intents out of the journal.
+        let upgraded = self.upgrade(term).await?;
         self.sweep(term, uploaded).await?;
         let locked = self.lock_newest(term, file).await?;
         let newest =
             locked.as_ref().and_then(|(now, _)| Some((*now, self.replica.read(|state, _| state.wanted_file(*now))?)));
         let now = match newest {
             Some((newest, now)) if newest == file => now,
-            Some((newest, now)) if self.upgrade(term).await? => {
+            Some((newest, now)) if upgraded => {
                 self.journal(term, Command::Part(Part::Shadow(newest))).await?.result?;
                 return step(uploaded.length, self.ufs.rename(&uploaded.temporary, &now.target, false)).await;
             }

@@ -118,6 +118,7 @@ impl Master {
             office: Mutex::new(None),
             started: (Duration::from_millis(wall_ms()), Instant::now()),
             unusable: Mutex::default(),
+            restored: Mutex::default(),
         });
         let scope = Scope::new();
         group.serve(&scope);

@@ -32,6 +32,8 @@ pub(super) struct Service {
     pub(super) started: (Duration, Instant),
     /// Why the master ends, if it could not begin from its backup.
     pub(super) unusable: Mutex<Option<BackupError>>,
+    /// The journal index at which this process restored a backup.
+    pub(super) restored: Mutex<Option<u64>>,
 }
 
 /// An answer and the journal index that it reflects.

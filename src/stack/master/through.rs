@@ -8,7 +8,7 @@ use super::jobs::Job;
 use super::service::{Service, paths, wall_ms};
 use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage};
 use super::term::Term;
-use super::transfer::Versions;
+use super::transfer::Copies;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::stack::path_locks::{Mode, within};
 use crate::stack::ufs::{UfsError, UfsResult, writable};
@@ -27,15 +27,14 @@ pub(super) struct Work {
     intent: Intent,
     /// Whether its intent belongs in the journal.
     journaled: bool,
-    /// Whether an earlier leader began it.
+    /// Whether an earlier leader began it. Other programs may have used its names since.
     resumed: bool,
-    /// The objects of a rename's source before they were copied.
-    copied: Option<Versions>,
+    copies: Copies,
 }
 
 impl Work {
     pub fn resumed(intent: Intent) -> Self {
-        Self { intent, journaled: true, resumed: true, copied: None }
+        Self { intent, journaled: true, resumed: true, copies: Copies::default() }
     }
 }
 
@@ -79,7 +78,12 @@ impl Service {
                 Effect::Rename { from, .. } if !journaled || writable::local_path(from).is_none() => Stage::Copying,
                 _ => Stage::InPlace,
             };
-            let work = Work { intent: Intent { op, change, effect, stage }, journaled, resumed: false, copied: None };
+            let work = Work {
+                intent: Intent { op, change, effect, stage },
+                journaled,
+                resumed: false,
+                copies: Copies::default(),
+            };
             // As a job it outlives its client, and not the term.
             return timeout_at(by, term.jobs.run(Job::Through(Box::new(work)), turn)).await.map_err(late)?;
         }
@@ -95,15 +99,31 @@ impl Service {
 
     /// Waits while the object of `path` may have been renamed in the under-store and not yet in the journal.
     pub(super) async fn await_move(&self, term: &Term, path: &str) -> FsResult<()> {
-        let moves = |intent: &Intent| {
-            matches!((intent.stage, &intent.effect), (Stage::InPlace, Effect::Rename { .. }))
-                && paths(&intent.change).any(|top| within(path, top))
-        };
-        if self.replica.read(|state, _| state.intents().any(moves)) {
+        if self.is_moving(path) {
             let waited = timeout(ANSWER_WITHIN, term.paths.lock(path, Mode::Shared)).await;
             waited.map_err(|_| FsError::Unavailable(format!("{path} is being renamed")))?;
         }
         Ok(())
+    }
+
+    pub(super) fn is_moving(&self, path: &str) -> bool {
+        let moves = |intent: &Intent| {
+            matches!((intent.stage, &intent.effect), (Stage::InPlace, Effect::Rename { .. }))
+                && paths(&intent.change).any(|top| within(path, top))
+        };
+        self.replica.read(|state, _| state.intents().any(moves))
+    }
+
+    /// Refuses while a delete or rename is under way below `top`. To queue for the lock of `top` would hold up every path below it.
+    pub(super) fn require_no_intent(&self, top: &str) -> FsResult<()> {
+        self.replica.read(|state, _| {
+            match state.intents().flat_map(|intent| paths(&intent.change)).find(|path| within(path, top)) {
+                Some(path) => {
+                    Err(FsError::Unavailable(format!("a delete or rename of {path} waits for the under-store")))
+                }
+                None => Ok(()),
+            }
+        })
     }
 
     fn exists(&self, path: &str) -> bool {
@@ -112,11 +132,11 @@ impl Service {
 
     /// Works on a change until it is finished or undone. The caller has the turn. The client is answered after the first attempt.
     pub(super) async fn through(&self, term: &Term, mut work: Work, answer: impl FnOnce(FsResult<Reply>)) {
-        let op = work.intent.op;
+        let (op, began) = (work.intent.op, Instant::now());
         let mut done = self.attempt(term, &mut work).await;
         let mut tidied = self.tidy(term, &work, &done).await;
         answer(done.clone());
-        while unanswered(&tidied) {
+        while unanswered(&tidied) && began.elapsed() < self.config.ufs_timeout {
             sleep(FINISH_INTERVAL).await;
             if unanswered(&done) {
                 done = self.attempt(term, &mut work).await;
@@ -124,7 +144,7 @@ impl Service {
             tidied = self.tidy(term, &work, &done).await;
         }
         if let Err(error) = tidied {
-            tracing::warn!(change = ?work.intent.change, %error, "a second copy of what was renamed stays in the under-store");
+            tracing::warn!(change = ?work.intent.change, %error, "given up: the under-store may have objects under both names, or none");
         }
         while self.replica.read(|state, _| state.intents().any(|intent| intent.op == op))
             && self.journal(term, Command::Part(Part::End(op))).await.is_err()
@@ -138,6 +158,15 @@ impl Service {
         let Intent { op, change, effect, stage } = work.intent.clone();
         // A journal that may be an old copy must not repeat its deletes.
         term.may_answer(&MasterRequest::Report)?;
+        if let (Effect::Rename { from, to, dir: true }, Stage::Copying, None) = (&effect, stage, &work.copies.foreign)
+            && !work.resumed
+        {
+            let foreign = self.in_time(self.versions(to, true)).await?;
+            if self.in_time(self.would_replace(from, &foreign)).await? {
+                return Err(FsError::NotEmpty(paths(&change).last().unwrap_or_default().into()));
+            }
+            work.copies.foreign = Some(foreign);
+        }
         // Both also show that this master still leads: a deposed one could not journal what it does to the under-store.
         if work.journaled && !self.replica.read(|state, _| state.intents().any(|intent| intent.op == op)) {
             self.journal(term, Command::Part(Part::Begin(work.intent.clone()))).await?;
@@ -160,17 +189,31 @@ impl Service {
         let source = paths(&change).next().unwrap_or_default();
         let known = self.replica.read(|state, _| state.stored_files(source));
         match &effect {
+            Effect::Delete { url, dir: true } if work.resumed => self.in_time(self.remove_known(url, &known)).await?,
             Effect::Delete { url, dir } => {
                 let version = known.first().filter(|(_, file)| work.resumed && file.url == *url);
+                // An older version of a pending file cannot be told from another program's object. Only a client may delete it.
+                let unknown = work.resumed && version.is_none() && !url.ends_with('/');
+                if unknown && self.in_time(self.version(url)).await?.is_some() {
+                    return Err(FsError::Busy(source.into()));
+                }
                 self.in_time(self.delete(url, *dir, version.map(|(_, file)| &*file.fingerprint))).await?;
             }
             Effect::Rename { from, to, dir } if stage == Stage::InPlace => {
-                match self.in_time(self.rename(from, to, *dir, &known)).await {
+                let target = paths(&change).last().unwrap_or_default();
+                let replaced = self.replica.read(|state, _| state.stored_files(target));
+                let renamed = async {
+                    let done = work.resumed && self.has_moved((from, to, *dir), &known, &replaced).await?;
+                    if done { Ok(()) } else { self.rename((from, to, *dir), &known).await }
+                };
+                match self.in_time(renamed).await {
                     Err(FsError::Invalid(_)) => return Err(FsError::CrossMount(source.into())),
                     renamed => renamed?,
                 }
             }
-            Effect::Rename { from, to, dir } => self.copy(term, (from, to, *dir), known, &mut work.copied).await?,
+            Effect::Rename { from, to, dir } => {
+                self.copy(term, (from, to, *dir), known, &mut work.copies.sources).await?
+            }
         }
         // Not in the queue, where it would be given up with its request: it is done in the under-store.
         self.group.propose(Command::Through { op, wall_ms: wall_ms(), change }).await
@@ -191,9 +234,9 @@ impl Service {
         }
         self.confirm(term).await?;
         if done.as_ref().is_ok_and(|reply| reply.result.is_ok()) {
-            self.in_time(self.remove_copied((from, to, *dir), work.copied.as_ref())).await
-        } else if *dir && self.exists(old) {
-            self.in_time(self.remove_copies(from, to, self.exists(new))).await
+            self.in_time(self.remove_copied((from, to, *dir), work.copies.sources.as_ref())).await
+        } else if *dir && self.exists(old) && (work.resumed || work.copies.foreign.is_some()) {
+            self.in_time(self.remove_copies((from, to), work.copies.foreign.as_ref(), self.exists(new))).await
         } else {
             Ok(())
         }

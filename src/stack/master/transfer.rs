@@ -19,13 +19,45 @@ const COPIES_MAX: usize = 500;
 /// The objects at a URL and below it, by the rest of their URLs.
 pub(super) type Versions = BTreeMap<String, UfsEntry>;
 
+/// What this leader has seen of a rename by copying.
+#[derive(Default)]
+pub(super) struct Copies {
+    /// The objects of the source before they were copied.
+    pub sources: Option<Versions>,
+    /// What other programs had put below the target before.
+    pub foreign: Option<Versions>,
+}
+
 /// From where, where to, and whether it is a directory.
 type Move<'a> = (&'a str, &'a str, bool);
 
 impl Service {
+    /// Whether an earlier leader has made a rename in one call. If so, whatever has the old name is another program's.
+    ///
+    /// `known` and `replaced` are the files that the journal counts as stored, of the source and of the target. In doubt the answer is
+    /// yes: that can leave an object behind, and destroys none.
+    pub(super) async fn has_moved(
+        &self,
+        (from, to, dir): Move<'_>,
+        known: &[(InodeId, UfsRef)],
+        replaced: &[(InodeId, UfsRef)],
+    ) -> UfsResult<bool> {
+        if dir {
+            return match self.ufs.list(to).await {
+                Err(UfsError::NotFound(_)) => Ok(false),
+                listed => listed.map(|entries| !entries.is_empty()),
+            };
+        }
+        let is = |found: &UfsEntry, files: &[(InodeId, UfsRef)]| {
+            files.iter().any(|(_, file)| file.fingerprint == found.fingerprint)
+        };
+        let (source, Some(target)) = try_join(self.version(from), self.version(to)).await? else { return Ok(false) };
+        Ok(!is(&target, replaced) && !source.is_some_and(|source| is(&source, known)))
+    }
+
     /// Renames in one call. `known` are the source's files that the journal counts as stored.
-    pub(super) async fn rename(&self, from: &str, to: &str, dir: bool, known: &[(InodeId, UfsRef)]) -> UfsResult<()> {
-        // After an earlier attempt, whatever has the old name is another program's.
+    pub(super) async fn rename(&self, (from, to, dir): Move<'_>, known: &[(InodeId, UfsRef)]) -> UfsResult<()> {
+        // An earlier attempt has moved it.
         if let Some((_, file)) = known.first()
             && let Some(rest) = file.url.strip_prefix(from)
             && self.version(&format!("{to}{rest}")).await?.is_some_and(|there| there.fingerprint == file.fingerprint)
@@ -38,6 +70,17 @@ impl Service {
             Err(UfsError::NotFound(_)) if dir || known.is_empty() => Ok(()),
             renamed => renamed,
         }
+    }
+
+    /// Whether copies of the directory `from` would replace any of these objects by other content.
+    pub(super) async fn would_replace(&self, from: &str, targets: &Versions) -> UfsResult<bool> {
+        if targets.is_empty() {
+            return Ok(false);
+        }
+        let sources = self.versions(from, true).await?;
+        Ok(targets
+            .iter()
+            .any(|(rest, target)| sources.get(rest).is_some_and(|source| source.fingerprint != target.fingerprint)))
     }
 
     /// Copies what is renamed, and journals the copies of `known` files that got another fingerprint, as multipart objects do.
@@ -101,12 +144,36 @@ impl Service {
     }
 
     /// Undoes the copying of a directory. With `keep`, the target was an empty directory before.
-    pub(super) async fn remove_copies(&self, from: &str, to: &str, keep: bool) -> UfsResult<()> {
+    pub(super) async fn remove_copies(
+        &self,
+        (from, to): (&str, &str),
+        foreign: Option<&Versions>,
+        keep: bool,
+    ) -> UfsResult<()> {
         let (old, new) = try_join(self.versions(from, true), self.versions(to, true)).await?;
-        let is_copy =
-            |rest: &str, object: &UfsEntry| old.get(rest).is_some_and(|source| source.length == object.length);
+        let is_copy = |rest: &str, object: &UfsEntry| {
+            old.get(rest).is_some_and(|source| match foreign {
+                // The copy of a multipart object has another fingerprint.
+                Some(foreign) => source.length == object.length && !foreign.contains_key(rest),
+                None => source.fingerprint == object.fingerprint,
+            })
+        };
         self.remove_those(to, true, new, is_copy).await?;
         if keep { self.ufs.make_dir(to).await } else { Ok(()) }
+    }
+
+    /// Removes a directory as far as the journal knows it. Other objects may have come since a client asked.
+    pub(super) async fn remove_known(&self, top: &str, known: &[(InodeId, UfsRef)]) -> UfsResult<()> {
+        let known: BTreeMap<_, _> =
+            known.iter().filter_map(|(_, file)| Some((file.url.strip_prefix(top)?, &file.fingerprint))).collect();
+        let is_known = |rest: &str, object: &UfsEntry| known.get(rest) == Some(&&object.fingerprint);
+        match self.remove_those(top, true, self.versions(top, true).await?, is_known).await {
+            Err(UfsError::Changed(url)) => {
+                tracing::warn!(url, "stays in the under-store: it may be newer than the delete of its directory");
+                Ok(())
+            }
+            removed => removed,
+        }
     }
 
     /// Removes the chosen objects, and their directory if nothing else is left in it.
@@ -135,14 +202,14 @@ impl Service {
         }
     }
 
-    async fn version(&self, url: &str) -> UfsResult<Option<UfsEntry>> {
+    pub(super) async fn version(&self, url: &str) -> UfsResult<Option<UfsEntry>> {
         match self.ufs.stat(url).await {
             Err(UfsError::NotFound(_)) => Ok(None),
             found => found.map(Some),
         }
     }
 
-    async fn versions(&self, top: &str, dir: bool) -> UfsResult<Versions> {
+    pub(super) async fn versions(&self, top: &str, dir: bool) -> UfsResult<Versions> {
         if !dir {
             return Ok(self.version(top).await?.map(|object| (String::new(), object)).into_iter().collect());
         }

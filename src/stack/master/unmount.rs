@@ -11,6 +11,7 @@ impl Service {
     /// Checked here and not when the entry is applied, so that old journals replay as before.
     pub(super) async fn unmount(&self, term: &Term, op: OpId, path: String) -> FsResult<Reply> {
         self.require_uploaded(term, &path)?;
+        self.require_no_intent(&path)?;
         let _turn = term.paths.lock(&path, Mode::Exclusive).await;
         let _no_more_changes = term.mounting.lock().await;
         // An entry without effect: the completions that were admitted before it have been applied after it.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use crate::base::lock;
 use crate::rt::time::{Duration, Instant};
@@ -15,6 +15,8 @@ pub(super) struct Uploads {
     pub swept: Mutex<BTreeSet<String>>,
     /// Since when the workers have not delivered a block of a wanted file.
     pub unread: Mutex<BTreeMap<InodeId, Instant>>,
+    /// How many uploads only wait for the lock of their path.
+    pub waiting: AtomicUsize,
     /// Counts the pieces that under-stores have taken.
     pub steps: AtomicU64,
 }

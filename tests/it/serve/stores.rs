@@ -1,7 +1,7 @@
 //! The under-stores of a real process.
 
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt, symlink};
 
 use stormglass::stack::ufs::{UfsError, UnderStore};
 use stormglass::stack::wire::{MountInfo, MountOptions};
@@ -43,4 +43,29 @@ fn nothing_outside_the_mounts_is_changed_or_fetched() {
     for file in ["store/v2", "outside/file"] {
         assert_eq!(fs::read(at(file)).unwrap(), b"kept");
     }
+}
+
+#[test]
+fn a_rename_keeps_contents_and_private_modes() {
+    let dir = tempfile::tempdir().unwrap();
+    let at = |name: &str| dir.path().join(name);
+    let url = |name: &str| format!("file://{}", at(name).display());
+    let stores = AllStores::default();
+    stores.learn(&[MountInfo { path: "/".into(), url: url(""), read_only: false, options: MountOptions::default() }]);
+    fs::set_permissions(at(""), fs::Permissions::from_mode(0o755)).unwrap();
+    // The modes of the source, of the file that it replaces, and of the result.
+    for (source, target, kept) in [(0o644, 0o600, 0o600), (0o644, 0o755, 0o755), (0o600, 0o644, 0o600)] {
+        for (name, mode) in [("new", source), ("file", target)] {
+            fs::write(at(name), name).unwrap();
+            fs::set_permissions(at(name), fs::Permissions::from_mode(mode)).unwrap();
+        }
+        run(stores.rename(&url("new"), &url("file"), false)).unwrap();
+        assert_eq!(fs::metadata(at("file")).unwrap().permissions().mode() & 0o777, kept);
+    }
+    symlink("file", at("link")).unwrap();
+    run(stores.rename(&url("link"), &url("file"), false)).unwrap();
+    assert_eq!((fs::read(at("file")).unwrap(), at("link").is_symlink()), (b"new".to_vec(), false));
+
+    fs::create_dir(at("taken")).unwrap();
+    assert_eq!(["taken", "taken/", "free"].map(|name| run(stores.admit(&url(name))).is_ok()), [false, true, true]);
 }

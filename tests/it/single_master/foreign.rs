@@ -20,3 +20,14 @@ fn a_rename_keeps_an_object_that_came_after_the_copy() {
     });
     assert_eq!(jindo.keys(), ["d/a.bin", "d/moved/b.bin", "d/sub/late"]);
 }
+
+#[test]
+fn a_directory_is_not_renamed_over_objects_of_another_program() {
+    let jindo = Jindo::writing(42, 64 << 20, "CACHE_THROUGH");
+    jindo.store.with_bucket("data", |bucket| bucket.seed("data", "d/moved/b.bin", 3, 0));
+    let renamed = jindo.fuse(|fuse| async move { fuse.rename((NodeId::ROOT, "sub"), (NodeId::ROOT, "moved")).await });
+    jindo.run_for(Duration::from_secs(5));
+    assert_eq!(renamed, Err(Errno::ENOTEMPTY));
+    assert_eq!(jindo.keys(), ["d/a.bin", "d/moved/b.bin", "d/sub/b.bin"]);
+    assert_eq!(jindo.object("d/moved/b.bin", "").map(|(length, _)| length), Some(3));
+}

@@ -16,7 +16,7 @@ impl Jindo {
     }
 
     /// Begins a change, and kills its client and the master once the bucket has made so many changes for it.
-    fn interrupt(&mut self, change: Change, changes: u64) {
+    fn interrupt(&mut self, change: Change, changes: u64, meanwhile: impl FnOnce(&mut Bucket)) {
         let (store, before) = (self.store.clone(), self.store.counters().changes);
         self.fuse(move |fuse| async move {
             let reached = async {
@@ -27,7 +27,10 @@ impl Jindo {
             select2(reached, fuse.client().change(change, fuse.client().deadline())).await;
             store.set_faults(S3Faults { errors: ALWAYS, ..S3Faults::default() });
         });
-        self.restart_master(|jindo| jindo.store.set_faults(S3Faults::default()));
+        self.restart_master(|jindo| {
+            jindo.store.with_bucket("data", meanwhile);
+            jindo.store.set_faults(S3Faults::default());
+        });
         self.until_it_serves();
         self.run_for(Duration::from_secs(30));
     }
@@ -74,7 +77,7 @@ fn the_next_master_finishes_a_rename_at_whichever_step_it_stopped() {
     for changes in 1..=3 {
         let mut jindo = writing("ASYNC_THROUGH");
         jindo.store.with_bucket("data", |bucket| bucket.seed("data", "d/sub/c.bin", 9, 1_618_864_380));
-        jindo.interrupt(Change::Rename { from: "/sub".into(), to: "/moved".into() }, changes);
+        jindo.interrupt(Change::Rename { from: "/sub".into(), to: "/moved".into() }, changes, |_| ());
         let objects: Vec<_> = jindo.keys().into_iter().filter(|key| !key.ends_with('/')).collect();
         assert_eq!(objects, ["d/a.bin", "d/moved/b.bin", "d/moved/c.bin"], "after {changes} changes");
         assert_eq!((jindo.stat("/moved/b.bin"), jindo.stat("/sub").is_ok()), (Ok(70_000), false));
@@ -85,9 +88,22 @@ fn the_next_master_finishes_a_rename_at_whichever_step_it_stopped() {
 fn the_next_master_finishes_a_delete() {
     let mut jindo = writing("ASYNC_THROUGH");
     jindo.store.set_faults(S3Faults { lose_answer: ALWAYS, ..S3Faults::default() });
-    jindo.interrupt(Change::Delete { path: "/a.bin".into(), recursive: false }, 1);
+    jindo.interrupt(Change::Delete { path: "/a.bin".into(), recursive: false }, 1, |_| ());
     assert_eq!(jindo.stat("/a.bin"), Err(FsError::NotFound("/a.bin".into())));
     assert_eq!(jindo.keys(), ["d/sub/b.bin"]);
+}
+
+#[test]
+fn the_next_master_spares_what_came_after_the_delete() {
+    for (path, key) in [("/a.bin", "d/a.bin"), ("/sub", "d/sub/b.bin"), ("/sub", "d/sub/other")] {
+        let mut jindo = writing("ASYNC_THROUGH");
+        jindo.stat("/sub/b.bin").unwrap();
+        jindo.store.set_faults(S3Faults { lose_answer: ALWAYS, ..S3Faults::default() });
+        let write = |bucket: &mut Bucket| _ = bucket.put(key, "new".into(), 1_618_864_999);
+        jindo.interrupt(Change::Delete { path: path.into(), recursive: true }, 1, write);
+        assert_eq!(jindo.stat(path), Err(FsError::NotFound(path.into())));
+        assert_eq!(jindo.object(key, "").map(|(length, _)| length), Some(3), "{key}");
+    }
 }
 
 #[test]

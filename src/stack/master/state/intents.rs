@@ -55,6 +55,12 @@ impl State {
         self.upgraded.iter().flat_map(|upgraded| upgraded.intents.values())
     }
 
+    /// The operations that a leader would go on with, and has not applied yet.
+    #[doc(hidden)]
+    pub fn unfinished(&self) -> impl Iterator<Item = OpId> {
+        self.intents().filter(|intent| intent.stage != Stage::Removing).map(|intent| intent.op)
+    }
+
     /// Whether a delete or rename that is under way in the under-store takes away or replaces the object of `path`.
     #[doc(hidden)]
     pub fn is_leaving(&self, path: &str) -> bool {

@@ -179,7 +179,13 @@ impl State {
         let parsed = FsPath::parse(path).ok()?;
         let (point, mount) = self.through(parsed)?;
         let stored = mount.options.write_type() != WriteType::MustCache && writable::local_path(&mount.url).is_some();
-        Some((path.as_str(), self.target_of(parsed, false).filter(|_| stored && point != path)?))
+        let dir = match change {
+            Change::Rename { from, .. } => self.stat(from).is_ok_and(|source| source.dir),
+            _ => matches!(change, Change::Mkdir { .. }),
+        };
+        // What conflicts with a known directory is refused by the journal.
+        let dir = dir || self.tree.walk(parsed).is_ok_and(Inode::is_dir);
+        Some((path.as_str(), self.target_of(parsed, dir).filter(|_| stored && point != path)?))
     }
 
     /// The directories down to `path` that were made through the cache and never listed, from the top: the parent's path and URL, and
