@@ -216,5 +216,16 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     if run.lives.iter().filter(|life| **life <= until + RESPONSE).any(restored) {
         return Some(Reason::OlderState);
     }
-    own.iter().find_map(|op| store_differs(run, op.call.path(), until))
+    // The store has objects below the new name of a directory, which the masters have forgotten.
+    let occupied = own.iter().find_map(|op| match (&op.call, op.answer()) {
+        (Call::Rename { to, .. }, None) if error.errno == Errno::ENOTEMPTY => Some(to),
+        _ => None,
+    });
+    if occupied.is_some() && run.lives.iter().any(|life| *life <= until) {
+        return Some(Reason::OlderState);
+    }
+    own.iter()
+        .map(|op| op.call.path())
+        .chain(occupied.map(String::as_str))
+        .find_map(|path| store_differs(run, path, until))
 }

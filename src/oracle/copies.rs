@@ -291,7 +291,25 @@ fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool 
 }
 
 /// Why the object of `path` may differ from what the metadata says by this time, although nobody replaced it from outside.
+///
+/// A rename takes the difference along.
 pub(super) fn store_differs(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
+    let (mut path, mut at) = (path.to_owned(), at);
+    let mut earlier = run.history.iter().rev().filter(|op| op.acked_change() || op.answer().is_none());
+    loop {
+        if let Some(reason) = differs_in_place(run, &path, at) {
+            return Some(reason);
+        }
+        (path, at) = earlier.find_map(|op| match &op.call {
+            Call::Rename { from, to } if op.invoked <= at && within(&path, to) && !is_staged(from) => {
+                Some((format!("{from}{}", &path[to.len()..]), op.invoked))
+            }
+            _ => None,
+        })?;
+    }
+}
+
+fn differs_in_place(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
     let undone = run.ledger().during(SimTime::ZERO, at).any(|entry| {
         let Effect::RolledBack(to) = entry.effect else { return false };
         removals(run, path).any(|op| op.invoked <= entry.from && op.returned().is_none_or(|ended| ended >= to))

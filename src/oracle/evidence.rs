@@ -18,6 +18,8 @@ pub(crate) struct Evidence {
     pub ledger: FaultLedger,
     /// In order of time. None if nobody watched the mounts: then the model cannot know what is below them.
     pub imports: Option<Vec<Import>>,
+    /// The operations whose intent a restored journal holds, and when it was restored.
+    pub resumed: Vec<(crate::stack::wire::OpId, SimTime)>,
     pub audits: Vec<Audit>,
     pub checkpoints: Vec<Checkpoint>,
     /// The masters' names.

@@ -8,7 +8,7 @@ use crate::base::SimTime;
 use crate::stack::wire::InodeId;
 
 /// The record of each incarnation. An answer belongs to the one in which it came; an operation without an answer may have taken
-/// effect in any that it overlaps.
+/// effect in any that it overlaps. So may one whose intent was in the journal that the incarnation began from.
 pub(super) fn split(run: Run<'_>) -> Vec<(Window, RunRecord)> {
     let begins = [SimTime::ZERO].into_iter().chain(run.lives.iter().copied());
     let ends = run.lives.iter().copied().chain([SimTime::NEVER]);
@@ -46,7 +46,14 @@ fn record(run: Run<'_>) -> RunRecord {
         }
         None => op.clone(),
     };
-    let history: Vec<Operation> = run.history.iter().filter(overlaps).map(own).collect();
+    let resumed = |op: &Operation| {
+        let error = "a restored journal has its intent".into();
+        let outcome = Outcome::Unknown { returned: span.from, error, documented: true };
+        Operation { outcome, ..op.clone() }
+    };
+    let intended = |op: &Operation| run.evidence.resumed.iter().any(|(id, at)| *id == op.op && span.contains(*at));
+    let within_span = |op: &Operation| if overlaps(&op) { Some(own(op)) } else { intended(op).then(|| resumed(op)) };
+    let history: Vec<Operation> = run.history.iter().filter_map(within_span).collect();
     let mut setup = run.setup.clone();
     if run.evidence.imports.is_some() {
         // The shortcuts of S2 and S3 know no imports. They leave to S1 the paths that one changed after a client did.

@@ -215,6 +215,18 @@ fn an_intent_excuses_a_missing_object_only_with_its_unanswered_request() {
 }
 
 #[test]
+fn only_an_intent_carries_an_operation_into_a_restored_cluster() {
+    let mut case = healthy().asked(|history| _ = history.delete("/f").span(2_000, 2_100).acked(3));
+    case.record.lives = vec![at(5_000)];
+    let id = case.record.history[2].op;
+    for (resumed, carried) in [(vec![], 0), (vec![(id, at(5_000))], 1), (vec![(id, at(4_999))], 0)] {
+        case.evidence.resumed = resumed;
+        let (_, later) = super::incarnations::split(Run::new(&case.record, &case.evidence)).remove(1);
+        assert_eq!(later.history.iter().map(|op| op.answer()).collect::<Vec<_>>(), vec![None; carried]);
+    }
+}
+
+#[test]
 fn a_journal_that_never_had_an_entry_need_not_be_destroyed() {
     let three = |blank: &[&str]| {
         let destroyed = |master: &str| Effect::JournalDestroyed(master.into());
@@ -498,6 +510,28 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     let blocked = |case: Case| case.excused("S14", Reason::Blocked, Verdict::Pass);
     blocked(failed(Errno::EIO, 1).fault(199_000, service(1)));
     failed(Errno::EIO, 1).fault(199_000, service(2)).caught("ProgramBroken");
+    // `/e` was replaced after a snapshot that was then restored, and has been renamed since.
+    let moved = |to: &'static str| {
+        let renames = move |history: &mut History| {
+            history.rename("/d", "/e").span(20_000, 20_001).acked(3);
+            history.rename("/e", to).span(40_000, 40_001).acked(3);
+        };
+        let case = failed(Errno::ESTALE, 1).asked(renames).fault(30_000, Effect::RolledBack(at(15_000)));
+        super::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
+    };
+    assert_eq!((moved("/f"), moved("/g")), (0, 1));
+    let refused = |errno, lives: &[u64]| {
+        let outcome = Outcome::Unknown { returned: at(200_001), error: "not empty".into(), documented: true };
+        let case =
+            failed(errno, 1).asked(|history| _ = history.rename("/d", "/e").span(200_000, 200_001).outcome(outcome));
+        let case = case.with(|case| case.record.lives = lives.iter().map(|ms| at(*ms)).collect());
+        super::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
+    };
+    // `/f` was completed after that restart, so it is not of an earlier incarnation.
+    assert_eq!(
+        [refused(Errno::ENOTEMPTY, &[15]), refused(Errno::ENOTEMPTY, &[]), refused(Errno::EIO, &[15])],
+        [0, 1, 1]
+    );
     let disk = |member: &str| Effect::Blocked { layer: Layer::Disk, member: member.into(), host: HostId(3) };
     blocked(failed(Errno::EIO, 1).fault(199_000, disk("worker")));
     failed(Errno::EIO, 1).fault(199_000, disk("m")).caught("ProgramBroken");

@@ -214,6 +214,7 @@ impl Story<'_> {
             {
                 committed.entry = journal.last();
             }
+            self.auditor.evidence.resumed.extend(state.unfinished().map(|op| (op, at)));
             self.import_state(&state, 1, at);
         }
         Effect::RolledBack(snapshot.at)

@@ -52,9 +52,9 @@ impl Story<'_> {
                 let Some((point, url)) = self.auditor.mounts.iter().rfind(|(point, _)| within(&path, point)) else {
                     return;
                 };
-                let length =
-                    self.store_tree(point, url).iter().find(|entry| entry.path == path).map(|entry| entry.length);
+                let now = self.store_tree(point, url).iter().find(|entry| entry.path == path).map(|entry| entry.length);
                 let url = format!("{}{}", url.trim_end_matches('/'), &path[point.trim_end_matches('/').len()..]);
+                let length = self.auditor.logs.replaced_length(&path, &url).or(now);
                 (path, ImportKind::Revalidate { url, length })
             }
             _ => return,

@@ -26,6 +26,8 @@ pub(in crate::sim::story) struct Logs {
     buckets: Rc<[(String, StoreServer)]>,
     /// What each held when a master applied a mount. By the end of that slice of time, clients may have changed it.
     pub(super) at_mount: Rc<RefCell<BTreeMap<String, Vec<StoredObject>>>>,
+    /// The same when a leader last found the object of a path replaced: the lengths of all objects, by URL.
+    at_replacement: Rc<RefCell<BTreeMap<String, BTreeMap<String, u64>>>>,
 }
 
 impl Logs {
@@ -47,6 +49,11 @@ impl Logs {
         Some(below.collect())
     }
 
+    /// The length that the object at `url` had when a leader found it replaced, if it is in a bucket.
+    pub(super) fn replaced_length(&self, path: &str, url: &str) -> Option<u64> {
+        self.at_replacement.borrow_mut().remove(path)?.remove(url)
+    }
+
     pub fn hear(&self, event: &Event) {
         let Kind::Log { level, target, message } = &event.kind else { return };
         if let (Some(host), "WARN" | "ERROR") = (event.host, *level) {
@@ -59,6 +66,15 @@ impl Logs {
             for (url, server) in self.buckets.iter() {
                 self.at_mount.borrow_mut().entry(url.clone()).or_insert_with(|| server.objects_below(url));
             }
+        }
+        if let Some(path) = message.strip_prefix("replaced in the under-store path=") {
+            let lengths = self.buckets.iter().flat_map(|(url, server)| {
+                server
+                    .objects_below(url)
+                    .into_iter()
+                    .map(move |object| (format!("{url}{}", object.path), object.length))
+            });
+            self.at_replacement.borrow_mut().insert(path.into(), lengths.collect());
         }
         self.line.borrow_mut().get_or_insert_with(|| format!("{target} logs `{message}`"));
     }
