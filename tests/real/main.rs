@@ -3,6 +3,7 @@
 //! ```sh
 //! cargo test --test real mount::              # needs FUSE; `.ci/run` runs it
 //! .ci/servers cargo test --test real stores:: # needs MinIO and Apache; `.ci/nightly real` runs it
+//! .ci/nightly upgrade                         # builds the last release, and runs `upgrade::` with it
 //! ```
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
@@ -13,3 +14,4 @@ mod stores;
 mod table;
 #[path = "../it/serve/up.rs"]
 mod up;
+mod upgrade;
