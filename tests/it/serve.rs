@@ -88,6 +88,15 @@ fn a_cluster_outlives_its_leader_and_guards_its_data() {
     assert!(run("fs --config stormglass-data/client.json ls /").contains("/kept"));
     assert!(!run("fs mount").contains(SECRET));
     mounts_expose_nothing(dir);
+    fs::create_dir(dir.join("unused")).unwrap();
+    run(&format!(
+        "fs mount --option alluxio.user.file.writetype.default=MUST_CACHE /m file://{}",
+        dir.join("unused").display()
+    ));
+    run("fs touch /m/only-cached");
+    for line in ["fs unmount /m", "fs unmount /m/", "fs -unmount /m"] {
+        fails(dir, line, 2, "/m/only-cached");
+    }
     // A backup holds the keys of the under-stores.
     fails(dir, "fs --config stormglass-data/client.json admin backup /nowhere --local", 255, "the servers' key");
     let master = "serve master --id 1 --data stormglass-data/master-1";

@@ -14,7 +14,9 @@
 //! | `reads` | linearizable reads |
 //! | `loading` | directories from under-stores |
 //! | `lineage` | lost files that can be made again |
-//! | `persist`, `through` | files and changes to under-stores |
+//! | `persist`, `uploads` | files on their way to under-stores |
+//! | `through`, `transfer`, `unmount` | changes that an under-store must make first, or must be waited for |
+//! | `upgrade` | when the journal may hold entries of a newer protocol version |
 //! | `jobs` | under-store work that outlasts a request |
 //! | `query` | reads with POSIX attributes, and in pages |
 //! | `term` | what a leader has for its term of office |

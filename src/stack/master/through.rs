@@ -10,7 +10,7 @@ use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage};
 use super::term::Term;
 use super::transfer::Copies;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
-use crate::stack::path_locks::{Mode, within};
+use crate::stack::path_locks::{Mode, PathGuard, within};
 use crate::stack::ufs::{UfsError, UfsResult, writable};
 use crate::stack::wire::master::{Change, MasterRequest, is_staged};
 use crate::stack::wire::{FsError, FsResult, OpId};
@@ -52,12 +52,7 @@ impl Service {
             self.loaded(term, path, true).await?;
         }
         let (by, late) = (Instant::now() + ANSWER_WITHIN, |_| FsError::Unavailable(WAITING.into()));
-        let mode = match plain {
-            // It will be refused, and need not wait for what is under way below.
-            Change::Mkdir { path, .. } | Change::Create { path, .. } if self.exists(path) => Mode::Shared,
-            _ => Mode::Exclusive,
-        };
-        let turn = timeout_at(by, term.paths.enqueue(paths(plain), mode).granted()).await.map_err(late)?;
+        let turn = timeout_at(by, self.turn_for(term, plain)).await.map_err(late)??;
         // An earlier attempt may have held the turn.
         if let Some(reply) = self.replica.read(|state, _| state.recall(op)) {
             return Ok(reply);
@@ -95,6 +90,25 @@ impl Service {
         }
         // A change that will be refused is refused by the journal, which remembers it.
         self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await
+    }
+
+    async fn turn_for(&self, term: &Term, change: &Change) -> FsResult<PathGuard> {
+        // It will be refused, and need not wait for what is under way below.
+        if let Change::Mkdir { path, .. } | Change::Create { path, .. } = change
+            && self.exists(path)
+        {
+            let turn = term.paths.lock(path, Mode::Shared).await;
+            if self.exists(path) {
+                return Ok(turn);
+            }
+        }
+        let turn = term.paths.enqueue(paths(change), Mode::Exclusive).granted().await;
+        // A missing parent may be made before the refusal is applied. Masters of version 1 would then rename without the under-store.
+        if self.replica.read(|state, _| state.effect(change)).is_err() && !self.upgrade(term).await? {
+            drop(turn);
+            return Ok(term.paths.lock("/", Mode::Exclusive).await);
+        }
+        Ok(turn)
     }
 
     /// Waits while the object of `path` may have been renamed in the under-store and not yet in the journal.

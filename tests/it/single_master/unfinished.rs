@@ -200,3 +200,26 @@ fn a_writer_that_tries_again_does_not_ask_to_drop_its_block() {
     jindo.run_for(Duration::from_secs(40));
     assert_eq!(*lock(&closed), Some(Ok(())));
 }
+
+#[test]
+fn a_client_leaves_a_master_that_runs_on_beside_its_successor() {
+    let mut jindo = writing("ASYNC_THROUGH");
+    jindo.store.set_faults(S3Faults { errors: ALWAYS, ..S3Faults::default() });
+    let answer = Arc::new(Mutex::new(None));
+    let told = answer.clone();
+    let program = async move {
+        let client = FileSystemClient::new(ClientOptions::new(vec![MASTER.into()]));
+        let found = client.stat("/sub/b.bin", client.deadline()).await;
+        *lock(&told) = Some(found);
+    };
+    jindo.lab.world.start(jindo.client, "program", Box::pin(program)).unwrap();
+    jindo.run_for(Duration::from_secs(1));
+    let address = Ipv4Addr::new(10, 0, 0, 9);
+    jindo.master = jindo.lab.world.add_host("successor", address);
+    jindo.lab.disks.mount(jindo.master, "/", jindo.lab.disks.add_disk(DiskConfig::default())).unwrap();
+    jindo.lab.world.set_dns("demo-jindofs-master-0", &[address]);
+    jindo.start_master();
+    jindo.run_for(Duration::from_secs(40));
+    // The successor has nothing mounted.
+    assert!(matches!(*lock(&answer), Some(Err(FsError::NotFound(_)))), "{:?}", lock(&answer));
+}

@@ -116,6 +116,15 @@ impl State {
                 if let Some(reply) = self.recall(*op) {
                     return reply;
                 }
+                // The leader expected a refusal, and an entry before this one has removed the reason. Not remembered: the client asks again.
+                if self.is_upgraded() && matches!((command, self.effect(change)), (Command::Change { .. }, Ok(Some(_))))
+                {
+                    return Reply {
+                        index,
+                        result: Err(FsError::Unavailable("the under-store must change first".into())),
+                        freed,
+                    };
+                }
                 let at = Stamp { index, wall_ms: *wall_ms };
                 let result = match command {
                     Command::Through { .. } => self.change_through((*op, at), change, &mut freed),

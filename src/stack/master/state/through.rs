@@ -431,6 +431,19 @@ mod tests {
     }
 
     #[test]
+    fn a_rename_that_has_passed_the_under_store_by_is_asked_for_again() {
+        let mut bench = Bench::new("ASYNC_THROUGH", false);
+        let file = bench.file("/m/f");
+        let url = bench.state.wanted_file(file).unwrap().target;
+        bench.persisted(file, &url).0.unwrap();
+        bench.command(&Command::Part(crate::stack::master::state::Part::Upgrade)).0.unwrap();
+        let (op, change) = (OpId { client: 9, seq: 1 }, rename("/m/f", "/m/g"));
+        let passed_by = bench.command(&Command::Change { op, wall_ms: 0, change: change.clone() }).0;
+        assert!(passed_by.is_err_and(|error| error.retryable()));
+        assert_eq!(bench.command(&Command::Through { op, wall_ms: 0, change }).0, Ok(Outcome::Done));
+    }
+
+    #[test]
     fn what_is_wanted_follows_from_place_and_write_type() {
         for (write, path, wanted) in [
             ("ASYNC_THROUGH", "/m/f", true),
