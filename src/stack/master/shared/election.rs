@@ -40,6 +40,8 @@ pub(super) struct Candidate {
     pub(super) doubt: Arc<Notify>,
     /// Told when it cannot write the journal: it goes to the end of the queue, so that another master tries.
     pub(super) step_back: Arc<Notify>,
+    /// Whether it could read the journal when it last tried. If not it stays out of the queue, where it would hold up the others.
+    pub(super) fit: watch::Receiver<bool>,
 }
 
 impl Candidate {
@@ -64,6 +66,7 @@ impl Candidate {
         let servers = &self.config.zookeeper;
         let mut turn = chance::stream("zookeeper").range(0..=servers.len().saturating_sub(1) as u64) as usize;
         loop {
+            let _sender_outlives_it = self.fit.clone().wait_for(|fit| *fit).await.is_ok();
             let opened = Connection::open(without_chroot(&servers[turn % servers.len()]).0, session).await;
             let ended = match opened {
                 Ok(connection) => {
@@ -120,13 +123,16 @@ impl Candidate {
                 continue;
             }
             loop {
-                match select2(zookeeper.wait(), select2(self.step_back.notified(), self.doubt.notified())).await {
+                let mut fit = self.fit.clone();
+                let unfit = async move { drop(fit.wait_for(|fit| !*fit).await) };
+                let gives_way = select2(self.step_back.notified(), unfit);
+                match select2(zookeeper.wait(), select2(gives_way, self.doubt.notified())).await {
                     Either::Left(heard) => {
                         if heard? == Heard::Changed {
                             break;
                         }
                     }
-                    Either::Right(Either::Left(())) if place == 0 => {
+                    Either::Right(Either::Left(why)) if place == 0 || matches!(why, Either::Right(())) => {
                         // Its node goes with the session, at the latest when that expires.
                         let _unanswered = zookeeper.close().await;
                         return Err(ZkError::Expired);

@@ -46,6 +46,7 @@ struct SharedGroup {
     resign: Arc<Notify>,
     doubt: Arc<Notify>,
     step_back: Arc<Notify>,
+    fit: watch::Sender<bool>,
     /// Stands for election; ends with this.
     _election: Scope,
 }
@@ -93,6 +94,7 @@ pub fn open(
     let (tell, ballot) = watch::channel(Ballot::default());
     let [resign, doubt, step_back] = [(); 3].map(|()| Arc::new(Notify::new()));
     let address = config.members.get(&config.id).map(|peer| peer.rpc.to_string()).unwrap_or_default();
+    let fit = watch::channel(true).0;
     let candidate = Candidate {
         config: shared.clone(),
         address,
@@ -100,6 +102,7 @@ pub fn open(
         resign: resign.clone(),
         doubt: doubt.clone(),
         step_back: step_back.clone(),
+        fit: fit.subscribe(),
     };
     let election = Scope::new();
     election.spawn("election", candidate.stand());
@@ -114,6 +117,7 @@ pub fn open(
         resign,
         doubt,
         step_back,
+        fit,
         _election: election,
     };
     Ok((Arc::new(group), replica))
@@ -144,10 +148,13 @@ impl SharedGroup {
     /// Follows the journal until ZooKeeper chooses this master, and says so after its answer number `after`. Gives which choice
     /// that was.
     async fn stand_by(&self, reader: &mut Reader, after: u64) -> Result<u64, MasterError> {
-        let is_chosen = |ballot: &Ballot| ballot.leads && ballot.heard > after;
+        let is_chosen = |ballot: &Ballot| ballot.leads && ballot.heard > after && *self.fit.borrow();
         let mut ballot = self.ballot.clone();
         loop {
-            match reader.catch_up(&self.folder).await {
+            let followed = reader.catch_up(&self.folder).await;
+            let fit = followed.is_ok();
+            self.fit.send_if_modified(|before| std::mem::replace(before, fit) != fit);
+            match followed {
                 Ok(found) if found.formatted.is_none() => {
                     let folder = self.config.shared.as_ref().map(|shared| shared.folder.as_str()).unwrap_or_default();
                     return Err(MasterError::Config(format!(
