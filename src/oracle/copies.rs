@@ -312,7 +312,9 @@ pub(super) fn store_differs(run: Run<'_>, path: &str, at: SimTime) -> Option<Rea
 fn differs_in_place(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
     let undone = run.ledger().during(SimTime::ZERO, at).any(|entry| {
         let Effect::RolledBack(to) = entry.effect else { return false };
-        removals(run, path).any(|op| op.invoked <= entry.from && op.returned().is_none_or(|ended| ended >= to))
+        let writes = |op: &Operation| matches!(op.call, Call::Complete { .. }) && op.call.path() == path;
+        let undone = |op: &&Operation| op.invoked <= entry.from && op.returned().is_none_or(|ended| ended >= to);
+        run.history.iter().filter(undone).any(|op| removes(op, path) || writes(op))
     });
     let hazard = || interrupted(run, path, SimTime::ZERO, at).then_some(Reason::StoreChangedFirst);
     let stale = || run.stale_directories().any(|dir| within(path, &dir)).then_some(Reason::NoReference);

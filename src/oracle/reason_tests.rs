@@ -520,6 +520,13 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
         super::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
     };
     assert_eq!((moved("/f"), moved("/g")), (0, 1));
+    let written = |path: &'static str, ms| {
+        let case =
+            failed(Errno::ESTALE, 1).asked(|history| _ = history.complete(path, 99, 5).span(ms, ms + 1).acked(3));
+        let case = case.fault(30_000, Effect::RolledBack(at(15_000)));
+        super::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
+    };
+    assert_eq!([written("/f", 20_000), written("/g", 20_000), written("/f", 31_000)], [0, 1, 1]);
     let refused = |errno, lives: &[u64]| {
         let outcome = Outcome::Unknown { returned: at(200_001), error: "not empty".into(), documented: true };
         let case =
