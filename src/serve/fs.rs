@@ -89,12 +89,8 @@ async fn require_stored(client: &FileSystemClient, path: &str) -> Result {
 
 /// The options and the other words after `fs COMMAND`.
 fn arguments<'a>(command: &str, words: &'a [String]) -> Option<(MountOptions, Vec<&'a String>)> {
-    let (given, words) = words.strip_prefix(&["alluxio", "fs"].map(str::to_owned))?.split_first()?;
-    // Hadoop's spelling has a hyphen.
-    if given.trim_start_matches('-') != command {
-        return None;
-    }
-    let (mut words, mut options, mut operands) = (words.iter(), Vec::new(), Vec::new());
+    let (mut words, mut options, mut operands) =
+        (words.strip_prefix(&["alluxio", "fs", command].map(str::to_owned))?.iter(), Vec::new(), Vec::new());
     while let Some(word) = words.next() {
         match word.strip_prefix("--option") {
             Some("") => options.extend(words.next().map(String::as_str)),

@@ -59,7 +59,6 @@ fn mounts_expose_nothing(dir: &Path) {
     for file in ["key", "hard.json", "master/identity.json", "top/stormglass-data/server.json"] {
         fails(dir, &format!("fs cat /links/{file}"), 255, "");
     }
-    fails(dir, &format!("fs -mount /refused {}", url("")), 2, "");
     assert!(run("fs --config stormglass-data/client.json mount").contains("fs.s3a.secret.key=******"));
 }
 
@@ -94,7 +93,7 @@ fn a_cluster_outlives_its_leader_and_guards_its_data() {
         dir.join("unused").display()
     ));
     run("fs touch /m/only-cached");
-    for line in ["fs unmount /m", "fs unmount /m/", "fs -unmount /m"] {
+    for line in ["fs unmount /m", "fs unmount /m/"] {
         fails(dir, line, 2, "/m/only-cached");
     }
     // A backup holds the keys of the under-stores.

@@ -217,7 +217,7 @@ fn a_client_leaves_a_master_that_runs_on_beside_its_successor() {
     let address = Ipv4Addr::new(10, 0, 0, 9);
     jindo.master = jindo.lab.world.add_host("successor", address);
     jindo.lab.disks.mount(jindo.master, "/", jindo.lab.disks.add_disk(DiskConfig::default())).unwrap();
-    jindo.lab.world.set_dns("demo-jindofs-master-0", &[address]);
+    jindo.lab.world.set_dns("demo-jindofs-master-0", &[address.into()]);
     jindo.start_master();
     jindo.run_for(Duration::from_secs(40));
     // The successor has nothing mounted.
