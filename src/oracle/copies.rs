@@ -242,7 +242,7 @@ fn lost(write: &Operation, path: &str, error: String) -> Violation {
     }
 }
 
-/// The operations that can remove or replace the object of `path`.
+/// Whether the operation can remove or replace the object of `path`.
 fn removes(op: &Operation, path: &str) -> bool {
     match &op.call {
         Call::Delete { path: removed, .. } => within(path, removed),

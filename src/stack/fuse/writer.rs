@@ -145,7 +145,7 @@ impl UploadWatch {
 /// The last one, when all workers refused for good or at `deadline`.
 async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Instant) -> FsResult<()> {
     let mut pause = Pause::new();
-    let (mut tries, mut spoiled) = (0u64, Vec::new());
+    let (mut tries, mut excluded) = (0u64, Vec::new());
     let (mut unknown_rounds, mut full_rounds, mut uploads) = (0, 0, UploadWatch::default());
     loop {
         let workers = data.workers.for_block(&data.client, block, deadline).await?;
@@ -153,7 +153,7 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
         let mut again = workers.is_empty();
         let (mut unknown, mut full) = (false, false);
         for worker in &workers {
-            if spoiled.contains(worker) {
+            if excluded.contains(worker) {
                 continue;
             }
             if tries > 0 {
@@ -168,7 +168,7 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
                     .await
                 {
                     Ok(_) => put = put_to(data, worker, block, bytes, deadline).await,
-                    Err(_) => spoiled.push(worker.clone()),
+                    Err(_) => excluded.push(worker.clone()),
                 }
             }
             match put {

@@ -82,10 +82,10 @@ impl Replica {
                     }
                     self.shared.observer.event(NamespaceEvent { cluster: inner.state.cluster(), entry: id, change });
                 }
-                let anew = command.op().filter(|_| {
+                let applied_now = command.op().filter(|_| {
                     reply.index == id.index && !reply.result.as_ref().is_err_and(crate::stack::wire::FsError::retryable)
                 });
-                carried_out = anew.map(|op| CarriedOut { op, took_effect });
+                carried_out = applied_now.map(|op| CarriedOut { op, took_effect });
                 reply
             }
             Entry::TermBegan => {
