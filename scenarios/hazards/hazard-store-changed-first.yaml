@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../schema.json
 name: hazard-store-changed-first
 about: >-
-  A master has not told its version, so the journal has no intents yet. The bucket deletes an object, its replies are lost, and the leader
-  dies. The file stays listed without its bytes.
+  A master has not told its version, so the journal has no intents yet. The bucket deletes an object, and the leader dies before the reply
+  arrives. The file stays listed without its bytes.
 
 nodes: [n1, n2, n3]
 manifests:
@@ -37,8 +37,9 @@ verdict: by_budget
 steps:
   - run: goosefs fs ls /data
   - run: goosefs fsadmin journal quorum elect -address demo-master-0:26002
+  - wait: 10s
   - kill: {target: demo-master-2, restart_after: 60s}
-  - store_fails: {target: under_store/0, answers: lost, for: 170s}
-  - run: goosefs fs rm /data/CHANGES.md || true
+  - degrade: {from: under_store/0, to: masters, direction: out, latency: {const: 4s}, for: 30s}
+  - run: timeout 10 goosefs fs rm /data/CHANGES.md || true
   - kill: {target: leader, restart_after: 1s}
   - wait: 60s

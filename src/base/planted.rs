@@ -158,6 +158,30 @@ defects! {
     UnlinkDropsOpenFile = "unlink-drops-open-file",
     /// A write fails with the first worker that does not answer.
     WriteNotRetried = "write-not-retried",
+    /// Renaming a file whose new version is not uploaded yet deletes the object of the old one.
+    RotationDeletesObject = "rotation-deletes-object",
+    /// After a directory is copied, its old objects are removed by name, whatever their version.
+    RenameComparesNames = "rename-compares-names",
+    /// A new leader drops the deletes and renames that were under way.
+    IntentForgotten = "intent-forgotten",
+    /// An upload that may have landed counts as one that has not.
+    LandingForgotten = "landing-forgotten",
+    /// The temporary objects of uploads that were given up stay until the next upload.
+    TemporariesStay = "temporaries-stay",
+    /// An upload is thrown away when its file gets a new version.
+    BusyFileStarves = "busy-file-starves",
+    /// An unmount does not wait for uploads.
+    UnmountDropsFiles = "unmount-drops-files",
+    /// A changed file is published under the path that its mount knew.
+    PublishedByPath = "published-by-path",
+    /// Opening a file trusts the content that a reader keeps.
+    SpoolNotRevalidated = "spool-not-revalidated",
+    /// A file is renamed into a local under-store before its bytes are synced.
+    StoredFileUnsynced = "stored-file-unsynced",
+    /// The directories of a local under-store are not synced.
+    StoredNameUnsynced = "stored-name-unsynced",
+    /// A mount keeps the attributes of a directory's entries after it has changed one.
+    OwnChangeUnseen = "own-change-unseen",
 }
 
 impl Defect {

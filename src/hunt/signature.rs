@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::harness::search::failures::{self, dashed};
 use crate::oracle::Violation;
+use crate::oracle::store_keeps::STORE;
 use crate::sim::outcome::{Outcome, Stuck};
 
 /// Fields of a violation that tell one cause from another, beside its name.
@@ -68,7 +69,9 @@ fn detail(violation: &Violation) -> Option<String> {
             None => role(wanted),
         },
         Violation::NotConverged { seen, .. } => role(seen),
-        Violation::ProgramBroken { program, .. } if program == "edits" => program.clone(),
+        Violation::ProgramBroken { program, .. } if program == "edits" || program.starts_with(STORE) => {
+            program.replace(' ', "-")
+        }
         Violation::ProgramBroken { program, seen } if program == "clients" => {
             // The workload does not tell causes apart, and the last call does.
             let (error, last) = seen.split_once(" for client ")?;

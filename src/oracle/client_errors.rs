@@ -163,7 +163,7 @@ fn stalled(run: Run<'_>, errors: &ClientErrors, from: SimTime, until: SimTime) -
 }
 
 /// How long a fault can keep a component away after its end.
-fn lingers(run: Run<'_>) -> Duration {
+pub(super) fn lingers(run: Run<'_>) -> Duration {
     if run.cluster.is_some() { AFTERMATH } else { REACTION }
 }
 

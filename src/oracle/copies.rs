@@ -275,7 +275,7 @@ fn disturbed_later(run: Run<'_>, op: &Operation) -> bool {
 }
 
 /// Whether a fault interrupted a delete or rename of `path` in this time.
-fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool {
+pub(super) fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool {
     let retried = run.history.iter().filter(|op| (op.answer().is_none() || op.attempts > 1) && op.invoked <= until);
     retried.filter(|op| removes(op, path)).any(|op| {
         let returned = op.returned().unwrap_or(SimTime::NEVER);

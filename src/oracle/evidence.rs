@@ -21,6 +21,7 @@ pub(crate) struct Evidence {
     /// The operations whose intent a restored journal holds, and when it was restored.
     pub resumed: Vec<(crate::stack::wire::OpId, SimTime)>,
     pub audits: Vec<Audit>,
+    pub stores: Vec<super::store_keeps::StoreLog>,
     pub checkpoints: Vec<Checkpoint>,
     /// The masters' names.
     pub masters: Vec<String>,

@@ -19,6 +19,7 @@
 //! | S14 workload invariants hold | FoundationDB's Cycle workload | [`programs`] |
 //! | S15 under-store files are visible through the cache | Alluxio loads metadata once | [`stored`] |
 //! | S16 API objects keep their invariants | the Kubernetes API reference | `api_objects` |
+//! | S17 the under-store keeps its objects, gets closed files in time, and holds no others | | `store_keeps` |
 //! | L1 a leader within the bound, L2 operations end, L4 no exit without a cause, L5 no deadlock | Alluxio issue 16725, PR 16042 | [`liveness`] |
 //! | L3 everything converges, L6 resources return to their baseline | Fluid issues 3283, 3399; Kubernetes issues 45191, 81097 | [`converge`] |
 //! | M1 the same seed, the same trace; M2 every fault has an effect; M3 `expect` steps are met | FoundationDB's and TigerBeetle's simulators | [`meta`] |
@@ -43,6 +44,7 @@ pub(crate) mod fault_ledger;
 mod incarnations;
 mod journals;
 mod registry;
+pub(crate) mod store_keeps;
 mod tally;
 #[doc(hidden)]
 pub mod durability;

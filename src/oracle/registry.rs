@@ -10,7 +10,8 @@ use super::tally::{Tally, alone};
 use super::violation::Violation;
 use super::{
     agreement, api_objects, bytes, client_errors, converge, copies, corruption, durability, evicted, identity,
-    incarnations, leadership, linearizable, liveness, meta, once, programs, restore, rows, secrets, stored,
+    incarnations, leadership, linearizable, liveness, meta, once, programs, restore, rows, secrets, store_keeps,
+    stored,
 };
 
 #[rustfmt::skip]
@@ -30,6 +31,7 @@ pub(super) const REGISTRY: &[Entry] = &[
     oracle("S14", "workload invariants hold", programs::check).needs_scan().with(|of| client_errors::tally(of.run).and(programs::check(of.run.record).into())),
     oracle("S15", "under-store files are visible", stored::check).needs_scan().with(|of| stored::tally(of.run)),
     observer::<api_objects::ApiObjects>("S16", "API objects keep their invariants"),
+    oracle("S17", "the under-store keeps its data", |_| Finding::default()).with(|of| store_keeps::tally(of.run)),
     oracle("L1", "a leader is elected in time", liveness::leader).with(|of| liveness::tally_leader(of.run)),
     oracle("L2", "every operation completes", liveness::completion).with(|of| liveness::tally_completion(of.run)),
     oracle("L3", "the cluster converges", |record| alone(record, converges)).with(|of| converges(of.run)),

@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::stack::worker::store::blocks_dir;
 use crate::{Error, Result};
 
 pub const IDENTITY: &str = "identity.json";
+/// What a worker is in its identity.
+pub const WORKER: &str = "a worker";
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
@@ -69,6 +72,18 @@ pub fn write_secret(path: &Path, value: &impl Serialize) -> Result {
         File::open(std::path::absolute(path)?.parent().unwrap_or(path))?.sync_all()
     };
     write().map_err(Error::at(path))
+}
+
+/// The directory of the block files in the data directory of one of this cluster's workers.
+pub fn blocks_of_worker(data: &Path, cluster: &str) -> Result<String> {
+    let identity = fs::read(data.join(IDENTITY)).ok().and_then(|text| serde_json::from_slice::<Identity>(&text).ok());
+    if identity.is_none_or(|found| found.cluster != cluster || found.member != WORKER) {
+        return Err(Error::Refused(format!(
+            "{} is not readable as the data directory of a worker of this cluster; start the worker first, as this user",
+            data.display()
+        )));
+    }
+    Ok(blocks_dir(&fs::canonicalize(data).map_err(Error::at(data))?.to_string_lossy()))
 }
 
 impl DataDir {

@@ -174,7 +174,7 @@ impl Filesystem for Kernel {
             (self, request, reply),
             Order::Any,
             |posix| posix.lookup(NodeId(parent.0), &name?).await,
-            |stat| reply.entry(&TTL, &attr(stat), Generation(0)),
+            |stat| reply.entry(&TTL.saturating_sub(stat.age), &attr(stat), Generation(0)),
             undo | stat | posix.forget(stat.node, 1)
         );
     }
@@ -185,7 +185,7 @@ impl Filesystem for Kernel {
 
     fn getattr(&self, request: &Request, node: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
         answer!((self, request, reply), Order::Any, |posix| posix.getattr(NodeId(node.0)).await, |stat| reply
-            .attr(&TTL, &attr(stat)));
+            .attr(&TTL.saturating_sub(stat.age), &attr(stat)));
     }
 
     fn setattr(

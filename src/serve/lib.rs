@@ -8,7 +8,7 @@
 //! | `status` | health, metrics and facts over HTTP |
 //! | `servers` | a master and a worker |
 //! | `mount`, `mount_point`, `kernel`, `caller` | the kernel mount |
-//! | `stores`, `local` | under-stores, and a directory as one |
+//! | `stores` | under-stores, and the checks of a mount |
 //! | `private` | the files that no mount serves |
 //! | `fs` | the cache's own commands |
 //! | `up`, `child` | a whole cluster on one machine |
@@ -28,7 +28,6 @@ mod data_dir;
 pub mod fs;
 #[cfg(target_os = "linux")]
 mod kernel;
-mod local;
 pub mod mount;
 #[cfg(target_os = "linux")]
 mod mount_point;

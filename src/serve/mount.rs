@@ -17,6 +17,12 @@ pub struct Mount {
     /// Where files that are being written are kept [default: the temporary directory].
     #[arg(long, value_name = "DIR")]
     spool: Option<PathBuf>,
+    /// The --data directory of a worker on this machine, whose blocks are then read from their files. May be repeated.
+    #[arg(long, value_name = "DIR")]
+    worker_data: Vec<PathBuf>,
+    /// The host in the --address of those workers.
+    #[arg(long, value_name = "HOST", default_value = "127.0.0.1", requires = "worker_data")]
+    worker_host: String,
     /// Let other users in, as far as modes and owners permit.
     #[arg(long)]
     allow_other: bool,
@@ -70,12 +76,16 @@ mod linux {
             if spool.starts_with(point.path()) {
                 return Err(Error::Refused("the spool cannot be inside the mount; name another --spool".into()));
             }
+            let blocks = self.worker_data.iter().map(|data| data_dir::blocks_of_worker(data, &config.cluster_id()));
+            let blocks = blocks.collect::<Result<Vec<_>>>()?;
             data_dir::create(&spool)?;
             let client = Arc::new(FileSystemClient::new(config.client_options()));
             let found = client.leader(Instant::now() + FIND_LEADER).await;
             found.map_err(|error| Error::Failed(format!("{error}; asked {}", client.options().masters.join(", "))))?;
-            let options = FuseOptions { block_size: config.settings.block_bytes, ..FuseOptions::default() };
-            let fuse = Fuse::new(client.clone(), Arc::new(Stores::new(client.options().web)), options);
+            let local_host = (!blocks.is_empty()).then(|| self.worker_host.clone());
+            let options = FuseOptions { block_size: config.settings.block_bytes, local_host, ..FuseOptions::default() };
+            let fuse = Fuse::new(client.clone(), Arc::new(Stores::new(client.options().web)), options)
+                .with_local_workers(self.worker_host.clone(), blocks);
             let owner = Owner { uid: geteuid().as_raw(), gid: getegid().as_raw() };
             let posix = Arc::new(Posix::new(Arc::new(fuse), owner, spool.to_string_lossy().into_owned()));
             if let Some(http) = self.http {

@@ -3,6 +3,7 @@
 //! They are recognized by content, not by path. A process therefore also protects the directories of the other members on its
 //! machine, and copies of the key, whatever link leads to them. Limit: a local user can replace a link between check and use.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
@@ -11,12 +12,38 @@ use std::sync::OnceLock;
 
 use crate::config::SERVER_FILE;
 use crate::data_dir::IDENTITY;
+use crate::stack::ufs::local::{Finding, Guard};
 
 /// A larger file is not searched for the key.
 const CONFIG_BYTES_MAX: u64 = 16 << 10;
 
 static CLUSTER: OnceLock<String> = OnceLock::new();
 static OWN: OnceLock<PathBuf> = OnceLock::new();
+
+/// Keeps a local under-store away from them.
+pub struct PrivateFiles;
+
+fn blocking<T: Send + 'static>(path: &str, work: fn(&Path) -> io::Result<T>) -> Finding<T> {
+    let path = PathBuf::from(path);
+    Box::pin(async move { tokio::task::spawn_blocking(move || work(&path)).await.map_err(io::Error::other)? })
+}
+
+impl Guard for PrivateFiles {
+    fn check(&self, path: &str) -> Finding<()> {
+        blocking(path, check)
+    }
+
+    fn check_below(&self, dir: &str) -> Finding<()> {
+        blocking(dir, check_below)
+    }
+
+    fn hidden(&self, dir: &str) -> Finding<BTreeSet<String>> {
+        blocking(dir, |dir| {
+            let entries = fs::read_dir(dir)?.collect::<io::Result<Vec<_>>>()?;
+            Ok(entries.into_iter().filter(is_hidden).filter_map(|entry| entry.file_name().into_string().ok()).collect())
+        })
+    }
+}
 
 /// Sets the ID of this process's cluster.
 pub fn protect(cluster: String) {
@@ -98,7 +125,7 @@ pub fn check(path: &Path) -> io::Result<()> {
 }
 
 /// Whether a listing omits this entry. Only `.json` files are opened: a key under another name is listed, but cannot be read.
-pub fn is_hidden(entry: &fs::DirEntry) -> bool {
+fn is_hidden(entry: &fs::DirEntry) -> bool {
     let path = entry.path();
     match entry.file_type() {
         Ok(kind) if kind.is_dir() => is_data(&path),
@@ -108,7 +135,7 @@ pub fn is_hidden(entry: &fs::DirEntry) -> bool {
 }
 
 /// Refuses to copy, move or delete a directory with something private in it. Like those operations, it follows no link below `dir`.
-pub fn check_below(dir: &Path) -> io::Result<()> {
+fn check_below(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         let kind = entry.file_type()?;
         if !kind.is_symlink() && is_hidden(&entry) {

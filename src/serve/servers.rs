@@ -180,7 +180,7 @@ impl ServeWorker {
     pub async fn run(&self) -> Result {
         let config = self.common.source.read()?;
         let (listen, http) = self.common.addresses(&self.address)?;
-        let dir = self.common.open(&config, "a worker".into(), &["blocks", "tmp"])?;
+        let dir = self.common.open(&config, crate::data_dir::WORKER.into(), &["blocks", "tmp"])?;
         let level = Level { medium: Medium::Ssd, high_permille: 950, low_permille: 700, quotas: vec![self.quota] };
         let (client, heartbeat) = (config.client_options(), Duration::from_millis(config.settings.worker_heartbeat_ms));
         let worker = WorkerConfig {

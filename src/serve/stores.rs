@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use stormglass_stack::forward_to_store;
 
 use crate::base::{Secret, lock};
-use crate::local::LocalStore;
-use crate::private::resolve;
+use crate::private::{PrivateFiles, resolve};
 use crate::stack::ufs::access::is_key;
+use crate::stack::ufs::local::LocalStore;
 use crate::stack::ufs::location::Location;
 use crate::stack::ufs::{Dated, Stores, UfsEntry, UfsError, UfsFuture, UfsWriter, UnderStore, WebOptions, writable};
 use crate::stack::wire::{MountInfo, MountOptions, WriteType, property};
@@ -24,10 +25,9 @@ const FROM_ENVIRONMENT: [(&str, &str); 5] = [
     ("fs.s3.region", "AWS_REGION"),
 ];
 
-/// Chooses by the URL's scheme.
+/// Those that a mount names, without the cluster's private files.
 pub struct AllStores {
-    remote: Stores,
-    local: LocalStore,
+    stores: Stores,
     /// The web servers of the mounts. A client names the URL that a worker reads, and must not send it elsewhere.
     origins: Mutex<BTreeSet<String>>,
 }
@@ -38,40 +38,19 @@ fn origin(url: &str) -> Option<String> {
 
 impl Default for AllStores {
     fn default() -> Self {
-        Self { remote: Stores::new(WebOptions::default()), local: LocalStore::default(), origins: Mutex::default() }
+        let stores = Stores::new(WebOptions::default()).with_local(LocalStore::guarded(Arc::new(PrivateFiles)));
+        Self { stores, origins: Mutex::default() }
     }
 }
 
 impl AllStores {
-    fn of(&self, url: &str) -> &dyn UnderStore {
-        if writable::local_path(url).is_some() { &self.local } else { &self.remote }
+    const fn of(&self, _url: &str) -> &Stores {
+        &self.stores
     }
-}
-
-macro_rules! forward {
-    ($($name:ident($url:ident $(, $more:ident: $kind:ty)*) -> $out:ty;)+) => {
-        $(fn $name<'a>(&'a self, $url: &'a str $(, $more: $kind)*) -> UfsFuture<'a, $out> {
-            self.of($url).$name($url $(, $more)*)
-        })+
-    };
 }
 
 impl UnderStore for AllStores {
-    forward! {
-        list(url) -> Vec<UfsEntry>;
-        list_dated(url) -> Vec<Dated>;
-        probe(url) -> ();
-        stat(url) -> UfsEntry;
-
-        create(url) -> Box<dyn UfsWriter>;
-        create_sized(url, length: u64) -> Box<dyn UfsWriter>;
-        create_like(url, length: u64, like: &'a str) -> Box<dyn UfsWriter>;
-        admit(url) -> ();
-        make_dir(url) -> ();
-        delete(url, dir: bool) -> ();
-        rename(url, to: &'a str, dir: bool) -> ();
-        copy(url, to: &'a str, dir: bool) -> ();
-    }
+    forward_to_store!(of);
 
     fn read<'a>(&'a self, url: &'a str, fingerprint: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes> {
         if !self.knows(url) {
@@ -95,7 +74,7 @@ impl UnderStore for AllStores {
 
     fn learn(&self, mounts: &[MountInfo]) -> bool {
         *lock(&self.origins) = mounts.iter().filter_map(|mount| origin(&mount.url)).collect();
-        self.local.learn(mounts) | self.remote.learn(mounts)
+        self.stores.learn(mounts)
     }
 }
 

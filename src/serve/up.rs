@@ -249,6 +249,8 @@ impl Up {
                 path("spool", "spool"),
                 format!("--http=127.0.0.1:{}", port + 1),
             ];
+            let workers = cluster.members.iter().filter(|member| member.name.starts_with("worker-"));
+            args.extend(workers.map(|worker| path("worker-data", &worker.name)));
             args.extend(
                 self.allow_other
                     .then(|| "--allow-other".into())

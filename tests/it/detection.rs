@@ -1,6 +1,8 @@
 //! Each check of a storm is quiet on correct code, and gives the bug beside it a signature and a reproducer of its own.
 #![expect(clippy::disallowed_methods, reason = "these tests write plans")]
 
+mod stores;
+
 use std::fs;
 
 use stormglass::hunt::signature::signature;

@@ -320,9 +320,10 @@ fn faults_are_survived_and_counted() {
     assert!(matches!(lost, Err(UfsError::NotFound(_))));
 
     bench.server.set_faults(S3Faults { lose_answer: Ratio { num: 1, den: 4 }, ..S3Faults::default() });
+    bench.server.with_bucket("data", |bucket| (0..16).for_each(|n| bucket.seed("data", &format!("d/old-{n}"), 1, 0)));
     bench.client(KEY, |store: Stores| async move {
         for n in 0..16 {
-            store.delete(&format!("oss://data/d/none-{n}"), false).await.unwrap();
+            store.delete(&format!("oss://data/d/old-{n}"), false).await.unwrap();
         }
     });
     assert!(bench.server.counters().lost_answers > 0);
@@ -337,4 +338,31 @@ fn a_file_that_is_replaced_is_another_version() {
         store.read("oss://data/d/CHANGES.md", &entry.fingerprint, 0, 100).await
     });
     assert!(matches!(read, Err(UfsError::Changed(_))), "{read:?}");
+}
+
+#[test]
+fn a_delete_spares_an_object_that_is_replaced_while_it_is_under_way() {
+    for (url, dir) in [("oss://data/d/sub/deep", false), ("oss://data/d/sub/", true)] {
+        let bench = bench(12);
+        let (server, delay) = (bench.server.clone(), Duration::from_secs(2));
+        server.set_faults(S3Faults { delay, ..S3Faults::default() });
+        bench.client(KEY, move |store: Stores| async move {
+            // After the object was asked for, and before the delete arrives.
+            let replace = async {
+                stormglass::rt::time::sleep(delay * 3 / 2).await;
+                server.with_bucket("data", |bucket| _ = bucket.put("d/sub/deep", "newer".into(), 1_618_864_999));
+            };
+            futures_util::future::join(store.delete(url, dir), replace).await.0.unwrap();
+        });
+        assert!(bench.server.with_bucket("data", |bucket| bucket.get("d/sub/deep").is_some()), "{url}");
+    }
+}
+
+#[test]
+fn a_mount_whose_url_is_no_bucket_is_learnt_once() {
+    bench(13).client(KEY, |store: Stores| async move {
+        let mounts = [mount(KEY), MountInfo { url: "oss://data/a//b".into(), ..mount(KEY) }];
+        store.learn(&mounts);
+        assert!(!store.learn(&mounts));
+    });
 }

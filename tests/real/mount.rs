@@ -128,3 +128,47 @@ fn bytes_that_a_failed_close_dropped_are_not_read_back() {
     assert_eq!(bash(dir, "head -c 4 mnt/image"), "oooo");
     up.stop();
 }
+
+#[test]
+fn a_local_worker_s_blocks_are_read_from_their_files_and_verified() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, content) = (dir.path(), Content::of("big", 1).bytes(0, 3 << 20));
+    fs::create_dir(dir.join("store")).unwrap();
+    fs::write(dir.join("store/big"), &content).unwrap();
+    let up = Up::start(dir, &["--mount", "mnt", "--store", "store"]);
+    let read = || bash(dir, "dd if=mnt/big iflag=nocache count=0 status=none; cmp mnt/big store/big");
+    read();
+    let blocks = dir.join("stormglass-data/worker-1/blocks");
+    let block = until("the cached block", || fs::read_dir(&blocks).unwrap().next()).unwrap().path();
+    let opens_it = "dd if=mnt/big iflag=nocache count=0 status=none; exec 3<mnt/big; head -c 1 <&3 >/dev/null";
+    let open_files = || bash(dir, &format!("{opens_it}; ls -l /proc/{}/fd", up.member("mount").0));
+    until("a direct read", || open_files().contains("worker-1/blocks/").then_some(()));
+    let mut damaged = fs::read(&block).unwrap();
+    damaged[2 << 20] ^= 1;
+    fs::write(&block, damaged).unwrap();
+    read();
+    let refused = stormglass(dir, &["mount", "--worker-data", "stormglass-data/master-1", "other"]).output().unwrap();
+    assert_eq!(refused.status.code(), Some(2), "{refused:?}");
+    up.stop();
+}
+
+#[test]
+fn a_name_that_renames_replace_can_always_be_opened() {
+    let dir = tempfile::tempdir().unwrap();
+    let up = Up::start(dir.path(), &["--mount", "mnt"]);
+    let (name, next) = (dir.path().join("mnt/config"), dir.path().join("mnt/config.new"));
+    fs::write(&name, [0; 100]).unwrap();
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for version in 1..=40 {
+                fs::write(&next, [version; 100]).unwrap();
+                fs::rename(&next, &name).unwrap();
+            }
+        });
+        while !writer.is_finished() {
+            let read = fs::read(&name).unwrap();
+            assert_eq!(read, [read[0]; 100]);
+        }
+    });
+    up.stop();
+}

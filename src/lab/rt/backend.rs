@@ -218,6 +218,25 @@ pub trait Files {
     fn metadata(&self, host: HostId, path: &str) -> Timed<Metadata>;
     /// `statvfs` of the disk that holds `path`.
     fn space(&self, host: HostId, path: &str) -> Timed<DiskSpace>;
+    /// `stat`, with the inode.
+    #[doc(hidden)]
+    fn path_status(&self, _: HostId, _: &str) -> Timed<super::fs::unix::Status> {
+        unsupported()
+    }
+    /// `fstat`.
+    #[doc(hidden)]
+    fn file_status(&self, _: FileKey) -> Timed<super::fs::unix::Status> {
+        unsupported()
+    }
+    /// `link`.
+    #[doc(hidden)]
+    fn hard_link(&self, _: HostId, _from: &str, _to: &str) -> Timed<()> {
+        unsupported()
+    }
+}
+
+fn unsupported<T>() -> Timed<T> {
+    Timed { result: Err(io::ErrorKind::Unsupported.into()), takes: Duration::ZERO, stalled: None }
 }
 
 /// The world that this thread runs.

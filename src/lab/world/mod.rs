@@ -7,5 +7,7 @@ pub mod engine;
 pub mod hdfs;
 pub mod lab;
 pub mod s3;
+#[doc(hidden)]
+pub mod store_log;
 pub mod web;
 pub mod zookeeper;

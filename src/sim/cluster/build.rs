@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use super::directory::Directory;
 use super::{Cluster, Member, Programs};
 use crate::base::time::nanos;
 use crate::base::{HostId, Seed, Stream};
@@ -36,6 +37,18 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
         });
     }
     link(lab, scenario, &members);
+    let directory = scenario.spec.under_stores.iter().find(|store| store.is_directory()).map(|store| {
+        let config = DiskConfig { capacity: DiskConfig::default().capacity, ..disk_config(scenario, &mut disks) };
+        let directory = Directory::new(lab, store, config);
+        for member in &mut members {
+            match member.plan.role {
+                Role::UnderStore if member.plan.name == store.host() => member.disk = Some(directory.disk),
+                Role::Master | Role::Worker | Role::Fuse | Role::Node => directory.mount(member.host),
+                _ => {}
+            }
+        }
+        directory
+    });
     let programs = Programs::new(scenario, &members);
     for member in &members {
         programs.bucket_hosts(&member.plan.name).iter().for_each(|name| lab.world.set_dns(name, &[member.ip.into()]));
@@ -52,7 +65,20 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
         .filter_map(|node| Some((node, scenario.zone_of(&members[node].plan.name)?.into())));
     let zones = zones.collect();
     let voters = vec![roles[Role::Master as usize].clone().collect()];
-    Cluster { members, voters, roles, zones, programs, kubernetes, changes: 0, served: false, ended: None }
+    let cluster = Cluster {
+        members,
+        voters,
+        roles,
+        zones,
+        programs,
+        directory,
+        kubernetes,
+        changes: 0,
+        served: false,
+        ended: None,
+    };
+    cluster.watch_buckets(scenario);
+    cluster
 }
 
 /// The address of a member after `moves` changes of address.

@@ -5,6 +5,7 @@
 
 mod blocks;
 mod build;
+mod directory;
 mod member;
 mod objects;
 mod pods;
@@ -20,13 +21,13 @@ pub use blocks::{BlockFile, block_files, cached_bytes, disk_changes, whole_block
 use build::address;
 pub use build::{build, burst, latency, ratio};
 pub use member::{Life, Member};
-pub(crate) use objects::StoredObject;
+pub(crate) use objects::{Store, StoredObject};
 pub(crate) use programs::JOURNAL_DIR;
-pub(crate) use programs::quota;
 pub use programs::{
     JOURNAL_PORT, MASTER_PORT, Programs, WORKER_PORT, client_options, master_config, url_path, web_options,
     worker_tuning,
 };
+pub(crate) use programs::{quota, server_stores};
 pub use servers::{Secrets, StoreServer, servers};
 pub(crate) use target::names;
 
@@ -49,6 +50,8 @@ pub struct Cluster {
     /// The members that are nodes in a zone, each with its zone.
     zones: Vec<(usize, String)>,
     programs: Programs,
+    /// The under-store that is a directory, if there is one.
+    pub(crate) directory: Option<directory::Directory>,
     changes: u64,
     /// Whether the pods were looked at before.
     served: bool,
@@ -133,6 +136,9 @@ impl Cluster {
             None => lab.power_loss(host),
         }
         self.members.iter_mut().filter(|member| member.host == host).for_each(Member::darken);
+        if self.members[self.of(Role::Master)].iter().all(|master| master.life == Life::Dark) {
+            self.directory.iter().for_each(directory::Directory::lose_power);
+        }
         self.changes += 1;
     }
 

@@ -1,9 +1,17 @@
 //! The contents of under-stores, read past their servers.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
-use super::{StoreServer, url_path};
+use super::directory::Directory;
+use super::{Cluster, StoreServer, url_path};
+use crate::oracle::history::Content;
+use crate::sim::scenario::Scenario;
+use crate::sim::workload::outside::Outside;
 use crate::stack::ufs::bucket::BucketUrl;
+use crate::world::s3::{Bucket, S3Server};
+use crate::world::store_log::StoreChange;
 use crate::world::web::body::FileBytes;
 
 /// A file of an under-store, or the marker of a directory.
@@ -11,8 +19,91 @@ pub(crate) struct StoredObject {
     /// From the directory that was asked for, with a leading slash. A marker's ends with one.
     pub path: String,
     pub length: u64,
-    /// The ETag and the bytes, if the cache wrote it to a bucket.
+    /// The fingerprint and the bytes, if a process wrote it.
     pub written: Option<(String, Bytes)>,
+}
+
+/// An under-store of any kind.
+#[derive(Clone)]
+pub(crate) enum Store {
+    Server(StoreServer),
+    Directory(Directory),
+}
+
+impl Store {
+    /// Everything below the directory at `url`.
+    pub fn objects_below(&self, url: &str) -> Vec<StoredObject> {
+        match self {
+            Self::Server(server) => server.objects_below(url),
+            Self::Directory(directory) => directory.objects_below(url),
+        }
+    }
+
+    /// The seeded files there: path from the directory, and content.
+    pub fn files_below(&self, url: &str) -> Vec<(String, Content)> {
+        match self {
+            Self::Server(server) => server.files_below(url),
+            Self::Directory(directory) => directory.files_below(url),
+        }
+    }
+
+    /// Bytes and number of the files there.
+    pub fn bytes_below(&self, url: &str) -> (u64, u64) {
+        match self {
+            Self::Server(server) => server.bytes_below(url),
+            Self::Directory(directory) => directory.bytes_below(url),
+        }
+    }
+
+    /// How another program writes there.
+    pub fn outside(&self, url: &str) -> Option<Outside> {
+        match self {
+            Self::Server(StoreServer::Objects(server, _)) => Some(Outside::Bucket(server.clone(), url.parse().ok()?)),
+            Self::Server(_) => None,
+            Self::Directory(_) => Some(Outside::Directory(url_path(url).into())),
+        }
+    }
+}
+
+impl Cluster {
+    /// The under-store that holds `url`.
+    pub(crate) fn store_of(&self, url: &str) -> Option<Store> {
+        let directory = self.directory.as_ref().filter(|directory| directory.within(url).is_some());
+        directory.cloned().map(Store::Directory).or_else(|| self.programs.server_of(url).cloned().map(Store::Server))
+    }
+
+    fn buckets(&self, scenario: &Scenario) -> Vec<(Arc<S3Server>, BucketUrl)> {
+        let bucket = |url: &str| match self.programs.server_of(url)? {
+            StoreServer::Objects(server, _) => Some((server.clone(), url.parse().ok()?)),
+            _ => None,
+        };
+        scenario.spec.under_stores.iter().filter_map(|store| bucket(&store.url)).collect()
+    }
+
+    pub(super) fn watch_buckets(&self, scenario: &Scenario) {
+        self.buckets(scenario).iter().for_each(|(server, place)| server.with_bucket(&place.bucket, Bucket::watch));
+    }
+
+    /// The changes of all buckets and directories since the last call, with URLs for paths.
+    pub(crate) fn take_store_changes(&self, scenario: &Scenario) -> Vec<StoreChange> {
+        let mut all = Vec::new();
+        let mut add = |root: &str, changes: Vec<StoreChange>| {
+            all.extend(
+                changes.into_iter().map(|change| StoreChange { path: format!("{root}{}", change.path), ..change }),
+            );
+        };
+        for (server, place) in self.buckets(scenario) {
+            add(
+                &format!("{}://{}", place.scheme.as_str(), place.bucket),
+                server.with_bucket(&place.bucket, Bucket::take_changes),
+            );
+        }
+        let store = scenario.spec.under_stores.iter().find(|store| store.is_directory());
+        if let Some((store, directory)) = store.zip(self.directory.as_ref()) {
+            add(store.url.trim_end_matches('/'), directory.take_changes());
+        }
+        all
+    }
 }
 
 impl StoreServer {

@@ -21,6 +21,7 @@ use crate::stack::master::{Master, MasterConfig, RaftTimes, SharedJournal};
 use crate::stack::observe::Observer;
 use crate::stack::ufs::bucket::Scheme;
 use crate::stack::ufs::hdfs::HdfsUrl;
+use crate::stack::ufs::local::LocalStore;
 use crate::stack::ufs::{Stores, WebOptions};
 use crate::stack::wire::{Medium, WorkerAddress};
 use crate::stack::worker::Worker;
@@ -168,7 +169,10 @@ impl Programs {
             },
             Role::UnderStore => match self.servers.get(&member.plan.name) {
                 Some(server) => server.program(member.ip),
-                None => Box::pin(async {}),
+                // A directory has no server.
+                None => Box::pin(async {
+                    let _ = signal::terminated().await;
+                }),
             },
         }
     }
@@ -230,6 +234,11 @@ pub fn client_options(parameters: &Parameters, masters: Vec<String>) -> ClientOp
 /// How clients and workers reach under-stores on the web.
 pub fn web_options() -> WebOptions {
     WebOptions { plain_https: true, ..WebOptions::default() }
+}
+
+/// The under-stores of a master or a worker. As in real processes, clients cannot reach a directory.
+pub(crate) fn server_stores(web: WebOptions) -> Arc<Stores> {
+    Arc::new(Stores::new(web).with_local(LocalStore::default()))
 }
 
 /// A master's configuration with the scenario's parameters in place of the defaults.
@@ -300,7 +309,7 @@ async fn master(config: MasterConfig, web: WebOptions, observer: Arc<Observer>) 
             std::future::pending::<()>().await;
         }
     };
-    let master = Master::new(config, Arc::new(Stores::new(web)), observer);
+    let master = Master::new(config, server_stores(web), observer);
     if let Err(error) = master.run(stop).await {
         tracing::error!(%error, "the master ends");
     }
@@ -308,7 +317,8 @@ async fn master(config: MasterConfig, web: WebOptions, observer: Arc<Observer>) 
 
 async fn worker(config: WorkerConfig) {
     let run = async {
-        if let Err(error) = Worker::run(config).await {
+        let stores = server_stores(config.web);
+        if let Err(error) = Worker::run_with(config, stores).await {
             tracing::error!(%error, "the worker ends");
         }
     };

@@ -51,7 +51,10 @@ impl fmt::Debug for StoreServer {
 /// The servers of all under-stores, by host.
 pub fn servers(stores: &[UnderStore], secrets: Secrets<'_>) -> BTreeMap<String, StoreServer> {
     let mut hosts: BTreeMap<&str, Vec<&UnderStore>> = BTreeMap::new();
-    stores.iter().for_each(|store| hosts.entry(store.host()).or_default().push(store));
+    stores
+        .iter()
+        .filter(|store| !store.is_directory())
+        .for_each(|store| hosts.entry(store.host()).or_default().push(store));
     let server = |stores: Vec<&UnderStore>| match stores
         .iter()
         .map(|store| store.kind())

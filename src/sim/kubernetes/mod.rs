@@ -285,7 +285,7 @@ impl Kubernetes {
         node.kubelet = None;
         node.machine.power_lost(lab.now());
         for (at, disk) in lab.disks.mounts(host) {
-            if at != "/" && at != "/dev/shm" {
+            if at != "/" && at != "/dev/shm" && !lab.disks.is_watched(disk) {
                 let _ = lab.disks.unmount(host, &at);
                 if !self.volumes.values().any(|volume| *volume == disk) {
                     let _ = lab.disks.wipe(disk);

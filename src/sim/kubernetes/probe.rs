@@ -21,7 +21,7 @@ use crate::rt::time::{Duration, timeout};
 use crate::rt::{Either, select2};
 use crate::sim::scenario::mounts::on_file_server;
 use crate::stack::client::FileSystemClient;
-use crate::stack::ufs::bucket::Scheme;
+use crate::stack::ufs::writable;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterRequest};
 use crate::stack::wire::{FsError, MountOptions, TierUsage};
 
@@ -199,8 +199,12 @@ impl CacheProbe for ExecProbe {
         let secrets = secrets.into_iter().map(|(name, value)| (name, Secret::new(value))).collect();
         let options = MountOptions { options, secrets };
         // A web under-store cannot be written, whatever the dataset says.
-        let read_only = read_only || Scheme::of(&location).is_none();
-        let recorder = self.images.recorder().filter(|_| self.images.is_subject(&master.namespace, &master.name));
+        let read_only = read_only || !writable::is(&location);
+        let is_subject = self.images.is_subject(&master.namespace, &master.name);
+        if let Some(recorder) = self.images.recorder().filter(|_| !is_subject && !read_only) {
+            recorder.mounted_by_another(&location);
+        }
+        let recorder = self.images.recorder().filter(|_| is_subject);
         self.asked(self.run(master, "mount", COMMAND_MAX, move |client| async move {
             let mounted =
                 change(&client, Change::Mount { path: path.clone(), url: location, read_only, options }).await;

@@ -61,6 +61,7 @@ pub fn refusal(scenario: &Scenario) -> Option<String> {
         {
             "it uses HDFS"
         }
+        () if spec.under_stores.iter().any(UnderStore::is_directory) => "it has a directory as an under-store",
         () if scenario.bugs().is_some() => "real processes have no planted bugs",
         () => return None,
     };

@@ -34,7 +34,14 @@ impl<'a> Run<'a> {
     ) -> stormglass_serve::Result<Self> {
         let (cluster, began, mounts) = (Cluster::new(scenario).await?, Instant::now(), &scenario.dataset.spec.mounts);
         let clock = Arc::new(move || SimTime::ZERO + began.elapsed());
-        let recorder = Recorder::new(clock, under_store(&cluster.programs, mounts, SimTime::ZERO));
+        let recorder = Recorder::new(
+            clock,
+            under_store(
+                |url| cluster.programs.server_of(url).cloned().map(crate::sim::cluster::Store::Server),
+                mounts,
+                SimTime::ZERO,
+            ),
+        );
         let points: Vec<String> = mounts.iter().map(|mount| mount.path()).collect();
         let record = RunRecord {
             seed: seed.0,

@@ -23,6 +23,7 @@ use crate::oracle::Violation;
 use crate::sim::workload::Program;
 use crate::stack::ufs::bucket::BucketUrl;
 use crate::stack::ufs::hdfs::HdfsUrl;
+use crate::stack::ufs::writable::local_path;
 
 pub use bounds::{pods, size};
 pub(super) use manifests::credentials;
@@ -213,6 +214,7 @@ fn under_stores(found: &mut Problems, spec: &Spec) {
     for (i, store) in spec.under_stores.iter().enumerate() {
         let place = format!("under_stores.{i}");
         match store.kind() {
+            _ if store.is_directory() => directory(found, &place, store, &spec.under_stores[..i]),
             StoreKind::Bucket => bucket(found, &place, store),
             StoreKind::Hdfs => hdfs(found, &place, store),
             StoreKind::Mirror => web(found, &place, store),
@@ -246,6 +248,30 @@ fn under_stores(found: &mut Problems, spec: &Spec) {
             seen.insert(&file.path);
         }
     }
+}
+
+fn directory(found: &mut Problems, place: &str, store: &UnderStore, earlier: &[UnderStore]) {
+    /// Its files are held in memory.
+    const BYTES_MAX: u64 = 256 << 20;
+    let url = format!("{place}.url");
+    let below_srv = local_path(&store.url).is_some_and(|path| path.is_ok_and(|path| path.starts_with("/srv/")));
+    let fine = below_srv && store.url.ends_with('/') && !store.url.ends_with("//");
+    found.unless(
+        fine,
+        &url,
+        "this is not a directory below /srv that ends with `/`",
+        "write one such as file:///srv/data/",
+    );
+    let first = !earlier.iter().any(UnderStore::is_directory);
+    found.unless(first, &url, "a scenario has one directory at most", "mount two directories below the first one");
+    let bytes = store.files.iter().fold(0u64, |sum, file| sum.saturating_add(file.size.get()));
+    found.unless(
+        bytes <= BYTES_MAX,
+        &format!("{place}.files"),
+        "a directory holds 256Mi at most",
+        "write smaller sizes, or use a bucket",
+    );
+    no_account(found, place, store, "a directory");
 }
 
 fn hdfs(found: &mut Problems, place: &str, store: &UnderStore) {

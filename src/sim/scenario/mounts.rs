@@ -10,6 +10,7 @@ use crate::kube::fluid::chart::mount_options;
 use crate::sim::workload::Program;
 use crate::stack::ufs::access::Access;
 use crate::stack::ufs::bucket::Scheme;
+use crate::stack::ufs::writable;
 use crate::stack::wire::MountOptions;
 
 /// The host that serves `pvc://` and `local://` mounts. Differs: every node sees the same files, through the S3 protocol.
@@ -44,7 +45,7 @@ pub(super) fn use_file_server(stores: &mut [UnderStore], dataset: &mut DatasetSp
 
 /// Whether a mount takes writes through to its store.
 pub(crate) fn is_writable(mount: &Mount) -> bool {
-    Scheme::of(&mount.mount_point).is_some() && !mount.read_only
+    writable::is(&mount.mount_point) && !mount.read_only
 }
 
 /// Lets clients use the dataset as its `accessModes` say. A dataset that names none changes nothing. Returns a note for the report.

@@ -38,7 +38,7 @@ pub struct Vary {
     pub sizes: bool,
     /// Stretch one storm in twelve to five times its `for`, `think_time` and `limits.time`, even if they are written.
     pub length: bool,
-    /// Draw the write type of the first writable mount. A dataset without one gets a bucket for its clients in one storm of three.
+    /// Draw the write type of the first writable mount. A dataset without one gets a bucket or a directory for its clients in half of the storms.
     pub stores: bool,
     /// JSON pointers of the values that the scenario and its manifests set.
     #[serde(skip)]

@@ -12,6 +12,9 @@ use crate::kube::quantity::Quantity;
 use crate::stack::ufs::bucket::Scheme;
 use crate::stack::ufs::hdfs::HdfsUrl;
 
+/// The name under which faults hit the disk of an under-store that is a directory.
+const STORE_DISK: &str = "store-disk";
+
 /// A server outside of the cluster that holds the data which is cached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -19,6 +22,7 @@ pub struct UnderStore {
     /// Where it is: scheme, host and base path, such as `https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/`.
     /// Or a bucket and a directory in it: `oss://bucket/dir/`, `cosn://bucket/dir/`, `s3://bucket/dir/`. Or a directory in HDFS:
     /// `hdfs://namenode:9000/dir/`. Or a volume: `pvc://claim/`, `local:///mnt/data/`.
+    /// Or a directory on a disk that all hosts share: `file:///srv/data/`.
     /// Every `mountPoint` of the manifests lies under one of them.
     pub url: String,
     /// The host that serves a bucket, such as `oss-cn-beijing.aliyuncs.com`, with a port if it is not 80. The same host may
@@ -35,6 +39,9 @@ pub struct UnderStore {
 impl UnderStore {
     /// The host that serves it.
     pub fn host(&self) -> &str {
+        if self.is_directory() {
+            return STORE_DISK;
+        }
         url_host(self.endpoint.as_deref().unwrap_or(&self.url))
     }
 
@@ -48,7 +55,17 @@ impl UnderStore {
         self.kind() == StoreKind::Bucket
     }
 
-    /// What kind of store serves it.
+    /// Whether it is a directory that all hosts see.
+    pub(crate) fn is_directory(&self) -> bool {
+        self.url.starts_with("file://")
+    }
+
+    /// Whether clients can write through to it.
+    pub(crate) fn takes_writes(&self) -> bool {
+        self.is_bucket() || self.is_directory()
+    }
+
+    /// What kind of store serves it. A directory has no server, and counts as a mirror.
     pub fn kind(&self) -> StoreKind {
         match Scheme::of(&self.url) {
             Some(_) => StoreKind::Bucket,

@@ -14,6 +14,8 @@ pub struct Scene {
     /// How many of them have clients.
     used: usize,
     stores: Vec<(Target, StoreKind)>,
+    /// The disk of an under-store that is a directory, and whether the scenario puts files there.
+    directory: Option<(Target, bool)>,
     zookeeper: Vec<Target>,
     nodes: Vec<Target>,
     control: Vec<Target>,
@@ -25,8 +27,15 @@ impl Scene {
     /// The hosts of a scenario.
     pub fn of(scenario: &Scenario) -> Self {
         let hosts = scenario.hosts();
-        let kind =
-            |host: &str| scenario.spec.under_stores.iter().find(|store| store.host() == host).map(UnderStore::kind);
+        let kind = |host: &str| {
+            scenario
+                .spec
+                .under_stores
+                .iter()
+                .find(|store| store.host() == host && !store.is_directory())
+                .map(UnderStore::kind)
+        };
+        let directory = scenario.spec.under_stores.iter().find(|store| store.is_directory());
         let stores = hosts.iter().filter(|host| host.role == Role::UnderStore);
         let stores = stores.filter_map(|host| Some((Target::Host(host.name.clone()), kind(&host.name)?))).collect();
         let of = |role: Role| {
@@ -38,6 +47,7 @@ impl Scene {
             fuses: of(Role::Fuse),
             used: scenario.spec.workload.all().count().max(1),
             stores,
+            directory: directory.map(|store| (Target::Host(store.host().into()), !store.files.is_empty())),
             zookeeper: of(Role::ZooKeeper),
             nodes: of(Role::Node),
             control: of(Role::Control),
@@ -159,6 +169,9 @@ impl Scene {
 
     /// Whoever keeps something on a disk.
     pub fn disk(&self, dice: &mut Stream) -> Option<Targets> {
+        if let Some((directory, _)) = self.directory.as_ref().filter(|_| dice.ratio(1, 3)) {
+            return Some(directory.clone().into());
+        }
         if dice.ratio(2, 3) && !self.shares_journal() { self.masters(dice) } else { self.worker(dice) }
     }
 
@@ -197,6 +210,12 @@ impl Scene {
     /// An under-store, and its kind.
     pub fn store(&self, dice: &mut Stream) -> Option<(Targets, StoreKind)> {
         dice.pick(&self.stores).map(|(store, kind)| (store.clone().into(), *kind))
+    }
+
+    /// An under-store whose files can be replaced.
+    pub(crate) fn seeded_store(&self, dice: &mut Stream) -> Option<Targets> {
+        let directory = self.directory.iter().filter(|(_, seeded)| *seeded).map(|(directory, _)| directory);
+        one(&self.stores.iter().map(|(store, _)| store).chain(directory).cloned().collect::<Vec<_>>(), dice)
     }
 
     /// Two sides of a link.

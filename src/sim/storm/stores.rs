@@ -17,14 +17,16 @@ pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
     let (mut rng, mounts) = (chance(seed, "stores", 0), &scenario.dataset.spec.mounts);
     let writable = mounts.iter().position(is_writable);
     let fixed = spec.tachyon.is_some() || spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand);
-    if fixed || writable.is_none() && (mounts.iter().any(|mount| mount.path() == "/") || !rng.ratio(1, 3)) {
+    if fixed || writable.is_none() && (mounts.iter().any(|mount| mount.path() == "/") || !rng.ratio(1, 2)) {
         return;
     }
-    let (url, write_type) = (format!("s3://{NAME}/"), rng.pick(&WRITE_TYPES));
+    let write_type = rng.pick(&WRITE_TYPES);
+    let directory = rng.ratio(1, 2) && !spec.under_stores.iter().any(UnderStore::is_directory);
+    let url = if directory { format!("file:///srv/{NAME}/") } else { format!("s3://{NAME}/") };
     if writable.is_none() {
         spec.under_stores.push(UnderStore {
             url: url.clone(),
-            endpoint: Some(ENDPOINT.into()),
+            endpoint: (!directory).then(|| ENDPOINT.into()),
             credentials: None,
             files: Vec::new(),
         });
@@ -34,6 +36,7 @@ pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
         let own = dataset["metadata"]["name"] == *scenario.dataset.metadata.name;
         let Some(all) = dataset["spec"]["mounts"].as_array_mut().filter(|_| own) else { return };
         let options = json!({"fs.s3.endpoint": ENDPOINT, "fs.s3.accessKeyId": "made-up-storm-id", "fs.s3.accessKeySecret": "made-up-storm-key"});
+        let options = if directory { json!({}) } else { options };
         all.extend(writable.is_none().then(|| json!({"mountPoint": url, "name": NAME, "options": options})));
         let option = format!("{}user.file.writetype.default", scenario.runtime.flavor().prefix());
         all[writable.unwrap_or(mounts.len())]["options"][option] = json!(write_type);

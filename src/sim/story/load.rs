@@ -10,17 +10,19 @@ use crate::base::{HostId, ProcessId, SimTime, lock};
 use crate::kube::fluid::api::Mount;
 use crate::oracle::client_errors::ClientErrors;
 use crate::oracle::history::SCANNER;
-use crate::oracle::model::split;
+use crate::oracle::model::{split, within};
 use crate::oracle::{FinalTree, Operation, UfsVersion};
 use crate::rt::backend::world_now;
-use crate::sim::cluster::{Cluster, Life, Programs};
+use crate::sim::cluster::{Cluster, Life, Store};
 use crate::sim::scenario::Scenario;
 use crate::sim::scenario::mounts::is_writable;
 use crate::sim::scenario::target::Role;
+use crate::sim::workload::keys::Keys;
+use crate::sim::workload::outside::Outside;
 use crate::sim::workload::probe::probe;
 use crate::sim::workload::redirects::misdirected;
 use crate::sim::workload::rereads::{Rereads, scan_cold_and_warm};
-use crate::sim::workload::{Load, LoadSpec, Program, Recorder, made_of, run};
+use crate::sim::workload::{Load, LoadSpec, Program, Recorder, made_of, run_with};
 use crate::stack::client::FileSystemClient;
 use crate::stack::fuse::{DataTimes, Fuse, FuseOptions};
 use crate::stack::ufs::Stores;
@@ -81,12 +83,29 @@ impl Workload {
     /// Clients that have not started.
     pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
         let mounts = scenario.dataset.spec.mounts.clone();
-        let recorder = Recorder::new(Arc::new(world_now), under_store(cluster.programs(), &mounts, SimTime::ZERO));
+        let recorder =
+            Recorder::new(Arc::new(world_now), under_store(|url| cluster.store_of(url), &mounts, SimTime::ZERO));
         let parameters = &scenario.spec.parameters;
         let spec = LoadSpec::new(&scenario.spec.workload);
+        let (lives, load) = (vec![0; spec.programs.len()], Load::new(spec, recorder));
+        let root = load.spec().root();
+        let holding = mounts.iter().filter(|mount| is_writable(mount) && within(root, &mount.path()));
+        if let Some(mount) = holding.max_by_key(|mount| mount.path().len()) {
+            let url = format!(
+                "{}{}",
+                mount.mount_point.trim_end_matches('/'),
+                &root[mount.path().trim_end_matches('/').len()..]
+            );
+            let outside = cluster.store_of(&url).and_then(|store| store.outside(&url));
+            // On Kubernetes the keys are Fluid's, and a restore would bring revoked ones back.
+            if let (Some(Outside::Bucket(server, place)), None) = (&outside, &cluster.kubernetes) {
+                load.keys.get_or_init(|| Keys::new(server.clone(), place.scheme, mount.path()));
+            }
+            outside.into_iter().for_each(|outside| _ = load.outside.set(outside));
+        }
         Self {
-            lives: vec![0; spec.programs.len()],
-            load: Load::new(spec, recorder),
+            lives,
+            load,
             begun: false,
             deployed: BTreeMap::new(),
             kept_up: None,
@@ -193,7 +212,12 @@ impl Workload {
     fn start_client(&self, lab: &Lab, cluster: &mut Cluster, number: usize, member: usize) -> Option<ProcessId> {
         let (client, fuse) = (cluster.programs().client_options(), self.options(cluster, member));
         let (load, web) = (self.load.clone(), cluster.programs().web_options());
-        let program = async move { run(load, number as u32, client, fuse, Arc::new(Stores::new(web))).await };
+        // On a node of Kubernetes it can read the worker's directories.
+        let own = &cluster.members[member];
+        let beside = cluster.members[cluster.of(Role::Worker)].iter().filter(|worker| worker.host == own.host);
+        let (host, dirs) = (own.ip.to_string(), beside.flat_map(|worker| worker.store.clone()).collect());
+        let mount = move |client| Fuse::new(client, Arc::new(Stores::new(web)), fuse).with_local_workers(host, dirs);
+        let program = run_with(load, number as u32, client, mount);
         let process = lab.world.start(cluster.members[member].host, "client", Box::pin(program)).ok()?;
         cluster.members[member].guests.push(process);
         Some(process)
@@ -215,7 +239,7 @@ impl Workload {
 
     /// Takes note of files that somebody replaced in the under-stores.
     pub fn look_at_stores(&self, cluster: &Cluster, now: SimTime) {
-        self.recorder().stored(under_store(cluster.programs(), &self.mounts, now));
+        self.recorder().stored(under_store(|url| cluster.store_of(url), &self.mounts, now));
     }
 
     pub fn pause(&self, paused: bool) {
@@ -316,10 +340,14 @@ impl Workload {
 }
 
 /// What the under-stores of the dataset's mounts serve since `from`, by path in the namespace.
-pub(crate) fn under_store(programs: &Programs, mounts: &[Mount], from: SimTime) -> Vec<UfsVersion> {
+pub(crate) fn under_store(
+    store_of: impl Fn(&str) -> Option<Store>,
+    mounts: &[Mount],
+    from: SimTime,
+) -> Vec<UfsVersion> {
     let mut versions = Vec::new();
     for mount in mounts {
-        let Some(server) = programs.server_of(&mount.mount_point) else { continue };
+        let Some(server) = store_of(&mount.mount_point) else { continue };
         for (rest, content) in server.files_below(&mount.mount_point) {
             let path = format!("{}{rest}", mount.path().trim_end_matches('/'));
             versions.push(UfsVersion { path, content, from });

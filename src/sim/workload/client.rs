@@ -4,8 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
+use super::keys::Keys;
+use super::outside::Outside;
 use super::plan::LoadSpec;
 use super::programs::{Program, edits};
 use super::record::Recorder;
@@ -34,6 +36,8 @@ pub struct Load {
     failed: Mutex<BTreeMap<Errno, u64>>,
     done_once: Mutex<BTreeSet<&'static str>>,
     pub(super) edits: Mutex<edits::Model>,
+    pub(crate) outside: OnceLock<Outside>,
+    pub(crate) keys: OnceLock<Keys>,
 }
 
 impl Load {
@@ -50,6 +54,8 @@ impl Load {
             failed: Mutex::default(),
             done_once: Mutex::default(),
             edits: Mutex::default(),
+            outside: OnceLock::new(),
+            keys: OnceLock::new(),
         })
     }
 
@@ -136,9 +142,19 @@ impl Drop for Running<'_> {
 
 /// Client `number`, which runs its program until the load is over.
 pub async fn run(load: Arc<Load>, number: u32, client: ClientOptions, fuse: FuseOptions, store: Arc<dyn UnderStore>) {
+    run_with(load, number, client, |client| Fuse::new(client, store, fuse)).await;
+}
+
+/// The same on the mount that `mount` makes.
+pub(crate) async fn run_with(
+    load: Arc<Load>,
+    number: u32,
+    client: ClientOptions,
+    mount: impl FnOnce(Arc<FileSystemClient>) -> Fuse,
+) {
     let _running = Running::new(&load, number);
     let client = Arc::new(FileSystemClient::audited(client, load.recorder.audit(number)));
-    let user = User::new(&load, number, Fuse::new(client, store, fuse));
+    let user = User::new(&load, number, mount(client));
     let program = load.spec.program(number);
     let mut stream = chance::stream("workload");
     user.mounted().await;

@@ -17,7 +17,9 @@
 
 pub mod check;
 pub mod client;
+pub(crate) mod keys;
 mod operator;
+pub(crate) mod outside;
 pub mod plan;
 pub mod probe;
 pub(crate) mod redirects;
@@ -28,6 +30,7 @@ pub mod scan;
 mod user;
 
 pub use check::{CheckedFile, OpenFile};
+pub(crate) use client::run_with;
 pub use client::{Load, run};
 pub use operator::Operator;
 pub use plan::LoadSpec;

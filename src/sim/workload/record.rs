@@ -56,6 +56,8 @@ struct State {
     under_store: Vec<UfsVersion>,
     /// Mount points that Fluid found not empty, each with the last time.
     occupied: BTreeMap<String, SimTime>,
+    /// The URLs that the masters of other datasets were asked to mount for writing.
+    foreign_mounts: BTreeSet<String>,
     recent: VecDeque<String>,
     acked: u64,
     slow_closes: u64,

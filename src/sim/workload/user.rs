@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use super::check::CheckedFile;
 use super::client::Load;
+use super::outside::Outside;
 use super::plan::LoadSpec;
 use super::programs::{Program, edits};
 use super::record::Recorder;
@@ -31,20 +32,36 @@ pub struct User<'a> {
     load: &'a Load,
     number: u32,
     fuse: Arc<Fuse>,
-    posix: Posix,
+    posix: [Posix; 2],
     outside: Vec<String>,
 }
 
 impl<'a> User<'a> {
     pub(super) fn new(load: &'a Load, number: u32, fuse: Fuse) -> Self {
         let fuse = Arc::new(fuse);
-        let posix = Posix::new(fuse.clone(), edits::OWNER, "/tmp".into());
+        let posix = [(); 2].map(|()| Posix::new(fuse.clone(), edits::OWNER, "/tmp".into()));
         Self { load, number, fuse, posix, outside: load.recorder().under_store_paths() }
     }
 
     /// The mount as a kernel uses it.
     pub(super) const fn posix(&self) -> &Posix {
-        &self.posix
+        &self.posix[0]
+    }
+
+    /// Another mount, which knows nothing of the first one's nodes and open files.
+    pub(super) const fn second_posix(&self) -> &Posix {
+        &self.posix[1]
+    }
+
+    /// Who writes to the under-store of the work past the cache.
+    pub(super) fn another_program(&self) -> Option<&Outside> {
+        self.load.outside.get()
+    }
+
+    /// Gives the mount of the work a new key, if it has keys that may be changed.
+    pub(super) async fn change_key(&self, number: u64) -> Result<(), Errno> {
+        let Some(keys) = self.load.keys.get() else { return Ok(()) };
+        self.call(Write, false, async { Ok(keys.change(self.fuse.client(), number).await?) }).await
     }
 
     pub(super) const fn edits(&self) -> &Mutex<edits::Model> {

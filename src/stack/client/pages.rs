@@ -63,6 +63,16 @@ impl FileSystemClient {
         }
     }
 
+    /// One page of a directory's entries, from the first name behind `after`.
+    pub(crate) async fn list_page(&self, path: &str, after: &str) -> FsResult<Vec<(FileInfo, Attributes)>> {
+        match self.query(Query::List { path: path.into(), after: after.into() }).await? {
+            Page::Entries { entries, .. } => {
+                Ok(entries.into_iter().map(|(row, attributes)| (row.info, attributes)).collect())
+            }
+            other => Err(nonsense(&other)),
+        }
+    }
+
     /// What `keep` takes from each entry of a directory of any size, by name.
     pub async fn list_pages<T>(&self, path: &str, keep: impl Fn(Described, Attributes) -> T) -> FsResult<Vec<T>> {
         let (mut all, mut after) = (Vec::new(), String::new());

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use super::direct::LocalWorkers;
 use super::workers::Workers;
 use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::stack::client::FileSystemClient;
@@ -64,6 +65,7 @@ pub(super) struct Counters {
 pub(super) struct DataPath {
     pub client: Arc<FileSystemClient>,
     pub workers: Workers,
+    pub local: LocalWorkers,
     pub store: Arc<dyn UnderStore>,
     pub times: DataTimes,
     pub counters: Counters,

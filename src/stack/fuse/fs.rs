@@ -10,6 +10,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::attrs::{AttrCache, Ticket};
 use super::data::{Counters, DataCounters, DataPath, DataTimes};
+use super::direct::LocalWorkers;
 use super::errno::Errno;
 use super::handles::{HandleId, Handles};
 use super::nodes::{NodeId, Nodes};
@@ -145,12 +146,27 @@ impl Fuse {
         let workers = Workers::new(options.local_host.clone(), options.worker_refresh);
         let store = Arc::new(Mounted::new(store, client.clone()));
         Self {
-            data: DataPath { client, workers, store, times: options.times, counters: Counters::default() },
+            data: DataPath {
+                client,
+                workers,
+                local: LocalWorkers::default(),
+                store,
+                times: options.times,
+                counters: Counters::default(),
+            },
             nodes: Mutex::new(Nodes::new(options.nodes_max)),
             handles: Mutex::new(Handles::new(options.handles_max)),
             attrs: Mutex::new(AttrCache::new(options.attr_bound, options.attrs_max)),
             options,
         }
+    }
+
+    /// Reads the block files of the workers on `host` itself, from these directories.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_local_workers(mut self, host: String, dirs: Vec<String>) -> Self {
+        self.data.local = LocalWorkers { host, dirs };
+        self
     }
 
     /// The client of the masters.

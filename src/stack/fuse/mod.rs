@@ -10,11 +10,13 @@
 //! | `workers` | which worker to ask |
 //! | `data` | what readers and writers share |
 //! | `reader` | reads: workers, read-through, under-store |
+//! | `direct` | reads of a local worker's block files |
 //! | `writer` | writes: blocks to workers, then the length |
 //! | `posix/` | what a kernel needs on top: attributes, links, and files that can be changed |
 
 pub mod attrs;
 pub mod data;
+mod direct;
 pub mod errno;
 pub mod fs;
 pub mod handles;

@@ -4,12 +4,13 @@
 //! Each piece is asked of the block's locations, then of any worker that reads it through, then of the under-store itself.
 //! Rule: exactly the bytes asked for, up to the length of the file, or an error; never fewer, never filled up.
 
-use std::sync::Mutex;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
 use super::data::{CHUNK, DataPath, Pause};
+use super::direct::DirectBlock;
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::base::thresholds::Threshold;
@@ -49,13 +50,14 @@ pub struct Piece {
 }
 
 /// One file opened for reading.
-#[derive(Debug)]
 pub(super) struct Reader {
     pub path: String,
     pub info: FileInfo,
     /// A file that was written here may get a copy in its under-store while it is open.
     ufs: Mutex<Option<UfsRef>>,
     blocks: Mutex<Vec<BlockInfo>>,
+    /// The block that was read last, and its file if that can be read here.
+    direct: Mutex<Option<(BlockId, Option<Arc<DirectBlock>>)>>,
 }
 
 /// The part of a read that lies in one block.
@@ -86,7 +88,7 @@ impl Reader {
             return Err(FsError::Io(format!("{path} has {} bytes and blocks for {known}", info.length)));
         }
         let ufs = Mutex::new(info.ufs.clone());
-        Ok(Self { path, info, ufs, blocks: Mutex::new(blocks) })
+        Ok(Self { path, info, ufs, blocks: Mutex::new(blocks), direct: Mutex::default() })
     }
 
     /// The bytes at `offset`, at most `size`: fewer only at the end of the file.
@@ -113,6 +115,11 @@ impl Reader {
         Ok(pieces)
     }
 
+    /// Whether the last read came from a block's file.
+    pub fn is_direct(&self) -> bool {
+        matches!(*lock(&self.direct), Some((_, Some(_))))
+    }
+
     fn part(&self, at: u64, end: u64) -> Option<Part> {
         let blocks = lock(&self.blocks);
         let mut start = 0;
@@ -128,6 +135,11 @@ impl Reader {
     }
 
     async fn read_part(&self, data: &DataPath, part: &Part, deadline: Instant) -> FsResult<(Bytes, Source)> {
+        if data.local.are_worth(part.block_length)
+            && let Some(found) = Box::pin(self.read_direct(data, part, deadline)).await
+        {
+            return Ok(found);
+        }
         let give_up = deadline.min(Instant::now() + data.times.patience);
         let mut pause = Pause::new();
         loop {
@@ -150,6 +162,51 @@ impl Reader {
             }
             pause.wait(give_up).await;
         }
+    }
+
+    /// From the file of a worker on this machine.
+    async fn read_direct(&self, data: &DataPath, part: &Part, deadline: Instant) -> Option<(Bytes, Source)> {
+        let known = lock(&self.direct).clone().filter(|(block, _)| *block == part.block);
+        let file = match known {
+            Some((_, file)) => file,
+            None => self.open_direct(data, part, deadline).await.map(Arc::new),
+        };
+        let read = async {
+            timeout_at(deadline.min(Instant::now() + data.times.worker), file.as_ref()?.read(part.offset, part.length))
+                .await
+                .ok()?
+                .ok()
+        };
+        let read = read.await;
+        *lock(&self.direct) = Some((part.block, file.clone().filter(|_| read.is_some())));
+        let (bytes, file) = read.zip(file)?;
+        let counter = if file.cached { &data.counters.cached } else { &data.counters.read_through };
+        counter.fetch_add(part.length, Ordering::Relaxed);
+        Some((bytes, Source::Worker { address: file.worker.clone(), cached: file.cached }))
+    }
+
+    /// A reader that goes on from one block to an uncached one waits until the worker has all of it. Others get their bytes sooner
+    /// by asking for them.
+    async fn open_direct(&self, data: &DataPath, part: &Part, deadline: Instant) -> Option<DirectBlock> {
+        let locations = lock(&self.blocks).get(part.index)?.locations.clone();
+        let (workers, ufs) = if locations.is_empty() {
+            let source = lock(&self.ufs).clone().filter(|_| part.index > 0 && part.offset == 0)?;
+            let listed = data.workers.for_block(&data.client, part.block, deadline.min(Instant::now() + LIST_PATIENCE));
+            (
+                listed.await.ok()?.into_iter().take(1).collect(),
+                Some(UfsBlock { source, offset: part.start, length: part.block_length }),
+            )
+        } else {
+            (locations, None)
+        };
+        let worker = workers.into_iter().find(|worker| data.local.has(worker) && !data.workers.is_suspect(worker))?;
+        let nothing = Part { offset: 0, length: 0, ..*part };
+        let (_, Source::Worker { cached, .. }) = ask(data, &nothing, &worker, ufs, deadline).await.ok()? else {
+            return None;
+        };
+        let version = lock(&self.ufs).as_ref().map(|ufs| ufs.fingerprint.clone());
+        let opened = data.local.open(worker, (part.block, part.block_length), version.as_deref(), cached);
+        timeout_at(deadline.min(Instant::now() + data.times.worker), opened).await.ok()?
     }
 
     /// From the workers that have the block.

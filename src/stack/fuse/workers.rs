@@ -115,6 +115,10 @@ impl Workers {
         lock(&self.known).suspects.insert(worker.clone(), Instant::now() + SUSPECT_FOR);
     }
 
+    pub(super) fn is_suspect(&self, worker: &WorkerAddress) -> bool {
+        lock(&self.known).suspects.get(worker).is_some_and(|until| *until > Instant::now())
+    }
+
     /// Asks the masters for the list at the next need.
     pub fn outdated(&self) {
         lock(&self.known).fresh_until = None;

@@ -12,7 +12,7 @@ use super::errno::Errno;
 use crate::base::planted::{Bug, Defect, planted};
 use crate::base::thresholds::Threshold;
 use crate::rt::chan;
-use crate::rt::time::Instant;
+use crate::rt::time::{Duration, Instant};
 use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, WorkerAddress};
 
@@ -122,6 +122,9 @@ impl Writer {
 /// How often a block is offered to full workers. One whose disk is full below its quota evicts only when a write fails.
 const FULL_ROUNDS: u32 = 5;
 
+/// How long a full worker may take to unpin the blocks of an uploaded file: it asks with its next heartbeat.
+const UNPIN_WAIT: Duration = Duration::from_secs(2);
+
 /// What a writer that found the cache full has last heard of the uploads: their count of steps, and since when.
 #[derive(Default)]
 struct UploadWatch(Option<(u64, Instant)>);
@@ -135,7 +138,8 @@ impl UploadWatch {
             // The last upload may have ended since the block was refused.
             return true;
         }
-        now.pending && self.0.is_some_and(|(_, since)| since.elapsed() < data.times.patience)
+        let limit = if now.pending { data.times.patience } else { UNPIN_WAIT };
+        self.0.is_some_and(|(_, since)| since.elapsed() < limit)
     }
 }
 
@@ -214,7 +218,7 @@ async fn put_to(
     bytes: &[u8],
     deadline: Instant,
 ) -> FsResult<()> {
-    let call = async |request, within: crate::rt::time::Duration| {
+    let call = async |request, within: Duration| {
         let within = within.min(deadline - Instant::now());
         match data.workers.call(worker, request, within).await? {
             WorkerAnswer::Done => Ok(()),

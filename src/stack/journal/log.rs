@@ -246,8 +246,8 @@ fn runs(places: &[Place], max_bytes: usize) -> impl Iterator<Item = &[Place]> {
 
 /// One write and one sync.
 pub(super) async fn append(file: &File, path: &str, offset: u64, frame: &[u8]) -> Result<(), JournalError> {
-    file.write_all_at(offset, frame).await.map_err(JournalError::io(path, "write"))?;
-    file.sync_data().await.map_err(JournalError::io(path, "sync"))
+    let synced = file.write_synced(&[(offset, frame)]).await.map_err(JournalError::io(path, "write"))?;
+    synced.map_err(JournalError::io(path, "sync"))
 }
 
 /// A new segment with its first frame, durable with its name.

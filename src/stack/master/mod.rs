@@ -44,6 +44,7 @@ pub mod server;
 mod service;
 mod shared;
 pub mod state;
+mod sweep;
 mod term;
 mod through;
 mod transfer;

@@ -1,8 +1,8 @@
 //! Writes files to the under-stores of writable mounts.
 //!
 //! The leader looks every second for files that are wanted ([`super::state::Wanted`]), reads them from the workers, writes
-//! each under a temporary name, renames it into place and journals that it is there. What fails is tried again, after 1 s at
-//! first and 1 h at last. The renaming into place locks the file's path, so that a file that is removed or renamed meanwhile does not
+//! each under a temporary name, renames it into place and journals that it is there. A small new file goes to a bucket in
+//! one conditional PUT instead. What fails is tried again, after 1 s at first and 1 h at last. The renaming into place locks the file's path, so that a file that is removed or renamed meanwhile does not
 //! come back under its old name. A file that gets a new version meanwhile is still uploaded, or a busy one would never be.
 //! Differs: there is no job service; the bytes go through the leader.
 
@@ -19,10 +19,11 @@ use super::term::Term;
 use crate::base::lock;
 use crate::base::planted::Defect;
 use crate::base::thresholds::Threshold;
-use crate::rt::time::{Duration, Instant, sleep, timeout};
+use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::rt::{Either, select2};
 use crate::stack::path_locks::{Mode, PathGuard, within};
-use crate::stack::ufs::{UfsError, UfsResult, UfsWriter};
+use crate::stack::ufs::bucket::Scheme;
+use crate::stack::ufs::{UfsResult, UfsWriter};
 use crate::stack::wire::master::BLOCK_LOST;
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
 use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
@@ -32,6 +33,8 @@ use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, WorkerAddress};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// First and last wait after a failure: `alluxio.master.persistence.initial.interval` and `.max.interval`.
 const WAITS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3600));
+/// Uploads begin at most this often, so that a run of small files shares its confirmations and journal writes.
+const GATHER: Duration = Duration::from_millis(50);
 /// Files written at once.
 const FILES_MAX: usize = 16;
 /// Bytes asked of a worker at once.
@@ -57,9 +60,15 @@ struct Later {
 
 /// Writes wanted files for as long as the term lasts. A slow one does not hold up the others.
 pub(super) async fn run(service: &Service, term: &Term) {
+    select2(upload_all(service, term), super::sweep::run(service, term)).await;
+}
+
+async fn upload_all(service: &Service, term: &Term) {
     let (mut later, mut running) = (BTreeMap::<InodeId, Later>::new(), FuturesUnordered::new());
+    let mut gathered = Instant::now();
     loop {
         let now = Instant::now();
+        let hurried = !lock(&term.urgent).is_empty();
         for file in std::mem::take(&mut *lock(&term.urgent)) {
             later.remove(&file);
         }
@@ -74,24 +83,37 @@ pub(super) async fn run(service: &Service, term: &Term) {
             };
             (state.wanted().filter(ready).take(FILES_MAX + 1).collect(), state.wanted().next().is_none())
         });
+        if idle {
+            term.uploads.all_landed();
+        }
         let busy = running.len().saturating_sub(term.uploads.waiting.load(Ordering::Relaxed));
         let room = Threshold::PersistBatch.limit(FILES_MAX, busy + due.len()).saturating_sub(busy);
-        for file in due.into_iter().take(room) {
+        // With a backlog, or somebody waiting, there is no need to gather.
+        let gathers = now < gathered && !hurried && due.len() < FILES_MAX;
+        for file in due.into_iter().take(if gathers { 0 } else { room }) {
+            gathered = now + GATHER;
             term.uploads.begin(file);
             running.push(async move { (file, service.persist(term, file).await) });
         }
         let told = async {
             // Only the completion of a file makes it wanted, and that is told.
             if idle {
-                term.wanted.notified().await
-            } else {
-                timeout(INTERVAL, term.wanted.notified()).await.unwrap_or(())
+                term.wanted.notified().await;
+            } else if !gathers {
+                timeout(INTERVAL, term.wanted.notified()).await.unwrap_or(());
+            }
+            while Instant::now() < gathered && lock(&term.urgent).is_empty() {
+                timeout_at(gathered, term.wanted.notified()).await.unwrap_or(());
             }
         };
         if running.is_empty() {
             told.await;
         } else if let Either::Left(Some((file, done))) = select2(running.next(), told).await {
             term.workers.free(&term.uploads.end(file));
+            if done != Ok(true) {
+                // A request that was not answered may still arrive, and would copy the temporary object over a later version.
+                term.uploads.give_up();
+            }
             if let Err(error) = done {
                 let wait = later.get(&file).map_or(WAITS.0, |later| WAITS.1.min(later.wait * 2));
                 let path = service.replica.read(|state, _| state.path_of(file));
@@ -134,17 +156,63 @@ impl Service {
         Ok(())
     }
 
-    /// Writes one wanted file to its under-store.
-    async fn persist(&self, term: &Term, file: InodeId) -> FsResult<()> {
-        let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Ok(()) };
-        let landed = async {
-            if self.upload(term, file, &wanted).await? {
-                self.land(term, file, &wanted).await?;
-            }
-            Ok(())
+    /// Writes one wanted file to its under-store. Returns whether that has left no temporary object.
+    async fn persist(&self, term: &Term, file: InodeId) -> FsResult<bool> {
+        let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Ok(true) };
+        if self.put_new(term, file, &wanted).await? {
+            return Ok(true);
+        }
+        let whole = self.upload(term, file, &wanted).await?;
+        if whole {
+            self.land(term, file, &wanted).await?;
+        }
+        Ok(whole)
+    }
+
+    /// Writes a small file that replaces nothing straight to its place. Returns whether that has settled it.
+    async fn put_new(&self, term: &Term, file: InodeId, wanted: &Wanted) -> FsResult<bool> {
+        let replaces = term.uploads.may_have_landed(file) || self.replica.read(|state, _| state.shadows(file));
+        if replaces
+            || Scheme::of(&wanted.target).is_none()
+            || Threshold::CopyChunk.piece(CHUNK, wanted.length) < wanted.length
+        {
+            return Ok(false);
+        }
+        let (mut channels, mut bytes) = (term.uploads.channels(), Vec::new());
+        let places = term.workers.locations(wanted.blocks.iter().map(|(block, _)| *block));
+        for ((block, length), places) in wanted.blocks.iter().zip(places) {
+            let part = read(&mut channels, &places, (*block, 0, *length)).await;
+            bytes.extend_from_slice(&part.inspect_err(|_| term.uploads.note_read(file, false))?);
+        }
+        term.uploads.note_read(file, true);
+        term.uploads.keep_channels(channels);
+        self.upgrade(term).await?;
+        self.sweep(term, &wanted.temporary).await?;
+        let Some((_, _turn)) = self.lock_newest(term, file).await? else { return Ok(true) };
+        let Some(now) = self.replica.read(|state, _| state.wanted_file(file).filter(|_| !state.shadows(file))) else {
+            return Ok(false);
         };
-        // A request that was not answered may still arrive, and would copy the temporary object over a later version.
-        landed.await.inspect_err(|_| _ = lock(&term.uploads.swept).remove(temporaries(&wanted).0))
+        term.uploads.lands(file);
+        let put = step(now.length, self.ufs.put_new(&now.target, bytes.into(), &wanted.temporary)).await;
+        // A name that is taken may have been taken by this very request, if it was sent twice.
+        if put.as_ref().is_err_and(|error| !error.retryable()) {
+            term.uploads.settled(file);
+        }
+        let Some(there) = put? else { return Ok(false) };
+        term.uploads.progress();
+        self.persisted(term, file, now, there.fingerprint).await.map(|()| true)
+    }
+
+    async fn persisted(&self, term: &Term, file: InodeId, wanted: Wanted, fingerprint: String) -> FsResult<()> {
+        let command = Command::Persisted { file, url: wanted.target, fingerprint };
+        let reply = if wanted.write.waits() {
+            self.journal(term, command).await
+        } else {
+            term.writes.propose_along(command).await
+        };
+        reply?.result?;
+        term.uploads.settled(file);
+        Ok(())
     }
 
     /// The file, or the later version of it, that is wanted now.
@@ -177,7 +245,7 @@ impl Service {
     async fn land(&self, term: &Term, file: InodeId, uploaded: &Wanted) -> FsResult<()> {
         // Early, so that a master that is down later does not keep intents out of the journal.
         let upgraded = self.upgrade(term).await?;
-        self.sweep(term, uploaded).await?;
+        self.sweep(term, &uploaded.temporary).await?;
         let locked = self.lock_newest(term, file).await?;
         let newest =
             locked.as_ref().and_then(|(now, _)| Some((*now, self.replica.read(|state, _| state.wanted_file(*now))?)));
@@ -192,40 +260,13 @@ impl Service {
                 return step(0, self.ufs.delete(&uploaded.temporary, false)).await;
             }
         };
+        term.uploads.lands(file);
         step(now.length, self.ufs.rename(&uploaded.temporary, &now.target, false)).await?;
         let there = step(0, self.ufs.stat(&now.target)).await?;
         if there.length != now.length {
             return Err(FsError::Io(format!("{} has {} bytes, not {}", now.target, there.length, now.length)));
         }
-        let command = Command::Persisted { file, url: now.target.clone(), fingerprint: there.fingerprint };
-        self.journal(term, command).await?.result?;
-        tracing::debug!(file = file.0, url = %now.target, "is in the under-store");
-        Ok(())
-    }
-
-    /// Removes this cluster's temporary objects that no upload of this term uses. A deposed leader can then not move them into place.
-    async fn sweep(&self, term: &Term, wanted: &Wanted) -> FsResult<()> {
-        let (dir, cluster) = temporaries(wanted);
-        if lock(&term.uploads.swept).contains(dir) {
-            return Ok(());
-        }
-        let sweep = async {
-            for object in self.ufs.list(dir).await? {
-                let file = object.name.strip_prefix(cluster).map(|rest| rest.trim_end_matches(".part"));
-                let file = file.and_then(|file| u64::from_str_radix(file, 16).ok());
-                if file.is_some_and(|file| !term.uploads.is_running(InodeId(file))) {
-                    self.ufs.delete(&format!("{dir}{}", object.name), false).await?;
-                }
-            }
-            Ok::<_, UfsError>(())
-        };
-        match step(0, sweep).await {
-            Err(error) if error.retryable() => return Err(error),
-            Err(error) => tracing::warn!(%error, "temporary objects of earlier uploads may stay"),
-            Ok(()) => {}
-        }
-        lock(&term.uploads.swept).insert(dir.into());
-        Ok(())
+        self.persisted(term, file, now, there.fingerprint).await
     }
 
     /// Returns whether it was wanted to the end.
@@ -246,7 +287,7 @@ impl Service {
 
     async fn write(&self, term: &Term, file: InodeId, wanted: &Wanted, writer: &mut dyn UfsWriter) -> FsResult<bool> {
         let places = term.workers.locations(wanted.blocks.iter().map(|(block, _)| *block));
-        let mut channels = BTreeMap::new();
+        let mut channels = term.uploads.channels();
         for ((block, length), places) in wanted.blocks.iter().zip(places) {
             let mut at = 0;
             while at < *length {
@@ -262,6 +303,7 @@ impl Service {
             }
         }
         term.uploads.note_read(file, true);
+        term.uploads.keep_channels(channels);
         let entry = step(wanted.length, writer.close()).await?;
         if entry.length != wanted.length {
             let why = format!("{} has {} bytes, not {}", wanted.temporary, entry.length, wanted.length);
@@ -272,14 +314,8 @@ impl Service {
     }
 }
 
-/// The directory of a file's temporary object, and how the names of this cluster's objects there begin.
-fn temporaries(wanted: &Wanted) -> (&str, &str) {
-    let (dir, name) = wanted.temporary.split_at(wanted.temporary.rfind('/').map_or(0, |slash| slash + 1));
-    (dir, name.split_inclusive('-').next().unwrap_or(name))
-}
-
 /// A call that may move so many bytes.
-async fn step<T>(bytes: u64, call: impl Future<Output = UfsResult<T>>) -> FsResult<T> {
+pub(super) async fn step<T>(bytes: u64, call: impl Future<Output = UfsResult<T>>) -> FsResult<T> {
     match timeout(STEP_TIMEOUT + Duration::from_secs(bytes / SLOWEST), call).await {
         Ok(done) => Ok(done?),
         Err(_) => Err(FsError::Unavailable("the under-store does not answer".into())),

@@ -83,7 +83,8 @@ impl Term {
         // More than its own office: its journal was there before it.
         let recovered_alone = config.members.len() == 1 && replica.read(|state, _| state.offices() > 1);
         let (reads, writes) = (Arc::new(Reads::default()), Arc::new(Writes::default()));
-        let (paths, uploads) = (PathLocks::default(), Arc::new(Uploads::default()));
+        let (paths, uploads) =
+            (PathLocks::default(), Arc::new(Uploads::new(replica.read(|state, _| state.wanted().collect()))));
         let jobs = Jobs::new(replica.read(|state, _| state.intents().cloned().collect()), &paths);
         let workers = Arc::new(Workers::new(config.registry, replica, uploads.clone(), observer.clone()));
         let safe_until = Instant::now() + config.safe_mode;

@@ -6,12 +6,13 @@
 
 use super::jobs::Job;
 use super::service::{Service, paths, wall_ms};
-use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage};
+use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage, Wanted};
 use super::term::Term;
 use super::transfer::Copies;
+use crate::base::planted::Defect;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::stack::path_locks::{Mode, PathGuard, within};
-use crate::stack::ufs::{UfsError, UfsResult, writable};
+use crate::stack::ufs::{UfsResult, writable};
 use crate::stack::wire::master::{Change, MasterRequest, is_staged};
 use crate::stack::wire::{FsError, FsResult, OpId};
 
@@ -49,7 +50,11 @@ impl Service {
     ) -> FsResult<Reply> {
         self.replica.read(|state, _| state.storable(plain))?;
         for path in paths(plain) {
-            self.loaded(term, path, true).await?;
+            // A new name changes nothing in the under-store before its entry is committed, so it needs no confirmation.
+            let known = self.replica.read(|state, _| matches!(state.unloaded(path, true), Ok(None)));
+            if !(known && matches!(plain, Change::Create { .. })) {
+                self.loaded(term, path, true).await?;
+            }
         }
         let (by, late) = (Instant::now() + ANSWER_WITHIN, |_| FsError::Unavailable(WAITING.into()));
         let turn = timeout_at(by, self.turn_for(term, plain)).await.map_err(late)??;
@@ -66,6 +71,7 @@ impl Service {
         if let Some(url) = self.replica.read(|state, _| state.directory_to_store(plain)) {
             self.in_time(self.ufs.make_dir(&url)).await?;
         }
+        self.note_landings(term, plain).await?;
         if let Ok(Some(effect)) = self.replica.read(|state, _| state.effect(plain)) {
             let journaled = self.upgrade(term).await?;
             let stage = match &effect {
@@ -90,6 +96,38 @@ impl Service {
         }
         // A change that will be refused is refused by the journal, which remembers it.
         self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await
+    }
+
+    /// Before a file is removed, renamed or replaced: if its upload has landed without a journal entry, that object goes with it.
+    async fn note_landings(&self, term: &Term, change: &Change) -> FsResult<()> {
+        let moves = matches!(change, Change::Delete { .. } | Change::Rename { .. });
+        for (path, is_source) in paths(change).zip([true, false]).filter(|_| moves) {
+            let unmarked = self.replica.read(|state, _| {
+                let file = state.stat(path).ok()?.id;
+                let in_doubt = !state.shadows(file) && term.uploads.may_have_landed(file);
+                Some((file, in_doubt.then(|| state.wanted_file(file))??))
+            });
+            // The `close` that replaces a file does not wait for the store.
+            if let Some((file, wanted)) = unmarked
+                && (!is_source || self.has_landed(&wanted).await?)
+                && self.upgrade(term).await?
+            {
+                self.journal(term, Command::Part(Part::Shadow(file))).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A store that refuses the question must not keep a user from removing what it never took.
+    async fn has_landed(&self, wanted: &Wanted) -> FsResult<bool> {
+        match timeout(ANSWER_WITHIN, self.version(&wanted.target)).await {
+            Ok(Ok(found)) => Ok(found.is_some_and(|found| !found.dir && found.length == wanted.length)),
+            Ok(Err(error)) if !error.retryable() => {
+                tracing::warn!(url = wanted.target, %error, "an earlier upload may have left an object");
+                Ok(false)
+            }
+            _ => Err(FsError::Unavailable(WAITING.into())),
+        }
     }
 
     async fn turn_for(&self, term: &Term, change: &Change) -> FsResult<PathGuard> {
@@ -147,8 +185,9 @@ impl Service {
     /// Works on a change until it is finished or undone. The caller has the turn. The client is answered after the first attempt.
     pub(super) async fn through(&self, term: &Term, mut work: Work, answer: impl FnOnce(FsResult<Reply>)) {
         let (op, began) = (work.intent.op, Instant::now());
-        let mut done = self.attempt(term, &mut work).await;
-        let mut tidied = self.tidy(term, &work, &done).await;
+        let forgotten = work.resumed && Defect::IntentForgotten.is_planted();
+        let mut done = if forgotten { Err(FsError::Busy("/".into())) } else { self.attempt(term, &mut work).await };
+        let mut tidied = if forgotten { Ok(()) } else { self.tidy(term, &work, &done).await };
         answer(done.clone());
         while unanswered(&tidied) && began.elapsed() < self.config.ufs_timeout {
             sleep(FINISH_INTERVAL).await;
@@ -213,12 +252,17 @@ impl Service {
                 }
                 self.in_time(self.delete(url, *dir, version.map(|(_, file)| &*file.fingerprint))).await?;
             }
+            Effect::Rename { from, dir: false, .. }
+                if known.is_empty() && Defect::RotationDeletesObject.is_planted() =>
+            {
+                self.in_time(self.delete(from, false, None)).await?;
+            }
             Effect::Rename { from, to, dir } if stage == Stage::InPlace => {
                 let target = paths(&change).last().unwrap_or_default();
                 let replaced = self.replica.read(|state, _| state.stored_files(target));
                 let renamed = async {
                     let done = work.resumed && self.has_moved((from, to, *dir), &known, &replaced).await?;
-                    if done { Ok(()) } else { self.rename((from, to, *dir), &known).await }
+                    if done { self.settle(from, to).await } else { self.rename((from, to, *dir), &known).await }
                 };
                 match self.in_time(renamed).await {
                     Err(FsError::Invalid(_)) => return Err(FsError::CrossMount(source.into())),
@@ -263,14 +307,10 @@ impl Service {
 
     /// With a `version`, an object that has been replaced since stays.
     pub(super) async fn delete(&self, url: &str, dir: bool, version: Option<&str>) -> UfsResult<()> {
-        if let Some(version) = version {
-            match self.ufs.stat(url).await {
-                Ok(found) if found.fingerprint == version => {}
-                Ok(_) | Err(UfsError::NotFound(_)) => return Ok(()),
-                Err(error) => return Err(error),
-            }
+        match version {
+            Some(version) => self.ufs.delete_version(url, version).await,
+            None => self.ufs.delete(url, dir).await,
         }
-        self.ufs.delete(url, dir).await
     }
 }
 

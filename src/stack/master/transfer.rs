@@ -10,6 +10,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use super::service::Service;
 use super::state::{Command, Part};
 use super::term::Term;
+use crate::base::planted::Defect;
 use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsResult, child_url};
 use crate::stack::wire::{FsResult, InodeId, UfsRef};
 
@@ -63,13 +64,19 @@ impl Service {
             && self.version(&format!("{to}{rest}")).await?.is_some_and(|there| there.fingerprint == file.fingerprint)
             && self.version(&file.url).await?.is_none_or(|here| here.fingerprint != file.fingerprint)
         {
-            return Ok(());
+            return self.settle(from, to).await;
         }
         match self.ufs.rename(from, to, dir).await {
             // It has been moved, or the store never had it.
-            Err(UfsError::NotFound(_)) if dir || known.is_empty() => Ok(()),
+            Err(UfsError::NotFound(_)) if dir || known.is_empty() => self.settle(from, to).await,
             renamed => renamed,
         }
+    }
+
+    /// Syncs a rename that an earlier attempt has made.
+    pub(super) async fn settle(&self, from: &str, to: &str) -> UfsResult<()> {
+        self.ufs.settle(to).await?;
+        self.ufs.settle(from).await
     }
 
     /// Whether copies of the directory `from` would replace any of these objects by other content.
@@ -137,8 +144,9 @@ impl Service {
         let has = |all: Option<&Versions>, rest: &str, object: &UfsEntry| {
             all.and_then(|all| all.get(rest)).is_some_and(|other| other.fingerprint == object.fingerprint)
         };
+        let by_name = Defect::RenameComparesNames.is_planted();
         let moved = |rest: &str, object: &UfsEntry| {
-            has(Some(&new), rest, object) || new.contains_key(rest) && has(copied, rest, object)
+            has(Some(&new), rest, object) || new.contains_key(rest) && (by_name || has(copied, rest, object))
         };
         self.remove_those(from, dir, old, moved).await
     }
@@ -187,8 +195,7 @@ impl Service {
         let (goes, mut stays): (Versions, Versions) =
             objects.into_iter().partition(|(rest, object)| chosen(rest, object));
         let remove = |(rest, object): (String, UfsEntry)| async move {
-            // The listing of a large directory is old by now.
-            self.delete(&format!("{top}{rest}"), false, dir.then_some(object.fingerprint.as_str())).await
+            self.ufs.delete_version(&format!("{top}{rest}"), &object.fingerprint).await
         };
         stream::iter(goes).map(remove).buffered(REQUESTS_AT_ONCE).try_collect::<()>().await?;
         if dir && stays.is_empty() {
@@ -197,7 +204,7 @@ impl Service {
         match stays.keys().next() {
             Some(rest) => Err(UfsError::Changed(format!("{top}{rest}"))),
             // Directory markers, and keys that are no paths.
-            None if dir => self.ufs.delete(top, true).await,
+            None if dir => self.ufs.prune(top).await,
             None => Ok(()),
         }
     }

@@ -5,14 +5,26 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use crate::base::lock;
+use crate::base::planted::Defect;
+use crate::rt::chan::Notify;
 use crate::rt::time::{Duration, Instant};
-use crate::stack::wire::{BlockId, InodeId};
+use crate::stack::wire::rpc::{Channel, WorkerProtocol};
+use crate::stack::wire::{BlockId, InodeId, WorkerAddress};
+
+type Channels = BTreeMap<WorkerAddress, Channel<WorkerProtocol>>;
 
 #[derive(Default)]
 pub(super) struct Uploads {
     running: Mutex<BTreeMap<InodeId, Running>>,
-    /// The directories of temporary objects that hold none of an upload that was given up.
-    pub swept: Mutex<BTreeSet<String>>,
+    /// The wanted files whose object may be in place already: an earlier leader had them, or an attempt has failed.
+    doubtful: Mutex<BTreeSet<InodeId>>,
+    /// Counts the uploads that were given up.
+    failures: AtomicU64,
+    pub given_up: Notify,
+    /// The directories of temporary objects, each with that count at the start of its last sweep.
+    swept: Mutex<BTreeMap<String, u64>>,
+    /// Connections to workers that no upload uses now.
+    idle: Mutex<Vec<Channels>>,
     /// Since when the workers have not delivered a block of a wanted file.
     pub unread: Mutex<BTreeMap<InodeId, Instant>>,
     /// How many uploads only wait for the lock of their path.
@@ -30,6 +42,54 @@ struct Running {
 }
 
 impl Uploads {
+    /// `wanted` are the files that earlier leaders have left.
+    pub fn new(wanted: BTreeSet<InodeId>) -> Self {
+        Self { doubtful: Mutex::new(wanted), ..Self::default() }
+    }
+
+    /// The file's object is about to be put in place.
+    pub fn lands(&self, file: InodeId) {
+        lock(&self.doubtful).insert(file);
+    }
+
+    /// The journal has that, or the store has refused it.
+    pub fn settled(&self, file: InodeId) {
+        lock(&self.doubtful).remove(&file);
+    }
+
+    /// No file is wanted any more.
+    pub fn all_landed(&self) {
+        lock(&self.doubtful).clear();
+    }
+
+    pub fn may_have_landed(&self, file: InodeId) -> bool {
+        lock(&self.doubtful).contains(&file) && !Defect::LandingForgotten.is_planted()
+    }
+
+    /// An upload has ended, and may have left a temporary object.
+    pub fn give_up(&self) {
+        self.failures.fetch_add(1, Ordering::Relaxed);
+        self.given_up.notify_one();
+    }
+
+    /// What to tell [`Self::swept`], unless `dir` has been swept since the last upload was given up.
+    pub fn needs_sweep(&self, dir: &str) -> Option<u64> {
+        Some(self.failures.load(Ordering::Relaxed)).filter(|now| lock(&self.swept).get(dir) != Some(now))
+    }
+
+    pub fn swept(&self, dir: &str, round: u64) {
+        lock(&self.swept).insert(dir.into(), round);
+    }
+
+    pub fn channels(&self) -> Channels {
+        lock(&self.idle).pop().unwrap_or_default()
+    }
+
+    /// Keeps connections for the next upload: a TLS handshake costs more than a small file.
+    pub fn keep_channels(&self, channels: Channels) {
+        lock(&self.idle).push(channels);
+    }
+
     pub fn begin(&self, file: InodeId) {
         lock(&self.running).insert(file, Running::default());
     }
@@ -47,7 +107,7 @@ impl Uploads {
     /// `new` is about to replace `old`, as its next version.
     pub fn succeeds(&self, old: InodeId, new: InodeId) {
         for (own, upload) in lock(&self.running).iter_mut() {
-            if *own == old || upload.successors.contains(&old) {
+            if (*own == old || upload.successors.contains(&old)) && !Defect::BusyFileStarves.is_planted() {
                 upload.successors = vec![old, new];
             }
         }
@@ -71,6 +131,8 @@ impl Uploads {
         if read {
             unread.remove(&file);
         } else {
+            // The connections may lead to where the workers were.
+            lock(&self.idle).clear();
             unread.entry(file).or_insert_with(Instant::now);
         }
     }

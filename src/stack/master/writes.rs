@@ -10,7 +10,11 @@ use super::group::{Group, Waiting};
 use super::state::{Command, Reply};
 use crate::base::lock;
 use crate::rt::chan::{Notify, oneshot};
+use crate::rt::time::{Duration, timeout};
 use crate::stack::wire::{FsError, FsResult};
+
+/// How long a change that nobody waits for stays back.
+const RIDE_WITHIN: Duration = Duration::from_millis(10);
 
 /// The changes of one term of office.
 #[derive(Default)]
@@ -23,6 +27,12 @@ pub(super) struct Writes {
 struct Queue {
     under_way: bool,
     waiting: Vec<Waiting>,
+    /// Those that wait for another change to go with.
+    riders: Vec<Waiting>,
+}
+
+fn over() -> FsResult<Reply> {
+    Err(FsError::Unavailable("the term of office is over".into()))
 }
 
 impl Writes {
@@ -36,8 +46,27 @@ impl Writes {
                 let _turn = Turn(self);
                 group.propose(command).await
             }
-            Err(reply) => {
-                reply.await.unwrap_or_else(|_| Err(FsError::Unavailable("the term of office is over".into())))
+            Err(reply) => reply.await.unwrap_or_else(|_| over()),
+        }
+    }
+
+    /// As [`Self::propose`], but it goes with the next change if one comes soon: a group costs little more than one change.
+    pub(super) async fn propose_along(&self, command: Command) -> FsResult<Reply> {
+        let (tx, mut reply) = oneshot::channel();
+        lock(&self.queue).riders.push((command, tx));
+        if let Ok(replied) = timeout(RIDE_WITHIN, &mut reply).await {
+            return replied.unwrap_or_else(|_| over());
+        }
+        self.take_riders(&mut lock(&self.queue));
+        reply.await.unwrap_or_else(|_| over())
+    }
+
+    /// Makes them part of the next group.
+    fn take_riders(&self, queue: &mut Queue) {
+        if !queue.riders.is_empty() {
+            queue.waiting.append(&mut queue.riders);
+            if !std::mem::replace(&mut queue.under_way, true) {
+                self.more.notify_one();
             }
         }
     }
@@ -45,6 +74,7 @@ impl Writes {
     /// Gives the command back if it can go at once, and a receiver for its reply if it waits.
     fn enter(&self, command: Command) -> Result<Command, oneshot::Receiver<FsResult<Reply>>> {
         let mut queue = lock(&self.queue);
+        self.take_riders(&mut queue);
         if !std::mem::replace(&mut queue.under_way, true) {
             return Ok(command);
         }

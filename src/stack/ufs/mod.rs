@@ -16,6 +16,8 @@
 //! | `retry.rs` | tries again, with back-off and a budget |
 //! | `web.rs` | the `http://` and `https://` under-store |
 //! | `object.rs` | the `oss://`, `cosn://` and `s3://` under-stores |
+//! | `conditional.rs` | changes of objects that hold for one version only |
+//! | `local.rs` | the `file://` under-store |
 //! | `hdfs/` | the `hdfs://` and `webhdfs://` under-stores |
 //! | `stores.rs` | all of them, by the URL's scheme |
 //! | `mounted.rs` | brings the keys of mounts from who knows them |
@@ -24,10 +26,13 @@
 
 pub mod access;
 pub mod bucket;
+mod conditional;
 pub mod fence;
 pub mod hdfs;
 pub mod http;
 pub mod index;
+#[doc(hidden)]
+pub mod local;
 pub mod location;
 pub mod mounted;
 pub mod object;
@@ -109,6 +114,39 @@ pub trait UnderStore: Send + Sync {
     /// Refuses a place at which it can be told beforehand that no file could be stored.
     #[doc(hidden)]
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        let _ = url;
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Makes a file in one request, which cannot replace another one however late it arrives. None if the name is taken, or the store has
+    /// no such request. To find that out it may make and remove a file at `scratch`.
+    #[doc(hidden)]
+    fn put_new<'a>(&'a self, url: &'a str, bytes: Bytes, scratch: &'a str) -> UfsFuture<'a, Option<UfsEntry>> {
+        let _ = (url, bytes, scratch);
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Removes a file unless it is of another version than `fingerprint`.
+    #[doc(hidden)]
+    fn delete_version<'a>(&'a self, url: &'a str, fingerprint: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(async move {
+            match self.stat(url).await {
+                Ok(found) if found.fingerprint == fingerprint => self.delete(url, false).await,
+                Ok(_) | Err(UfsError::NotFound(_)) => self.settle(url).await,
+                Err(error) => Err(error),
+            }
+        })
+    }
+
+    /// Removes what is left of a directory without files.
+    #[doc(hidden)]
+    fn prune<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
+        self.delete(dir, true)
+    }
+
+    /// Makes a change of this name durable that an earlier call may have left unsynced.
+    #[doc(hidden)]
+    fn settle<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         let _ = url;
         Box::pin(async { Ok(()) })
     }

@@ -1,14 +1,18 @@
 //! An under-store whose keys come from the mounts of the namespace.
 //!
-//! The masters hold the options of mounts; whoever needs them asks when a URL is met that no known mount covers, and once
-//! more when a known one fails, for its keys may have been changed. An upload always asks first.
+//! The masters hold the options of mounts; whoever needs them asks when a URL is met that no known mount covers, and
+//! again when a known one fails, for its keys may have been changed. An upload always asks first.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 
 use super::{Dated, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
 use crate::stack::wire::MountInfo;
+
+/// Attempts at one call while the mounts keep changing.
+const TRIES: usize = 4;
 
 /// Knows the mounts, secret options included.
 pub trait MountSource: Send + Sync {
@@ -20,18 +24,20 @@ pub trait MountSource: Send + Sync {
 pub struct Mounted {
     store: Arc<dyn UnderStore>,
     source: Arc<dyn MountSource>,
+    /// Counts how often the mounts were others.
+    changes: AtomicU64,
 }
 
 impl Mounted {
     /// `store`, with the mounts of `source`.
     pub fn new(store: Arc<dyn UnderStore>, source: Arc<dyn MountSource>) -> Self {
-        Self { store, source }
+        Self { store, source, changes: AtomicU64::new(0) }
     }
 
-    /// Gives whether something is known now that was not.
-    async fn refresh(&self) -> UfsResult<bool> {
-        let mounts = self.source.mounts().await?;
-        Ok(self.store.learn(&mounts))
+    /// Gives the count of changes.
+    async fn refresh(&self) -> UfsResult<u64> {
+        let changed = u64::from(self.store.learn(&self.source.mounts().await?));
+        Ok(self.changes.fetch_add(changed, Ordering::Relaxed) + changed)
     }
 
     /// A writer keeps the keys that it begins with, and its failures do not pass through here.
@@ -40,16 +46,20 @@ impl Mounted {
         create().await
     }
 
-    /// Calls the store, with the mounts known; once more if it fails and the mounts are others by now.
+    /// Calls the store, with the mounts known; again if it fails and the mounts are others by now, whoever has learnt that.
     async fn call<'a, T>(&'a self, url: &'a str, call: impl Fn() -> UfsFuture<'a, T>) -> UfsResult<T> {
         if !self.store.knows(url) {
             self.refresh().await?;
-            return call().await;
         }
-        match call().await {
-            Err(error) if self.store.needs_mounts(url) && may_be_keys(&error) && self.refresh().await? => call().await,
-            done => done,
+        for _ in 1..TRIES {
+            let known = self.changes.load(Ordering::Relaxed);
+            match call().await {
+                Err(error) if self.store.needs_mounts(url) && may_be_keys(&error) && self.refresh().await? != known => {
+                }
+                done => return done,
+            }
         }
+        call().await
     }
 }
 
@@ -81,6 +91,22 @@ impl UnderStore for Mounted {
 
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(self.call(url, move || self.store.admit(url)))
+    }
+
+    fn put_new<'a>(&'a self, url: &'a str, bytes: Bytes, scratch: &'a str) -> UfsFuture<'a, Option<UfsEntry>> {
+        Box::pin(self.begin(move || self.store.put_new(url, bytes, scratch)))
+    }
+
+    fn delete_version<'a>(&'a self, url: &'a str, fingerprint: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(url, move || self.store.delete_version(url, fingerprint)))
+    }
+
+    fn prune<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(dir, move || self.store.prune(dir)))
+    }
+
+    fn settle<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(url, move || self.store.settle(url)))
     }
 
     fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {

@@ -17,8 +17,9 @@ use opendal::services::S3;
 use opendal::{Executor, HttpTransporter, OperationContext, Operator};
 
 use super::access::{Access, Dialect};
-use super::bucket::{BucketUrl, KEY_BYTES_MAX, Scheme, is_part};
-use super::fence::{Expected, Fence, if_match, sealed};
+use super::bucket::{BucketUrl, KEY_BYTES_MAX, is_part};
+use super::conditional::Conditions;
+use super::fence::{Expected, Fence, fingerprint, if_match, sealed};
 use super::http::{Call, HttpClient};
 use super::location::Location;
 use super::retry::Retry;
@@ -61,6 +62,7 @@ pub(super) struct Bucket {
     dialect: Arc<Dialect>,
     /// Whether it has had versioning, once it was asked.
     versioned: Arc<OnceLock<bool>>,
+    pub conditions: Arc<Conditions>,
 }
 
 impl ObjectStore {
@@ -78,7 +80,7 @@ impl ObjectStore {
     /// These are all mounts now; those on other kinds of under-stores are passed over. Gives whether any differs.
     pub fn learn(&self, mounts: &[MountInfo]) -> bool {
         let mut known = lock(&self.mounts);
-        let ours: Vec<_> = mounts.iter().filter(|mount| Scheme::of(&mount.url).is_some()).collect();
+        let ours: Vec<_> = mounts.iter().filter(|mount| mount.url.parse::<BucketUrl>().is_ok()).collect();
         if ours.len() == known.len() && ours.iter().zip(known.iter()).all(|(new, old)| **new == old.mount) {
             return false;
         }
@@ -161,17 +163,60 @@ impl ObjectStore {
         }))
     }
 
-    async fn remove(&self, url: &str, dir: bool) -> UfsResult<()> {
+    /// The object at `url`, or none.
+    async fn find(&self, bucket: &Bucket, place: &BucketUrl) -> UfsResult<Option<UfsEntry>> {
+        match self.retry.run(&place.to_string(), || bucket.stat(place)).await {
+            Err(UfsError::NotFound(_)) => Ok(None),
+            found => found.map(|(entry, _)| Some(entry)),
+        }
+    }
+
+    /// Removes one object, with a `version` only that one. It is asked for first, because a store may ignore the condition.
+    async fn remove(&self, url: &str, version: Option<&str>) -> UfsResult<()> {
         let place: BucketUrl = url.parse()?;
         let bucket = &self.bucket(&place)?;
-        let keys = match dir {
-            false => vec![place.key],
-            true => {
-                self.pages(bucket, &place.into_dir(), true).await?.iter().map(|entry| entry.path().to_owned()).collect()
-            }
+        if place.key.ends_with('/') {
+            return self.retry.run(url, || bucket.delete(url, &place.key, None)).await;
+        }
+        match self.find(bucket, &place).await?.filter(|found| version.is_none_or(|own| own == found.fingerprint)) {
+            Some(found) => self.retry.run(url, || bucket.delete_if(url, &place.key, &found.fingerprint)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Removes the keys below a directory; without `files`, only its markers and the keys that are no paths.
+    async fn remove_below(&self, url: &str, files: bool) -> UfsResult<()> {
+        let dir = url.parse::<BucketUrl>()?.into_dir();
+        let bucket = &self.bucket(&dir)?;
+        let mut entries = self.pages(bucket, &dir, true).await?;
+        let is_file = |key: &str| key.strip_prefix(&dir.key).is_some_and(|rest| rest.split('/').all(is_part));
+        entries.retain(|entry| files || !is_file(entry.path()));
+        let delete = |entry: opendal::Entry| async move {
+            let version = fingerprint(entry.metadata());
+            self.retry.run(url, || bucket.delete_if(url, entry.path(), &version)).await
         };
-        let delete = |key: String| async move { self.retry.run(url, || bucket.delete(url, &key, None)).await };
-        stream::iter(keys).map(delete).buffered(REQUESTS_AT_ONCE).try_collect().await
+        stream::iter(entries).map(delete).buffered(REQUESTS_AT_ONCE).try_collect().await
+    }
+
+    /// Whether a second conditional PUT to `scratch` is refused.
+    async fn guards_puts(&self, bucket: &Bucket, scratch: &str) -> UfsResult<bool> {
+        if let Some(known) = bucket.conditions.guard_puts.get() {
+            return Ok(*known);
+        }
+        let (place, mut guarded, mut made) = (scratch.parse::<BucketUrl>()?, false, None);
+        for _ in 0..2 {
+            match bucket.put_new(&place, Bytes::new()).await {
+                Ok((_, version)) => made = Some(version),
+                Err(UfsError::Changed(_)) => guarded = true,
+                Err(UfsError::Malformed { .. } | UfsError::Unsupported(_)) => break,
+                Err(error) => return Err(error),
+            }
+        }
+        match made {
+            Some(Some(version)) => self.purge(bucket, &place, version).await?,
+            _ => self.remove(scratch, None).await?,
+        }
+        Ok(*bucket.conditions.guard_puts.get_or_init(|| guarded))
     }
 
     /// Copies all, and with `remove` takes each away from where it was.
@@ -204,8 +249,12 @@ impl ObjectStore {
         let version = version.filter(|_| remove && source.key.contains(PERSISTENCE_DIR));
         let (remove, place) = (remove && version.is_none(), &source);
         let one = |(source, target, length): (String, String, u64)| async move {
-            let more = Duration::from_secs(length / SLOWEST_COPY);
-            self.retry.run_longer(from, more, || bucket.copy(from, &source, &target)).await?;
+            let (more, target) =
+                (Duration::from_secs(length / SLOWEST_COPY), BucketUrl { key: target, ..place.clone() });
+            // A copy is two requests.
+            self.retry
+                .run_longer(from, more + self.retry.per_try(), || bucket.copy(from, (&source, length), &target))
+                .await?;
             if remove { self.retry.run(from, || bucket.delete(from, &source, None)).await } else { Ok(()) }
         };
         // The copies under way are awaited after a failure, or they could appear after the rename has been undone.
@@ -304,7 +353,29 @@ impl UnderStore for ObjectStore {
     }
 
     fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.remove(url, dir))
+        if dir { Box::pin(self.remove_below(url, true)) } else { Box::pin(self.remove(url, None)) }
+    }
+
+    fn delete_version<'a>(&'a self, url: &'a str, fingerprint: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.remove(url, Some(fingerprint)))
+    }
+
+    fn prune<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.remove_below(dir, false))
+    }
+
+    fn put_new<'a>(&'a self, url: &'a str, bytes: Bytes, scratch: &'a str) -> UfsFuture<'a, Option<UfsEntry>> {
+        Box::pin(async move {
+            let place: BucketUrl = url.parse()?;
+            let bucket = self.bucket(&place)?;
+            if !self.guards_puts(&bucket, scratch).await? {
+                return Ok(None);
+            }
+            match bucket.put_new(&place, bytes).await {
+                Err(UfsError::Changed(_)) => Ok(None),
+                put => put.map(|(entry, _)| Some(entry)),
+            }
+        })
     }
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
@@ -348,7 +419,8 @@ impl Bucket {
             .skip_signature();
         let operator = Operator::new(service).map_err(|error| failed(&place.to_string(), error))?;
         let dialect = Arc::new(Dialect::of(&access, &place.bucket, &mount.options));
-        Ok(Self { operator, client: client.clone(), access: Arc::new(access), dialect, versioned: Arc::default() })
+        let (versioned, conditions) = Default::default();
+        Ok(Self { operator, client: client.clone(), access: Arc::new(access), dialect, versioned, conditions })
     }
 
     pub fn fence(&self, expected: Option<Expected>) -> Fence {
@@ -397,11 +469,6 @@ impl Bucket {
             return Err(UfsError::Malformed { url: place.to_string(), reason });
         }
         Ok(bytes)
-    }
-
-    async fn copy(&self, url: &str, from: &str, to: &str) -> UfsResult<()> {
-        let copied = self.operator(self.fence(None)).copy(&sealed(from), &sealed(to)).await;
-        copied.map(drop).map_err(|error| self.failed(url, error))
     }
 
     async fn delete(&self, url: &str, key: &str, version: Option<&str>) -> UfsResult<()> {

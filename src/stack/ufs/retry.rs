@@ -60,6 +60,11 @@ impl Retry {
         self.run_longer(url, Duration::ZERO, attempt).await
     }
 
+    /// The time for one request.
+    pub(super) const fn per_try(&self) -> Duration {
+        self.policy.per_try
+    }
+
     /// As [`Self::run`], with `more` time for each try.
     pub(super) async fn run_longer<T, F>(
         &self,

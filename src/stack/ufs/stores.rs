@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::bucket::{BucketUrl, Scheme};
 use super::hdfs::{HdfsStore, HdfsUrl};
+use super::local::LocalStore;
 use super::location::Location;
 use super::object::ObjectStore;
 use super::web::{WebOptions, WebStore};
@@ -15,15 +16,26 @@ pub struct Stores {
     web: WebStore,
     hdfs: HdfsStore,
     objects: ObjectStore,
+    local: Option<LocalStore>,
 }
 
 impl Stores {
     /// Without open connections, and without keys.
     pub fn new(options: WebOptions) -> Self {
-        Self { web: WebStore::new(options), hdfs: HdfsStore::new(options.retry), objects: ObjectStore::new(options) }
+        let (web, hdfs, objects) = (WebStore::new(options), HdfsStore::new(options.retry), ObjectStore::new(options));
+        Self { web, hdfs, objects, local: None }
+    }
+
+    /// With directories too. Only servers use those.
+    #[doc(hidden)]
+    pub fn with_local(self, local: LocalStore) -> Self {
+        Self { local: Some(local), ..self }
     }
 
     fn store(&self, url: &str) -> &dyn UnderStore {
+        if let Some(local) = self.local.as_ref().filter(|_| writable::local_path(url).is_some()) {
+            return local;
+        }
         match Scheme::of(url) {
             Some(_) => &self.objects,
             None if HdfsUrl::is(url) => &self.hdfs,
@@ -47,53 +59,42 @@ pub fn child_url(url: &str, name: &str, dir: bool) -> UfsResult<String> {
     }
 }
 
+/// Passes the calls of [`UnderStore`] on to the store that `$of` gives for their URL, except `read`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! forward_to_store {
+    ($of:ident) => {
+        forward_to_store! { $of:
+            list(url) -> Vec<UfsEntry>;
+            list_dated(url) -> Vec<Dated>;
+            probe(url) -> ();
+            stat(url) -> UfsEntry;
+            create(url) -> Box<dyn UfsWriter>;
+            create_sized(url, length: u64) -> Box<dyn UfsWriter>;
+            create_like(url, length: u64, like: &'a str) -> Box<dyn UfsWriter>;
+            put_new(url, bytes: Bytes, scratch: &'a str) -> Option<UfsEntry>;
+            admit(url) -> ();
+            make_dir(url) -> ();
+            delete(url, dir: bool) -> ();
+            delete_version(url, fingerprint: &'a str) -> ();
+            prune(url) -> ();
+            settle(url) -> ();
+            rename(url, to: &'a str, dir: bool) -> ();
+            copy(url, to: &'a str, dir: bool) -> ();
+        }
+    };
+    ($of:ident: $($name:ident($url:ident $(, $more:ident: $kind:ty)*) -> $out:ty;)+) => {
+        $(fn $name<'a>(&'a self, $url: &'a str $(, $more: $kind)*) -> UfsFuture<'a, $out> {
+            self.$of($url).$name($url $(, $more)*)
+        })+
+    };
+}
+
 impl UnderStore for Stores {
-    fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
-        self.store(dir).list(dir)
-    }
-
-    fn list_dated<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<Dated>> {
-        self.store(dir).list_dated(dir)
-    }
-
-    fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
-        self.store(dir).probe(dir)
-    }
-
-    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        self.store(url).create_sized(url, length)
-    }
-
-    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        self.store(url).create_like(url, length, like)
-    }
-
-    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
-        self.store(url).make_dir(url)
-    }
-
-    fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {
-        self.store(url).stat(url)
-    }
+    forward_to_store!(store);
 
     fn read<'a>(&'a self, url: &'a str, fingerprint: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes> {
         self.store(url).read(url, fingerprint, offset, length)
-    }
-
-    fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        self.store(url).create(url)
-    }
-
-    fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        self.store(url).delete(url, dir)
-    }
-
-    fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        self.store(from).rename(from, to, dir)
-    }
-
-    fn copy<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        self.store(from).copy(from, to, dir)
     }
 
     fn knows(&self, url: &str) -> bool {
@@ -105,6 +106,6 @@ impl UnderStore for Stores {
     }
 
     fn learn(&self, mounts: &[MountInfo]) -> bool {
-        self.objects.learn(mounts)
+        self.objects.learn(mounts) | self.local.as_ref().is_some_and(|local| local.learn(mounts))
     }
 }

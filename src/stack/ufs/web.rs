@@ -206,6 +206,8 @@ pub(super) fn failed(url: &str, error: opendal::Error) -> UfsError {
         ErrorKind::ConditionNotMatch | ErrorKind::RangeNotSatisfied => UfsError::Changed(url),
         ErrorKind::PermissionDenied => UfsError::Refused { url, reason },
         ErrorKind::Unsupported | ErrorKind::ConfigInvalid => UfsError::Unsupported(reason),
+        // Another request changed the object at the same time.
+        ErrorKind::Conflict => UfsError::Unavailable { url, reason },
         _ if error.is_temporary() => UfsError::Unavailable { url, reason },
         _ => UfsError::Malformed { url, reason },
     }

@@ -9,7 +9,7 @@ use super::{BlockId, FsResult, UfsRef};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WorkerRequest {
     /// Reads part of a block. If it is not cached and `ufs` is given, the worker reads it through from there (whole block,
-    /// one reader at a time) and keeps it.
+    /// one reader at a time) and keeps it. A read of no bytes waits until it has.
     Read { block: BlockId, offset: u64, length: u32, ufs: Option<UfsBlock> },
     /// Appends to a block being written; `offset` must be its length so far, so that a retried chunk is harmless.
     Write {

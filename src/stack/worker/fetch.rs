@@ -18,12 +18,16 @@ use crate::base::lock;
 use crate::base::thresholds::Threshold;
 use crate::rt::chan::watch;
 use crate::rt::task::Scope;
+use crate::rt::time::{Duration, timeout};
 use crate::stack::ufs::{UfsError, UnderStore};
 use crate::stack::wire::worker::UfsBlock;
 use crate::stack::wire::{BlockId, FsError, FsResult};
 
 /// Longest block that is fetched whole, in bytes.
 const BLOCK_BYTES_MAX: u64 = 512 << 20;
+
+/// How long a read of no bytes waits for its block.
+const WHOLE_WITHIN: Duration = Duration::from_secs(2);
 
 /// All fetches of a worker.
 pub(super) struct Fetcher {
@@ -65,7 +69,7 @@ impl Fetcher {
         Arc::new(Self { store, session, ufs, tuning, fetches, tasks })
     }
 
-    /// The bytes of a range of a block, fewer than asked only at its end.
+    /// The bytes of a range of a block, fewer than asked only at its end. A read of no bytes waits for the whole block.
     ///
     /// # Errors
     /// Those of the under-store.
@@ -75,6 +79,10 @@ impl Fetcher {
         }
         let end = offset.saturating_add(length).min(from.length);
         if offset >= end {
+            if let Some(fetch) = (length == 0).then(|| self.join(block, &from, 0)).flatten() {
+                // A failure shows when the bytes are asked for. A slow store must not make the worker look dead.
+                let _ = timeout(WHOLE_WITHIN, fetch.progress.subscribe().wait_for(|p| p.end.is_some())).await.map(drop);
+            }
             return Ok(Vec::new());
         }
         let Some(fetch) = self.join(block, &from, end) else {

@@ -4,6 +4,7 @@
 //! that failed is said again; another leader, another term or the command to register starts from the beginning. A reply of an
 //! older term than already seen comes from a deposed leader and is not obeyed.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::WorkerError;
@@ -21,7 +22,7 @@ use crate::stack::ufs::{MountSource, UfsError, UfsFuture};
 use crate::stack::wire::master::{FREE_MAX, MasterAnswer, MasterRequest, WorkerCommand};
 use crate::stack::wire::{BlockId, FsError, FsResult, MountInfo, WorkerAddress, WorkerId};
 
-/// Pinned blocks are asked about with every so many-th heartbeat.
+/// Heartbeats between two questions about pinned blocks, unless a writer waits for space.
 const PINS_EVERY: u64 = 5;
 
 /// How many at once.
@@ -61,6 +62,8 @@ pub(super) struct Session {
     /// A commit found that the master does not know this worker.
     unknown: Notify,
     unanswered: Mutex<Unanswered>,
+    /// A write has found no space since the last heartbeat.
+    full: AtomicBool,
 }
 
 impl Session {
@@ -76,7 +79,13 @@ impl Session {
             standing: watch::channel(None).0,
             unknown: Notify::new(),
             unanswered: Mutex::default(),
+            full: AtomicBool::new(false),
         })
+    }
+
+    /// Makes the next heartbeat ask which pinned blocks are uploaded.
+    pub fn need_space(&self) {
+        self.full.store(true, Ordering::Relaxed);
     }
 
     /// Keeps the standing up.
@@ -174,7 +183,7 @@ impl Session {
                     if planted(Bug::LatePin) {
                         self.store.pin_late();
                     }
-                    if more_to_unpin || beats % PINS_EVERY == 0 {
+                    if self.full.swap(false, Ordering::Relaxed) || more_to_unpin || beats % PINS_EVERY == 0 {
                         (asked, more_to_unpin) = self.release(standing, asked).await;
                     }
                 }

@@ -58,6 +58,9 @@ impl Writes {
         if new.is_none() {
             self.forget(block, &open);
         }
+        if matches!(done, Err(FsError::NoSpace(_))) {
+            self.session.need_space();
+        }
         done
     }
 

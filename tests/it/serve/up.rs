@@ -67,7 +67,7 @@ impl Up {
     }
 
     /// The process and the HTTP address of a member, as they were last printed.
-    fn member(&self, name: &str) -> (Pid, String) {
+    pub fn member(&self, name: &str) -> (Pid, String) {
         let said = self.said();
         let words = said.lines().rev().map(|line| line.split_whitespace().collect::<Vec<_>>());
         let words = { words }.find(|words| words.starts_with(&[name, "pid"])).unwrap();

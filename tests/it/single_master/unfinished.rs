@@ -223,3 +223,29 @@ fn a_client_leaves_a_master_that_runs_on_beside_its_successor() {
     // The successor has nothing mounted.
     assert!(matches!(*lock(&answer), Some(Err(FsError::NotFound(_)))), "{:?}", lock(&answer));
 }
+
+#[test]
+fn a_small_new_file_is_one_request() {
+    let jindo = writing("ASYNC_THROUGH");
+    let mut requests = Vec::new();
+    for name in ["first", "second"] {
+        let before = jindo.store.counters().requests;
+        jindo.fuse(move |fuse| async move { put(&fuse, name, 4_096).await.unwrap() });
+        jindo.run_for(Duration::from_secs(5));
+        assert_eq!(jindo.object(&format!("d/{name}"), name), Some((4_096, true)));
+        requests.push(jindo.store.counters().requests - before);
+    }
+    assert_eq!((requests[1], jindo.keys().len()), (1, 4), "only the first one probes the bucket: {requests:?}");
+}
+
+#[test]
+fn a_pending_file_can_be_removed_after_its_key_was_revoked() {
+    let mut jindo = writing("ASYNC_THROUGH");
+    jindo.store.set_keys(BTreeMap::new());
+    jindo.fuse(|fuse| async move { put(&fuse, "new", 1_000).await.unwrap() });
+    // The next master cannot know whether the upload has landed.
+    jindo.restart_master(|_| ());
+    jindo.until_it_serves();
+    jindo.fuse(|fuse| async move { fuse.unlink(NodeId::ROOT, "new").await.unwrap() });
+    assert_eq!(jindo.stat("/new"), Err(FsError::NotFound("/new".into())));
+}

@@ -30,8 +30,8 @@ const DATASET: &Fields = &[
     ("owner", Idle),
 ];
 
-const STORES: &str = "http://* https://* oss://* cosn://* s3://* pvc://* local://*";
-const NO_STORE: &str = "only web locations, buckets, pvc:// and local:// are simulated";
+const STORES: &str = "http://* https://* oss://* cosn://* s3://* pvc://* local://* file://*";
+const NO_STORE: &str = "only web locations, buckets, pvc://, local:// and file:// are simulated";
 
 const ALLUXIO: &Fields = &[
     ("replicas volumes", Acts),

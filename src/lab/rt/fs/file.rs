@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
+use super::unix::Status;
 use super::{live, synced, timed};
 use crate::rt::backend::{FileKey, OpenFlags, simulated, with_files};
 
@@ -134,12 +135,19 @@ impl File {
     /// # Errors
     /// `UnexpectedEof`, `EIO`.
     pub async fn read_to_vec(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
-        let mut content = vec![0; length];
         match &self.0 {
-            Kind::World(_) => self.read_exact_at(offset, &mut content).await.map(|()| content),
+            Kind::World(_) => {
+                let mut content = vec![0; length];
+                self.read_exact_at(offset, &mut content).await.map(|()| content)
+            }
             Kind::Live(file) => {
-                let file = file.clone();
-                live::call(move || file.read_exact_at(&mut content, offset).map(|()| content)).await
+                let mut content = live::read_cached(file, offset, length);
+                let (file, had) = (file.clone(), content.len());
+                if had == length {
+                    return Ok(content);
+                }
+                content.resize(length, 0);
+                live::call(move || file.read_exact_at(&mut content[had..], offset + had as u64).map(|()| content)).await
             }
         }
     }
@@ -205,6 +213,18 @@ impl File {
         }
     }
 
+    /// `fstat`.
+    #[doc(hidden)]
+    pub async fn status(&self) -> io::Result<Status> {
+        match &self.0 {
+            Kind::World(key) => timed(|f, _| f.file_status(*key)).await,
+            Kind::Live(file) => {
+                let file = file.clone();
+                live::call(move || Ok(Status::live(&file.metadata()?))).await
+            }
+        }
+    }
+
     /// Makes content and metadata durable (`fsync`).
     ///
     /// # Errors
@@ -219,6 +239,27 @@ impl File {
     /// As [`Self::sync_all`].
     pub async fn sync_data(&self) -> io::Result<()> {
         self.sync(true).await
+    }
+
+    /// Writes each piece at its offset, and syncs as [`Self::sync_data`] does. Live, that wakes another thread only once.
+    ///
+    /// # Errors
+    /// The outer one is that of a write, the inner one that of the sync.
+    #[doc(hidden)]
+    pub async fn write_synced(&self, pieces: &[(u64, &[u8])]) -> io::Result<io::Result<()>> {
+        let Kind::Live(file) = &self.0 else {
+            for (offset, data) in pieces {
+                self.write_all_at(*offset, data).await?;
+            }
+            return Ok(self.sync_data().await);
+        };
+        let (file, pieces): (_, Vec<_>) =
+            (file.clone(), pieces.iter().map(|(at, data)| (*at, data.to_vec())).collect());
+        live::call(move || {
+            pieces.iter().try_for_each(|(offset, data)| file.write_all_at(data, *offset))?;
+            Ok(file.sync_data())
+        })
+        .await
     }
 
     async fn sync(&self, data_only: bool) -> io::Result<()> {

@@ -23,6 +23,27 @@ pub(super) fn open(path: &str, flags: OpenFlags) -> io::Result<fs::File> {
         .open(path)
 }
 
+/// As many of the bytes as the page cache has. It never waits for a disk, so it needs no other thread.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[expect(unsafe_code, reason = "preadv2 has no safe wrapper in std")]
+pub(super) fn read_cached(file: &fs::File, offset: u64, length: usize) -> Vec<u8> {
+    use std::os::fd::AsRawFd;
+    let mut content = Vec::<u8>::with_capacity(length);
+    let Ok(offset) = libc::off_t::try_from(offset) else { return content };
+    let room = libc::iovec { iov_base: content.as_mut_ptr().cast(), iov_len: length };
+    // SAFETY: `room` is the vector's capacity, and the kernel has written as many bytes of it as the call returns.
+    unsafe {
+        let read = libc::preadv2(file.as_raw_fd(), &raw const room, 1, offset, libc::RWF_NOWAIT);
+        content.set_len(usize::try_from(read).unwrap_or(0));
+    }
+    content
+}
+
+#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
+pub(super) fn read_cached(_: &fs::File, _: u64, length: usize) -> Vec<u8> {
+    Vec::with_capacity(length)
+}
+
 pub(super) fn rename(from: &str, to: &str) -> io::Result<()> {
     fs::rename(from, to)
 }

@@ -5,6 +5,8 @@
 
 mod file;
 mod live;
+#[doc(hidden)]
+pub mod unix;
 
 use std::future::poll_fn;
 use std::io;

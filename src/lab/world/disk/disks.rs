@@ -15,6 +15,7 @@ use super::device::{Device, Timing};
 use super::fault::{DiskFault, FaultId, Faults};
 use super::files::Tables;
 use super::fs::{FileSystem, errno};
+use super::watched::Watch;
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
 
 /// Names a disk of this world.
@@ -81,6 +82,7 @@ pub(super) struct Disk {
     crash_chance: Stream,
     /// Whom a stall keeps waiting, in order.
     pub(super) waiting: Vec<Waker>,
+    pub(super) watch: Option<Watch>,
     /// When the last writeback was, and the last change that was there then.
     written_back: (SimTime, u64),
 }
@@ -98,7 +100,7 @@ impl Disk {
         self.written_back = (now, self.fs.seq());
     }
 
-    fn crash(&mut self) {
+    pub(super) fn crash(&mut self) {
         if self.config.volatile {
             self.replace(FileSystem::new(self.config.capacity));
         }
@@ -177,6 +179,7 @@ impl Disks {
             chance: self.seed.stream("fault", entity.into()),
             crash_chance: self.seed.stream("crash", entity.into()),
             waiting: Vec::new(),
+            watch: None,
             config,
             written_back: (SimTime::ZERO, 0),
         });

@@ -14,7 +14,9 @@ use super::fault::Pages;
 use super::fs::{Inode, errno};
 use crate::base::{HostId, ProcessId};
 use crate::rt::backend::{DiskSpace, FileKey, FileKind, Files, Metadata, OpenFlags, Stalled, SyncKey, Timed, tell};
+use crate::rt::fs::unix::Status;
 use crate::trace::Kind;
+use crate::world::store_log::Author;
 
 /// Whose handle it is.
 pub(super) struct Owner {
@@ -152,6 +154,7 @@ impl Disks {
             disk.write_back(now);
             writable(disk, path)?;
             call(disk, within)?;
+            disk.note(now, within, Author::Process);
             told(what, &which.into(), 0);
             Ok(())
         })
@@ -174,6 +177,9 @@ impl Disks {
         let inode = disk.fs.open(within, flags.create, flags.create_new)?;
         if flags.truncate {
             disk.fs.set_len(inode, 0, u64::MAX)?;
+        }
+        if flags.create || flags.create_new {
+            disk.note((self.now)(), within, Author::Process);
         }
         disk.fs.opened(inode);
         Ok((id, inode))
@@ -373,7 +379,9 @@ impl Files for Disks {
             if id != source? {
                 return Err(errno(libc::EXDEV));
             }
-            disk.fs.rename(within, &to)
+            disk.fs.rename(within, &to)?;
+            disk.note((self.now)(), &to, Author::Process);
+            Ok(())
         })
     }
 
@@ -395,6 +403,18 @@ impl Files for Disks {
 
     fn metadata(&self, host: HostId, path: &str) -> Timed<Metadata> {
         self.on_path(host, path, |disk, within| disk.fs.metadata(within))
+    }
+
+    fn path_status(&self, host: HostId, path: &str) -> Timed<Status> {
+        self.on_path(host, path, |disk, within| Ok(disk.fs.status(disk.fs.lookup(within)?)))
+    }
+
+    fn file_status(&self, file: FileKey) -> Timed<Status> {
+        self.on_file(file, |Target { disk, handle }| Ok(disk.fs.status(handle.inode)))
+    }
+
+    fn hard_link(&self, host: HostId, from: &str, to: &str) -> Timed<()> {
+        self.find(host, from).map_or_else(refused, |file| self.link(host, file, to))
     }
 
     fn space(&self, host: HostId, path: &str) -> Timed<DiskSpace> {

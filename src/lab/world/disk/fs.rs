@@ -236,6 +236,10 @@ impl FileSystem {
         Ok(())
     }
 
+    pub(super) fn links(&self, inode: Inode) -> u32 {
+        self.node(inode).map_or(0, |node| node.links)
+    }
+
     /// How many names it has, and its attributes.
     pub(super) fn attributes(&mut self, inode: Inode) -> io::Result<(u32, &mut Option<Box<Attributes>>)> {
         self.node_mut(inode).map(|node| (node.links, &mut node.attributes)).ok_or_else(|| errno(libc::ENOENT))

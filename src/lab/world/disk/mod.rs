@@ -15,6 +15,7 @@
 //! | `disks.rs` | all disks of a world: mounts, power loss, volumes; the harness's door |
 //! | `files.rs` | the same as `rt`'s backend: handles and the file calls |
 //! | `status.rs` | what guests need besides: inodes, links, modes and times |
+//! | `watched.rs` | a disk that holds an under-store |
 //!
 //! Not modelled: the loss of modes and times in a crash, sparse files (a hole takes space), writeback before a sync that
 //! would make data durable earlier than promised (each such state is among the legal crash states anyway).
@@ -27,6 +28,7 @@ mod file;
 mod files;
 mod fs;
 mod status;
+mod watched;
 #[cfg(test)]
 mod model;
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! One request and the buckets in, one answer out. No I/O.
 //!
-//! GetObject (one byte range, `If-Match`, `If-None-Match`), HeadObject, PutObject, CopyObject, DeleteObject, ListObjectsV2,
-//! uploads in parts and their list, version IDs, GetBucketVersioning. What else S3 offers is answered `NotImplemented`.
+//! GetObject (one byte range, `If-Match`, `If-None-Match`), HeadObject, PutObject, CopyObject and DeleteObject (each with
+//! conditions), ListObjectsV2, uploads in parts and their list, version IDs, GetBucketVersioning. What else S3 offers is answered `NotImplemented`.
 
 use std::collections::BTreeMap;
 
@@ -178,6 +178,14 @@ fn get(object: &Object, asked: Asked<'_>) -> Answer {
     Answer { status, headers, body: AnswerBody::Part { content: object.bytes.clone(), offset, length } }
 }
 
+/// The refusal of a change whose `If-Match` or `If-None-Match` does not hold for the object at `key`.
+fn unmet_condition(bucket: &Bucket, asked: Asked<'_>, key: &str) -> Option<Answer> {
+    let Some(there) = bucket.get(key) else { return asked.header(IF_MATCH).map(|_| no_such_key(asked)) };
+    let other = asked.header(IF_MATCH).is_some_and(|tag| tag != "*" && tag != there.etag);
+    (other || asked.header(IF_NONE_MATCH) == Some("*"))
+        .then(|| asked.error(StatusCode::PRECONDITION_FAILED, "PreconditionFailed", "The object is another one"))
+}
+
 fn put(bucket: &mut Bucket, asked: Asked<'_>, key: &str) -> Answer {
     let number = |name: &str| asked.param(name).and_then(|text| text.parse::<u64>().ok());
     let tag = match (number("uploadId"), number("partNumber").and_then(|part| u32::try_from(part).ok())) {
@@ -189,11 +197,8 @@ fn put(bucket: &mut Bucket, asked: Asked<'_>, key: &str) -> Answer {
             None => return no_such_upload(asked),
         },
         _ if asked.query.is_empty() => {
-            let there = bucket.get(key).map(|object| object.etag.as_str());
-            let other = |tag: &str| there.is_none_or(|there| tag != "*" && tag != there);
-            let taken = asked.header(IF_NONE_MATCH).is_some_and(|tag| tag == "*" && there.is_some());
-            if taken || asked.header(IF_MATCH).is_some_and(other) {
-                return asked.error(StatusCode::PRECONDITION_FAILED, "PreconditionFailed", "The object is another one");
+            if let Some(refusal) = unmet_condition(bucket, asked, key) {
+                return refusal;
             }
             bucket.put(key, asked.body.clone(), asked.epoch_s).etag.clone()
         }
@@ -226,9 +231,8 @@ fn copy(buckets: &mut Buckets, asked: Asked<'_>, source: &str, name: &str, key: 
         return asked.error(StatusCode::PRECONDITION_FAILED, "PreconditionFailed", "The object is another one");
     }
     match buckets.get_mut(name) {
-        Some(bucket) if !key.is_empty() && asked.query.is_empty() => {
-            said(StatusCode::OK, xml::copied(bucket.put_copy(key, object, asked.epoch_s)))
-        }
+        Some(bucket) if !key.is_empty() && asked.query.is_empty() => unmet_condition(bucket, asked, key)
+            .unwrap_or_else(|| said(StatusCode::OK, xml::copied(bucket.put_copy(key, object, asked.epoch_s)))),
         Some(_) => asked.error(StatusCode::NOT_IMPLEMENTED, "NotImplemented", "This server copies whole objects only"),
         None => asked.error(StatusCode::NOT_FOUND, "NoSuchBucket", "The specified bucket does not exist"),
     }
@@ -258,6 +262,9 @@ fn delete(bucket: &mut Bucket, asked: Asked<'_>, key: &str) -> Answer {
         Some(id) if !id.parse().is_ok_and(|upload| bucket.abort(upload)) => no_such_upload(asked),
         Some(_) => bare(StatusCode::NO_CONTENT),
         None => {
+            if let Some(refusal) = unmet_condition(bucket, asked, key) {
+                return refusal;
+            }
             match asked.param("versionId").and_then(|id| id.parse().ok()) {
                 Some(id) => bucket.remove_version(key, id),
                 None => drop(bucket.remove(key)),
@@ -321,9 +328,13 @@ mod tests {
             ("PUT /b/copy", vec![("x-amz-copy-source", "/b/d%2Ff")], 200),
             ("PUT /b/copy", vec![("x-amz-copy-source", "/b/d/f"), ("x-amz-copy-source-if-match", "\"o\"")], 412),
             ("PUT /b/copy", vec![("x-amz-copy-source", "/b/none")], 404),
+            ("PUT /b/d/f", vec![("x-amz-copy-source", "/b/d/f"), ("if-none-match", "*")], 412),
             ("PUT /b/d/f?partNumber=1&uploadId=9", vec![], 404),
             ("PUT /b/d/f?acl", vec![], 501),
             ("DELETE /b/d/f", vec![], 204),
+            ("DELETE /b/d/f", vec![("if-match", &*tag)], 204),
+            ("DELETE /b/d/f", vec![("if-match", "\"other\"")], 412),
+            ("DELETE /b/none", vec![("if-match", &*tag)], 404),
             ("DELETE /b/none", vec![], 204),
             ("DELETE /b/d/f?uploadId=9", vec![], 404),
             ("PATCH /b/d/f", vec![], 501),

@@ -10,6 +10,8 @@ use bytes::{Bytes, BytesMut};
 
 use crate::base::Content;
 use crate::base::sigv4::payload_hash;
+use crate::rt::backend::world_now;
+use crate::world::store_log::{Author, StoreChange};
 use crate::world::web::body::FileBytes;
 
 /// One object.
@@ -51,6 +53,21 @@ pub struct Bucket {
     versions: Option<BTreeMap<String, Vec<Version>>>,
     /// Whether anybody may read it.
     public: bool,
+    watch: Option<Watch>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Watch {
+    /// The number of each content, by entity tag.
+    contents: BTreeMap<String, u64>,
+    log: Vec<StoreChange>,
+}
+
+impl Watch {
+    fn number(&mut self, etag: &str) -> u64 {
+        let next = self.contents.len() as u64;
+        *self.contents.entry(etag.into()).or_insert(next)
+    }
 }
 
 /// Part of a listing.
@@ -83,7 +100,7 @@ impl Bucket {
         let version = self.objects.get(key).map_or(1, |old| old.version + 1);
         let bytes = FileBytes::Seeded(Content::of(&format!("/{bucket}/{key}"), version));
         let etag = format!("\"{length:x}-{mtime_s:x}-{version:x}\"");
-        self.store(key, Object { length, etag, mtime_s, bytes, version });
+        self.store(key, Object { length, etag, mtime_s, bytes, version }, Author::Outside);
     }
 
     /// Replaces a seeded object by another one of the same length, a minute newer.
@@ -103,10 +120,32 @@ impl Bucket {
         self.made += 1;
         let version = self.objects.get(key).map_or(1, |old| old.version + 1);
         let object = Object { length: bytes.len() as u64, etag, mtime_s, bytes: FileBytes::Written(bytes), version };
-        self.store(key, object)
+        self.store(key, object, Author::Process)
     }
 
-    fn store(&mut self, key: &str, object: Object) -> &Object {
+    /// Logs every change from now on, after the objects that it has.
+    #[doc(hidden)]
+    pub fn watch(&mut self) {
+        if self.watch.is_none() {
+            self.watch = Some(Watch::default());
+            self.objects.clone().iter().for_each(|(key, object)| self.note(key, Some(object), Author::Outside));
+        }
+    }
+
+    /// The changes since the last call.
+    #[doc(hidden)]
+    pub fn take_changes(&mut self) -> Vec<StoreChange> {
+        self.watch.as_mut().map(|watch| std::mem::take(&mut watch.log)).unwrap_or_default()
+    }
+
+    fn note(&mut self, key: &str, object: Option<&Object>, by: Author) {
+        let Some(watch) = &mut self.watch else { return };
+        let object = object.map(|object| watch.number(&object.etag));
+        watch.log.push(StoreChange { at: world_now(), path: format!("/{key}"), object, by });
+    }
+
+    fn store(&mut self, key: &str, object: Object, by: Author) -> &Object {
+        self.note(key, Some(&object), by);
         self.push_version(key, Some(&object));
         self.objects.entry(key.to_owned()).insert_entry(object).into_mut()
     }
@@ -144,7 +183,9 @@ impl Bucket {
     pub fn remove_version(&mut self, key: &str, id: u64) {
         let Some(all) = self.versions.as_mut().and_then(|versions| versions.get_mut(key)) else { return };
         all.retain(|(own, _)| *own != id);
-        match all.last().and_then(|(_, object)| object.clone()) {
+        let current = all.last().and_then(|(_, object)| object.clone());
+        self.note(key, current.as_ref(), Author::Process);
+        match current {
             Some(object) => self.objects.insert(key.to_owned(), object),
             None => self.objects.remove(key),
         };
@@ -182,13 +223,19 @@ impl Bucket {
         object.mtime_s = mtime_s;
         object.version = self.objects.get(key).map_or(1, |old| old.version + 1);
         if object.etag.contains('-') {
-            object.etag = format!("\"{}\"", &payload_hash(object.etag.as_bytes())[..32]);
+            let whole = format!("\"{}\"", &payload_hash(object.etag.as_bytes())[..32]);
+            if let Some(watch) = &mut self.watch {
+                let content = watch.number(&object.etag);
+                watch.contents.insert(whole.clone(), content);
+            }
+            object.etag = whole;
         }
-        self.store(key, object)
+        self.store(key, object, Author::Process)
     }
 
     /// Removes an object; with versioning, by a delete marker.
     pub fn remove(&mut self, key: &str) -> Option<Object> {
+        self.note(key, None, Author::Process);
         self.push_version(key, None);
         self.objects.remove(key)
     }

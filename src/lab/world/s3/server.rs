@@ -108,6 +108,16 @@ impl S3Server {
         lock(&self.state).keys = keys;
     }
 
+    /// Lets one more account in, or with no secret shuts it out.
+    #[doc(hidden)]
+    pub fn set_key(&self, key_id: &str, secret: Option<Secret>) {
+        let keys = &mut lock(&self.state).keys;
+        match secret {
+            Some(secret) => keys.insert(key_id.into(), secret),
+            None => keys.remove(key_id),
+        };
+    }
+
     /// Makes a key temporary: it is valid only with this session token.
     pub fn set_session_token(&self, key_id: &str, token: Secret) {
         lock(&self.state).tokens.insert(key_id.to_owned(), token);

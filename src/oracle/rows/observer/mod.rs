@@ -211,9 +211,9 @@ impl Rows {
         let profile = spec.fluid.profile();
         let mut row = signs.truth.dataset(now, &name, dataset, profile.health, flavor);
         if scenario.spec.workload.has_clients() {
-            // It changes with every write: the row may show what was true between two looks. What clients write into a bucket is
+            // It changes with every write: the row may show what was true between two looks. What clients write into a store is
             // counted as it was at some time.
-            let written = scenario.spec.under_stores.iter().any(UnderStore::is_bucket);
+            let written = scenario.spec.under_stores.iter().any(UnderStore::takes_writes);
             // Fluid counts the whole namespace, so files outside the mounts can only add to it.
             let size = |text: Option<&String>| text.and_then(|text| text.parse::<ByteSize>().ok()).map(|size| size.0);
             let moves = |cell: &Cell| {
@@ -299,7 +299,9 @@ fn running(scene: Scene<'_>) -> BTreeMap<String, u64> {
 
 /// Bytes and number of the under-stores' files below the dataset's mounts.
 fn below(cluster: &Cluster, scenario: &Scenario) -> (u64, u64) {
-    let of = |mount: &crate::kube::fluid::api::Mount| cluster.programs().bytes_below(&mount.mount_point);
+    let of = |mount: &crate::kube::fluid::api::Mount| {
+        cluster.store_of(&mount.mount_point).map_or((0, 0), |store| store.bytes_below(&mount.mount_point))
+    };
     scenario.dataset.spec.mounts.iter().map(of).fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
 }
 

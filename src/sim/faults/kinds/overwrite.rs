@@ -34,7 +34,7 @@ impl FaultKind for Kind {
 
     const NAME: &'static str = "overwrite";
     const DRAW: Option<Draw<Overwrite>> =
-        Some(|scene, dice, _| Some(Overwrite { target: scene.store(dice)?.0, files: Some(1 << dice.below(2)) }));
+        Some(|scene, dice, _| Some(Overwrite { target: scene.seeded_store(dice)?, files: Some(1 << dice.below(2)) }));
 
     fn check(overwrite: &Overwrite, check: &mut FaultCheck<'_>) {
         let role = check.only(&overwrite.target, Role::UnderStore);
@@ -47,6 +47,8 @@ impl FaultKind for Kind {
         for &member in strike.members {
             if let Some(server) = cluster.programs().server(&cluster.members[member].plan.name) {
                 replaced += server.overwrite(overwrite.files, chance);
+            } else if let Some(directory) = &cluster.directory {
+                replaced += directory.overwrite(overwrite.files, chance);
             }
         }
         Begun::at_once("files replaced", replaced)

@@ -87,6 +87,8 @@ impl FaultKind for Kind {
     fn check(store: &StoreFails, check: &mut FaultCheck<'_>) {
         let role = check.only(&store.target, Role::UnderStore);
         check.field("target", role, "this is no under-store", "write under_store/0 or a name");
+        let help = "write disk_error, disk_full or disk_stall, or name another under-store";
+        check.field("target", !check.only_directory(&store.target), "a directory has no server that could fail", help);
         check.odds("odds", store.odds);
         let fits = check.stores(&store.target).into_iter().all(|kind| store.answers.fits(kind));
         check.field("answers", fits, "this under-store has no such answers", "write another one");

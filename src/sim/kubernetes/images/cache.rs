@@ -17,7 +17,7 @@ use crate::kube::fluid::flavor::Flavor;
 use crate::kube::runtime::ContainerSpec;
 use crate::rt::fs;
 use crate::rt::{Either, select2, signal};
-use crate::sim::cluster::{client_options, master_config, web_options, worker_tuning};
+use crate::sim::cluster::{client_options, master_config, server_stores, web_options, worker_tuning};
 use crate::sim::kubernetes::fuse_server;
 use crate::sim::kubernetes::machine::{Home, Part, Spot};
 use crate::sim::scenario::Parameters;
@@ -27,7 +27,6 @@ use crate::stack::fuse::FuseOptions;
 use crate::stack::master::raft::{NodeId, Peer};
 use crate::stack::master::{Master, MasterConfig};
 use crate::stack::observe::Observer;
-use crate::stack::ufs::Stores;
 use crate::stack::wire::{Medium, WorkerAddress};
 use crate::stack::worker::Worker;
 use crate::stack::worker::config::WorkerConfig;
@@ -256,7 +255,7 @@ async fn master(
         }
     };
     launch.log.write(&format!("{} master starts on {}\n", flavor.word(), bind.0));
-    let master = Master::new(config, Arc::new(Stores::new(web_options())), observer);
+    let master = Master::new(config, server_stores(web_options()), observer);
     master.run(stop).await.map_err(|error| error.to_string())
 }
 
@@ -326,7 +325,7 @@ async fn worker(
         web: web_options(),
     };
     launch.log.write(&format!("{} worker starts on {listen}\n", flavor.word()));
-    let run = async { Worker::run(config).await.map_err(|error| error.to_string()) };
+    let run = async { Worker::run_with(config, server_stores(web_options())).await.map_err(|error| error.to_string()) };
     match select2(run, signal::terminated()).await {
         Either::Left(ended) => ended.map(drop),
         Either::Right(_) => Ok(()),

@@ -156,6 +156,14 @@ impl FaultCheck<'_> {
         })
     }
 
+    /// Whether the targets are under-stores, and none of them has a server.
+    pub(crate) fn only_directory(&self, targets: &Targets) -> bool {
+        !targets.0.contains(&Target::Victim)
+            && self.only(targets, Role::UnderStore)
+            && self.hosts.count(Role::UnderStore) > self.hosts.1.len()
+            && self.stores(targets).is_empty()
+    }
+
     /// The kinds of the under-stores among the targets.
     pub fn stores(&self, targets: &Targets) -> Vec<StoreKind> {
         self.hosts.stores(targets)
@@ -169,7 +177,15 @@ impl Hosts {
     fn of(scenario: &Scenario) -> Self {
         let stores = &scenario.spec.under_stores;
         let zones = scenario.spec.nodes.iter().filter_map(|node| scenario.zone_of(node)).map(str::to_owned).collect();
-        Self(scenario.hosts(), stores.iter().map(|store| (store.host().to_owned(), store.kind())).collect(), zones)
+        Self(
+            scenario.hosts(),
+            stores
+                .iter()
+                .filter(|store| !store.is_directory())
+                .map(|store| (store.host().to_owned(), store.kind()))
+                .collect(),
+            zones,
+        )
     }
 
     /// The kinds of the under-stores among the targets.

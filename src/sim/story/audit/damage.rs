@@ -28,6 +28,8 @@ pub(super) struct Damage {
     left: BTreeMap<(ProcessId, DiskId, Option<String>), BTreeSet<BlockId>>,
     /// For each fault that makes listings stale: its ledger entry, and the buckets' objects when it began.
     stale: Vec<(usize, BTreeSet<(String, u64)>)>,
+    /// How each fault on a store makes it fail.
+    pub failures: Vec<(Cause, StoreFailure)>,
     /// Containers of removed pods whose directories are in the ledger.
     entered: BTreeSet<ProcessId>,
     /// The container starts and ends, and the removed pods, that are taken into account.
@@ -55,6 +57,9 @@ pub(in crate::sim::story) struct Before {
 
 impl Story<'_> {
     pub(in crate::sim::story) fn before_fault(&mut self, fault: &Fault) -> Before {
+        if let Fault::StoreFails(fails) = fault {
+            self.auditor.damage.failures.push((Cause::fault(fault), fails.answers));
+        }
         match fault {
             Fault::Overwrite(_) => Before { objects: self.seeded_objects(), ..Before::default() },
             Fault::StoreFails(fails) if fails.answers == StoreFailure::Stale => {
@@ -152,12 +157,7 @@ impl Story<'_> {
     fn seeded_objects(&self) -> BTreeSet<(String, Content)> {
         let mut all = BTreeSet::new();
         for store in &self.scenario.spec.under_stores {
-            let files = self
-                .cluster
-                .programs()
-                .server_of(&store.url)
-                .into_iter()
-                .flat_map(|server| server.files_below(&store.url));
+            let files = self.cluster.store_of(&store.url).into_iter().flat_map(|server| server.files_below(&store.url));
             all.extend(files.map(|(rest, content)| (format!("{}{rest}", store.url.trim_end_matches('/')), content)));
         }
         all

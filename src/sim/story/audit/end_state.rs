@@ -17,7 +17,10 @@ const EVENTS_PER_BEAT: u64 = 100;
 impl Story<'_> {
     pub(in crate::sim::story) fn unpersisted(&mut self) -> Option<Wait> {
         self.audit();
-        self.auditor.unpersisted.first().map(|path| Wait::new(path, "its upload", format!("{path} is not persisted")))
+        let upload = |path: &String| Wait::new(path, "its upload", format!("{path} is not persisted"));
+        let intent =
+            |path: &String| Wait::new(path, "the under-store", format!("the delete or rename of {path} has not ended"));
+        self.auditor.unpersisted.first().map(upload).or_else(|| self.auditor.unfinished.as_ref().map(intent))
     }
 
     /// Reads what is cached, frees it, scans everything cold, and reads it again warm.

@@ -41,6 +41,7 @@ impl Story<'_> {
                 let entries = self.store_tree(&path, &url);
                 let (stale, now) = (self.stale_below(&path, &url), self.now());
                 self.auditor.evidence.stale.extend(stale.into_iter().map(|entry| (entry, now)));
+                self.auditor.ever_mounted.insert((path.clone(), url.clone()));
                 self.auditor.mounts.insert(path.clone(), url);
                 (path, ImportKind::Mount { read_only, entries })
             }
@@ -97,6 +98,7 @@ impl Story<'_> {
             let unlisted =
                 |entry: &Imported| tree.unlisted.iter().any(|dir| within(&entry.path, dir) && within(dir, path));
             entries.extend(self.store_tree(path, &mount.url).into_iter().filter(unlisted));
+            self.auditor.ever_mounted.insert((path.into(), mount.url.clone()));
             self.auditor.mounts.insert(path.into(), mount.url.clone());
             mounts.push((path.to_owned(), mount.read_only));
         }
@@ -105,7 +107,7 @@ impl Story<'_> {
 
     /// The objects at `url`, by their paths below the mount point. Unfinished uploads are left out.
     pub(super) fn objects_at(&self, point: &str, url: &str) -> Vec<StoredObject> {
-        let now = || self.cluster.programs().server_of(url).map(|server| server.objects_below(url));
+        let now = || self.cluster.store_of(url).map(|store| store.objects_below(url));
         let mut objects = self.auditor.logs.mounted_objects(url).or_else(now).unwrap_or_default();
         objects.retain(|object| !object.path.contains(PERSISTENCE_DIR));
         objects.iter_mut().for_each(|object| object.path.insert_str(0, point.trim_end_matches('/')));

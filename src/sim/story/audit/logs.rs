@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::base::{HostId, SimTime};
 use crate::kube::client::BACKS_OFF;
 use crate::oracle::model::within;
-use crate::sim::cluster::{Cluster, StoreServer, StoredObject};
+use crate::sim::cluster::{Cluster, Store, StoredObject};
 use crate::sim::scenario::Scenario;
 use crate::stack::observe::MOUNTS_CHANGED;
 use crate::trace::{Event, Kind};
@@ -22,8 +22,8 @@ pub(in crate::sim::story) struct Logs {
     pub(super) line: Rc<RefCell<Option<String>>>,
     /// The last warning or error of each host.
     pub(super) warnings: Rc<RefCell<BTreeMap<HostId, (SimTime, String)>>>,
-    /// The buckets, by URL without the last slash.
-    buckets: Rc<[(String, StoreServer)]>,
+    /// The buckets and directories, by URL without the last slash.
+    buckets: Rc<[(String, Store)]>,
     /// What each held when a master applied a mount. By the end of that slice of time, clients may have changed it.
     pub(super) at_mount: Rc<RefCell<BTreeMap<String, Vec<StoredObject>>>>,
     /// The same when a leader last found the object of a path replaced: the lengths of all objects, by URL.
@@ -32,9 +32,12 @@ pub(in crate::sim::story) struct Logs {
 
 impl Logs {
     pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
-        let buckets = scenario.spec.under_stores.iter().filter(|store| store.is_bucket()).filter_map(|store| {
-            Some((store.url.trim_end_matches('/').to_owned(), cluster.programs().server_of(&store.url)?.clone()))
-        });
+        let buckets = scenario
+            .spec
+            .under_stores
+            .iter()
+            .filter(|store| store.takes_writes())
+            .filter_map(|store| Some((store.url.trim_end_matches('/').to_owned(), cluster.store_of(&store.url)?)));
         Self { buckets: buckets.collect(), ..Self::default() }
     }
 

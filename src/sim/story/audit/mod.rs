@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `storage` | where journals and blocks lie |
+//! | `stores` | what became of the objects in the under-stores |
 //! | `damage` | what a fault or a removed pod destroys |
 //! | `causes` | why a pod was removed |
 //! | `exits` | why a process exited |
@@ -21,6 +22,7 @@ mod imports;
 mod logs;
 mod quorum;
 mod storage;
+mod stores;
 mod tolerance;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,6 +78,10 @@ pub(super) struct Auditor {
     restored: u64,
     /// URLs by mount point.
     mounts: BTreeMap<String, String>,
+    /// The mount points and URLs of all incarnations.
+    ever_mounted: BTreeSet<(String, String)>,
+    /// A delete or rename that was still under way in the under-store at the last audit.
+    unfinished: Option<String>,
 }
 
 impl Auditor {
@@ -141,6 +147,7 @@ impl Story<'_> {
         self.audit();
         self.auditor.keep_checkpoint();
         Evidence {
+            stores: self.store_logs(),
             ledger: self.faults.ledger.clone(),
             observed: self.registered.take_findings(),
             occupied: self.workload.recorder().occupied(),
@@ -249,6 +256,7 @@ impl Story<'_> {
             let wanted = state.wanted().filter_map(|file| audit.files.get(&file));
             let within_reach = wanted.filter(|copies| copies.missing.is_empty() && copies.unattended.is_empty());
             self.auditor.unpersisted = within_reach.map(|copies| copies.path.clone()).collect();
+            self.auditor.unfinished = state.first_intent().map(str::to_owned);
             self.auditor.checkpoint = Some(checkpoint);
         }
         self.auditor.evidence.audits.push(audit);

@@ -3,12 +3,14 @@
 //! Only this client touches its directory. After a call that failed, a file may be in any state that the command went through, and is
 //! only read from then on. The model does not survive a restore of older metadata.
 
+mod shared;
+
 use std::collections::BTreeMap;
 
 use super::{User, Work};
 use crate::base::{Content, SimTime, Stream, lock};
 use crate::oracle::FinalTree;
-use crate::stack::fuse::posix::{Kind, Owner, Posix, SetAttr};
+use crate::stack::fuse::posix::{Kind, Owner, Posix, SetAttr, Stat};
 use crate::stack::fuse::{Errno, NodeId};
 
 const DIR: &str = "edited";
@@ -21,7 +23,7 @@ const LENGTH_MAX: u64 = 100_000;
 
 /// Whether this program wrote the file: the recorder cannot know its bytes.
 pub(in crate::sim::workload) fn owns(path: &str) -> bool {
-    path.rsplit('/').nth(1) == Some(DIR)
+    path.rsplit('/').skip(1).take(2).any(|dir| dir == DIR)
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +39,9 @@ pub(in crate::sim::workload) struct Model {
     may_be: BTreeMap<String, Vec<State>>,
     /// The names whose state is certain, and that no command is at work on.
     settled: Vec<String>,
+    /// The log that both mounts append to, and its content.
+    log: Option<(String, Vec<u8>)>,
+    numbers: u64,
     pub wrong: Option<String>,
     pub wrong_at: Option<SimTime>,
 }
@@ -52,6 +57,12 @@ impl Model {
         let name = self.settled.swap_remove(dice.below(self.settled.len() as u64) as usize);
         let state = self.may_be[&name][0].clone();
         (name, state)
+    }
+
+    /// One that no name has had.
+    const fn number(&mut self) -> u64 {
+        self.numbers += 1;
+        self.numbers
     }
 
     fn allow(&mut self, name: &str, states: &[State]) {
@@ -78,6 +89,19 @@ impl Model {
             let may_be: Vec<String> = may_be.iter().map(words).collect();
             self.wrong.get_or_insert(format!("{DIR}/{name} is {}, and should be {}", words(seen), may_be.join(" or ")));
         }
+    }
+
+    fn judge_stat(&mut self, name: &str, seen: Option<Stat>, at: SimTime) {
+        let is = self.may_be[name][0].clone();
+        let seen = match (seen, &is) {
+            (None, _) => State::Absent,
+            (Some(stat), State::Link(_)) if stat.kind == Kind::Link => is.clone(),
+            (Some(stat), State::File { bytes, .. }) if stat.size == bytes.len() as u64 => {
+                State::File { bytes: bytes.clone(), mode: stat.mode }
+            }
+            (Some(stat), _) => State::File { bytes: vec![0; stat.size as usize], mode: stat.mode },
+        };
+        self.judge(name, &[is], &seen, at);
     }
 
     /// The first wrong read, or the first name whose length in the final tree is wrong.
@@ -133,8 +157,31 @@ impl<'a> Kernel<'a> {
                 self.nodes.push(node);
                 Ok(node)
             }
-            found => self.posix.open(found?, flags).await.and(found),
+            found => self.open_found(name, found?, flags).await,
         }
+    }
+
+    /// After `ESTALE` the kernel looks the name up once more.
+    async fn open_found(&mut self, name: &str, mut node: NodeId, flags: i32) -> Result<NodeId, Errno> {
+        match self.posix.open(node, flags).await {
+            Err(Errno::ESTALE) => node = self.lookup(name).await?,
+            opened => return opened.map(|()| node),
+        }
+        self.posix.open(node, flags).await.map(|()| node)
+    }
+
+    /// `ls -l` of the names whose state is certain, three times: the later rounds are answered from a page of the directory.
+    async fn list(&mut self, user: &User<'_>) -> Result<(), Errno> {
+        let names = lock(user.edits()).settled.clone();
+        for name in names.iter().chain(&names).chain(&names) {
+            let seen = match self.posix.lookup(self.dir, name).await {
+                Err(Errno::ENOENT) => None,
+                found => Some(found?),
+            };
+            self.nodes.extend(seen.map(|stat| stat.node));
+            lock(user.edits()).judge_stat(name, seen, user.recorder().now());
+        }
+        Ok(())
     }
 
     /// The last `close`. A program does not hear what `release` says; the model has to.
@@ -156,7 +203,13 @@ impl<'a> Kernel<'a> {
             Err(Errno::ENOENT) => return Ok(State::Absent),
             found => found?,
         };
-        let stat = self.posix.getattr(node).await?;
+        let (node, stat) = match self.posix.getattr(node).await {
+            Err(Errno::ESTALE) => {
+                let node = self.lookup(name).await?;
+                (node, self.posix.getattr(node).await?)
+            }
+            stat => (node, stat?),
+        };
         if stat.kind == Kind::Link {
             return self.posix.readlink(node).map(State::Link);
         }
@@ -187,6 +240,9 @@ impl Work for Program {
             Err(Errno::ENOENT) => return Self::set_up(user).await,
             entered => entered?,
         };
+        if user.spec().files.len() == 1 {
+            return shared::append_in_turn(&mut kernel, user, dice).await;
+        }
         let names: Vec<String> = lock(model).may_be.keys().cloned().collect();
         if let Some(name) = dice.pick(&names).filter(|_| dice.ratio(1, 2)) {
             let seen = kernel.look(name).await?;
@@ -195,9 +251,27 @@ impl Work for Program {
             model.judge(name, &may_be, &seen, user.recorder().now());
             return Ok(());
         }
+        match dice.below(12) {
+            0 => return shared::append_in_turn(&mut kernel, user, dice).await,
+            1 => return shared::rename_in_use(&mut kernel, user, dice).await,
+            2 if dice.ratio(1, 4) => {
+                let number = lock(model).number();
+                return user.change_key(number).await;
+            }
+            _ => {}
+        }
+        let lists = dice.ratio(1, 6);
+        if lists {
+            kernel.list(user).await?;
+        }
         let (name, old) = lock(model).take(dice);
         let new = edit(&mut kernel, user, (&name, old), dice).await?;
         lock(model).settle(name, new);
+        if lists {
+            // Without its nodes, the mount has only the page.
+            drop(kernel);
+            Kernel::enter(posix, &user.at(DIR)).await?.list(user).await?;
+        }
         Ok(())
     }
 }
@@ -228,7 +302,7 @@ async fn edit(
         }
     };
     let file = |bytes: &[u8]| State::File { bytes: bytes.to_vec(), mode };
-    match dice.below(if old == State::Absent { 2 } else { 7 }) {
+    match dice.below(if old == State::Absent { 2 } else { 8 }) {
         // `echo data > name`, and `>>`. The shell closes a duplicate of the descriptor before it writes.
         command @ (0 | 1) => {
             let kept = if command == 0 || bytes.len() as u64 > LENGTH_MAX { &[][..] } else { &bytes };
@@ -265,8 +339,15 @@ async fn edit(
             let node = kernel.lookup(name).await?;
             posix.setattr(node, SetAttr { size, mode: new_mode, ..SetAttr::default() }).await.map(|_| new)
         }
-        // `mv name other`.
-        5 => {
+        // `mv name other`; as log rotation does it, right after an append.
+        command @ (5 | 6) => {
+            let mut old = old;
+            if command == 6 && bytes.len() as u64 <= LENGTH_MAX {
+                old = file(&written(&bytes, bytes.len(), &data));
+                may_become(std::slice::from_ref(&old));
+                let node = kernel.open(name, libc::O_WRONLY | libc::O_APPEND).await?;
+                kernel.close(node, posix.write(node, bytes.len() as u64, &data).await).await?;
+            }
             let (other, _) = lock(model).take(dice);
             may_become(&[State::Absent]);
             lock(model).allow(&other, std::slice::from_ref(&old));

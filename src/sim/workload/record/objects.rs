@@ -1,6 +1,6 @@
 //! Which client's bytes a bucket object holds. A later cluster lists the object under a new inode.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Recorder;
 use crate::base::{self, lock};
@@ -46,6 +46,15 @@ impl Recorder {
         let ufs = info.ufs.as_ref().filter(|_| !self.is_written(info.id));
         let object = ufs.and_then(|ufs| lock(&self.state).objects.get(&ufs.fingerprint).cloned());
         object.map_or_else(|| self.candidates(info.id, path), |content| vec![content])
+    }
+
+    /// Another dataset may write to the under-store at `url`.
+    pub(crate) fn mounted_by_another(&self, url: &str) {
+        lock(&self.state).foreign_mounts.insert(url.into());
+    }
+
+    pub(crate) fn foreign_mounts(&self) -> BTreeSet<String> {
+        lock(&self.state).foreign_mounts.clone()
     }
 
     /// What clients have written to each inode.

@@ -29,6 +29,22 @@ pub(super) struct OpenFile {
     pub name: SharedLock,
 }
 
+/// See [`Posix::hold`].
+pub(super) struct Held<'a> {
+    posix: &'a Posix,
+    /// A file that no handle had open.
+    opened: Option<NodeId>,
+    name: Option<SharedLockGuard>,
+}
+
+impl Drop for Held<'_> {
+    fn drop(&mut self) {
+        if let Some(node) = self.opened {
+            lock(&self.posix.table).close(node);
+        }
+    }
+}
+
 /// When changes are published at the latest.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Due {
@@ -78,9 +94,12 @@ impl Posix {
         let file = lock(&self.table).open(node)?;
         let opened = async {
             let mut content = file.content.lock().await;
+            // A file that is being removed would lose its blocks under the new handle.
+            drop(file.name.shared().await);
             if content.spool.is_none() {
                 content.source = Some(self.source(node).await?);
-            } else if content.due == Due::Never && self.known(node)?.linked {
+            } else if content.due == Due::Never && self.known(node)?.linked && !Defect::SpoolNotRevalidated.is_planted()
+            {
                 // A reader keeps the spool of a published file, which another mount may have replaced since.
                 self.source(node).await?;
             }
@@ -93,7 +112,10 @@ impl Posix {
             }
             Ok(())
         };
-        opened.await.inspect_err(|_| lock(&self.table).close(node))
+        opened.await.map_err(|errno| {
+            lock(&self.table).close(node);
+            self.stale_if_gone(errno)
+        })
     }
 
     /// Whether changes of the file were lost since the last call. The kernel must then drop the pages that it has.
@@ -123,7 +145,8 @@ impl Posix {
                 Ok(Arc::new(Source::new(path, info, blocks)?))
             }
             Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_) | FsError::IsADirectory(_)) => {
-                Err(Errno::ESTALE)
+                drop(table);
+                Err(self.stale())
             }
             Err(error) => Err(error.into()),
         }
@@ -216,10 +239,17 @@ impl Posix {
         cut.await.and(self.release(node).await)
     }
 
-    /// Keeps an open file from being published until the guard goes. With `keep`, its content is saved first, for its name is about
-    /// to go.
-    pub(super) async fn hold(&self, node: Option<NodeId>, keep: bool) -> Option<SharedLockGuard> {
-        let (node, file) = node.and_then(|node| Some((node, lock(&self.table).file(node)?)))?;
+    /// Keeps an open file from being published until the guard goes. With `keep`, its name is about to go: its content is saved
+    /// first, and `open` waits.
+    pub(super) async fn hold(&self, node: Option<NodeId>, keep: bool) -> Option<Held<'_>> {
+        let (node, mut held) = (node?, Held { posix: self, opened: None, name: None });
+        let open = lock(&self.table).file(node);
+        let Some(file) = open else {
+            let file = keep.then(|| lock(&self.table).open(node).ok())??;
+            held.opened = Some(node);
+            held.name = Some(file.name.exclusive().await);
+            return Some(held);
+        };
         let mut content = file.content.lock().await;
         let small = content.source.as_ref().is_none_or(|source| source.length() <= KEPT_MAX);
         if keep
@@ -229,7 +259,8 @@ impl Posix {
         {
             tracing::warn!(%errno, "an open file that is being removed cannot be kept");
         }
-        Some(file.name.exclusive().await)
+        held.name = Some(file.name.exclusive().await);
+        Some(held)
     }
 
     /// Each `close` of a descriptor. What was written is durable when it returns.
@@ -250,7 +281,13 @@ impl Posix {
         // An emptied file does not wait for a reader such as `tail -f`.
         let due = content.due == Due::AtRelease || last && content.due == Due::AtFlush;
         let published = if due { self.publish(node, &file, &mut content).await } else { Ok(()) };
-        lock(&self.table).close(node);
+        let mut table = lock(&self.table);
+        // An `open` that has waited meanwhile must not take over what was lost.
+        if last && published.is_err() {
+            *content = Content::default();
+            table.drop_changes(node);
+        }
+        table.close(node);
         published
     }
 

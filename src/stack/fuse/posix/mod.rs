@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `table` | the nodes that the kernel knows |
 //! | `names` | lookup, attributes, directories, rename and removal |
+//! | `recent` | attributes that are used again for half a second |
 //! | `file` | open, read, write, flush and release |
 //! | `publish` | from the spool to the cache |
 //! | `spool` | the local content of a changed file |
@@ -17,15 +18,18 @@
 mod file;
 mod names;
 mod publish;
+mod recent;
 mod source;
 mod spool;
 mod table;
 
 use std::sync::{Arc, Mutex};
 
+use self::recent::Recent;
 use self::table::Table;
 use super::{Errno, Fuse, NodeId, StatFs};
 use crate::base::lock;
+use crate::rt::time::Duration;
 use crate::stack::client::FileSystemClient;
 use crate::stack::path_locks::{Mode, PathGuard, PathLocks};
 use crate::stack::wire::FsResult;
@@ -80,6 +84,8 @@ pub struct Stat {
     pub mtime_ms: u64,
     /// Whether it still has a name.
     pub linked: bool,
+    /// How long ago the masters were asked.
+    pub age: Duration,
 }
 
 /// What `setattr` changes.
@@ -100,6 +106,7 @@ pub struct Posix {
     owner: Owner,
     spool_dir: String,
     table: Mutex<Table>,
+    recent: Mutex<Recent>,
     /// Shared while a path is in use, and exclusive while a directory is renamed.
     paths: PathLocks,
 }
@@ -107,7 +114,14 @@ pub struct Posix {
 impl Posix {
     /// Changed files of more than 256 KiB are kept in `spool_dir`, as files without a name.
     pub fn new(fuse: Arc<Fuse>, owner: Owner, spool_dir: String) -> Self {
-        Self { fuse, owner, spool_dir, table: Mutex::new(Table::new()), paths: PathLocks::default() }
+        Self {
+            fuse,
+            owner,
+            spool_dir,
+            table: Mutex::new(Table::new()),
+            recent: Mutex::default(),
+            paths: PathLocks::default(),
+        }
     }
 
     /// The client underneath.
@@ -134,7 +148,9 @@ impl Posix {
     }
 
     async fn change(&self, change: Change) -> FsResult<MasterAnswer> {
-        self.client().change(change, self.client().deadline()).await.answer()
+        let done = self.client().change(change, self.client().deadline()).await.answer();
+        lock(&self.recent).changed();
+        done
     }
 
     /// The path of a node, or of a name in it. No directory above is renamed here while the guard lives.

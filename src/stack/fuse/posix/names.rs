@@ -19,14 +19,28 @@ impl Posix {
         let (path, _guard) = self.path(parent, Some(name)).await?;
         loop {
             let moves = lock(&self.table).moves;
-            let (info, attributes) = self.client().stat_posix(&path).await?;
+            let (info, attributes, age) = self.find((parent, name), &path).await?;
             let mut table = lock(&self.table);
             // Otherwise the answer may be older than a rename through this mount.
-            if table.moves == moves || !table.would_move(parent, name, info.id) {
+            // Nor may a page move a node back that a later answer has shown elsewhere.
+            if table.moves == moves && age.is_zero() || !table.would_move(parent, name, info.id) {
                 let node = table.enter(parent, name, &info, attributes);
-                return Ok(table.get(node)?.stat(node, self.owner));
+                return Ok(Stat { age, ..table.get(node)?.stat(node, self.owner) });
             }
+            drop(table);
+            lock(&self.recent).clear();
         }
+    }
+
+    /// The kernel answers `ESTALE` with a new lookup, which must reach the masters.
+    pub(super) fn stale(&self) -> Errno {
+        lock(&self.recent).clear();
+        Errno::ESTALE
+    }
+
+    /// A node that has lost its name since the kernel's lookup says nothing about the name: a rename may have given it to another file.
+    pub(super) fn stale_if_gone(&self, errno: Errno) -> Errno {
+        if errno == Errno::ENOENT { self.stale() } else { errno }
     }
 
     /// Takes lookups back.
@@ -39,15 +53,26 @@ impl Posix {
         if !self.known(node)?.linked || lock(&self.table).get(node)?.changed {
             return self.known(node);
         }
-        let (path, _guard) = self.path(node, None).await?;
+        let fresh = lock(&self.recent).dir_asked(node);
+        if let Some(asked) = fresh {
+            return self.known(node).map(|stat| Stat { age: asked.elapsed(), ..stat });
+        }
+        let (path, _guard) = self.path(node, None).await.map_err(|errno| self.stale_if_gone(errno))?;
+        let asked = lock(&self.recent).ask();
         let found = self.client().stat_posix(&path).await;
+        if found.as_ref().is_ok_and(|(info, _)| info.dir && node == node_of(info.id)) {
+            lock(&self.recent).keep_dir(node, asked);
+        }
         let mut table = lock(&self.table);
         let known = table.get(node)?;
         match found {
             Ok((info, attributes)) if known.is(info.id) => known.update(&info, Some(attributes)),
             Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_)) if known.file.is_some() => {}
             // The kernel then looks the name up again.
-            Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_)) => return Err(Errno::ESTALE),
+            Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_)) => {
+                drop(table);
+                return Err(self.stale());
+            }
             Err(error) => return Err(error.into()),
         }
         Ok(known.stat(node, self.owner))
@@ -146,7 +171,12 @@ impl Posix {
         attributes: Attributes,
     ) -> Result<(Stat, FileInfo), Errno> {
         let (path, _guard) = self.path(parent, Some(name)).await?;
+        let asked = lock(&self.recent).dir_asked(parent);
         let info = self.make_at(path, kind, attributes.clone()).await?;
+        if let Some(asked) = asked {
+            lock(&self.table).get(parent)?.mtime_ms = info.mtime_ms;
+            lock(&self.recent).still_knows(parent, asked);
+        }
         let node = lock(&self.table).enter(parent, name, &info, attributes);
         Ok((self.known(node)?, info))
     }

@@ -52,6 +52,9 @@ impl Posix {
             Ok((path, guard)) => (Ok(path), Some(guard)),
             Err(errno) => (Err(errno), None),
         };
+        if Defect::PublishedByPath.is_planted() {
+            return Ok((own?, guard));
+        }
         if let Some(path) = self.client().locate(inode).await? {
             return Ok((path, guard));
         }
@@ -70,7 +73,9 @@ impl Posix {
             let bytes = spool.read(writer.length(), CHUNK).await?;
             writer.write(self.fuse.data(), writer.length(), &bytes, self.client().deadline()).await?;
         }
-        writer.complete(self.fuse.data(), self.client().deadline()).await
+        let completed = writer.complete(self.fuse.data(), self.client().deadline()).await;
+        lock(&self.recent).drop_entries();
+        completed
     }
 
     async fn first_version(&self, node: NodeId, fresh: FileInfo, spool: &Spool) -> Result<FileInfo, Errno> {

@@ -56,7 +56,8 @@ impl Source {
         if let Some(bytes) = recent.chunks.iter().find_map(slice) {
             return Ok(bytes);
         }
-        if !sequential {
+        // A local file is read as fast in small pieces, and those stay in the processor's cache.
+        if !sequential || self.reader.is_direct() {
             drop(recent);
             return self.fetch(data, offset, size).await;
         }

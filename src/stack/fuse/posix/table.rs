@@ -117,6 +117,7 @@ impl Node {
             owner: Owner { uid: uid.unwrap_or(default.uid), gid: gid.unwrap_or(default.gid) },
             mtime_ms: self.mtime_ms,
             linked: matches!(self.place, Place::Root | Place::In(..)),
+            age: std::time::Duration::ZERO,
         }
     }
 }
@@ -240,9 +241,15 @@ impl Table {
         let Ok(found) = self.get(node) else { return };
         found.file.iter_mut().for_each(|(_, users)| *users -= 1);
         if found.file.take_if(|(_, users)| *users == 0).is_some() {
-            found.dropped |= std::mem::take(&mut found.changed);
+            self.drop_changes(node);
             self.open -= 1;
             self.forget(node, 0);
+        }
+    }
+
+    pub fn drop_changes(&mut self, node: NodeId) {
+        if let Ok(found) = self.get(node) {
+            found.dropped |= std::mem::take(&mut found.changed);
         }
     }
 

@@ -61,6 +61,15 @@ impl State {
         self.intents().filter(|intent| intent.stage != Stage::Removing).map(|intent| intent.op)
     }
 
+    /// The path of a delete or rename that is under way in the under-store.
+    #[doc(hidden)]
+    pub fn first_intent(&self) -> Option<&str> {
+        self.intents().find_map(|intent| match &intent.change {
+            Change::Delete { path, .. } | Change::Rename { from: path, .. } => Some(path.as_str()),
+            _ => None,
+        })
+    }
+
     /// Whether a delete or rename that is under way in the under-store takes away or replaces the object of `path`.
     #[doc(hidden)]
     pub fn is_leaving(&self, path: &str) -> bool {

@@ -123,12 +123,27 @@ impl State {
         let Kind::File { length, .. } = inode.kind else { return None };
         let path = self.tree.path_of(file);
         let (_, mount) = self.through(FsPath::parse(&path).ok()?)?;
-        // Another cluster may write to the same store.
-        let name = format!("{PERSISTENCE_DIR}/{:x}-{:x}", self.offices.cluster().unwrap_or_default(), file.0);
-        let temporary = writable::below(&mount.url, &name, false)?;
+        let temporary = format!("{}{:x}", self.temporaries_of(mount)?, file.0);
         let blocks = self.blocks(&path).ok()?.1;
         let write = mount.options.write_type();
         Some(Wanted { temporary, target: self.target(file)?, blocks, length, write })
+    }
+
+    /// How the URLs of a mount's temporary objects begin. Another cluster may write to the same store.
+    fn temporaries_of(&self, mount: &Mount) -> Option<String> {
+        writable::below(
+            &mount.url,
+            &format!("{PERSISTENCE_DIR}/{:x}-", self.offices.cluster().unwrap_or_default()),
+            false,
+        )
+    }
+
+    /// The same for each writable mount.
+    pub(crate) fn temporaries(&self) -> Vec<String> {
+        self.mounts()
+            .filter(|(_, mount)| !mount.read_only)
+            .filter_map(|(_, mount)| self.temporaries_of(mount))
+            .collect()
     }
 
     /// The path of a wanted file; the root's if it is wanted no more.

@@ -10,6 +10,7 @@
 //! Rule: bytes leave the store only after their checksums match. One task, [`Store::sweep`], removes files; everybody else
 //! marks blocks as going and waits for the space, so that no future that is dropped half-way leaves space unaccounted.
 
+mod block_file;
 pub mod format;
 mod new_block;
 pub mod plan;
@@ -17,6 +18,7 @@ mod recover;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use block_file::BlockFile;
 pub use new_block::NewBlock;
 
 use std::collections::BTreeMap;

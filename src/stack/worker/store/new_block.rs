@@ -106,14 +106,14 @@ impl NewBlock {
         let sums = encode_table(&table);
         let header = Header { block, length, origin, table_crc: crc32c::crc32c(&sums) };
         let head = header.encode().ok_or(StoreError::Fingerprint)?;
-        self.file
-            .write_all_at(HEADER_BYTES as u64 + length, &sums)
-            .await
-            .map_err(|error| self.claim.failed(error, length))?;
-        self.file.write_all_at(0, &head).await?;
-        let durable = !planted(Bug::UnsyncedBlock);
+        let (pieces, durable) =
+            ([(HEADER_BYTES as u64 + length, &sums[..]), (0, &head[..])], !planted(Bug::UnsyncedBlock));
         if durable {
-            self.file.sync_all().await?;
+            self.file.write_synced(&pieces).await.map_err(|error| self.claim.failed(error, length))??;
+        } else {
+            for (offset, piece) in pieces {
+                self.file.write_all_at(offset, piece).await.map_err(|error| self.claim.failed(error, length))?;
+            }
         }
         fs::rename(&temp_path(&root, block), &block_path(&root, block)).await?;
         if durable && !planted(Bug::BlockNameUnsynced) {

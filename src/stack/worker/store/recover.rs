@@ -5,8 +5,7 @@
 
 use std::io;
 
-use super::format::{HEADER_BYTES, Header, chunk_count, decode_table};
-use super::{Meta, block_named, blocks_dir, temp_dir};
+use super::{BlockFile, Meta, block_named, blocks_dir, temp_dir};
 use crate::base::planted::{Bug, planted};
 use crate::base::sometimes;
 use crate::rt::fs::{self, File, FileKind};
@@ -68,18 +67,5 @@ async fn sync_names(dir: &str) -> io::Result<()> {
 }
 
 async fn load(path: &str, block: BlockId) -> io::Result<Meta> {
-    let corrupt = |error| io::Error::new(io::ErrorKind::InvalidData, error);
-    let file = File::open(path).await?;
-    let mut head = vec![0; HEADER_BYTES];
-    file.read_exact_at(0, &mut head).await?;
-    let header = Header::decode(block, &head).map_err(corrupt)?;
-    // The header is checksummed, but it is the file that must be as long as it says.
-    let table_at = (HEADER_BYTES as u64).saturating_add(header.length);
-    if file.len().await? < table_at {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    let mut sums = vec![0; (chunk_count(header.length) * 4) as usize];
-    file.read_exact_at(table_at, &mut sums).await?;
-    let table = decode_table(&header, &sums).map_err(corrupt)?;
-    Ok(Meta { length: header.length, origin: header.origin, table })
+    Ok(BlockFile::open(File::open(path).await?, block).await?.meta)
 }

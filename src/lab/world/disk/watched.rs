@@ -1,0 +1,100 @@
+//! A disk that holds an under-store: the harness logs its files' names, writes to it, and decides when it loses power.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use super::disks::{Disk, DiskId, Disks};
+use super::fs::{FileSystem, Inode, errno};
+use crate::base::SimTime;
+use crate::rt::backend::FileKind;
+use crate::rt::fs::unix::{Status, Type};
+use crate::world::store_log::{Author, StoreChange};
+
+#[derive(Default)]
+pub(super) struct Watch {
+    files: BTreeMap<String, u64>,
+    log: Vec<StoreChange>,
+}
+
+impl Disk {
+    /// Logs how the files at `top` and below have changed, if the disk is watched.
+    pub(super) fn note(&mut self, at: SimTime, top: &str, by: Author) {
+        let Some(Watch { files, log }) = &mut self.watch else { return };
+        let found = self.fs.statuses(top).into_iter().filter(|(_, status)| status.kind == Type::File);
+        let now: BTreeMap<String, u64> = found.map(|(path, status)| (path, status.inode)).collect();
+        let near = files.range(top.to_owned()..).map(|(path, _)| path).take_while(|path| path.starts_with(top));
+        let below = near.filter(|path| path.len() == top.len() || path[top.len()..].starts_with('/'));
+        let gone: Vec<String> = below.filter(|path| !now.contains_key(*path)).cloned().collect();
+        for (path, inode) in now {
+            if files.insert(path.clone(), inode) != Some(inode) {
+                log.push(StoreChange { at, path, object: Some(inode), by });
+            }
+        }
+        for path in gone {
+            files.remove(&path);
+            log.push(StoreChange { at, path, object: None, by });
+        }
+    }
+}
+
+impl FileSystem {
+    pub(super) fn status(&self, inode: Inode) -> Status {
+        let (kind, len) = self.file(inode).map_or((FileKind::Dir, 0), |file| (FileKind::File, file.len() as u64));
+        Status::simulated(kind, inode as u64, len, self.links(inode).into())
+    }
+
+    /// What is at `top` and below, by path. The root is the empty path.
+    #[doc(hidden)]
+    pub fn statuses(&self, top: &str) -> BTreeMap<String, Status> {
+        let (mut found, mut paths) = (BTreeMap::new(), vec![top.to_owned()]);
+        while let Some(path) = paths.pop() {
+            paths.extend(self.read_dir(&path).into_iter().flatten().map(|(name, _)| format!("{path}/{name}")));
+            found.extend(self.lookup(&path).ok().map(|inode| (path, self.status(inode))));
+        }
+        found
+    }
+}
+
+#[doc(hidden)]
+impl Disks {
+    /// Logs the changes of names on the disk from now on.
+    pub fn watch(&self, disk: DiskId) {
+        self.state.borrow_mut().disk(disk).into_iter().for_each(|disk| disk.watch = Some(Watch::default()));
+    }
+
+    /// Whether it holds an under-store.
+    pub fn is_watched(&self, disk: DiskId) -> bool {
+        self.state.borrow_mut().disk(disk).is_some_and(|disk| disk.watch.is_some())
+    }
+
+    /// The changes since the last call.
+    pub fn take_changes(&self, disk: DiskId) -> Vec<StoreChange> {
+        let mut state = self.state.borrow_mut();
+        let watch = state.disk(disk).and_then(|disk| disk.watch.as_mut());
+        watch.map(|watch| std::mem::take(&mut watch.log)).unwrap_or_default()
+    }
+
+    /// Makes or replaces a file durably, as another program would. Gives its inode.
+    pub fn put_file(&self, disk: DiskId, path: &str, content: &[u8]) -> io::Result<u64> {
+        let mut state = self.state.borrow_mut();
+        let disk = state.disk(disk).ok_or_else(|| errno(libc::ENODEV))?;
+        for (end, _) in path.match_indices('/').skip(1) {
+            let _may_exist = disk.fs.create_dir(&path[..end]);
+        }
+        let _may_be_new = disk.fs.remove_file(path);
+        let inode = disk.fs.open(path, true, true)?;
+        disk.fs.write_at(inode, 0, content, u64::MAX)?;
+        disk.fs.sync_all();
+        disk.note((self.now)(), path, Author::Outside);
+        Ok(inode as u64)
+    }
+
+    /// A shared disk loses its page cache. Whoever wrote to it must be gone.
+    pub fn lose_power(&self, id: DiskId) {
+        let mut state = self.state.borrow_mut();
+        if let Some(disk) = state.disk(id) {
+            disk.crash();
+            disk.note((self.now)(), "", Author::PowerLoss);
+        }
+    }
+}

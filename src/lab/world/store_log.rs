@@ -1,0 +1,27 @@
+//! Every change of the objects in an under-store, in order, for the oracles.
+
+use crate::base::SimTime;
+
+/// Who changed an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Author {
+    /// A simulated process.
+    Process,
+    /// The harness, as another program.
+    Outside,
+    /// Nobody: the change was not synced.
+    PowerLoss,
+}
+
+/// An object is put at a path, or removed from it. The new name of a rename comes before the old one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoreChange {
+    /// When.
+    pub at: SimTime,
+    /// From the root of the bucket or disk, with a leading slash.
+    pub path: String,
+    /// Names the content that is there now. A copy has the same number.
+    pub object: Option<u64>,
+    /// Who did it.
+    pub by: Author,
+}

@@ -1,0 +1,205 @@
+//! For each rule and each exemption: a run that it lets pass, and a bug right beside it.
+
+use super::*;
+use crate::base::HostId;
+use crate::oracle::evidence::Evidence;
+use crate::oracle::fault_ledger::Cause;
+use crate::oracle::testing::{History, at, file};
+use crate::oracle::{FinalTree, RunRecord};
+
+const TEMPORARY: &str = "/m/.alluxio_ufs_persistence/1-2";
+
+struct Case {
+    history: History,
+    evidence: Evidence,
+    files: Vec<&'static str>,
+    lives: Vec<SimTime>,
+}
+
+/// A store at `/m`, and the files that the namespace has in the end.
+fn store(files: &[&'static str]) -> Case {
+    let log = StoreLog { point: "/m".into(), timed: true, ..StoreLog::default() };
+    let evidence = Evidence { stores: vec![log], ..Evidence::default() };
+    let case = Case { history: History::default(), evidence, files: files.into(), lives: Vec::new() };
+    case.import(0, ImportKind::Mount { read_only: false, entries: Vec::new() })
+}
+
+impl Case {
+    fn with(mut self, change: impl FnOnce(&mut Self)) -> Self {
+        change(&mut self);
+        self
+    }
+
+    fn import(self, ms: u64, kind: ImportKind) -> Self {
+        let import = Import { at: at(ms), index: 1, path: "/m".into(), kind };
+        self.with(|case| case.evidence.imports.get_or_insert_default().push(import))
+    }
+
+    fn change(self, ms: u64, path: &str, object: Option<u64>, by: Author) -> Self {
+        self.with(|case| {
+            case.evidence.stores[0].changes.push(StoreChange { at: at(ms), path: path.into(), object, by })
+        })
+    }
+
+    fn put(self, ms: u64, path: &str, object: u64) -> Self {
+        self.change(ms, path, Some(object), Author::Process)
+    }
+
+    fn theirs(self, ms: u64, path: &str, object: u64) -> Self {
+        self.change(ms, path, Some(object), Author::Outside)
+    }
+
+    fn removed(self, ms: u64, path: &str) -> Self {
+        self.change(ms, path, None, Author::Process)
+    }
+
+    fn asked(self, ask: impl FnOnce(&mut History)) -> Self {
+        self.with(|case| ask(&mut case.history))
+    }
+
+    fn fault(self, ms: u64, layer: Layer) -> Self {
+        let effect = Effect::Blocked { layer, member: "m".into(), host: HostId(0) };
+        self.with(|case| case.evidence.ledger.add(&Cause::fault("a fault"), effect, at(ms)))
+    }
+
+    /// The findings and the reasons to skip, in words.
+    fn verdict(self) -> String {
+        let entries = self.files.iter().map(|path| ((*path).to_owned(), file(path, 1, 1))).collect();
+        let final_tree = Some(FinalTree { entries, ..FinalTree::default() });
+        let (history, lives) = (self.history.ops, self.lives);
+        let record = RunRecord { history, lives, final_tree, ended: at(2_000_000), ..RunRecord::default() };
+        let tally = tally(Run::new(&record, &self.evidence));
+        let name = |found: &Violation| match found {
+            Violation::ProgramBroken { program, .. } => program.trim_start_matches(STORE).to_owned(),
+            other => other.name().into(),
+        };
+        let skipped = tally.skipped.keys().map(|reason| format!("{reason:?}"));
+        tally.violations.iter().map(name).chain(skipped).collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[track_caller]
+fn expect<const N: usize>(table: [(Case, &str); N]) {
+    let (got, wanted): (Vec<_>, Vec<_>) = table.into_iter().map(|(case, wanted)| (case.verdict(), wanted)).unzip();
+    assert_eq!(got, wanted);
+}
+
+#[test]
+fn an_object_goes_only_when_it_is_deleted_or_has_a_copy() {
+    let stored = |files| store(files).put(10, "/m/f", 1);
+    let renamed = |files| stored(files).asked(|asked| _ = asked.rename("/m/f", "/m/g").span(20, 50).acked(1));
+    let deleted = |from, to| stored(&[]).asked(|asked| _ = asked.delete("/m/f").span(from, to).acked(1));
+    let retried =
+        || store(&[]).asked(|asked| _ = asked.delete("/m/f").span(0, 5).acked(1).attempts(2)).fault(2, Layer::Network);
+    expect([
+        (stored(&[]).removed(30, "/m/f"), "dropped"),
+        (stored(&[]).change(30, "/m/f", None, Author::PowerLoss), ""),
+        (deleted(20, 50).removed(30, "/m/f"), ""),
+        // A request that came late.
+        (deleted(0, 5).removed(30, "/m/f"), "dropped"),
+        (renamed(&["/m/g"]).put(25, "/m/g", 1).removed(30, "/m/f"), ""),
+        (renamed(&["/m/g"]).removed(30, "/m/f").put(40, "/m/g", 2), "dropped"),
+        (renamed(&["/m/g"]).put(25, "/m/g", 2).removed(30, "/m/f"), "dropped"),
+        (renamed(&["/m/h"]).put(25, "/m/h", 1).removed(30, "/m/f"), "dropped"),
+        (renamed(&[]).put(25, "/m/g", 1).removed(28, "/m/g").removed(30, "/m/f"), "dropped"),
+        (retried().put(40, "/m/f", 1).removed(50, "/m/f"), "StoreChangedFirst"),
+        (retried().put(40, "/m/f", 1).removed(200_000, "/m/f"), "dropped"),
+        // It is undone.
+        (renamed(&["/m/f"]).put(25, "/m/g", 1).removed(30, "/m/g"), ""),
+        (renamed(&["/m/f"]).put(25, "/m/g", 1).removed(60, "/m/g"), "dropped"),
+    ]);
+}
+
+#[test]
+fn what_another_program_wrote_stays_unless_a_client_names_it() {
+    let copied = || {
+        let case = store(&[]).theirs(10, "/m/d/t", 1).put(25, "/m/e/t", 1);
+        case.asked(|asked| _ = asked.rename("/m/d", "/m/e").span(20, 50).acked(1))
+    };
+    let given_up = |ms| store(&[]).asked(|asked| _ = asked.delete("/m/t").span(0, 5)).theirs(ms, "/m/t", 1);
+    let replaced = || store(&["/m/t"]).theirs(10, "/m/t", 1).put(30, "/m/t", 2);
+    expect([
+        (copied().removed(30, "/m/d/t"), ""),
+        (copied().theirs(27, "/m/d/t", 2), ""),
+        (copied().theirs(27, "/m/d/t", 2).removed(30, "/m/d/t"), "destroyed"),
+        (given_up(10).removed(90_000, "/m/t"), ""),
+        (given_up(60_000).removed(90_000, "/m/t"), "destroyed"),
+        (replaced(), "destroyed"),
+        (replaced().asked(|asked| _ = asked.create("/m/t").span(20, 21).acked(1)), ""),
+        (
+            store(&["/m/t"])
+                .asked(|asked| _ = asked.create("/m/t").span(0, 1).acked(1))
+                .put(5, "/m/t", 3)
+                .theirs(10, "/m/t", 1)
+                .put(30, "/m/t", 2),
+            "destroyed",
+        ),
+    ]);
+}
+
+#[test]
+fn an_object_of_no_file_needs_a_cause() {
+    let left = |ms| store(&[]).put(ms, "/m/f", 1).asked(|asked| _ = asked.delete("/m/f").span(20, 30).acked(1));
+    let restore = || ImportKind::Restore { mounts: vec![("/m".into(), false)], entries: Vec::new() };
+    let stale = |from, until| {
+        move |case: &mut Case| case.evidence.stores[0].stale.push(Window { from: at(from), until: at(until) })
+    };
+    let created =
+        |path, ms| store(&[]).put(10, "/m/f", 1).asked(|asked| _ = asked.create(path).span(ms, ms + 1).acked(1));
+    let temporary = || store(&[]).put(10, TEMPORARY, 1);
+    let new_cluster = |case: Case| {
+        case.with(|case| case.lives.push(at(40)))
+            .import(50, ImportKind::Mount { read_only: false, entries: Vec::new() })
+    };
+    expect([
+        (left(10), "surplus"),
+        (left(10).fault(5, Layer::Network), "surplus"),
+        (left(40).fault(5, Layer::Network), "Blocked"),
+        (left(40).fault(5, Layer::Process), "surplus"),
+        (left(200_000).fault(5, Layer::Network), "surplus"),
+        (left(10).import(40, restore()), "OlderState"),
+        (left(10).import(5, restore()), "surplus"),
+        (left(10).with(stale(5, 40)), "NoReference"),
+        (left(10).with(stale(5, 15)), "surplus"),
+        (new_cluster(left(10)), "surplus"),
+        (new_cluster(created("/m/f", 45)), "OlderState"),
+        (new_cluster(created("/m/f", 55)), "surplus"),
+        (new_cluster(created("/m/g", 45)), "surplus"),
+        (temporary(), "temporary"),
+        (store(&[]).put(10, "/m/.stormglass-new.1", 1), "temporary"),
+        (
+            store(&["/m/f"]).put(10, "/m/.stormglass-new.1", 1).removed(10, "/m/.stormglass-new.1").put(10, "/m/f", 1),
+            "",
+        ),
+        (new_cluster(temporary()), "OlderState"),
+        (temporary().fault(5, Layer::Network), "Blocked"),
+        (temporary().fault(5, Layer::Service), "temporary"),
+    ]);
+}
+
+#[test]
+fn a_closed_file_is_stored_in_time() {
+    let of_length =
+        |length| store(&["/m/f"]).asked(|asked| _ = asked.complete("/m/f", 1, length).span(10, 20).acked(1));
+    let (closed, slow) = (|| of_length(5), |case: &mut Case| case.evidence.stores[0].slow.push(0));
+    let backlog = |asked: &mut History| {
+        for n in 0..UPLOADS_AT_ONCE {
+            asked.complete(&format!("/m/b/{n}"), 2, 5).span(30, 40).acked(2);
+        }
+        asked.delete("/m/b").span(50, 60).acked(3);
+    };
+    expect([
+        (closed().put(120_000, "/m/f", 1), ""),
+        (closed().put(121_000, "/m/f", 1), "late"),
+        (closed().put(5, "/m/f", 1), "late"),
+        (closed().asked(|asked| _ = asked.delete("/m/f").span(30, 40).acked(2)), ""),
+        (closed().fault(50, Layer::Service), "Blocked"),
+        (closed().fault(50, Layer::Service).with(slow), "late"),
+        (closed().fault(130_000, Layer::Service), "late"),
+        (closed().asked(backlog), "NotDue"),
+        (of_length(TIMED_MAX + 1), "TooLarge"),
+        (closed().import(50, ImportKind::Unmount), "unmounted"),
+        (closed().fault(30, Layer::Service).import(50, ImportKind::Unmount), "unmounted"),
+        (closed().fault(30, Layer::Power).import(50, ImportKind::Unmount), "Blocked"),
+    ]);
+}

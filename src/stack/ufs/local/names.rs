@@ -1,0 +1,148 @@
+//! Makes, copies and renames the entries of a local under-store, with the modes and owners that its user expects.
+
+use std::io::{self, ErrorKind};
+
+use super::Place;
+use crate::base::planted::Defect;
+use crate::rt::chance;
+use crate::rt::fs::unix::{self, Status, Type};
+use crate::rt::fs::{self, File};
+use crate::stack::master::state::PERSISTENCE_DIR;
+
+pub(super) fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/")
+}
+
+pub(super) fn is(found: io::Result<Status>, kind: Type) -> bool {
+    found.is_ok_and(|found| found.kind == kind)
+}
+
+pub(super) fn is_temporary(path: &str) -> bool {
+    parent(path).rsplit('/').next() == Some(PERSISTENCE_DIR)
+}
+
+/// A name beside `path` for what is not whole yet.
+pub(super) fn aside(path: &str) -> String {
+    format!("{}/.stormglass-new.{:016x}", parent(path), chance::stream("aside").bits())
+}
+
+/// Its error is `EIO`, because the change before it has been made.
+async fn sync_dir(dir: &str) -> io::Result<()> {
+    match fs::sync_dir(dir).await {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(()),
+        // This process may not read it, or its file system cannot sync a directory. Waiting would change neither.
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::PermissionDenied | ErrorKind::InvalidInput | ErrorKind::Unsupported
+            ) =>
+        {
+            Ok(())
+        }
+        synced => synced.map_err(|_| io::Error::from_raw_os_error(libc::EIO)),
+    }
+}
+
+/// Makes the name `path` durable, or its absence. That takes every directory up to `root`: whoever made one may have died before its sync.
+pub(super) async fn settle(mut path: &str, root: &str) -> io::Result<()> {
+    while path.len() > root.len() && !Defect::StoredNameUnsynced.is_planted() {
+        path = parent(path);
+        sync_dir(path).await?;
+    }
+    Ok(())
+}
+
+/// Makes a directory and its missing parents, each like the one above it. Not synced.
+pub(super) async fn make_dirs(mut dir: &str) -> io::Result<()> {
+    let mut missing = Vec::new();
+    let like = loop {
+        match unix::status(dir).await {
+            Ok(found) if found.kind == Type::Dir => break found,
+            Ok(_) => return Err(ErrorKind::NotADirectory.into()),
+            Err(error) if error.kind() != ErrorKind::NotFound || dir == "/" => return Err(error),
+            Err(_) => missing.push(dir),
+        }
+        dir = parent(dir);
+    };
+    for dir in missing.into_iter().rev() {
+        match fs::create_dir(dir).await {
+            Ok(()) => make_like(dir, &like).await,
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+async fn make_like(dir: &str, like: &Status) {
+    let _not_every_file_system_has_modes = unix::set_owner_and_mode(dir, like.owner, like.mode).await;
+}
+
+/// Whether a file has only what [`fit`] gives a new one: nobody has chosen its mode or owner.
+async fn looks_new(file: &Status, dir: &str) -> bool {
+    let like = |dir: Status| file.mode == dir.mode & 0o666 && [dir.owner.0, unix::user()].contains(&file.owner.0);
+    file.kind == Type::File && file.links == 1 && unix::status(dir).await.is_ok_and(like)
+}
+
+/// Gives a file the mode and owner of the one that it will replace, or else of its directory. This process makes only private ones.
+async fn fit(file: &str, place: &str) -> io::Result<()> {
+    let (like, bits) = match unix::status(place).await {
+        Ok(old) if old.kind == Type::File => (old, 0o777),
+        _ => (unix::status(parent(place)).await?, 0o666),
+    };
+    unix::set_owner_and_mode(file, like.owner, like.mode & bits).await
+}
+
+/// Hard links where they can be made, so that renaming costs no bytes. The name `to` is not synced.
+pub(super) async fn copy(from: &str, to: &str) -> io::Result<()> {
+    let source = unix::link_status(from).await?;
+    if source.kind == Type::Dir {
+        make_dirs(to).await?;
+        make_like(to, &source).await;
+        for (name, _) in fs::read_dir(from).await? {
+            Box::pin(copy(&format!("{from}/{name}"), &format!("{to}/{name}"))).await?;
+        }
+        return sync_dir(to).await;
+    }
+    let aside = aside(to);
+    let copied = async {
+        if unix::hard_link(from, &aside).await.is_err() {
+            unix::copy(from, &aside).await?;
+            File::open(&aside).await?.sync_all().await?;
+        }
+        fs::rename(&aside, to).await
+    };
+    let copied = copied.await;
+    // A rename onto another link of the same file leaves both names.
+    let _usually_gone = fs::remove_file(&aside).await;
+    copied
+}
+
+/// One `rename(2)`, except that a link to a file is listed as that file, and could point elsewhere from another directory, or to itself.
+pub(super) async fn rename(old: &Place, new: &Place) -> io::Result<()> {
+    let (from, to) = (&*old.path, &*new.path);
+    let source = unix::link_status(from).await?;
+    make_dirs(parent(to)).await?;
+    let target = unix::status(to).await.ok();
+    let replaces_file = target.is_some_and(|target| target.kind == Type::File);
+    // Editors save to a new file and rename it. The mount does not show them the mode that they should keep.
+    if is_temporary(from) || replaces_file && looks_new(&source, parent(from)).await {
+        let _not_every_file_system_has_modes = fit(from, to).await;
+    }
+    let same_file = |other: Status| (other.device, other.inode) == (source.device, source.inode);
+    if source.kind == Type::Link && (parent(from) != parent(to) || target.is_some()) {
+        copy(&unix::canonical(from).await?, to).await?;
+    } else if source.kind == Type::Dir || source.links == 1 || !unix::link_status(to).await.is_ok_and(same_file) {
+        fs::rename(from, to).await?;
+        settle(to, &new.root).await?;
+        return if is_temporary(from) || parent(from) == parent(to) {
+            Ok(())
+        } else {
+            settle(from, parent(from)).await
+        };
+    }
+    // A rename onto another link of the same file would leave both names.
+    settle(to, &new.root).await?;
+    fs::remove_file(from).await?;
+    settle(from, parent(from)).await
+}

@@ -1,0 +1,93 @@
+//! Each way to lose data in the under-store has a plan that catches it.
+
+use super::{fs, run, signature};
+
+const BUCKET: &str = "s3://bucket/";
+const DIRECTORY: &str = "file:///srv/data/";
+
+const EDITS: &str = "programs: [edits], operations: 150, think_time: {min: 10ms, max: 50ms}";
+const WRITES: &str = "programs: [writes]";
+
+/// A bug, a part of its signature, the store, the workload and the steps.
+const CASES: [(&str, &str, &str, &str, &str); 12] = [
+    ("rotation-deletes-object", "under-store-dropped", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("rename-compares-names", "under-store-destroyed", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("published-by-path", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("spool-not-revalidated", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("own-change-unseen", "program-broken", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("stored-file-unsynced", "lost-acked-bytes", DIRECTORY, WRITES, "[{wait: 5s}, {power_loss: masters}]"),
+    ("stored-name-unsynced", "lost-acked-bytes", DIRECTORY, WRITES, "[{wait: 5s}, {power_loss: masters}]"),
+    (
+        "intent-forgotten",
+        "under-store-surplus",
+        BUCKET,
+        EDITS,
+        "
+  - moment: {says: 'op * begins: rename /data/work/edited/d'}
+  - degrade: {from: masters, to: under_stores, latency: {const: 100ms}, for: 5s}
+  - wait: 1500ms
+  - kill: leader
+  - kill: fuses",
+    ),
+    (
+        "landing-forgotten",
+        "under-store-surplus",
+        BUCKET,
+        "programs: []",
+        "
+  - run: goosefs fs touch /data/first
+  - wait: 1s
+  - store_fails: {target: under_stores, answers: lost, for: 300ms}
+  - run: goosefs fs touch /data/f
+  - wait: 400ms
+  - run: goosefs fs rm /data/f",
+    ),
+    (
+        "temporaries-stay",
+        "under-store-temporary",
+        BUCKET,
+        "programs: [writes], operations: 3",
+        "
+  - store_fails: {target: under_stores, answers: lost, for: 20s}
+  - wait: 10s
+  - partition: {from: masters, to: workers, for: 30s}
+  - wait: 15s
+  - run: goosefs fs rm -R /data/work",
+    ),
+    (
+        "busy-file-starves",
+        "under-store-late",
+        BUCKET,
+        "programs: [edits], paths: 2, think_time: {min: 3s, max: 4s}",
+        "[{wait: 5s}, {store_fails: {target: under_stores, answers: slow, for: 140s}}, {wait: 140s}]",
+    ),
+    (
+        "unmount-drops-files",
+        "under-store-unmounted",
+        BUCKET,
+        WRITES,
+        "
+  - wait: 3s
+  - store_fails: {target: under_stores, answers: error, for: 10s}
+  - wait: 3s
+  - run: goosefs fs unmount /data",
+    ),
+];
+
+#[test]
+fn a_plan_passes_without_its_bug_and_names_the_loss_with_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("plan.yaml").display().to_string();
+    for (bug, part, url, workload, steps) in CASES {
+        let mut plan =
+            include_str!("plan.yaml").replace("CACHE_THROUGH", "ASYNC_THROUGH").replace("replicas: 5", "replicas: 3");
+        if url != BUCKET {
+            plan = plan.replace(BUCKET, url).replace("    endpoint: store.example\n", "");
+        }
+        fs::write(&path, format!("{plan}workload: {{clients: 0, root: /data/work, {workload}}}\nsteps: {steps}\n"))
+            .unwrap();
+        assert_eq!(run(&[&path]).violations, [], "{bug}");
+        let found = signature(&run(&[&path, "--plant", bug])).unwrap_or_default();
+        assert!(found.contains(part), "{bug}: {found}");
+    }
+}
