@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Measures the real cache. Usage: .ci/servers benches/mount.py STORMGLASS [mounts] [files] [directory]
+"""Measures the real cache. Usage: .ci/servers benches/mount.py STORMGLASS [mounts] [appends] [files] [directory]
 
 mounts     Stormglass, rclone and s3fs on one MinIO, each with its cache on disk
+appends    the cost of appending 100 bytes to a stored file of 16 MiB and of 1 GB, until `close` returns
 files      the cost of the last 10,000 of 100,000 small files against the first, from 40 writers
 directory  lists, backs up and restores a directory of 400,000 objects
 
@@ -105,10 +106,10 @@ def mounts():
         "rclone": other("rclone", "mount", REMOTE, "mnt", "--vfs-cache-mode=full", "--cache-dir=rclone", "--vfs-write-back=0s"),
         "s3fs": other("s3fs", "plain:/bench", "mnt", "-f", "-o", f"url={ENDPOINT},use_path_request_style,use_cache=s3fs"),
     }
-    print("| per CPU second (per second) | warm reads, MiB | cold reads, MiB | 4 KiB files written | `stat` |\n|---|---|---|---|---|")
+    print("| per CPU second (per second) | warm reads, MiB | cold reads, MiB | 4 KiB files written | `stat` | peak MB |\n|---|---|---|---|---|---|")
     for name, contender in contenders.items():
         with contender as pids:
-            pids, folder = pids.values(), f"mnt/{name}"
+            mount, pids, folder = pids["mount"], pids.values(), f"mnt/{name}"
             cold = cost(pids, lambda: read("mnt/large"))
             time.sleep(3)
             warm = map(statistics.median, zip(*(cost(pids, lambda: read("mnt/large")) for _ in range(7))))
@@ -117,7 +118,25 @@ def mounts():
             time.sleep(2)
             stat = cost(pids, lambda: [os.stat(f"{folder}/{n}") for n in range(2000)])
             cells = [(LARGE, warm), (LARGE, cold), (2000, written), (2000, stat)]
-            print(f"| {name} |", " ".join(f"{n / busy:,.0f} ({n / wall:,.0f}) |" for n, (busy, wall) in cells), flush=True)
+            print(f"| {name} |", " ".join(f"{n / busy:,.0f} ({n / wall:,.0f}) |" for n, (busy, wall) in cells), f"{peak_mb(mount)} |", flush=True)
+
+
+def appends():
+    sizes = [16 * MIB, 10**9]
+    os.mkdir("logs")
+    for size in sizes:
+        with open(f"logs/{size}", "wb") as file:
+            file.truncate(size)
+
+    def append(size):
+        with open(f"mnt/{size}", "ab") as file:
+            file.write(bytes(100))
+
+    with stormglass("--data", "appends", "--store", "logs") as pids:
+        for size in sizes:
+            busy, wall = cost(pids.values(), lambda: append(size))
+            until(lambda: not unpersisted())
+            print(f"an append to {size:,} bytes: {busy:.2f} CPU seconds, {wall:.2f} s; the mount's peak is {peak_mb(pids['mount'])} MB", flush=True)
 
 
 def files():
@@ -153,5 +172,5 @@ def directory():
 
 with tempfile.TemporaryDirectory() as scratch:
     os.chdir(scratch)
-    for part in sys.argv[2:] or ["mounts", "files", "directory"]:
-        {"mounts": mounts, "files": files, "directory": directory}[part]()
+    for part in sys.argv[2:] or ["mounts", "appends", "files", "directory"]:
+        {"mounts": mounts, "appends": appends, "files": files, "directory": directory}[part]()
