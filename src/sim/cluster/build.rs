@@ -47,7 +47,7 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
                 _ => {}
             }
         }
-        directory
+        directory.into()
     });
     let programs = Programs::new(scenario, &members);
     for member in &members {

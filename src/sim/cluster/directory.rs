@@ -2,14 +2,14 @@
 //!
 //! As on the one machine of `stormglass up`, it loses what was not synced when all masters lose power.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
 use super::{StoredObject, url_path};
-use crate::base::{self, HostId, Stream};
+use crate::base::{self, HostId, Stream, lock};
 use crate::oracle::history::Content;
 use crate::rt::fs::unix::{Status, Type};
 use crate::sim::scenario::UnderStore;
@@ -18,6 +18,25 @@ use crate::world::disk::{DiskConfig, DiskId, Disks};
 use crate::world::lab::Lab;
 use crate::world::store_log::StoreChange;
 
+/// A [`Directory`] without the world's disks, so that a `Cluster` is `Send` and `Sync`.
+pub(crate) struct Location {
+    disk: DiskId,
+    root: String,
+    seeded: Arc<Mutex<BTreeMap<u64, Content>>>,
+}
+
+impl Location {
+    pub fn open(&self, lab: &Lab) -> Directory {
+        Directory { disks: lab.disks.clone(), disk: self.disk, root: self.root.clone(), seeded: self.seeded.clone() }
+    }
+}
+
+impl From<Directory> for Location {
+    fn from(Directory { disk, root, seeded, .. }: Directory) -> Self {
+        Self { disk, root, seeded }
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Directory {
     disks: Rc<Disks>,
@@ -25,7 +44,7 @@ pub(crate) struct Directory {
     /// Where it is mounted, without a slash at the end.
     root: String,
     /// What the files that the harness wrote hold, by inode.
-    seeded: Rc<RefCell<BTreeMap<u64, Content>>>,
+    seeded: Arc<Mutex<BTreeMap<u64, Content>>>,
 }
 
 impl Directory {
@@ -33,7 +52,7 @@ impl Directory {
         let disk = lab.disks.add_disk(DiskConfig { shared: true, ..config });
         lab.disks.watch(disk);
         let root = url_path(&store.url).trim_end_matches('/').into();
-        let directory = Self { disks: lab.disks.clone(), disk, root, seeded: Rc::default() };
+        let directory = Self { disks: lab.disks.clone(), disk, root, seeded: Arc::default() };
         for file in &store.files {
             directory.seed(&format!("/{}", file.path), file.size.get(), 1);
         }
@@ -54,7 +73,7 @@ impl Directory {
         let key = format!("{}{path}", self.root);
         let bytes = base::Content::of(&key, version).bytes(0, length as usize);
         let inode = self.disks.put_file(self.disk, path, &bytes);
-        inode.map(|inode| self.seeded.borrow_mut().insert(inode, Content { key, version })).is_ok()
+        inode.map(|inode| lock(&self.seeded).insert(inode, Content { key, version })).is_ok()
     }
 
     /// The path of `url` on the disk, if it lies there.
@@ -78,7 +97,7 @@ impl Directory {
             let bytes = |disk: &crate::world::disk::FileSystem| {
                 Bytes::copy_from_slice(disk.contents(&format!("{top}{path}")).unwrap_or_default())
             };
-            let written = !self.seeded.borrow().contains_key(&status.inode);
+            let written = !lock(&self.seeded).contains_key(&status.inode);
             let written =
                 written.then(|| (fingerprint(&status), self.disks.look(self.disk, bytes).unwrap_or_default()));
             StoredObject { path, length: status.len, written }
@@ -93,13 +112,13 @@ impl Directory {
     }
 
     pub(super) fn files_below(&self, url: &str) -> Vec<(String, Content)> {
-        let (all, seeded) = (self.within(url).map(|top| self.below(top)).unwrap_or_default(), self.seeded.borrow());
+        let (all, seeded) = (self.within(url).map(|top| self.below(top)).unwrap_or_default(), lock(&self.seeded));
         all.into_iter().filter_map(|(path, status)| Some((path, seeded.get(&status.inode)?.clone()))).collect()
     }
 
     /// Replaces up to `most` of the seeded files by others of the same length. Gives how many.
     pub fn overwrite(&self, most: Option<u32>, chance: &mut Stream) -> u64 {
-        let version = |status: &Status| self.seeded.borrow().get(&status.inode).map(|content| content.version);
+        let version = |status: &Status| lock(&self.seeded).get(&status.inode).map(|content| content.version);
         let seeded =
             self.below("").into_iter().filter_map(|(path, status)| Some((path, status.len, version(&status)?)));
         let mut files: Vec<_> = seeded.collect();

@@ -51,7 +51,7 @@ pub struct Cluster {
     zones: Vec<(usize, String)>,
     programs: Programs,
     /// The under-store that is a directory, if there is one.
-    pub(crate) directory: Option<directory::Directory>,
+    pub(crate) directory: Option<directory::Location>,
     changes: u64,
     /// Whether the pods were looked at before.
     served: bool,
@@ -137,7 +137,7 @@ impl Cluster {
         }
         self.members.iter_mut().filter(|member| member.host == host).for_each(Member::darken);
         if self.members[self.of(Role::Master)].iter().all(|master| master.life == Life::Dark) {
-            self.directory.iter().for_each(directory::Directory::lose_power);
+            self.directory.iter().for_each(|directory| directory.open(lab).lose_power());
         }
         self.changes += 1;
     }

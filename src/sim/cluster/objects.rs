@@ -10,6 +10,7 @@ use crate::oracle::history::Content;
 use crate::sim::scenario::Scenario;
 use crate::sim::workload::outside::Outside;
 use crate::stack::ufs::bucket::BucketUrl;
+use crate::world::lab::Lab;
 use crate::world::s3::{Bucket, S3Server};
 use crate::world::store_log::StoreChange;
 use crate::world::web::body::FileBytes;
@@ -67,9 +68,10 @@ impl Store {
 
 impl Cluster {
     /// The under-store that holds `url`.
-    pub(crate) fn store_of(&self, url: &str) -> Option<Store> {
-        let directory = self.directory.as_ref().filter(|directory| directory.within(url).is_some());
-        directory.cloned().map(Store::Directory).or_else(|| self.programs.server_of(url).cloned().map(Store::Server))
+    pub(crate) fn store_of(&self, lab: &Lab, url: &str) -> Option<Store> {
+        let directory =
+            self.directory.as_ref().map(|at| at.open(lab)).filter(|directory| directory.within(url).is_some());
+        directory.map(Store::Directory).or_else(|| self.programs.server_of(url).cloned().map(Store::Server))
     }
 
     fn buckets(&self, scenario: &Scenario) -> Vec<(Arc<S3Server>, BucketUrl)> {
@@ -85,7 +87,7 @@ impl Cluster {
     }
 
     /// The changes of all buckets and directories since the last call, with URLs for paths.
-    pub(crate) fn take_store_changes(&self, scenario: &Scenario) -> Vec<StoreChange> {
+    pub(crate) fn take_store_changes(&self, lab: &Lab, scenario: &Scenario) -> Vec<StoreChange> {
         let mut all = Vec::new();
         let mut add = |root: &str, changes: Vec<StoreChange>| {
             all.extend(
@@ -100,7 +102,7 @@ impl Cluster {
         }
         let store = scenario.spec.under_stores.iter().find(|store| store.is_directory());
         if let Some((store, directory)) = store.zip(self.directory.as_ref()) {
-            add(store.url.trim_end_matches('/'), directory.take_changes());
+            add(store.url.trim_end_matches('/'), directory.open(lab).take_changes());
         }
         all
     }

@@ -81,10 +81,10 @@ pub struct Workload {
 
 impl Workload {
     /// Clients that have not started.
-    pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
+    pub fn new(lab: &Lab, scenario: &Scenario, cluster: &Cluster) -> Self {
         let mounts = scenario.dataset.spec.mounts.clone();
         let recorder =
-            Recorder::new(Arc::new(world_now), under_store(|url| cluster.store_of(url), &mounts, SimTime::ZERO));
+            Recorder::new(Arc::new(world_now), under_store(|url| cluster.store_of(lab, url), &mounts, SimTime::ZERO));
         let parameters = &scenario.spec.parameters;
         let spec = LoadSpec::new(&scenario.spec.workload);
         let (lives, load) = (vec![0; spec.programs.len()], Load::new(spec, recorder));
@@ -96,7 +96,7 @@ impl Workload {
                 mount.mount_point.trim_end_matches('/'),
                 &root[mount.path().trim_end_matches('/').len()..]
             );
-            let outside = cluster.store_of(&url).and_then(|store| store.outside(&url));
+            let outside = cluster.store_of(lab, &url).and_then(|store| store.outside(&url));
             // On Kubernetes the keys are Fluid's, and a restore would bring revoked ones back.
             if let (Some(Outside::Bucket(server, place)), None) = (&outside, &cluster.kubernetes) {
                 load.keys.get_or_init(|| Keys::new(server.clone(), place.scheme, mount.path()));
@@ -238,8 +238,8 @@ impl Workload {
     }
 
     /// Takes note of files that somebody replaced in the under-stores.
-    pub fn look_at_stores(&self, cluster: &Cluster, now: SimTime) {
-        self.recorder().stored(under_store(|url| cluster.store_of(url), &self.mounts, now));
+    pub fn look_at_stores(&self, lab: &Lab, cluster: &Cluster, now: SimTime) {
+        self.recorder().stored(under_store(|url| cluster.store_of(lab, url), &self.mounts, now));
     }
 
     pub fn pause(&self, paused: bool) {

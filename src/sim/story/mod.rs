@@ -138,8 +138,8 @@ impl<'a> Story<'a> {
     pub fn new(scenario: &'a Scenario, seed: Seed, lab: Lab, progress: &'a mut dyn Progress) -> Self {
         panics::listen();
         let cluster = build(&lab, scenario, seed);
-        let workload = Workload::new(scenario, &cluster);
-        let logs = Logs::new(scenario, &cluster);
+        let workload = Workload::new(&lab, scenario, &cluster);
+        let logs = Logs::new(&lab, scenario, &cluster);
         let observers = Observers::new(&lab, scenario, logs.clone());
         let auditor = Auditor::new(&lab, &cluster, logs);
         if let Some(kubernetes) = &cluster.kubernetes {
@@ -383,7 +383,7 @@ impl<'a> Story<'a> {
             self.look_at_disks();
         }
         if matches!(fault, Fault::Overwrite(_)) {
-            self.workload.look_at_stores(&self.cluster, self.now());
+            self.workload.look_at_stores(&self.lab, &self.cluster, self.now());
         }
         let hosts = self.cluster.names(&members);
         let news = if fault.is_remedy() { FaultNews::Remedies } else { FaultNews::Begins };

@@ -27,7 +27,7 @@ use crate::stack::wire::MountInfo;
 pub type Finding<T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send>>;
 
 /// Knows the files that no mount may read or change.
-pub trait Guard: Send + Sync {
+pub trait Guard: Send + Sync + std::panic::RefUnwindSafe {
     /// Refuses such a path.
     fn check(&self, path: &str) -> Finding<()>;
     /// Refuses a directory with such a path below it.

@@ -118,7 +118,7 @@ impl Rows {
         }
         let scene = Scene { lab, cluster, kubernetes, scenario, sets, disturbed, now };
         if !self.bound || !self.counted_files {
-            let (bytes, files) = below(cluster, scenario);
+            let (bytes, files) = below(lab, cluster, scenario);
             let [least, most] = self.counting.map_or([(bytes, files); 2], |(range, _)| range);
             self.counting =
                 Some(([(least.0.min(bytes), least.1.min(files)), (most.0.max(bytes), most.1.max(files))], now));
@@ -265,7 +265,7 @@ impl Rows {
         }
         let (bytes, gone) = self.workers.note(running, scene.now, patience(scenario));
         let lost = LostWorkers { cached: bytes, capacity: quota * gone };
-        let (under_stores, files) = below(scene.cluster, scenario);
+        let (under_stores, files) = below(scene.lab, scene.cluster, scenario);
         let (counted, heard) = self.counted.take().unzip();
         let uncounted = capacity.saturating_sub(counted.map_or(capacity, |workers| quota * workers as u64));
         CacheTruth { masters, workers, fuses, cached, capacity, lost, uncounted, heard, under_stores, files }
@@ -298,9 +298,9 @@ fn running(scene: Scene<'_>) -> BTreeMap<String, u64> {
 }
 
 /// Bytes and number of the under-stores' files below the dataset's mounts.
-fn below(cluster: &Cluster, scenario: &Scenario) -> (u64, u64) {
+fn below(lab: &Lab, cluster: &Cluster, scenario: &Scenario) -> (u64, u64) {
     let of = |mount: &crate::kube::fluid::api::Mount| {
-        cluster.store_of(&mount.mount_point).map_or((0, 0), |store| store.bytes_below(&mount.mount_point))
+        cluster.store_of(lab, &mount.mount_point).map_or((0, 0), |store| store.bytes_below(&mount.mount_point))
     };
     scenario.dataset.spec.mounts.iter().map(of).fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
 }

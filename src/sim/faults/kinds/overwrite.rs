@@ -48,7 +48,7 @@ impl FaultKind for Kind {
             if let Some(server) = cluster.programs().server(&cluster.members[member].plan.name) {
                 replaced += server.overwrite(overwrite.files, chance);
             } else if let Some(directory) = &cluster.directory {
-                replaced += directory.overwrite(overwrite.files, chance);
+                replaced += directory.open(strike.site.lab).overwrite(overwrite.files, chance);
             }
         }
         Begun::at_once("files replaced", replaced)

@@ -157,7 +157,11 @@ impl Story<'_> {
     fn seeded_objects(&self) -> BTreeSet<(String, Content)> {
         let mut all = BTreeSet::new();
         for store in &self.scenario.spec.under_stores {
-            let files = self.cluster.store_of(&store.url).into_iter().flat_map(|server| server.files_below(&store.url));
+            let files = self
+                .cluster
+                .store_of(&self.lab, &store.url)
+                .into_iter()
+                .flat_map(|server| server.files_below(&store.url));
             all.extend(files.map(|(rest, content)| (format!("{}{rest}", store.url.trim_end_matches('/')), content)));
         }
         all

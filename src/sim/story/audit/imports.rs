@@ -107,7 +107,7 @@ impl Story<'_> {
 
     /// The objects at `url`, by their paths below the mount point. Unfinished uploads are left out.
     pub(super) fn objects_at(&self, point: &str, url: &str) -> Vec<StoredObject> {
-        let now = || self.cluster.store_of(url).map(|store| store.objects_below(url));
+        let now = || self.cluster.store_of(&self.lab, url).map(|store| store.objects_below(url));
         let mut objects = self.auditor.logs.mounted_objects(url).or_else(now).unwrap_or_default();
         objects.retain(|object| !object.path.contains(PERSISTENCE_DIR));
         objects.iter_mut().for_each(|object| object.path.insert_str(0, point.trim_end_matches('/')));

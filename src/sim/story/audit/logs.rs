@@ -12,6 +12,7 @@ use crate::sim::cluster::{Cluster, Store, StoredObject};
 use crate::sim::scenario::Scenario;
 use crate::stack::observe::MOUNTS_CHANGED;
 use crate::trace::{Event, Kind};
+use crate::world::lab::Lab;
 
 /// A handle; all clones hear the same.
 #[derive(Default, Clone)]
@@ -31,13 +32,11 @@ pub(in crate::sim::story) struct Logs {
 }
 
 impl Logs {
-    pub fn new(scenario: &Scenario, cluster: &Cluster) -> Self {
-        let buckets = scenario
-            .spec
-            .under_stores
-            .iter()
-            .filter(|store| store.takes_writes())
-            .filter_map(|store| Some((store.url.trim_end_matches('/').to_owned(), cluster.store_of(&store.url)?)));
+    pub fn new(lab: &Lab, scenario: &Scenario, cluster: &Cluster) -> Self {
+        let buckets =
+            scenario.spec.under_stores.iter().filter(|store| store.takes_writes()).filter_map(|store| {
+                Some((store.url.trim_end_matches('/').to_owned(), cluster.store_of(lab, &store.url)?))
+            });
         Self { buckets: buckets.collect(), ..Self::default() }
     }
 

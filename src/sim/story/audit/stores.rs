@@ -15,7 +15,8 @@ use crate::world::store_log::{Author, StoreChange};
 
 impl Story<'_> {
     pub(super) fn store_logs(&mut self) -> Vec<StoreLog> {
-        let (changes, scenario, mut logs) = (self.cluster.take_store_changes(self.scenario), self.scenario, Vec::new());
+        let (changes, scenario, mut logs) =
+            (self.cluster.take_store_changes(&self.lab, self.scenario), self.scenario, Vec::new());
         for mount in scenario.dataset.spec.mounts.iter().filter(|mount| is_writable(mount)) {
             let (point, url) = (mount.path(), mount.mount_point.trim_end_matches('/'));
             // Operations under another name, or of another cluster, cannot be matched with the changes.
