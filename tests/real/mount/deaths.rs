@@ -75,7 +75,8 @@ fn proceed(program: &mut Child) {
     program.stdin.as_mut().unwrap().write_all(b"\n").unwrap();
     program.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
     let stat = format!("/proc/{}/stat", program.id());
-    until("the call", || fs::read_to_string(&stat).ok().filter(|line| line.contains(") S ")));
+    // Once the mount has declined an interrupt, the kernel waits for it killably, which shows as `D`.
+    until("the call", || fs::read_to_string(&stat).ok().filter(|line| line.contains(") S ") || line.contains(") D ")));
 }
 
 #[test]
