@@ -1,4 +1,4 @@
-//! For each rule and each exemption: a run that it lets pass, and a bug right beside it.
+//! Runs that a rule or an exemption lets pass, and bugs right beside them.
 
 use super::*;
 use crate::base::HostId;
@@ -146,6 +146,9 @@ fn an_object_of_no_file_needs_a_cause() {
     };
     let created =
         |path, ms| store(&[]).put(10, "/m/f", 1).asked(|asked| _ = asked.create(path).span(ms, ms + 1).acked(1));
+    let made_dir = |path| store(&[]).put(10, "/m/f", 1).asked(|asked| _ = asked.mkdir(path).span(45, 46).acked(1));
+    let renamed =
+        |from, to| store(&[]).put(10, "/m/f", 1).asked(|asked| _ = asked.rename(from, to).span(45, 46).acked(1));
     let temporary = || store(&[]).put(10, TEMPORARY, 1);
     let new_cluster = |case: Case| {
         case.with(|case| case.lives.push(at(40)))
@@ -165,6 +168,10 @@ fn an_object_of_no_file_needs_a_cause() {
         (new_cluster(created("/m/f", 45)), "OlderState"),
         (new_cluster(created("/m/f", 55)), "surplus"),
         (new_cluster(created("/m/g", 45)), "surplus"),
+        (new_cluster(made_dir("/m/f")), "OlderState"),
+        (new_cluster(made_dir("/m")), "surplus"),
+        (new_cluster(renamed("/m/g", "/m/f")), "OlderState"),
+        (new_cluster(renamed("/m/g", "/m/h")), "surplus"),
         (temporary(), "temporary"),
         (store(&[]).put(10, "/m/.stormglass-new.1", 1), "temporary"),
         (

@@ -166,7 +166,7 @@ impl LocalStore {
             // What somebody else has put into a directory stays, as in a bucket.
             Err(error) if matches!(error.kind(), ErrorKind::DirectoryNotEmpty | ErrorKind::NotADirectory) => Ok(()),
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-            // Also if it was gone: whoever removed it may have died before the sync.
+            // Also if it was gone: an earlier attempt may have crashed before the sync.
             _ => settle(&path, &root).await,
         }
     }

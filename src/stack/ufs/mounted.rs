@@ -1,6 +1,6 @@
 //! An under-store whose keys come from the mounts of the namespace.
 //!
-//! The masters hold the options of mounts; whoever needs them asks when a URL is met that no known mount covers, and
+//! The masters hold the options of mounts; a process asks for them when no known mount covers a URL, and
 //! again when a known one fails, for its keys may have been changed. An upload always asks first.
 
 use std::sync::Arc;
@@ -46,7 +46,7 @@ impl Mounted {
         create().await
     }
 
-    /// Calls the store, with the mounts known; again if it fails and the mounts are others by now, whoever has learnt that.
+    /// Calls the store, with the mounts known; again if it fails and this or another call has learnt of changed mounts.
     async fn call<'a, T>(&'a self, url: &'a str, call: impl Fn() -> UfsFuture<'a, T>) -> UfsResult<T> {
         if !self.store.knows(url) {
             self.refresh().await?;

@@ -89,7 +89,7 @@ impl Disks {
         Ok(inode as u64)
     }
 
-    /// A shared disk loses its page cache. Whoever wrote to it must be gone.
+    /// A shared disk loses its page cache. The processes that wrote to it must have ended.
     pub fn lose_power(&self, id: DiskId) {
         let mut state = self.state.borrow_mut();
         if let Some(disk) = state.disk(id) {

@@ -8,6 +8,7 @@ use crate::rt::chance;
 use crate::rt::fs::unix::{self, Status, Type};
 use crate::rt::fs::{self, File};
 use crate::stack::master::state::PERSISTENCE_DIR;
+use crate::stack::wire::master::STAGING_PREFIX;
 
 pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/")
@@ -23,7 +24,7 @@ pub(super) fn is_temporary(path: &str) -> bool {
 
 /// A name beside `path` for what is not whole yet.
 pub(super) fn aside(path: &str) -> String {
-    format!("{}/.stormglass-new.{:016x}", parent(path), chance::stream("aside").bits())
+    format!("{}/{STAGING_PREFIX}{:016x}", parent(path), chance::stream("aside").bits())
 }
 
 /// Its error is `EIO`, because the change before it has been made.
@@ -43,7 +44,7 @@ async fn sync_dir(dir: &str) -> io::Result<()> {
     }
 }
 
-/// Makes the name `path` durable, or its absence. That takes every directory up to `root`: whoever made one may have died before its sync.
+/// Makes the name `path` durable, or its absence. It syncs every directory up to `root`, because a crash may have left a new one unsynced.
 pub(super) async fn settle(mut path: &str, root: &str) -> io::Result<()> {
     while path.len() > root.len() && !Defect::StoredNameUnsynced.is_planted() {
         path = parent(path);
