@@ -43,7 +43,7 @@ fn a_field_that_would_change_the_outcome_is_refused_with_its_place_and_the_reaso
         ),
         (
             ("Dataset", json!({"spec": {"mounts": [{"mountPoint": "dataset://default/demo"}]}})),
-            "spec.mounts[0].mountPoint: only web locations, buckets, pvc:// and local://",
+            "spec.mounts[0].mountPoint: only web locations, buckets, pvc://, local:// and file://",
         ),
         (
             runtime(json!({"properties": {"alluxio.master.ufs.timeout": "20s"}})),
