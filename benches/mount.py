@@ -39,6 +39,11 @@ def cpu(pids):
     return sum(int(tick) for pair in ticks for tick in pair) / os.sysconf("SC_CLK_TCK")
 
 
+def exact_cpu(pids):
+    """The same from the processes' CPU clocks, which are not rounded to ticks."""
+    return sum(time.clock_gettime(~int(pid) << 3 | 2) for pid in pids)
+
+
 def cost(pids, work):
     """CPU seconds and seconds of one piece of work."""
     before, began = cpu(pids), time.monotonic()
@@ -134,9 +139,15 @@ def appends():
 
     with stormglass("--data", "appends", "--store", "logs") as pids:
         for size in sizes:
-            busy, wall = cost(pids.values(), lambda: append(size))
-            until(lambda: not unpersisted())
-            print(f"an append to {size:,} bytes: {busy:.2f} CPU seconds, {wall:.2f} s; the mount's peak is {peak_mb(pids['mount'])} MB", flush=True)
+            costs = []
+            for _ in range(10):
+                before, began = exact_cpu(pids.values()), time.monotonic()
+                append(size)
+                costs.append((time.monotonic() - began, exact_cpu(pids.values()) - before))
+                until(lambda: not unpersisted())
+            (cold, _), (wall, busy) = costs[0], map(statistics.median, zip(*costs[1:]))
+            print(f"an append to {size:,} bytes: {cold:.2f} s uncached; then {wall * 1000:.1f} ms and {busy * 1000:.1f} CPU ms;",
+                  f"the mount's peak is {peak_mb(pids['mount'])} MB", flush=True)
 
 
 def files():

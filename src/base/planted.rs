@@ -176,6 +176,12 @@ defects! {
     PublishedByPath = "published-by-path",
     /// Opening a file trusts the content that a reader keeps.
     SpoolNotRevalidated = "spool-not-revalidated",
+    /// Uploads go on with a revoked key until another call fails with it.
+    UploadsKeepOldKey = "uploads-keep-old-key",
+    /// Workers may evict the blocks that a file shares with its stored older version.
+    SharedBlockEvicted = "shared-block-evicted",
+    /// A block from the under-store that a new version shares is pinned only until its worker restarts.
+    SharedBlockStaysCached = "shared-block-stays-cached",
     /// A file is renamed into a local under-store before its bytes are synced.
     StoredFileUnsynced = "stored-file-unsynced",
     /// The directories of a local under-store are not synced.

@@ -4,19 +4,20 @@
 //! An earlier one needs a failing disk or store, lost data, a full cache, or another client that took the file away.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::copies::store_differs;
-use super::deadlines::{AFTERMATH, REACTION, RESPONSE};
-use super::evidence::Run;
+use super::deadlines::{AFTERMATH, IN_FLIGHT, REACTION, RESPONSE, SHORT};
+use super::evidence::{ImportKind, Run};
 use super::fault_ledger::{Effect, Entry, Layer, before};
 use super::model::within;
 use super::tally::Tally;
-use super::{Call, Core, Operation, Reason, Violation};
+use super::{Call, Core, Operation, Outcome, Reason, Violation};
 use crate::base::{HostId, SimTime};
 use crate::stack::fuse::Errno;
+use crate::stack::wire::{BlockId, InodeId};
 
 /// A step of a workload that failed, other than with an answer of the namespace such as `ENOENT`.
 #[derive(Debug, Clone)]
@@ -43,6 +44,8 @@ pub(crate) struct ClientErrors {
     pub stores: Vec<HostId>,
     /// When the storm made the cache slow without a fault: by its disk latency, or by a command that moves the leadership.
     pub slowed: Vec<RangeInclusive<SimTime>>,
+    /// For each block that later versions of its file share, those versions.
+    pub shared: BTreeMap<BlockId, BTreeSet<InodeId>>,
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
@@ -64,7 +67,7 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         let delayed = |op: &Operation| {
             op.answer().is_none() && op.returned().unwrap_or(op.invoked + errors.timeout) + REACTION >= error.from
         };
-        if removed(run, error, &own, concurrent) {
+        if removed(run, error, &own, concurrent) || unmounted(run, error, &own) {
             tally.check(None);
         } else if let Some(reason) = cause(run, errors, error, &own) {
             tally.skip(reason);
@@ -107,6 +110,14 @@ fn removed(run: Run<'_>, error: &ClientError, own: &[&Operation], such: impl Fn(
                 _ => false,
             }
     })
+}
+
+/// Whether an unmount during the step took away a file that it used.
+fn unmounted(run: Run<'_>, error: &ClientError, own: &[&Operation]) -> bool {
+    // A master reports the unmount up to a slice of time after it has applied it.
+    let during = error.from..=error.until + SHORT;
+    let mut unmounts = run.imports().filter(|it| matches!(it.kind, ImportKind::Unmount) && during.contains(&it.at));
+    unmounts.any(|unmount| own.iter().any(|op| within(op.call.path(), &unmount.path)))
 }
 
 /// Written blocks cannot be evicted until they are persisted. Those of a deleted file are freed, unless a fault keeps a worker from hearing of it.
@@ -176,11 +187,18 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
             _ => false,
         })
     };
-    let lost = |entry: &Entry| matches!(&entry.effect, Effect::BlocksDestroyed(blocks) | Effect::BlocksStranded(blocks) if blocks.iter().any(|block| used(block.file())));
+    let needed = |block: &BlockId| {
+        used(block.file()) || errors.shared.get(block).is_some_and(|versions| versions.iter().copied().any(used))
+    };
+    let lost = |entry: &Entry| matches!(&entry.effect, Effect::BlocksDestroyed(blocks) | Effect::BlocksStranded(blocks) if blocks.iter().any(needed));
     if ledger.during(SimTime::ZERO, until).any(lost) {
         return Some(Reason::CopiesDestroyed);
     }
-    let timed_out = until.since(from) >= errors.timeout
+    // A write-through `close` waits less long for its blocks, on a master's clock that may run 10 % fast.
+    let undelivered = own.last().is_some_and(|op| {
+        matches!(&op.outcome, Outcome::Unknown { returned, error, .. } if error.contains("no worker has a block") && returned.since(op.invoked) >= IN_FLIGHT * 9 / 10)
+    });
+    let timed_out = (until.since(from) >= errors.timeout || undelivered)
         && (stalled(run, errors, from, until) || ledger.blocked(before(from, lingers(run)), until).is_some());
     let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
     let fails = |entry: &Entry| match &entry.effect {

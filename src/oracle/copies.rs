@@ -117,7 +117,7 @@ impl<'a> Files<'a> {
                 continue;
             } else if persisted && interrupted(self.run, &copies.path, since.max(write.invoked), audit.at) {
                 Fate::Excused(Reason::StoreChangedFirst)
-            } else if let Some(by) = self.destroyer(&copies.missing, intact, audit).filter(|_| !persisted) {
+            } else if let Some(by) = self.destroyer((*file, &copies.missing), intact, audit).filter(|_| !persisted) {
                 Fate::Destroyed(by)
             } else {
                 let error = match copies.missing.first().filter(|_| !persisted) {
@@ -141,14 +141,19 @@ impl<'a> Files<'a> {
     }
 
     /// The entry that made the file incomplete, if each of `blocks` was destroyed between the two audits.
-    fn destroyer(&self, blocks: &[BlockId], intact: Option<&Audit>, now: &Audit) -> Option<&'a Entry> {
+    fn destroyer(
+        &self,
+        (file, blocks): (InodeId, &[BlockId]),
+        intact: Option<&Audit>,
+        now: &Audit,
+    ) -> Option<&'a Entry> {
         let entries = &self.run.ledger().entries[..now.entries];
         let (earlier, between) = entries.split_at(intact.map_or(0, |then| then.entries));
         let of = |block: &BlockId| {
             let destroys =
                 |entry: &&Entry| matches!(&entry.effect, Effect::BlocksDestroyed(all) if all.contains(block));
             // A removed pod's directory stays until its kubelet cleans up, and may hold the only copy until then.
-            let copies = intact.and_then(|then| then.files.get(&block.file()));
+            let copies = intact.and_then(|then| then.files.get(&file));
             let left = copies.is_some_and(|copies| copies.unattended.contains(block));
             let doomed = earlier.iter().filter(|entry| left && entry.until == SimTime::NEVER);
             doomed.chain(between).rfind(destroys)

@@ -2,6 +2,8 @@
 //!
 //! The reasons that observers decide are tested on whole runs, in `tests/it/reasons.rs`.
 
+mod errors;
+
 use std::time::Duration;
 
 use super::cluster::{Aim, ClusterRecord, JournalSeen, PodProcess};
@@ -477,114 +479,6 @@ fn store_changed_first_needs_an_interrupted_removal_of_that_file() {
     removal("/f", 500).fault(550, slow()).excused("S2", Reason::StoreChangedFirst, Verdict::Pass);
     let intact_later = |case: &mut Case| case.evidence.audits[0].at = at(6_000);
     removal("/f", 500).with(intact_later).fault(550, slow()).caught("LostAckedBytes");
-}
-
-#[test]
-fn a_client_error_needs_a_cause_that_can_reach_the_client() {
-    use super::client_errors::{ClientError, ClientErrors};
-    use crate::stack::fuse::Errno;
-
-    // A step on `/f` fails with `errno` after 200 s, and took `ms`.
-    let failed = |errno, ms: u64| {
-        let error = ClientError { client: 1, program: "mix", errno, from: at(200_000), until: at(200_000 + ms) };
-        let (timeout, stores) = (Duration::from_secs(10), vec![HostId(1)]);
-        let errors = ClientErrors {
-            all: vec![error],
-            timeout,
-            room: 1_000,
-            file_size: 100,
-            heartbeat: Duration::from_secs(1),
-            stores,
-            slowed: Vec::new(),
-        };
-        let stat = Answer::Info(file("/f", FILE.0, 5));
-        healthy()
-            .asked(|history| _ = history.stat("/f").span(200_000, 200_001).acked_with(2, stat))
-            .with(|case| case.evidence.client_errors = Some(errors))
-    };
-    let service = |host| Effect::Blocked { layer: Layer::Service, member: "s".into(), host: HostId(host) };
-    let given_up = |ms| {
-        let outcome = Outcome::Unknown { returned: at(ms), error: "no reply".into(), documented: true };
-        move |history: &mut History| _ = history.delete("/f").span(ms - 1, ms).outcome(outcome)
-    };
-    let blocked = |case: Case| case.excused("S14", Reason::Blocked, Verdict::Pass);
-    blocked(failed(Errno::EIO, 1).fault(199_000, service(1)));
-    failed(Errno::EIO, 1).fault(199_000, service(2)).caught("ProgramBroken");
-    // `/e` was replaced after a snapshot that was then restored, and has been renamed since.
-    let moved = |to: &'static str| {
-        let renames = move |history: &mut History| {
-            history.rename("/d", "/e").span(20_000, 20_001).acked(3);
-            history.rename("/e", to).span(40_000, 40_001).acked(3);
-        };
-        let case = failed(Errno::ESTALE, 1).asked(renames).fault(30_000, Effect::RolledBack(at(15_000)));
-        super::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
-    };
-    assert_eq!((moved("/f"), moved("/g")), (0, 1));
-    let written = |path: &'static str, ms| {
-        let case =
-            failed(Errno::ESTALE, 1).asked(|history| _ = history.complete(path, 99, 5).span(ms, ms + 1).acked(3));
-        let case = case.fault(30_000, Effect::RolledBack(at(15_000)));
-        super::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
-    };
-    assert_eq!([written("/f", 20_000), written("/g", 20_000), written("/f", 31_000)], [0, 1, 1]);
-    let refused = |errno, lives: &[u64]| {
-        let outcome = Outcome::Unknown { returned: at(200_001), error: "not empty".into(), documented: true };
-        let case =
-            failed(errno, 1).asked(|history| _ = history.rename("/d", "/e").span(200_000, 200_001).outcome(outcome));
-        let case = case.with(|case| case.record.lives = lives.iter().map(|ms| at(*ms)).collect());
-        super::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
-    };
-    // `/f` was completed after that restart, so it is not of an earlier incarnation.
-    assert_eq!(
-        [refused(Errno::ENOTEMPTY, &[15]), refused(Errno::ENOTEMPTY, &[]), refused(Errno::EIO, &[15])],
-        [0, 1, 1]
-    );
-    let disk = |member: &str| Effect::Blocked { layer: Layer::Disk, member: member.into(), host: HostId(3) };
-    blocked(failed(Errno::EIO, 1).fault(199_000, disk("worker")));
-    failed(Errno::EIO, 1).fault(199_000, disk("m")).caught("ProgramBroken");
-    blocked(failed(Errno::EIO, 1).fault(199_000, Effect::ObjectReplaced("s3://b/f".into())));
-    failed(Errno::EIO, 1).fault(199_000, Effect::ObjectReplaced("s3://b/g".into())).caught("ProgramBroken");
-    // The object was replaced long before. Only a read of its old inode may fail for that.
-    let read = |inode| {
-        let read = |history: &mut History| _ = history.read("/f", inode).span(200_000, 200_001);
-        failed(Errno::EIO, 1).asked(read).fault(100_000, Effect::ObjectReplaced("s3://b/f".into()))
-    };
-    blocked(read(FILE.0 - 1));
-    read(FILE.0).caught("ProgramBroken");
-    blocked(failed(Errno::EIO, 10_000).fault(199_000, cut()));
-    failed(Errno::EIO, 1).fault(199_000, cut()).caught("ProgramBroken");
-    let slow = |case: &mut Case| case.evidence.client_errors.as_mut().unwrap().slowed.push(at(0)..=at(200_000));
-    blocked(failed(Errno::EIO, 10_000).with(slow));
-    failed(Errno::EIO, 1).with(slow).caught("ProgramBroken");
-    failed(Errno::EIO, 10_000).caught("ProgramBroken");
-    let leaderless = |case: &mut Case| case.record.masters[0].at = at(300_000);
-    failed(Errno::EIO, 10_000).with(leaderless).caught("NoLeader");
-    failed(Errno::EIO, 1).with(leaderless).caught("ProgramBroken");
-    blocked(failed(Errno::EIO, 1).asked(given_up(190_000)));
-    failed(Errno::EIO, 1).asked(given_up(20_000)).caught("ProgramBroken");
-    failed(Errno::ENOSPC, 1).caught("ProgramBroken");
-    // The cache is small, and two files fill half of it.
-    let small = || {
-        let create = |history: &mut History| _ = history.create("/d/g").span(40, 50).acked(3);
-        failed(Errno::ENOSPC, 1).asked(create).with(|case| case.evidence.client_errors.as_mut().unwrap().room = 400)
-    };
-    let delete = |path, ms| move |history: &mut History| _ = history.delete(path).span(ms, ms + 1).acked(5);
-    let moved = |history: &mut History| _ = history.rename("/d", "/e").span(60, 70).acked(4);
-    for (case, full) in [
-        (small(), true),
-        (small().asked(delete("/d", 100_000)), false),
-        (small().asked(moved).asked(delete("/e/g", 100_000)), false),
-        (small().asked(delete("/d", 190_000)), true),
-        (small().asked(delete("/d", 100_000)).fault(99_000, cut()), true),
-    ] {
-        let tally = super::client_errors::tally(Run::new(&case.record, &case.evidence));
-        assert_eq!(tally.violations.is_empty(), full, "{:?}", case.record.history);
-    }
-    failed(Errno::ENOSPC, 1).with(|case| case.evidence.client_errors.as_mut().unwrap().room = 200).excused(
-        "S14",
-        Reason::NoReference,
-        Verdict::Pass,
-    );
 }
 
 #[test]

@@ -19,7 +19,7 @@ use crate::world::store_log::{Author, StoreChange};
 #[cfg(test)]
 mod tests;
 
-/// How many files a leader uploads at once. More may wait for each other.
+/// How many files a leader uploads at once, unless that threshold is lowered. More may wait for each other.
 const UPLOADS_AT_ONCE: usize = 16;
 /// The largest file whose upload has a deadline, in bytes.
 const TIMED_MAX: u64 = 8 << 20;
@@ -32,6 +32,8 @@ pub(crate) struct StoreLog {
     pub changes: Vec<StoreChange>,
     /// Whether closed files are due there: its write type says so, and the scenario has not narrowed any link.
     pub timed: bool,
+    /// Whether the leader uploads one file at a time.
+    pub one_upload: bool,
     /// When listings were stale.
     pub stale: Vec<Window>,
     /// The ledger entries that only delay the store's answers.
@@ -42,6 +44,8 @@ pub(crate) struct StoreLog {
 struct Object {
     content: u64,
     since: SimTime,
+    /// When it was stored under its first name.
+    born: SimTime,
     /// Whether another program wrote it.
     theirs: bool,
 }
@@ -100,7 +104,8 @@ impl<'a> Store<'a> {
             theirs.extend(object.filter(|_| *by == Author::Outside));
             let old = match *object {
                 Some(content) => {
-                    self.objects.insert(path, Object { content, since: *at, theirs: theirs.contains(&content) })
+                    let born = self.original(path, content, *at).map_or(*at, |original| original.born);
+                    self.objects.insert(path, Object { content, since: *at, born, theirs: theirs.contains(&content) })
                 }
                 None => self.objects.remove(path.as_str()),
             };
@@ -112,7 +117,7 @@ impl<'a> Store<'a> {
                 self.last_stored.insert(path, *at);
             }
             let Some((old, asked)) = judged else { continue };
-            match (!asked).then(|| self.why_removed(path, *at)).flatten() {
+            match (!asked).then(|| self.why_removed(path, old, *at)).flatten() {
                 Some(reason) => self.tally.skip(reason),
                 None => self.tally.check((!asked).then(|| {
                     let (what, whose) =
@@ -131,14 +136,24 @@ impl<'a> Store<'a> {
         self.removals[..self.removals.partition_point(|op| op.invoked <= at)].iter().rev().copied()
     }
 
-    /// A delete that got no answer is finished by a later leader, which must spare what other programs have written since.
+    /// The object that a rename is copying to `path`.
+    fn original(&self, path: &str, content: u64, at: SimTime) -> Option<Object> {
+        self.removals_until(at).find_map(|op| {
+            let Call::Rename { from, to } = &op.call else { return None };
+            let running = within(path, to) && (op.answer().is_none() || op.returned() >= Some(at));
+            let there = running.then(|| self.objects.get(&*format!("{from}{}", &path[to.len()..])))?;
+            there.filter(|original| original.content == content).copied()
+        })
+    }
+
+    /// A delete that got no answer is finished by a later leader, which must spare what was written since.
     fn is_deleted(&self, path: &str, object: Object, at: SimTime) -> bool {
         self.removals_until(at).filter(|op| matches!(op.call, Call::Delete { .. }) && takes(op, path)).any(|op| match (
             op.returned(),
             op.answer(),
         ) {
             (Some(ended), Some(_)) => ended >= object.since,
-            (Some(ended), None) => !object.theirs || ended + IN_FLIGHT >= object.since,
+            (Some(ended), None) => ended + IN_FLIGHT >= object.since,
             (None, _) => true,
         })
     }
@@ -174,15 +189,25 @@ impl<'a> Store<'a> {
 
     /// Why an object may have been removed unasked. A late request cannot be told from a new object with the same content, and a frozen
     /// master's `unlink` has no condition.
-    fn why_removed(&self, path: &str, at: SimTime) -> Option<Reason> {
+    fn why_removed(&self, path: &str, object: Object, at: SimTime) -> Option<Reason> {
+        // The client's request may have been held up, and then deletes a later file. S2 checks that the file goes with its object.
+        let held_up = |op: &Operation| {
+            let faults = |ended| self.run.ledger().during(op.invoked, ended).next().is_some();
+            matches!(op.call, Call::Delete { .. }) && op.answer().is_none() && op.returned().is_some_and(faults)
+        };
+        let late = !object.theirs && self.removals_until(at).any(|op| takes(op, path) && held_up(op));
         let undone = store_differs(self.run, path, at).filter(|reason| *reason == Reason::OlderState);
-        undone.or_else(|| interrupted(self.run, path, before(at, REACTION), at).then_some(Reason::StoreChangedFirst))
+        undone
+            .or_else(|| interrupted(self.run, path, before(at, REACTION), at).then_some(Reason::StoreChangedFirst))
+            .or(late.then_some(Reason::Blocked))
     }
 
     /// At the end, each object that the cache wrote is a file.
     fn surplus(&mut self) {
-        let mounted = self.is_mounted(self.run.ended);
-        let Some(tree) = self.run.record.final_tree.as_ref().filter(|_| mounted) else { return };
+        let Some(tree) = &self.run.record.final_tree else { return };
+        if !self.is_mounted(self.run.ended) {
+            return self.tally.skip(Reason::NoReference);
+        }
         let files: BTreeSet<&str> =
             tree.entries.iter().filter(|(_, seen)| !seen.dir).map(|(path, _)| &**path).collect();
         for (path, object) in std::mem::take(&mut self.objects).into_iter().filter(|(_, object)| !object.theirs) {
@@ -201,9 +226,9 @@ impl<'a> Store<'a> {
 
     fn why_left(&self, path: &str, object: Object) -> Option<Reason> {
         let (run, ended) = (self.run, self.run.ended);
-        // A restored journal can lack a stored file. A new cluster lists those that it does not hide, and has temporaries of its own.
+        // A restored journal can lack a stored file, which then moves with its directory. A new cluster lists those that it does not hide, and has temporaries of its own.
         let restored =
-            run.imports().any(|import| import.at >= object.since && matches!(import.kind, ImportKind::Restore { .. }));
+            run.imports().any(|import| import.at >= object.born && matches!(import.kind, ImportKind::Restore { .. }));
         let unmounted =
             run.imports().any(|import| import.at >= object.since && matches!(import.kind, ImportKind::Unmount));
         let new_cluster = run.lives.last().copied().filter(|life| *life >= object.since);
@@ -333,7 +358,8 @@ impl<'a> Store<'a> {
         if no_quorum || others().any(|entry| entry.from <= due && entry.until >= before(from, lingers)) {
             Ok(Reason::Blocked)
         } else if due > run.ended
-            || busy.filter_map(|op| self.closed(op)).collect::<BTreeSet<_>>().len() > UPLOADS_AT_ONCE
+            || busy.filter_map(|op| self.closed(op)).collect::<BTreeSet<_>>().len()
+                > if self.log.one_upload { 1 } else { UPLOADS_AT_ONCE }
         {
             Ok(Reason::NotDue)
         } else if matches!(close.call, Call::Complete { length, .. } if length > TIMED_MAX) {

@@ -1,5 +1,6 @@
 //! The mount, as the kernel and ordinary programs use it.
 
+mod appends;
 mod deaths;
 mod model;
 
@@ -126,6 +127,22 @@ fn bytes_that_a_failed_close_dropped_are_not_read_back() {
     bash(dir, "head -c 4096 /dev/zero | dd of=mnt/image bs=4096 conv=notrunc status=none && exit 1; true");
     until("the release", || up.get("mount", "/metrics").filter(|all| all.contains("\nstormglass_mount_open_files 0")));
     assert_eq!(bash(dir, "head -c 4 mnt/image"), "oooo");
+    up.stop();
+}
+
+#[test]
+fn an_append_after_a_failed_close_leaves_no_hole() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let up = Up::start(dir, &["--mount", "mnt", "--quota", "8MB"]);
+    bash(
+        dir,
+        "echo first >mnt/log; dd if=/dev/zero of=mnt/log bs=1M count=12 oflag=append conv=notrunc status=none && exit 1; true",
+    );
+    // The `stat` renews the kernel's copy of the size, if it comes before the release.
+    bash(dir, "stat mnt/log");
+    until("the release", || up.get("mount", "/metrics").filter(|all| all.contains("\nstormglass_mount_open_files 0")));
+    assert_eq!(bash(dir, "echo second >>mnt/log; cat mnt/log"), "first\nsecond\n");
     up.stop();
 }
 

@@ -129,7 +129,9 @@ fn files(top: &Path, below: &str) -> Files {
 
 /// Writes, appends, renames a file and a directory, and removes, in a directory of its own. No call may fail.
 fn round(mount: &Path, n: u64, expected: &mut Files) {
-    let (dir, bytes) = (mount.join(format!("new-{n}")), Content::of("file", n).bytes(0, 1000 + n as usize * 777));
+    // An append to a large file shares its blocks, once every process can.
+    let length = if n % 5 == 1 { 1 << 20 } else { 1000 } + n as usize * 777;
+    let (dir, bytes) = (mount.join(format!("new-{n}")), Content::of("file", n).bytes(0, length));
     fs::create_dir(&dir).unwrap();
     for name in ["log", "gone"] {
         let mut file = File::create(dir.join(name)).unwrap();

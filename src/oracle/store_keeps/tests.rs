@@ -4,6 +4,7 @@ use super::*;
 use crate::base::HostId;
 use crate::oracle::evidence::Evidence;
 use crate::oracle::fault_ledger::Cause;
+use crate::oracle::record::Outage;
 use crate::oracle::testing::{History, at, file};
 use crate::oracle::{FinalTree, RunRecord};
 
@@ -14,13 +15,15 @@ struct Case {
     evidence: Evidence,
     files: Vec<&'static str>,
     lives: Vec<SimTime>,
+    core: Core,
 }
 
 /// A store at `/m`, and the files that the namespace has in the end.
 fn store(files: &[&'static str]) -> Case {
     let log = StoreLog { point: "/m".into(), timed: true, ..StoreLog::default() };
     let evidence = Evidence { stores: vec![log], ..Evidence::default() };
-    let case = Case { history: History::default(), evidence, files: files.into(), lives: Vec::new() };
+    let case =
+        Case { history: History::default(), evidence, files: files.into(), lives: Vec::new(), core: Core::default() };
     case.import(0, ImportKind::Mount { read_only: false, entries: Vec::new() })
 }
 
@@ -66,8 +69,8 @@ impl Case {
     fn verdict(self) -> String {
         let entries = self.files.iter().map(|path| ((*path).to_owned(), file(path, 1, 1))).collect();
         let final_tree = Some(FinalTree { entries, ..FinalTree::default() });
-        let (history, lives) = (self.history.ops, self.lives);
-        let record = RunRecord { history, lives, final_tree, ended: at(2_000_000), ..RunRecord::default() };
+        let (history, lives, core) = (self.history.ops, self.lives, self.core);
+        let record = RunRecord { history, lives, core, final_tree, ended: at(2_000_000), ..RunRecord::default() };
         let tally = tally(Run::new(&record, &self.evidence));
         let name = |found: &Violation| match found {
             Violation::ProgramBroken { program, .. } => program.trim_start_matches(STORE).to_owned(),
@@ -91,7 +94,20 @@ fn an_object_goes_only_when_it_is_deleted_or_has_a_copy() {
     let deleted = |from, to| stored(&[]).asked(|asked| _ = asked.delete("/m/f").span(from, to).acked(1));
     let retried =
         || store(&[]).asked(|asked| _ = asked.delete("/m/f").span(0, 5).acked(1).attempts(2)).fault(2, Layer::Network);
+    let given_up = || store(&[]).asked(|asked| _ = asked.delete("/m/f").span(0, 5));
+    let rolled_back = |to| {
+        let case = store(&[]).asked(|asked| _ = asked.delete("/m/f").span(0, 5).acked(1));
+        case.with(|case| case.evidence.ledger.add(&Cause::fault("a restore"), Effect::RolledBack(at(to)), at(8)))
+    };
     expect([
+        (given_up().put(10, "/m/f", 1).removed(200_000, "/m/f"), ""),
+        (given_up().put(190_000, "/m/f", 1).removed(200_000, "/m/f"), "dropped"),
+        (given_up().fault(2, Layer::Network).put(190_000, "/m/f", 1).removed(200_000, "/m/f"), "Blocked"),
+        (given_up().fault(2, Layer::Network).put(190_000, "/m/g", 1).removed(200_000, "/m/g"), "dropped"),
+        (given_up().fault(2, Layer::Network).theirs(190_000, "/m/f", 1).removed(200_000, "/m/f"), "destroyed"),
+        (rolled_back(3).put(10, "/m/f", 1).removed(30, "/m/f"), "OlderState"),
+        (rolled_back(7).put(10, "/m/f", 1).removed(30, "/m/f"), "dropped"),
+        (rolled_back(3).put(10, "/m/g", 1).removed(30, "/m/g"), "dropped"),
         (stored(&[]).removed(30, "/m/f"), "dropped"),
         (stored(&[]).change(30, "/m/f", None, Author::PowerLoss), ""),
         (deleted(20, 50).removed(30, "/m/f"), ""),
@@ -149,10 +165,17 @@ fn an_object_of_no_file_needs_a_cause() {
     let made_dir = |path| store(&[]).put(10, "/m/f", 1).asked(|asked| _ = asked.mkdir(path).span(45, 46).acked(1));
     let renamed =
         |from, to| store(&[]).put(10, "/m/f", 1).asked(|asked| _ = asked.rename(from, to).span(45, 46).acked(1));
+    let moved = |content| {
+        let case = store(&[]).put(10, "/m/d/f", 1).put(55, "/m/e/f", content).removed(56, "/m/d/f");
+        case.asked(|asked| _ = asked.rename("/m/d", "/m/e").span(50, 60).acked(1))
+    };
     let temporary = || store(&[]).put(10, TEMPORARY, 1);
     let new_cluster = |case: Case| {
         case.with(|case| case.lives.push(at(40)))
             .import(50, ImportKind::Mount { read_only: false, entries: Vec::new() })
+    };
+    let remounted = |case: Case, ms| {
+        case.import(ms, ImportKind::Unmount).import(ms + 1, ImportKind::Mount { read_only: false, entries: Vec::new() })
     };
     expect([
         (left(10), "surplus"),
@@ -162,6 +185,9 @@ fn an_object_of_no_file_needs_a_cause() {
         (left(200_000).fault(5, Layer::Network), "surplus"),
         (left(10).import(40, restore()), "OlderState"),
         (left(10).import(5, restore()), "surplus"),
+        (moved(1).import(40, restore()), "OlderState"),
+        (moved(1).import(5, restore()), "surplus"),
+        (moved(2).import(40, restore()), "dropped surplus"),
         (left(10).with(stale(5, 40)), "NoReference"),
         (left(10).with(stale(5, 15)), "surplus"),
         (new_cluster(left(10)), "surplus"),
@@ -179,6 +205,10 @@ fn an_object_of_no_file_needs_a_cause() {
             "",
         ),
         (new_cluster(temporary()), "OlderState"),
+        (remounted(temporary(), 20), "OlderState"),
+        (remounted(temporary(), 5), "temporary"),
+        (remounted(left(10), 40), "surplus"),
+        (left(10).import(40, ImportKind::Unmount), "NoReference"),
         (temporary().fault(5, Layer::Network), "Blocked"),
         (temporary().fault(5, Layer::Service), "temporary"),
     ]);
@@ -195,7 +225,19 @@ fn a_closed_file_is_stored_in_time() {
         }
         asked.delete("/m/b").span(50, 60).acked(3);
     };
+    let another = |asked: &mut History| {
+        asked.complete("/m/g", 2, 5).span(30, 40).acked(2);
+        asked.delete("/m/g").span(50, 60).acked(3);
+    };
+    let one_upload = |case: &mut Case| case.evidence.stores[0].one_upload = true;
+    let no_quorum = |from, until| {
+        let outage = Outage { from: at(from), until: Some(at(until)), why: String::new(), quorum: false };
+        move |case: &mut Case| case.core = Core::Beyond(vec![outage])
+    };
     expect([
+        (closed().with(no_quorum(50, 60)), "Blocked"),
+        (closed().with(no_quorum(0, 5)), "late"),
+        (closed().with(no_quorum(130_000, 140_000)), "late"),
         (closed().put(120_000, "/m/f", 1), ""),
         (closed().put(121_000, "/m/f", 1), "late"),
         (closed().put(5, "/m/f", 1), "late"),
@@ -204,9 +246,12 @@ fn a_closed_file_is_stored_in_time() {
         (closed().fault(50, Layer::Service).with(slow), "late"),
         (closed().fault(130_000, Layer::Service), "late"),
         (closed().asked(backlog), "NotDue"),
+        (closed().asked(another), "late"),
+        (closed().asked(another).with(one_upload), "NotDue"),
+        (closed().with(one_upload), "late"),
         (of_length(TIMED_MAX + 1), "TooLarge"),
-        (closed().import(50, ImportKind::Unmount), "unmounted"),
-        (closed().fault(30, Layer::Service).import(50, ImportKind::Unmount), "unmounted"),
-        (closed().fault(30, Layer::Power).import(50, ImportKind::Unmount), "Blocked"),
+        (closed().import(50, ImportKind::Unmount), "unmounted NoReference"),
+        (closed().fault(30, Layer::Service).import(50, ImportKind::Unmount), "unmounted NoReference"),
+        (closed().fault(30, Layer::Power).import(50, ImportKind::Unmount), "Blocked NoReference"),
     ]);
 }

@@ -264,7 +264,8 @@ impl Workload {
         let stores = cluster.members[cluster.of(Role::UnderStore)].iter().map(|store| store.host).collect();
         let all = lock(&self.load.errors).clone();
         let heartbeat = scenario.spec.parameters.worker.heartbeat.0;
-        ClientErrors { all, timeout, room: smallest_quota(scenario), file_size, heartbeat, stores, slowed }
+        let shared = self.recorder().shared_blocks();
+        ClientErrors { all, timeout, room: smallest_quota(scenario), file_size, heartbeat, stores, slowed, shared }
     }
 
     /// Asks the clients to end.

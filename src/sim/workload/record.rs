@@ -18,7 +18,7 @@ use crate::rt::backend::tell;
 use crate::sim::outage::Stalls;
 use crate::stack::client::Audit;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest};
-use crate::stack::wire::{FsError, FsResult, InodeId, OpId};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, OpId};
 use crate::trace::Kind;
 
 /// World time.
@@ -51,6 +51,8 @@ struct State {
     unknown: BTreeSet<InodeId>,
     /// What the bucket objects that the cache wrote hold, by ETag.
     objects: BTreeMap<String, Content>,
+    /// For each block that later versions of its file were seen to share, those versions.
+    shared: BTreeMap<BlockId, BTreeSet<InodeId>>,
     versions: u64,
     operators: u32,
     under_store: Vec<UfsVersion>,
@@ -165,6 +167,10 @@ impl Recorder {
     /// The mount points that were refused, each with the last time.
     pub(crate) fn occupied(&self) -> Vec<(String, SimTime)> {
         lock(&self.state).occupied.clone().into_iter().collect()
+    }
+
+    pub(crate) fn shared_blocks(&self) -> BTreeMap<BlockId, BTreeSet<InodeId>> {
+        lock(&self.state).shared.clone()
     }
 
     /// All versions of under-store files.
@@ -304,7 +310,10 @@ impl Recorder {
         let mut state = lock(&self.state);
         let Some(invoked) = state.opens.remove(&op) else { return };
         let reply = match reply {
-            Ok(MasterReply { index, term, result: Ok(MasterAnswer::Blocks { info, .. }) }) => {
+            Ok(MasterReply { index, term, result: Ok(MasterAnswer::Blocks { info, blocks }) }) => {
+                for block in blocks.iter().filter(|block| block.id.file() != info.id) {
+                    state.shared.entry(block.id).or_default().insert(info.id);
+                }
                 Ok(MasterReply { index: *index, term: *term, result: Ok(MasterAnswer::Info(info.clone())) })
             }
             Ok(MasterReply { result: Err(FsError::IsADirectory(_)), .. }) => return,

@@ -1,5 +1,6 @@
 //! Reads the files of the under-stores around the final scan, so that each is read cold as well as warm.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -11,7 +12,8 @@ use crate::oracle::history::SCANNER;
 use crate::oracle::{FinalTree, Unreadable};
 use crate::rt::time::sleep;
 use crate::stack::fuse::Fuse;
-use crate::stack::wire::FileInfo;
+use crate::stack::wire::master::is_staged;
+use crate::stack::wire::{BlockId, BlockInfo, FileInfo};
 use crate::stack::worker::store::format::HEADER_BYTES;
 
 /// Between two attempts: a worker stores and frees blocks in the background.
@@ -40,9 +42,14 @@ pub(crate) async fn scan_cold_and_warm(
     let pinned = |info: &FileInfo| if info.completed { on_disk(info) } else { info.block_size.saturating_mul(8) };
     let pinned: u64 =
         files.iter().filter(|(_, info)| !info.dir && info.ufs.is_none()).map(|(_, info)| pinned(info)).sum();
+    // A version that a dead mount has staged keeps the blocks that it shares with its file.
+    let mut staged = BTreeSet::new();
+    for (path, _) in files.iter().filter(|(path, _)| is_staged(path)) {
+        staged.extend(blocks(fuse, path).await.into_iter().map(|block| block.id));
+    }
     files.retain(|(_, info)| !info.dir && info.ufs.is_some() && (1..=WHOLE_MAX).contains(&info.length));
     for (path, _) in &files {
-        if cached(fuse, path).await > 0 {
+        if cached(fuse, path, &staged).await > 0 {
             // The bytes are checked in the history. The scan decides whether the file is readable.
             let _ = read_all(fuse, recorder, SCANNER, path).await;
             free(fuse, path).await;
@@ -51,7 +58,7 @@ pub(crate) async fn scan_cold_and_warm(
     let (mut wrong, mut too_large) = (None, 0);
     for (path, _) in &files {
         let left = until_zero(|| async {
-            let left = cached(fuse, path).await;
+            let left = cached(fuse, path, &staged).await;
             if left > 0 {
                 free(fuse, path).await;
             }
@@ -102,11 +109,15 @@ async fn until_zero<F: Future<Output = u64>>(attempt: impl Fn() -> F) -> u64 {
     best
 }
 
-/// Bytes of the file that the masters know on a worker.
-async fn cached(fuse: &Fuse, path: &str) -> u64 {
+/// Bytes of the file that the masters know on a worker, without the blocks that are `staged`.
+async fn cached(fuse: &Fuse, path: &str, staged: &BTreeSet<BlockId>) -> u64 {
+    let held = |block: &BlockInfo| !block.locations.is_empty() && !staged.contains(&block.id);
+    blocks(fuse, path).await.into_iter().filter(held).map(|block| block.length).sum()
+}
+
+async fn blocks(fuse: &Fuse, path: &str) -> Vec<BlockInfo> {
     let client = fuse.client();
-    let blocks = client.blocks(path, client.deadline()).await.map(|(_, blocks)| blocks).unwrap_or_default();
-    blocks.iter().filter(|block| !block.locations.is_empty()).map(|block| block.length).sum()
+    client.blocks(path, client.deadline()).await.map(|(_, blocks)| blocks).unwrap_or_default()
 }
 
 /// A failure shows as bytes that stay cached.

@@ -9,8 +9,8 @@ use bytes::Bytes;
 
 use crate::rt::fs::File;
 use crate::stack::wire::{BlockId, WorkerAddress};
-use crate::stack::worker::store::BlockFile;
 use crate::stack::worker::store::format::{CHUNK_BYTES, Origin};
+use crate::stack::worker::store::{BlockFile, block_name};
 
 /// The workers whose directories this process can read.
 #[derive(Default)]
@@ -48,7 +48,7 @@ impl LocalWorkers {
         cached: bool,
     ) -> Option<DirectBlock> {
         for dir in &self.dirs {
-            if let Ok(file) = File::open(&format!("{dir}/{:016x}", block.0)).await {
+            if let Ok(file) = File::open(&format!("{dir}/{}", block_name(block))).await {
                 let file = BlockFile::open(file, block).await.ok().filter(|file| file.length() == length)?;
                 let current = match file.origin() {
                     Origin::Cached { fingerprint } => version == Some(fingerprint),

@@ -120,6 +120,17 @@ impl Reader {
         matches!(*lock(&self.direct), Some((_, Some(_))))
     }
 
+    /// Bytes of the blocks that end at `offset` or before it.
+    pub fn whole_blocks(&self, offset: u64) -> u64 {
+        let mut end = 0;
+        let blocks = lock(&self.blocks);
+        let ends = blocks.iter().map(|block| {
+            end += block.length;
+            end
+        });
+        ends.take_while(|end| *end <= offset).last().unwrap_or(0)
+    }
+
     fn part(&self, at: u64, end: u64) -> Option<Part> {
         let blocks = lock(&self.blocks);
         let mut start = 0;

@@ -11,15 +11,18 @@ use crate::base::seed::mix;
 use crate::rt::chan;
 use crate::rt::time::{Duration, Instant};
 use crate::stack::client::FileSystemClient;
-use crate::stack::wire::rpc::{Channel, WorkerProtocol};
-use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
-use crate::stack::wire::{BlockId, FsError, FsResult, WorkerAddress};
+use crate::stack::wire::rpc::{Channel, WorkerCalls};
+use crate::stack::wire::worker::{WorkerAnswer, WorkerCall, WorkerRequest};
+use crate::stack::wire::{BlockId, BlockInfo, FsError, FsResult, WorkerAddress};
 
 /// A worker that failed is asked last for so long.
 const SUSPECT_FOR: Duration = Duration::from_secs(30);
 
 /// When the masters did not give the list, the old one is used for so long.
 const LIST_RETRY: Duration = Duration::from_secs(5);
+
+/// Blocks of one request to keep them. The worker may have to sync each.
+const KEEP_MAX: usize = 256;
 
 /// The workers.
 pub struct Workers {
@@ -33,7 +36,7 @@ pub struct Workers {
 
 #[derive(Default)]
 struct Known {
-    channels: BTreeMap<WorkerAddress, Channel<WorkerProtocol>>,
+    channels: BTreeMap<WorkerAddress, Channel<WorkerCalls>>,
     suspects: BTreeMap<WorkerAddress, Instant>,
     live: Vec<WorkerAddress>,
     fresh_until: Option<Instant>,
@@ -96,6 +99,30 @@ impl Workers {
     /// # Errors
     /// The worker's own, or `Unavailable` if there was no answer.
     pub async fn call(&self, to: &WorkerAddress, request: WorkerRequest, within: Duration) -> FsResult<WorkerAnswer> {
+        self.send(to, request.into(), within).await
+    }
+
+    /// Has every holder of these blocks pin them. Returns whether each block is pinned now, wherever it is.
+    pub(super) async fn keep(&self, blocks: &[BlockInfo], within: Duration) -> bool {
+        let mut held = BTreeMap::<&WorkerAddress, Vec<BlockId>>::new();
+        for block in blocks {
+            block.locations.iter().for_each(|worker| held.entry(worker).or_default().push(block.id));
+        }
+        for (worker, blocks) in held {
+            if !self.channel(worker).version(Instant::now() + within).await.is_ok_and(|version| version >= 2) {
+                return false;
+            }
+            for blocks in blocks.chunks(KEEP_MAX) {
+                if let Err(error) = self.send(worker, WorkerCall::Keep { blocks: blocks.to_vec() }, within).await {
+                    tracing::debug!(%worker, %error, "shared blocks are not kept");
+                    return false;
+                }
+            }
+        }
+        blocks.iter().all(|block| !block.locations.is_empty())
+    }
+
+    async fn send(&self, to: &WorkerAddress, request: WorkerCall, within: Duration) -> FsResult<WorkerAnswer> {
         let channel = self.channel(to);
         match channel.call(request, within).await {
             Ok(reply) => {
@@ -124,7 +151,7 @@ impl Workers {
         lock(&self.known).fresh_until = None;
     }
 
-    fn channel(&self, to: &WorkerAddress) -> Channel<WorkerProtocol> {
+    fn channel(&self, to: &WorkerAddress) -> Channel<WorkerCalls> {
         let mut known = lock(&self.known);
         known.channels.entry(to.clone()).or_insert_with(|| Channel::new(to.0.clone())).clone()
     }

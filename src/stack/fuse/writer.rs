@@ -37,8 +37,13 @@ struct State {
 impl Writer {
     /// A file that was just created and is empty.
     pub fn new(path: String, info: FileInfo) -> Self {
+        Self::after(0, path, info)
+    }
+
+    /// One whose first `shared` bytes are in the blocks of an older version.
+    pub fn after(shared: u64, path: String, info: FileInfo) -> Self {
         let state = State { buffer: Vec::new(), sequence: 0, ended: None };
-        Self { path, info, state: chan::Mutex::new(state), length: AtomicU64::new(0) }
+        Self { path, info, state: chan::Mutex::new(state), length: AtomicU64::new(shared) }
     }
 
     /// Bytes taken so far.

@@ -6,6 +6,7 @@ use super::members::{NodeId, Peer};
 use super::service::Service;
 use super::state::Command;
 use super::term::Term;
+use crate::base::planted::Defect;
 use crate::stack::wire::master::Admin;
 use crate::stack::wire::{FsError, FsResult};
 
@@ -38,7 +39,15 @@ impl Service {
             }
             Admin::Reload { path } => self.reload(term, &path).await,
             Admin::UpdateMount { path, options } => {
-                self.journal(term, Command::UpdateMount { path, options }).await?.result.map(drop)
+                self.journal(term, Command::UpdateMount { path, options }).await?.result?;
+                // The operator may revoke the old key next, under an upload that has begun with it.
+                if !Defect::UploadsKeepOldKey.is_planted() {
+                    let mounts: Vec<_> = self
+                        .replica
+                        .read(|state, _| state.mounts().map(|(path, mount)| mount.info(path, true)).collect());
+                    self.ufs.learn(&mounts);
+                }
+                Ok(())
             }
             Admin::Checkpoint => self.group.checkpoint().await,
         }

@@ -173,7 +173,7 @@ async fn content(
 }
 
 /// Gives a block to a worker, which commits it.
-async fn put(channels: &mut Channels, worker: &WorkerAddress, block: BlockId, bytes: &[u8]) -> FsResult<()> {
+pub(super) async fn put(channels: &mut Channels, worker: &WorkerAddress, block: BlockId, bytes: &[u8]) -> FsResult<()> {
     let channel = channels.entry(worker.clone()).or_insert_with(|| Channel::new(worker.0.clone()));
     let call = async |request| match channel.call(request, STEP_TIMEOUT).await {
         Ok(reply) => reply.result.map(drop),

@@ -133,7 +133,7 @@ impl Service {
         let waiting = self.replica.read(|state, _| {
             let files = state.list(dir).unwrap_or_default().into_iter();
             let waiting = files.filter(|file| state.is_wanted(file.id));
-            waiting.map(|file| (state.blocks_of_file(file.id), file)).collect::<Vec<_>>()
+            waiting.map(|file| (state.needed_blocks(file.id), file)).collect::<Vec<_>>()
         });
         let missing = |blocks: Vec<_>| term.workers.locations(blocks.into_iter()).iter().any(Vec::is_empty);
         waiting.into_iter().filter_map(|(blocks, file)| missing(blocks).then_some(file)).collect()
@@ -156,7 +156,8 @@ impl Service {
                 return Err(FsError::Unavailable("no worker has registered yet".into()));
             }
             let restored = lock(&self.restored).is_some_and(|index| file.version <= index) && lost.is_empty();
-            if !restored && !wanted.blocks.iter().any(|(block, _)| term.workers.is_gone(*block)) {
+            let needed = self.replica.read(|state, _| state.needed_blocks(file.id));
+            if !restored && !needed.into_iter().any(|block| term.workers.is_gone(block)) {
                 tracing::warn!(
                     url = wanted.target,
                     "not taken for the file: a worker that is away may have other content"

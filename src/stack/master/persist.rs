@@ -26,8 +26,8 @@ use crate::stack::ufs::bucket::Scheme;
 use crate::stack::ufs::{UfsResult, UfsWriter};
 use crate::stack::wire::master::BLOCK_LOST;
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
-use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
-use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, WorkerAddress};
+use crate::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, UfsRef, WorkerAddress};
 
 /// How often wanted files are looked for: `alluxio.master.persistence.scheduler.interval`.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -92,7 +92,7 @@ async fn upload_all(service: &Service, term: &Term) {
         let gathers = now < gathered && !hurried && due.len() < FILES_MAX;
         for file in due.into_iter().take(if gathers { 0 } else { room }) {
             gathered = now + GATHER;
-            term.uploads.begin(file);
+            term.uploads.begin(file, service.replica.read(|state, _| state.shared_blocks(file).collect()));
             running.push(async move { (file, service.persist(term, file).await) });
         }
         let told = async {
@@ -140,12 +140,8 @@ impl Service {
                 if Defect::CloseBeforeUpload.is_planted() {
                     break;
                 }
-                let blocks = self
-                    .replica
-                    .read(|state, _| state.wanted_file(file))
-                    .map(|wanted| wanted.blocks)
-                    .unwrap_or_default();
-                let lost = blocks.iter().any(|(block, _)| term.workers.is_gone(*block))
+                let blocks = self.replica.read(|state, _| state.needed_blocks(file));
+                let lost = blocks.into_iter().any(|block| term.workers.is_gone(block))
                     || term.uploads.unread_for(file) >= UNREAD_MAX;
                 return Err(FsError::Unavailable(
                     if lost { BLOCK_LOST } else { "the file is not in its under-store yet" }.into(),
@@ -287,7 +283,8 @@ impl Service {
 
     async fn write(&self, term: &Term, file: InodeId, wanted: &Wanted, writer: &mut dyn UfsWriter) -> FsResult<bool> {
         let places = term.workers.locations(wanted.blocks.iter().map(|(block, _)| *block));
-        let mut channels = term.uploads.channels();
+        let (mut channels, mut start) = (term.uploads.channels(), 0);
+        let stored = self.replica.read(|state, _| state.stored_head(file));
         for ((block, length), places) in wanted.blocks.iter().zip(places) {
             let mut at = 0;
             while at < *length {
@@ -295,12 +292,21 @@ impl Service {
                     return Ok(false);
                 }
                 let part = (*block, at, Threshold::CopyChunk.piece(CHUNK, length - at));
-                let bytes =
-                    read(&mut channels, &places, part).await.inspect_err(|_| term.uploads.note_read(file, false))?;
+                let mut bytes = read(&mut channels, &places, part).await;
+                // Until safe mode ends, a block may only lack its location.
+                let lost = bytes.is_err() && term.past_safe_mode().is_ok();
+                if let Some(stored) = stored.as_ref().filter(|stored| lost && start + length <= stored.length) {
+                    let object = UfsRef { url: wanted.target.clone(), fingerprint: stored.fingerprint.clone() };
+                    let place = UfsBlock { source: object, offset: start, length: *length };
+                    let whole = Box::pin(self.repair(term, file, (*block, place), &mut channels)).await;
+                    bytes = whole.map(|whole| whole.slice(at as usize..));
+                }
+                let bytes = bytes.inspect_err(|_| term.uploads.note_read(file, false))?;
                 at += bytes.len() as u64;
                 step(wanted.length / 10_000, writer.write(bytes)).await?;
                 term.uploads.progress();
             }
+            start += length;
         }
         term.uploads.note_read(file, true);
         term.uploads.keep_channels(channels);
@@ -311,6 +317,27 @@ impl Service {
         }
         term.uploads.progress();
         Ok(true)
+    }
+
+    /// Reads a shared block that is lost or damaged from the object of the older version, and gives it to a worker again. A later version
+    /// of `file` needs that, because this upload will replace the object.
+    async fn repair(
+        &self,
+        term: &Term,
+        file: InodeId,
+        (block, UfsBlock { source, offset, length }): (BlockId, UfsBlock),
+        channels: &mut BTreeMap<WorkerAddress, Channel<WorkerProtocol>>,
+    ) -> FsResult<Bytes> {
+        let bytes = step(length, self.ufs.read(&source.url, &source.fingerprint, offset, length)).await?;
+        for worker in term.workers.summaries().0 {
+            if super::lineage::put(channels, &worker.address, block, &bytes).await.is_ok() {
+                return Ok(bytes);
+            }
+        }
+        if self.newest(term, file) == Some(file) {
+            return Ok(bytes);
+        }
+        Err(FsError::Unavailable(format!("no worker takes block {} again", block.0)))
     }
 }
 

@@ -60,7 +60,7 @@ impl Service {
         let (_, unstored) = *counted.get_or_insert_with(count);
         let wanted: Vec<_> = self
             .replica
-            .read(|state, _| state.wanted().take(PAGE_ENTRIES).map(|file| state.blocks_of_file(file)).collect());
+            .read(|state, _| state.wanted().take(PAGE_ENTRIES).map(|file| state.needed_blocks(file)).collect());
         let readable = |blocks: Vec<_>| term.workers.locations(blocks.into_iter()).iter().all(|at| !at.is_empty());
         let pending = wanted.into_iter().filter(|blocks| !blocks.is_empty()).any(readable);
         Page::Uploads { unstored, pending, steps: term.uploads.steps.load(Ordering::Relaxed) }

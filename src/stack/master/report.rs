@@ -31,7 +31,7 @@ impl Service {
         if info.ufs.is_none() && !blocks.is_empty() {
             return Err(FsError::Invalid(format!("Cannot free file {path} which is not persisted")));
         }
-        term.workers.free(&blocks.iter().map(|(block, _)| *block).collect::<Vec<_>>());
+        term.workers.free_persisted(blocks.iter().map(|(block, _)| *block).collect());
         Ok(MasterAnswer::Done)
     }
 

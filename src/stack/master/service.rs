@@ -17,7 +17,7 @@ use crate::base::{lock, reachable, sometimes};
 use crate::rt::time::{self, Duration, Instant};
 use crate::stack::observe::Observer;
 use crate::stack::ufs::UnderStore;
-use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, is_staged};
+use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, PosixChange, is_staged};
 use crate::stack::wire::{BlockId, BlockInfo, FsError, FsResult, Mark, OpId, TierUsage, WorkerId};
 
 /// What the rpc port's handlers share.
@@ -91,6 +91,10 @@ impl Service {
                     self.written_through(term, file.id).await?;
                 }
                 Ok(done)
+            }
+            MasterRequest::Change { op, change: share @ Change::Posix(PosixChange::Share { .. }) } => {
+                self.allow_sharing(term).await?;
+                self.change(term, op, share).await
             }
             MasterRequest::Change { op, change } => self.change(term, op, change).await,
             MasterRequest::Stat { path } => {

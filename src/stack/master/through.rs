@@ -242,7 +242,13 @@ impl Service {
         let source = paths(&change).next().unwrap_or_default();
         let known = self.replica.read(|state, _| state.stored_files(source));
         match &effect {
-            Effect::Delete { url, dir: true } if work.resumed => self.in_time(self.remove_known(url, &known)).await?,
+            Effect::Delete { url, dir: true } if work.resumed => {
+                let pending = self.replica.read(|state, _| {
+                    let files = state.unstored_files(source).unwrap_or_default().into_iter();
+                    files.filter_map(|file| Some(state.wanted_file(file)?.target)).collect()
+                });
+                self.in_time(self.remove_known(url, &known, &pending)).await?;
+            }
             Effect::Delete { url, dir } => {
                 let version = known.first().filter(|(_, file)| work.resumed && file.url == *url);
                 // An older version of a pending file cannot be told from another program's object. Only a client may delete it.

@@ -2,7 +2,7 @@
 //!
 //! A bucket cannot rename. Its objects are copied, and the old names stay until the journal has the new ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -171,10 +171,19 @@ impl Service {
     }
 
     /// Removes a directory as far as the journal knows it. Other objects may have come since a client asked.
-    pub(super) async fn remove_known(&self, top: &str, known: &[(InodeId, UfsRef)]) -> UfsResult<()> {
+    ///
+    /// Whatever is at the URL of a `pending` file goes too. It is an older version, or else the upload would have replaced it.
+    pub(super) async fn remove_known(
+        &self,
+        top: &str,
+        known: &[(InodeId, UfsRef)],
+        pending: &BTreeSet<String>,
+    ) -> UfsResult<()> {
         let known: BTreeMap<_, _> =
             known.iter().filter_map(|(_, file)| Some((file.url.strip_prefix(top)?, &file.fingerprint))).collect();
-        let is_known = |rest: &str, object: &UfsEntry| known.get(rest) == Some(&&object.fingerprint);
+        let is_known = |rest: &str, object: &UfsEntry| {
+            known.get(rest) == Some(&&object.fingerprint) || pending.contains(&format!("{top}{rest}"))
+        };
         match self.remove_those(top, true, self.versions(top, true).await?, is_known).await {
             Err(UfsError::Changed(url)) => {
                 tracing::warn!(url, "stays in the under-store: it may be newer than the delete of its directory");

@@ -25,7 +25,7 @@ impl Service {
         let wanted: Vec<_> = self.replica.read(|state, _| {
             let is_point = state.mounts().any(|(point, _)| point == path && point != "/");
             let files = state.unstored_files(path).into_iter().flatten().filter(|_| is_point);
-            files.filter(|file| state.is_wanted(*file)).map(|file| (file, state.blocks_of_file(file))).collect()
+            files.filter(|file| state.is_wanted(*file)).map(|file| (file, state.needed_blocks(file))).collect()
         });
         let whole = wanted.into_iter().filter(|(_, blocks)| !blocks.iter().any(|block| term.workers.is_gone(*block)));
         let pending: Vec<InodeId> = whole.map(|(file, _)| file).collect();

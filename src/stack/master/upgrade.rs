@@ -1,11 +1,11 @@
-//! Rolling upgrades: the journal gets entries of protocol version 2 only once every master of the group knows them.
+//! Rolling upgrades: the journal gets entries of a later protocol version only once every master of the group knows them.
 
 use super::service::Service;
 use super::state::{Command, Part};
 use super::term::Term;
 use crate::base::lock;
 use crate::rt::time::{Duration, Instant};
-use crate::stack::wire::FsResult;
+use crate::stack::wire::{FsError, FsResult};
 
 /// How long an answer counts that a master is older, or does not answer.
 const ASK_AGAIN: Duration = Duration::from_secs(10);
@@ -16,15 +16,33 @@ impl Service {
         if self.replica.read(|state, _| state.is_upgraded()) {
             return Ok(true);
         }
-        if lock(&term.versions_asked).is_some_and(|at| at.elapsed() < ASK_AGAIN) {
-            return Ok(false);
-        }
-        if self.group.common_version().await < 2 {
-            *lock(&term.versions_asked) = Some(Instant::now());
+        if !self.all_speak(term, 2).await {
             return Ok(false);
         }
         self.journal(term, Command::Part(Part::Upgrade)).await?;
         tracing::info!("all masters speak protocol version 2");
         Ok(true)
+    }
+
+    /// Refuses to share blocks until all masters speak version 3. The first shared block cannot be undone either.
+    pub(super) async fn allow_sharing(&self, term: &Term) -> FsResult<()> {
+        if self.replica.read(|state, _| state.shares_blocks()) {
+            return Ok(());
+        }
+        if !self.upgrade(term).await? || !self.all_speak(term, 3).await {
+            return Err(FsError::Unknown("request: not all masters are known to speak protocol version 3".into()));
+        }
+        Ok(())
+    }
+
+    async fn all_speak(&self, term: &Term, version: u16) -> bool {
+        if lock(&term.versions_asked).is_some_and(|at| at.elapsed() < ASK_AGAIN) {
+            return false;
+        }
+        let all = self.group.common_version().await >= version;
+        if !all {
+            *lock(&term.versions_asked) = Some(Instant::now());
+        }
+        all
     }
 }

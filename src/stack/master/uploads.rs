@@ -37,6 +37,8 @@ pub(super) struct Uploads {
 struct Running {
     /// The later versions of the file, the newest last. A rename that was refused leaves one that does not count.
     successors: Vec<InodeId>,
+    /// The blocks that it shares with older versions.
+    shared: BTreeSet<BlockId>,
     /// Its blocks, if it has been replaced or removed. The workers keep them until the upload ends.
     freed: Vec<BlockId>,
 }
@@ -90,8 +92,8 @@ impl Uploads {
         lock(&self.idle).push(channels);
     }
 
-    pub fn begin(&self, file: InodeId) {
-        lock(&self.running).insert(file, Running::default());
+    pub fn begin(&self, file: InodeId, shared: BTreeSet<BlockId>) {
+        lock(&self.running).insert(file, Running { shared, ..Running::default() });
     }
 
     /// Returns the blocks that can go now.
@@ -122,7 +124,11 @@ impl Uploads {
     /// Takes out the blocks that an upload still reads.
     pub fn keep_back(&self, freed: &mut Vec<BlockId>) {
         let mut running = lock(&self.running);
-        freed.retain(|block| running.get_mut(&block.file()).map(|upload| upload.freed.push(*block)).is_none());
+        freed.retain(|block| {
+            let reader =
+                running.iter_mut().find(|(file, upload)| block.file() == **file || upload.shared.contains(block));
+            reader.map(|(_, upload)| upload.freed.push(*block)).is_none()
+        });
     }
 
     /// Notes whether the workers delivered all of a file.

@@ -92,6 +92,14 @@ impl Workers {
         self.with(|registry, _| registry.free(blocks));
     }
 
+    /// The same for those of `blocks` that no pending version of their file shares.
+    pub(super) fn free_persisted(&self, mut blocks: Vec<BlockId>) {
+        self.with(|registry, _| {
+            self.replica.read(|state, _| blocks.retain(|block| state.persisted(*block)));
+            registry.free(&blocks);
+        });
+    }
+
     /// Registered and not lost.
     pub(super) fn is_live(&self, worker: WorkerId) -> bool {
         self.with(|registry, _| registry.is_live(worker))

@@ -21,7 +21,7 @@ use super::access::{Access, Dialect};
 use super::http::{Call, HttpClient, HttpError};
 use super::location::Location;
 use super::retry::Retry;
-use super::sign::sign;
+use super::sign::{LaterKeys, sign};
 use super::web::failed;
 use crate::base::percent::{decode, encode};
 
@@ -74,6 +74,7 @@ pub struct Fence {
     client: Arc<HttpClient>,
     expected: Option<Expected>,
     access: Option<Arc<Access>>,
+    later_keys: Option<Arc<LaterKeys>>,
     dialect: Arc<Dialect>,
     /// Repeats single requests.
     retry: Option<Arc<Retry>>,
@@ -82,7 +83,7 @@ pub struct Fence {
 impl Fence {
     /// Lets answers through that fit `expected`; all of them if there is none (a HEAD).
     pub fn new(client: Arc<HttpClient>, expected: Option<Expected>) -> Self {
-        Self { client, expected, access: None, dialect: Arc::default(), retry: None }
+        Self { client, expected, access: None, later_keys: None, dialect: Arc::default(), retry: None }
     }
 
     /// Signs requests.
@@ -90,8 +91,8 @@ impl Fence {
         Self { access: Some(access), ..self }
     }
 
-    pub(super) fn speaking(self, dialect: Arc<Dialect>) -> Self {
-        Self { dialect, ..self }
+    pub(super) fn speaking(self, dialect: Arc<Dialect>, later_keys: Arc<LaterKeys>) -> Self {
+        Self { dialect, later_keys: Some(later_keys), ..self }
     }
 
     /// Gives each request its own time and retries, as a listing of many pages needs.
@@ -107,7 +108,9 @@ impl Fence {
             (*host, *path) = (format!("{bucket}.{host}"), key.to_owned());
         }
         if let Some(access) = &self.access {
-            sign(&mut call, access, self.dialect.token.as_ref());
+            let newest = self.later_keys.as_ref().and_then(|keys| keys.iter().last());
+            let (access, token) = newest.unwrap_or((access, self.dialect.token.as_ref()));
+            sign(&mut call, access, token);
         }
         let Some(retry) = &self.retry else { return self.send_once(call).await };
         let url = call.location.to_string();

@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 
 use super::{Dated, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
+use crate::base::planted::Defect;
+use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::MountInfo;
 
 /// Attempts at one call while the mounts keep changing.
@@ -36,13 +38,15 @@ impl Mounted {
 
     /// Gives the count of changes.
     async fn refresh(&self) -> UfsResult<u64> {
-        let changed = u64::from(self.store.learn(&self.source.mounts().await?));
-        Ok(self.changes.fetch_add(changed, Ordering::Relaxed) + changed)
+        self.learn(&self.source.mounts().await?);
+        Ok(self.changes.load(Ordering::Relaxed))
     }
 
-    /// A writer keeps the keys that it begins with, and its failures do not pass through here.
+    /// A writer's failures do not pass through here.
     async fn begin<'a, T>(&'a self, create: impl FnOnce() -> UfsFuture<'a, T>) -> UfsResult<T> {
-        self.refresh().await?;
+        if !Defect::UploadsKeepOldKey.is_planted() || self.changes.load(Ordering::Relaxed) == 0 {
+            self.refresh().await?;
+        }
         create().await
     }
 
@@ -50,6 +54,9 @@ impl Mounted {
     async fn call<'a, T>(&'a self, url: &'a str, call: impl Fn() -> UfsFuture<'a, T>) -> UfsResult<T> {
         if !self.store.knows(url) {
             self.refresh().await?;
+        }
+        if Defect::UploadsKeepOldKey.is_planted() && url.contains(PERSISTENCE_DIR) {
+            return call().await;
         }
         for _ in 1..TRIES {
             let known = self.changes.load(Ordering::Relaxed);
@@ -69,6 +76,12 @@ fn may_be_keys(error: &UfsError) -> bool {
 }
 
 impl UnderStore for Mounted {
+    fn learn(&self, mounts: &[MountInfo]) -> bool {
+        let changed = self.store.learn(mounts);
+        self.changes.fetch_add(u64::from(changed), Ordering::Relaxed);
+        changed
+    }
+
     fn list<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
         Box::pin(self.call(dir, move || self.store.list(dir)))
     }

@@ -23,6 +23,7 @@ use super::fence::{Expected, Fence, fingerprint, if_match, sealed};
 use super::http::{Call, HttpClient};
 use super::location::Location;
 use super::retry::Retry;
+use super::sign::LaterKeys;
 use super::upload::Upload;
 use super::web::{Tasks, WebOptions, dated, failed};
 use super::{Dated, REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
@@ -60,6 +61,7 @@ pub(super) struct Bucket {
     client: Arc<HttpClient>,
     pub access: Arc<Access>,
     dialect: Arc<Dialect>,
+    later_keys: Arc<LaterKeys>,
     /// Whether it has had versioning, once it was asked.
     versioned: Arc<OnceLock<bool>>,
     pub conditions: Arc<Conditions>,
@@ -87,6 +89,12 @@ impl ObjectStore {
         let learnt = ours.into_iter().filter_map(|mount| {
             let place: BucketUrl = mount.url.parse().ok()?;
             let bucket = Bucket::new(&self.client, &place, mount);
+            let before = known.iter().find(|old| (&old.mount.path, &old.mount.url) == (&mount.path, &mount.url));
+            if let (Some(Ok(old)), Ok(new)) = (before.map(|old| &old.bucket), &bucket)
+                && old.access.endpoint == new.access.endpoint
+            {
+                old.later_keys.add(new.access.clone(), new.dialect.token.clone(), new.later_keys.clone());
+            }
             Some(Known { place: place.into_dir(), mount: mount.clone(), bucket })
         });
         *known = learnt.collect();
@@ -419,12 +427,22 @@ impl Bucket {
             .skip_signature();
         let operator = Operator::new(service).map_err(|error| failed(&place.to_string(), error))?;
         let dialect = Arc::new(Dialect::of(&access, &place.bucket, &mount.options));
-        let (versioned, conditions) = Default::default();
-        Ok(Self { operator, client: client.clone(), access: Arc::new(access), dialect, versioned, conditions })
+        let (later_keys, versioned, conditions) = Default::default();
+        Ok(Self {
+            operator,
+            client: client.clone(),
+            access: Arc::new(access),
+            dialect,
+            later_keys,
+            versioned,
+            conditions,
+        })
     }
 
     pub fn fence(&self, expected: Option<Expected>) -> Fence {
-        Fence::new(self.client.clone(), expected).signed(self.access.clone()).speaking(self.dialect.clone())
+        Fence::new(self.client.clone(), expected)
+            .signed(self.access.clone())
+            .speaking(self.dialect.clone(), self.later_keys.clone())
     }
 
     /// opendal's view of the bucket, through a fence.
@@ -434,7 +452,12 @@ impl Bucket {
     }
 
     pub fn failed(&self, url: &str, error: opendal::Error) -> UfsError {
-        let scrub = |text: &str| self.access.scrub(&self.dialect.token.clone().unwrap_or_default().scrub(text));
+        let scrub = |text: &str| {
+            let keys = [(&*self.access, self.dialect.token.as_ref())].into_iter().chain(self.later_keys.iter());
+            keys.fold(text.to_owned(), |text, (access, token)| {
+                access.scrub(&token.cloned().unwrap_or_default().scrub(&text))
+            })
+        };
         match failed(url, error) {
             UfsError::Refused { url, reason } => UfsError::Refused { url, reason: scrub(&reason) },
             UfsError::Malformed { url, reason } => UfsError::Malformed { url, reason: scrub(&reason) },

@@ -3,6 +3,9 @@
 //! opendal would, but takes the time from the operating system; here it is the host's wall clock, as the seam tells it.
 //! Keys go into the digest and nowhere else.
 
+use std::iter::successors;
+use std::sync::{Arc, OnceLock};
+
 use http::header::{AUTHORIZATION, HOST, HeaderName};
 use http::{HeaderMap, HeaderValue};
 
@@ -15,6 +18,22 @@ use crate::rt::time;
 const AMZ_DATE: HeaderName = HeaderName::from_static("x-amz-date");
 const AMZ_TOKEN: HeaderName = HeaderName::from_static("x-amz-security-token");
 const AMZ_CONTENT: HeaderName = HeaderName::from_static("x-amz-content-sha256");
+
+/// The keys that have replaced a mount's since it was learnt. A long upload goes on with the newest, so that the old one can be revoked.
+#[derive(Default)]
+pub(super) struct LaterKeys(OnceLock<(Arc<Access>, Option<Secret>, Arc<Self>)>);
+
+impl LaterKeys {
+    /// `later` are those that will replace this key in turn.
+    pub fn add(&self, access: Arc<Access>, token: Option<Secret>, later: Arc<Self>) {
+        self.0.get_or_init(|| (access, token, later));
+    }
+
+    /// Each with its session token, the newest last.
+    pub fn iter(&self) -> impl Iterator<Item = (&Access, Option<&Secret>)> {
+        successors(self.0.get(), |(.., later)| later.0.get()).map(|(access, token, _)| (&**access, token.as_ref()))
+    }
+}
 
 /// Adds date, digest and signature to a request.
 pub(super) fn sign(call: &mut Call, access: &Access, token: Option<&Secret>) {

@@ -74,7 +74,11 @@ pub enum Query {
 impl MasterRequest {
     /// The protocol version that added it.
     pub(crate) fn version(&self) -> u16 {
-        if matches!(self, Self::Query(Query::Locate { .. } | Query::Uploads | Query::CacheOnly { .. })) { 2 } else { 1 }
+        match self {
+            Self::Change { change: Change::Posix(PosixChange::Share { .. }), .. } => 3,
+            Self::Query(Query::Locate { .. } | Query::Uploads | Query::CacheOnly { .. }) => 2,
+            _ => 1,
+        }
     }
 }
 
@@ -148,6 +152,9 @@ pub enum PosixChange {
     Make { path: String, block_size: Option<u64>, attributes: Attributes },
     /// Sets the mode, owner and time that are given. The inode keeps its version.
     Set { path: String, attributes: Attributes, mtime_ms: Option<u64> },
+    /// An incomplete file begins with the committed blocks of `from` that lie within its first `length` bytes. If `from` is `file`, it
+    /// keeps that much of what it shares. It can be completed only if they are `pinned`. Since protocol version 3.
+    Share { file: InodeId, from: InodeId, length: u64, pinned: bool },
 }
 
 impl PosixChange {
@@ -158,7 +165,7 @@ impl PosixChange {
                 Some(Change::Create { path: path.clone(), block_size: *block_size })
             }
             Self::Make { path, .. } => Some(Change::Mkdir { path: path.clone(), recursive: false }),
-            Self::Set { .. } => None,
+            Self::Set { .. } | Self::Share { .. } => None,
         }
     }
 }

@@ -31,8 +31,8 @@ use self::store::{Found, Store};
 use self::writes::Writes;
 use super::observe::WorkerFacts;
 use super::ufs::{Mounted, Stores, UnderStore};
-use super::wire::rpc::{self, Context, WorkerProtocol};
-use super::wire::worker::{UfsBlock, WorkerAnswer, WorkerReply, WorkerRequest};
+use super::wire::rpc::{self, Context, WorkerCalls};
+use super::wire::worker::{UfsBlock, WorkerAnswer, WorkerCall, WorkerReply};
 use super::wire::{BlockId, FsError, FsResult};
 use crate::rt::net::TcpListener;
 use crate::rt::task::Scope;
@@ -103,25 +103,26 @@ impl Worker {
         let writes = worker.writes.clone();
         scope.spawn("worker-expire", async move { writes.expire().await });
         let handler = move |request, context| worker.clone().answer(request, context);
-        scope.spawn("worker-serve", rpc::serve::<WorkerProtocol>(listener, handler));
+        scope.spawn("worker-serve", rpc::serve::<WorkerCalls>(listener, handler));
         session.run(&facts).await
     }
 
-    async fn answer(self: Arc<Self>, request: WorkerRequest, context: Context) -> WorkerReply {
+    async fn answer(self: Arc<Self>, request: WorkerCall, context: Context) -> WorkerReply {
         let result = timeout_at(context.deadline, self.serve(request, context)).await;
         WorkerReply { result: result.unwrap_or_else(|_| Err(FsError::Unavailable("no answer in time".to_owned()))) }
     }
 
-    async fn serve(&self, request: WorkerRequest, context: Context) -> FsResult<WorkerAnswer> {
+    async fn serve(&self, request: WorkerCall, context: Context) -> FsResult<WorkerAnswer> {
         match request {
-            WorkerRequest::Read { block, offset, length, ufs } => self.read(block, offset, length, ufs).await,
-            WorkerRequest::Write { block, offset, data } => {
+            WorkerCall::Read { block, offset, length, ufs } => self.read(block, offset, length, ufs).await,
+            WorkerCall::Write { block, offset, data } => {
                 self.writes.write(block, offset, &data).await.map(|()| WorkerAnswer::Done)
             }
-            WorkerRequest::Commit { block, length } => {
+            WorkerCall::Commit { block, length } => {
                 self.writes.commit(block, length, context.deadline).await.map(|()| WorkerAnswer::Done)
             }
-            WorkerRequest::Discard { block } => {
+            WorkerCall::Keep { blocks } => self.writes.keep(&blocks).await.map(|()| WorkerAnswer::Done),
+            WorkerCall::Discard { block } => {
                 self.writes.discard(block);
                 Ok(WorkerAnswer::Done)
             }

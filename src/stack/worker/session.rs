@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use super::WorkerError;
 use super::config::WorkerConfig;
-use super::store::Store;
+use super::store::{Keeps, Store};
 use super::unanswered::Unanswered;
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
@@ -19,8 +19,8 @@ use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::client::{Leader, LeaderFinder};
 use crate::stack::observe::WorkerFacts;
 use crate::stack::ufs::{MountSource, UfsError, UfsFuture};
-use crate::stack::wire::master::{FREE_MAX, MasterAnswer, MasterRequest, WorkerCommand};
-use crate::stack::wire::{BlockId, FsError, FsResult, MountInfo, WorkerAddress, WorkerId};
+use crate::stack::wire::master::{FREE_MAX, MasterAnswer, MasterRequest, Query, WorkerCommand};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, MountInfo, WorkerAddress, WorkerId};
 
 /// Heartbeats between two questions about pinned blocks, unless a writer waits for space.
 const PINS_EVERY: u64 = 5;
@@ -64,6 +64,8 @@ pub(super) struct Session {
     unanswered: Mutex<Unanswered>,
     /// A write has found no space since the last heartbeat.
     full: AtomicBool,
+    /// The leader has shown that it leads since these blocks were kept.
+    confirmed: Mutex<Keeps>,
 }
 
 impl Session {
@@ -80,6 +82,7 @@ impl Session {
             unknown: Notify::new(),
             unanswered: Mutex::default(),
             full: AtomicBool::new(false),
+            confirmed: Mutex::default(),
         })
     }
 
@@ -132,6 +135,7 @@ impl Session {
             MasterAnswer::WorkerId(worker) => worker,
             other => return Err(unexpected(&other)),
         };
+        let keeps = self.store.keeps();
         let register = MasterRequest::Register {
             worker,
             tiers: self.store.usage(),
@@ -145,7 +149,7 @@ impl Session {
             MasterAnswer::Command(command, mark) => {
                 self.finder.note(mark);
                 tracing::info!(leader = %leader.address, term = leader.term, worker = worker.0, "registered");
-                self.obey(command);
+                self.obey(command, keeps);
                 Ok(Standing { leader: leader.clone(), worker })
             }
             other => Err(unexpected(&other)),
@@ -163,7 +167,7 @@ impl Session {
             if let Some(over) = self.pause(standing, pause).await {
                 return over;
             }
-            let mut delta = self.store.take_delta();
+            let (mut delta, keeps) = (self.store.take_delta(), self.store.keeps());
             lock(&self.unanswered).correct(&mut delta, Instant::now(), |block| self.store.claim(block));
             let request = MasterRequest::Heartbeat {
                 worker: standing.worker,
@@ -179,7 +183,7 @@ impl Session {
                     // A repeated batch is no progress.
                     let end = end_of_full_batch(&command);
                     more_to_free = std::mem::replace(&mut freed_up_to, end) != end && end.is_some();
-                    self.obey(command);
+                    self.obey(command, keeps);
                     if planted(Bug::LatePin) {
                         self.store.pin_late();
                     }
@@ -226,9 +230,17 @@ impl Session {
         if blocks.is_empty() {
             return (None, false);
         }
+        // A deposed leader may not know the file that a block was kept for. Only a leader answers this query.
+        let keeps = self.store.keeps();
+        if *lock(&self.confirmed) != keeps {
+            if self.ask(&standing.leader, MasterRequest::Query(Query::Locate { inode: InodeId(0) })).await.is_err() {
+                return (asked, false);
+            }
+            *lock(&self.confirmed) = keeps;
+        }
         match self.ask(&standing.leader, MasterRequest::Persisted { blocks }).await {
             Ok(MasterAnswer::Persisted(blocks)) => {
-                blocks.iter().for_each(|block| self.store.set_pinned(*block, false));
+                blocks.iter().for_each(|block| self.store.unpin(*block, keeps));
                 (last, last.is_some() && !blocks.is_empty())
             }
             other => {
@@ -238,9 +250,9 @@ impl Session {
         }
     }
 
-    fn obey(&self, command: WorkerCommand) {
+    fn obey(&self, command: WorkerCommand, asked: Keeps) {
         if let WorkerCommand::Free(blocks) = command {
-            blocks.into_iter().for_each(|block| self.store.free(block));
+            blocks.into_iter().for_each(|block| self.store.free_as_of(block, asked));
         }
     }
 

@@ -122,6 +122,17 @@ impl Writes {
         }
     }
 
+    /// Pins whole blocks as if they had just been written.
+    ///
+    /// # Errors
+    /// `Unknown` if one is not here; the disk's.
+    pub async fn keep(&self, blocks: &[BlockId]) -> FsResult<()> {
+        for block in blocks {
+            self.store.keep(*block).await.map_err(|error| failed(*block, error))?;
+        }
+        Ok(())
+    }
+
     /// Drops a block, written or cached.
     pub fn discard(&self, block: BlockId) {
         lock(&self.open).remove(&block);

@@ -9,12 +9,19 @@ const EDITS: &str = "programs: [edits], operations: 150, think_time: {min: 10ms,
 const WRITES: &str = "programs: [writes]";
 
 /// A bug, a part of its signature, the store, the workload and the steps.
-const CASES: [(&str, &str, &str, &str, &str); 12] = [
+const CASES: [(&str, &str, &str, &str, &str); 15] = [
     ("rotation-deletes-object", "under-store-dropped", BUCKET, EDITS, "[{wait: 8s}]"),
     ("rename-compares-names", "under-store-destroyed", BUCKET, EDITS, "[{wait: 8s}]"),
     ("published-by-path", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
     ("spool-not-revalidated", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
     ("own-change-unseen", "program-broken", BUCKET, EDITS, "[{wait: 8s}]"),
+    (
+        "uploads-keep-old-key",
+        "not-recovered",
+        BUCKET,
+        "programs: [edits], paths: 2, think_time: {min: 1s, max: 2s}",
+        "[{wait: 40s}, {kill: leader}, {wait: 300s}]",
+    ),
     ("stored-file-unsynced", "lost-acked-bytes", DIRECTORY, WRITES, "[{wait: 5s}, {power_loss: masters}]"),
     ("stored-name-unsynced", "lost-acked-bytes", DIRECTORY, WRITES, "[{wait: 5s}, {power_loss: masters}]"),
     (
@@ -72,6 +79,32 @@ const CASES: [(&str, &str, &str, &str, &str); 12] = [
   - wait: 3s
   - run: goosefs fs unmount /data",
     ),
+    (
+        "shared-block-evicted",
+        "lost-acked-bytes",
+        BUCKET,
+        "programs: [edits, writes], paths: 2, file_size: {min: 4Ki, max: 8Ki}, think_time: {min: 100ms, max: 200ms}",
+        "
+  - wait: 3s
+  - store_fails: {target: under_stores, answers: error, for: 15s}
+  - wait: 14s
+  - power_loss: leader
+parameters: {master: {block_size: 1Ki}}",
+    ),
+    (
+        "shared-block-stays-cached",
+        "lost-acked-bytes",
+        BUCKET,
+        "programs: [edits], paths: 2, think_time: {min: 4s, max: 4s}",
+        "
+  - wait: 6s
+  - run: goosefs fs cat /data/work/edited/log1
+  - moment: {says: 'op * begins: complete'}
+  - store_fails: {target: under_stores, answers: error, for: 5s}
+  - wait: 1s
+  - power_loss: leader
+parameters: {master: {block_size: 1Ki}}",
+    ),
 ];
 
 #[test]
@@ -83,6 +116,12 @@ fn a_plan_passes_without_its_bug_and_names_the_loss_with_it() {
             include_str!("plan.yaml").replace("CACHE_THROUGH", "ASYNC_THROUGH").replace("replicas: 5", "replicas: 3");
         if url != BUCKET {
             plan = plan.replace(BUCKET, url).replace("    endpoint: store.example\n", "");
+        }
+        match bug {
+            "shared-block-evicted" => plan = plan.replace("quota: 1Gi", "quota: 100Ki"),
+            // The file leaves the cache after each upload, so that a read brings it back from the store.
+            "shared-block-stays-cached" => plan = plan.replace("ASYNC_THROUGH", "THROUGH"),
+            _ => {}
         }
         fs::write(&path, format!("{plan}workload: {{clients: 0, root: /data/work, {workload}}}\nsteps: {steps}\n"))
             .unwrap();

@@ -37,6 +37,8 @@ enum Op {
     Rename(String, String),
     Open(u64, String),
     WriteAt(u64, u64, Data),
+    /// A write that begins so many bytes before the end.
+    WriteNearEnd(u64, u64, Data),
     ReadAll(u64),
     Truncate(u64, u64),
     Sync(u64),
@@ -65,7 +67,7 @@ impl Op {
         };
         let any = |random: &mut Stream| if random.ratio(1, 4) { dir(random) } else { file(random) };
         let handle = random.below(HANDLES);
-        match random.below(28) {
+        match random.below(31) {
             0..=3 => Self::Write(file(random), Data::draw(random)),
             4..=6 => Self::Append(file(random), Data::draw(random)),
             7 | 8 => Self::Read(any(random)),
@@ -82,6 +84,8 @@ impl Op {
             23 | 24 => Self::ReadAll(handle),
             25 => Self::Truncate(handle, random.below(3) * 200_000),
             26 => Self::Sync(handle),
+            27 | 28 => Self::WriteNearEnd(handle, random.below(3) * random.below(100), Data::draw(random)),
+            29 => Self::Truncate(handle, 1_000_000 + random.below(1_000_000)),
             _ => Self::Close(handle),
         }
     }
@@ -126,6 +130,10 @@ impl Side {
                 self.handles.insert(*number, file);
             }
             Op::WriteAt(number, offset, data) => handle(number)?.write_all_at(&data.bytes(), *offset)?,
+            Op::WriteNearEnd(number, back, data) => {
+                let offset = handle(number)?.metadata()?.len().saturating_sub(*back);
+                handle(number)?.write_all_at(&data.bytes(), offset)?;
+            }
             Op::ReadAll(number) => {
                 let mut bytes = vec![0; handle(number)?.metadata()?.len() as usize];
                 handle(number)?.read_exact_at(&mut bytes, 0)?;
@@ -160,7 +168,7 @@ fn run(seed: u64) {
     let (dir, mut random) = (dir.path(), Seed(seed).stream("model", 0));
     super::bash(
         dir,
-        "mkdir -p plain/a; echo stored >plain/a/x; seq 99999 >plain/y; chmod -R u=rwX,go=rX plain; cp -a plain store",
+        "mkdir -p plain/a; echo stored >plain/a/x; seq 199999 >plain/y; chmod -R u=rwX,go=rX plain; cp -a plain store",
     );
     let up = Up::start(dir, &["--mount", "mnt", "--store", "store"]);
     let [mut plain, mut mount] = ["plain", "mnt"].map(|name| Side { root: dir.join(name), handles: BTreeMap::new() });

@@ -111,7 +111,7 @@ impl Story<'_> {
                 *used.entry(&place.owner).or_default() +=
                     Header::decode(block, bytes).map_or(0, |header| header.length);
                 all += 1;
-                if !files.contains(&block.file()) {
+                if !files.contains(&block.file()) && !self.auditor.shared.contains(&block) {
                     orphan.push((&place.owner, block));
                 }
             });

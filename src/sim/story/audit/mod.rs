@@ -38,7 +38,7 @@ use crate::stack::master::offline::StoredJournal;
 use crate::stack::master::state::State;
 use crate::stack::observe::{EntryId, NamespaceEvent, Observer};
 use crate::stack::wire::{BlockId, InodeId};
-use crate::stack::worker::store::format::inspect;
+use crate::stack::worker::store::format::{Origin, inspect};
 use crate::world::lab::Lab;
 
 pub(super) use self::logs::Logs;
@@ -82,6 +82,8 @@ pub(super) struct Auditor {
     ever_mounted: BTreeSet<(String, String)>,
     /// A delete or rename that was still under way in the under-store at the last audit.
     unfinished: Option<String>,
+    /// The blocks that files shared with their older versions then.
+    shared: BTreeSet<BlockId>,
 }
 
 impl Auditor {
@@ -257,6 +259,7 @@ impl Story<'_> {
             let within_reach = wanted.filter(|copies| copies.missing.is_empty() && copies.unattended.is_empty());
             self.auditor.unpersisted = within_reach.map(|copies| copies.path.clone()).collect();
             self.auditor.unfinished = state.first_intent().map(str::to_owned);
+            self.auditor.shared = state.all_shared_blocks().collect();
             self.auditor.checkpoint = Some(checkpoint);
         }
         self.auditor.evidence.audits.push(audit);
@@ -289,13 +292,19 @@ impl Story<'_> {
             tree.entries.iter().filter(|(_, seen)| !seen.dir && seen.completed && recorder.is_written(seen.id));
         let files: BTreeMap<InodeId, _> =
             complete.filter_map(|(path, seen)| Some((seen.id, (path, state.blocks(path).ok()?)))).collect();
+        let pending = files.values().filter(|(_, (info, _))| info.ufs.is_none());
+        let needed: BTreeSet<BlockId> = pending.flat_map(|(_, (_, blocks))| blocks).map(|(block, _)| *block).collect();
+        let shared: BTreeSet<BlockId> = state.all_shared_blocks().collect();
         // Whether a running worker has the block, for those with an intact copy.
         let mut intact: BTreeMap<BlockId, bool> = BTreeMap::new();
         for place in &self.auditor.storage.stores {
             let attended = place.attended(&self.lab);
             place.each_block(&self.lab, |block, bytes| {
-                let needed = files.get(&block.file()).is_some_and(|(_, (info, _))| info.ufs.is_none());
-                if needed && matches!(inspect(block, bytes), Ok((_, Ok(())))) {
+                // A shared block that still counts as cached is not pinned after a restart.
+                let lasts = |origin| origin == Origin::Written || !shared.contains(&block);
+                if needed.contains(&block)
+                    && inspect(block, bytes).is_ok_and(|(header, health)| health.is_ok() && lasts(header.origin))
+                {
                     *intact.entry(block).or_default() |= attended;
                 }
             });

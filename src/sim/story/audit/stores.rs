@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::thresholds::Threshold;
 use crate::oracle::Reason;
 use crate::oracle::evidence::Window;
 use crate::oracle::model::within;
@@ -49,6 +50,7 @@ impl Story<'_> {
                 changes: changes.iter().filter_map(&mut own).collect(),
                 timed: scenario.options_of(mount).write_type() != WriteType::MustCache
                     && scenario.spec.links.is_empty(),
+                one_upload: scenario.spec.parameters.low_thresholds.iter().any(|low| low.0 == Threshold::PersistBatch),
                 stale: entries(StoreFailure::Stale)
                     .map(|(_, entry)| Window { from: entry.from, until: entry.until })
                     .collect(),

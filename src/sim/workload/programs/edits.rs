@@ -241,7 +241,8 @@ impl Work for Program {
             entered => entered?,
         };
         if user.spec().files.len() == 1 {
-            return shared::append_in_turn(&mut kernel, user, dice).await;
+            shared::append_in_turn(&mut kernel, user, dice).await?;
+            return if dice.ratio(1, 8) { change_key(user).await } else { Ok(()) };
         }
         let names: Vec<String> = lock(model).may_be.keys().cloned().collect();
         if let Some(name) = dice.pick(&names).filter(|_| dice.ratio(1, 2)) {
@@ -254,10 +255,7 @@ impl Work for Program {
         match dice.below(12) {
             0 => return shared::append_in_turn(&mut kernel, user, dice).await,
             1 => return shared::rename_in_use(&mut kernel, user, dice).await,
-            2 if dice.ratio(1, 4) => {
-                let number = lock(model).number();
-                return user.change_key(number).await;
-            }
+            2 if dice.ratio(1, 4) => return change_key(user).await,
             _ => {}
         }
         let lists = dice.ratio(1, 6);
@@ -274,6 +272,11 @@ impl Work for Program {
         }
         Ok(())
     }
+}
+
+async fn change_key(user: &User<'_>) -> Result<(), Errno> {
+    let number = lock(user.edits()).number();
+    user.change_key(number).await
 }
 
 /// One command. Returns what the name is after it.

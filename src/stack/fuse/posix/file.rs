@@ -1,9 +1,11 @@
 //! Open files: open, read, write, truncate, flush and release. All handles of one node share its content.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::head::Head;
 use super::source::Source;
 use super::spool::Spool;
 use super::{Kind, Owner, Posix, Stat};
@@ -11,7 +13,6 @@ use crate::base::lock;
 use crate::base::planted::Defect;
 
 use crate::rt::chan::{self, SharedLock, SharedLockGuard};
-use crate::stack::fuse::data::CHUNK;
 use crate::stack::fuse::{Errno, NodeId};
 use crate::stack::master::wall_ms;
 use crate::stack::wire::{FileInfo, FsError};
@@ -57,8 +58,10 @@ pub(super) enum Due {
 
 #[derive(Default)]
 pub(super) struct Content {
-    source: Option<Arc<Source>>,
-    /// All of the content, once it was changed or unlinked.
+    pub source: Option<Arc<Source>>,
+    /// What the spool does not hold. It is read from the source.
+    pub head: Option<Head>,
+    /// All of the content after the head, once it was changed or unlinked.
     pub spool: Option<Spool>,
     pub due: Due,
     /// The inode that `create` made, until the first attempt to publish.
@@ -68,6 +71,11 @@ pub(super) struct Content {
 }
 
 impl Content {
+    /// Where the spool begins in the file.
+    fn start(&self) -> u64 {
+        self.head.as_ref().map_or(0, Head::length)
+    }
+
     /// Whether the time is kept for the next publication.
     pub fn defer_time(&mut self, mtime_ms: u64) -> bool {
         if self.due != Due::Never {
@@ -96,6 +104,11 @@ impl Posix {
             let mut content = file.content.lock().await;
             // A file that is being removed would lose its blocks under the new handle.
             drop(file.name.shared().await);
+            // The kernel would append after the bytes that a failed `close` has dropped.
+            let changes = flags & libc::O_ACCMODE != libc::O_RDONLY && flags & libc::O_TRUNC == 0;
+            if changes && std::mem::take(&mut lock(&self.table).get(node)?.size_dropped) {
+                return Err(self.stale());
+            }
             if content.spool.is_none() {
                 content.source = Some(self.source(node).await?);
             } else if content.due == Due::Never && self.known(node)?.linked && !Defect::SpoolNotRevalidated.is_planted()
@@ -107,7 +120,8 @@ impl Posix {
                 self.require_writable(node).await?;
             }
             if flags & libc::O_TRUNC != 0 {
-                content.spool = Some(Spool::default());
+                self.unstage(&mut content).await;
+                (content.spool, content.head) = (Some(Spool::default()), None);
                 self.changed(node, &mut content, Due::AtRelease)?;
             }
             Ok(())
@@ -134,7 +148,7 @@ impl Posix {
         }
     }
 
-    async fn source(&self, node: NodeId) -> Result<Arc<Source>, Errno> {
+    pub(super) async fn source(&self, node: NodeId) -> Result<Arc<Source>, Errno> {
         let (path, _guard) = self.path(node, None).await?;
         let found = self.client().blocks(&path, self.client().deadline()).await;
         let mut table = lock(&self.table);
@@ -155,10 +169,28 @@ impl Posix {
     /// The file's source under its present path: a rename moves its object in the under-store too.
     async fn current(&self, node: NodeId, content: &mut Content) -> Result<Arc<Source>, Errno> {
         let path = lock(&self.table).path(node, None).ok();
-        match &content.source {
-            Some(source) if path.is_none_or(|path| path == source.path() && !source.unfinished) => Ok(source.clone()),
-            _ => Ok(content.source.insert(self.source(node).await?).clone()),
+        let now = match (&content.source, &content.head) {
+            (Some(source), _) if path.is_none_or(|path| path == source.path && !source.unfinished) => source.clone(),
+            (opened, Some(head)) => self.head_source(node, head, opened.as_ref()).await?,
+            (Some(_), None) => self.source(node).await?,
+            (None, None) => self.published(node).await?,
+        };
+        Ok(content.source.insert(now).clone())
+    }
+
+    /// The version that this mount published last, also if another mount has renamed it since.
+    async fn published(&self, node: NodeId) -> Result<Arc<Source>, Errno> {
+        match self.source(node).await {
+            Err(Errno::ESTALE) => {}
+            found => return found,
         }
+        let inode = lock(&self.table).get(node)?.inode();
+        let path = self.client().locate(inode).await?.ok_or(Errno::ESTALE)?;
+        let (info, blocks) = self.client().blocks(&path, self.client().deadline()).await?;
+        let mut source =
+            Some(Source::new(path, info, blocks)?).filter(|it| it.inode() == inode).ok_or(Errno::ESTALE)?;
+        source.path = lock(&self.table).path(node, None).unwrap_or_default();
+        Ok(Arc::new(source))
     }
 
     fn file(&self, node: NodeId) -> Result<Arc<OpenFile>, Errno> {
@@ -170,8 +202,14 @@ impl Posix {
         let (file, mut failed) = (self.file(node)?, None::<(Arc<Source>, Errno)>);
         loop {
             let mut content = file.content.lock().await;
+            let (mut size, mut tail) = (size, Bytes::new());
             if let Some(spool) = &content.spool {
-                return spool.read(offset, size).await;
+                let before = size.min(content.start().saturating_sub(offset));
+                tail = spool.read(offset.saturating_sub(content.start()), size - before).await?;
+                if before == 0 {
+                    return Ok(tail);
+                }
+                size = before;
             }
             let source = self.current(node, &mut content).await?;
             drop(content);
@@ -186,23 +224,35 @@ impl Posix {
                     drop(self.path(node, None).await);
                     failed = Some((source, errno));
                 }
-                read => return read,
+                Ok(bytes) if tail.is_empty() => return Ok(bytes),
+                Ok(bytes) => return Ok([bytes, tail].concat().into()),
             }
         }
     }
 
-    /// The spool, which is first filled with at most `keep` bytes of the file.
-    async fn spool<'c>(&self, node: NodeId, content: &'c mut Content, keep: u64) -> Result<&'c mut Spool, Errno> {
+    /// The spool, filled with at least the file's bytes in `range` and none after it, and where the range begins in it.
+    async fn spool<'c>(
+        &self,
+        node: NodeId,
+        content: &'c mut Content,
+        range: Range<u64>,
+    ) -> Result<(&'c mut Spool, u64), Errno> {
         if content.spool.is_none() {
-            let (source, mut spool) = (self.current(node, content).await?, Spool::default());
-            let length = source.length().min(keep);
-            while spool.length() < length {
-                let bytes = source.read(self.fuse.data(), spool.length(), CHUNK.min(length - spool.length())).await?;
-                spool.write(&self.spool_dir, spool.length(), &bytes).await?;
+            let source = self.current(node, content).await?;
+            content.head = self.share(node, &source, range.start).await;
+            match self.copy(&source, content.start()..source.length().min(range.end)).await {
+                Ok(spool) => (content.spool, content.source) = (Some(spool), content.head.as_ref().map(|_| source)),
+                Err(errno) => {
+                    self.unstage(content).await;
+                    content.head = None;
+                    return Err(errno);
+                }
             }
-            (content.spool, content.source) = (Some(spool), None);
+        } else if range.start < content.start() {
+            self.unshare(node, content, range.end).await?;
         }
-        Ok(content.spool.get_or_insert_default())
+        let offset = range.start - content.start();
+        Ok((content.spool.get_or_insert_default(), offset))
     }
 
     fn changed(&self, node: NodeId, content: &mut Content, due: Due) -> Result<(), Errno> {
@@ -210,7 +260,7 @@ impl Posix {
         let mut table = lock(&self.table);
         let known = table.get(node)?;
         (known.changed, known.size, known.mtime_ms) =
-            (true, content.spool.as_ref().map_or(0, Spool::length), wall_ms());
+            (true, content.start() + content.spool.as_ref().map_or(0, Spool::length), wall_ms());
         Ok(())
     }
 
@@ -221,7 +271,8 @@ impl Posix {
         }
         let file = self.file(node)?;
         let mut content = file.content.lock().await;
-        self.spool(node, &mut content, u64::MAX).await?.write(&self.spool_dir, offset, bytes).await?;
+        let (spool, offset) = self.spool(node, &mut content, offset..u64::MAX).await?;
+        spool.write(&self.spool_dir, offset, bytes).await?;
         self.changed(node, &mut content, Due::AtFlush)
     }
 
@@ -233,7 +284,8 @@ impl Posix {
         let file = self.file(node)?;
         let cut = async {
             let mut content = file.content.lock().await;
-            self.spool(node, &mut content, size).await?.set_length(&self.spool_dir, size).await?;
+            let (spool, size) = self.spool(node, &mut content, size..size).await?;
+            spool.set_length(&self.spool_dir, size).await?;
             self.changed(node, &mut content, Due::AtFlush)
         };
         cut.await.and(self.release(node).await)
@@ -251,11 +303,11 @@ impl Posix {
             return Some(held);
         };
         let mut content = file.content.lock().await;
-        let small = content.source.as_ref().is_none_or(|source| source.length() <= KEPT_MAX);
+        let small = self.known(node).is_ok_and(|stat| stat.size <= KEPT_MAX);
         if keep
             && small
             && !Defect::UnlinkDropsOpenFile.is_planted()
-            && let Err(errno) = self.spool(node, &mut content, u64::MAX).await
+            && let Err(errno) = self.spool(node, &mut content, 0..u64::MAX).await
         {
             tracing::warn!(%errno, "an open file that is being removed cannot be kept");
         }
@@ -281,6 +333,9 @@ impl Posix {
         // An emptied file does not wait for a reader such as `tail -f`.
         let due = content.due == Due::AtRelease || last && content.due == Due::AtFlush;
         let published = if due { self.publish(node, &file, &mut content).await } else { Ok(()) };
+        if last {
+            self.unstage(&mut content).await;
+        }
         let mut table = lock(&self.table);
         // An `open` that has waited meanwhile must not take over what was lost.
         if last && published.is_err() {

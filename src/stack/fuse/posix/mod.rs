@@ -1,6 +1,6 @@
 //! The calls of the kernel's FUSE protocol, with POSIX semantics. The kernel mount passes its requests straight here.
 //!
-//! Files of the cache are written once, so a file that is changed is copied to a local spool. `flush` and `fsync` publish the spool as a
+//! Files of the cache are written once, so a file that is changed is copied to a local spool, except for its `head`. `flush` and `fsync` publish the spool as a
 //! new file that replaces the old one atomically. Between mounts, the last one to publish wins.
 //!
 //! | file | what |
@@ -11,11 +11,13 @@
 //! | `file` | open, read, write, flush and release |
 //! | `publish` | from the spool to the cache |
 //! | `spool` | the local content of a changed file |
+//! | `head` | the unchanged beginning of a large file, which is not copied |
 //! | `source` | reads from the cache, with read-ahead |
 //!
 //! Lock order: a file's content, then `paths`, then the table.
 
 mod file;
+mod head;
 mod names;
 mod publish;
 mod recent;
@@ -25,6 +27,7 @@ mod table;
 
 use std::sync::{Arc, Mutex};
 
+use self::publish::Staged;
 use self::recent::Recent;
 use self::table::Table;
 use super::{Errno, Fuse, NodeId, StatFs};
@@ -109,6 +112,8 @@ pub struct Posix {
     recent: Mutex<Recent>,
     /// Shared while a path is in use, and exclusive while a directory is renamed.
     paths: PathLocks,
+    /// Staged versions that could not be removed for want of a leader.
+    leftovers: Mutex<Vec<Staged>>,
 }
 
 impl Posix {
@@ -121,6 +126,7 @@ impl Posix {
             table: Mutex::new(Table::new()),
             recent: Mutex::default(),
             paths: PathLocks::default(),
+            leftovers: Mutex::default(),
         }
     }
 

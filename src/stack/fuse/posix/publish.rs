@@ -16,15 +16,27 @@ use crate::stack::path_locks::PathGuard;
 use crate::stack::wire::master::{Change, PosixChange, STAGING_PREFIX, is_staged};
 use crate::stack::wire::{Attributes, FileInfo, InodeId};
 
+/// The next version of a file, under a hidden name beside it.
+pub(super) struct Staged {
+    /// As it was made.
+    pub info: FileInfo,
+    /// Where it was last seen.
+    pub path: String,
+}
+
 impl Posix {
     pub(super) async fn publish(&self, node: NodeId, file: &OpenFile, content: &mut Content) -> Result<(), Errno> {
         let _named = file.name.shared().await;
         if Defect::FailedSyncForgotten.is_planted() {
             content.due = Due::Never;
         }
-        let (place, Some(spool)) = (lock(&self.table).get(node)?.place.clone(), &content.spool) else { return Ok(()) };
-        let mut info = match (place, content.fresh.take()) {
-            (Place::Unlinked, _) => return Ok(()),
+        if lock(&self.table).get(node)?.place == Place::Unlinked {
+            return Ok(());
+        }
+        let shared = if content.head.is_some() { Box::pin(self.replace_tail(node, content)).await? } else { None };
+        let Some(spool) = &content.spool else { return Ok(()) };
+        let mut info = match (shared, content.fresh.take()) {
+            (Some(info), _) => info,
             (_, Some(fresh)) => self.first_version(node, fresh, spool).await?,
             (_, None) => self.replace(node, spool).await?,
         };
@@ -39,6 +51,9 @@ impl Posix {
             info.mtime_ms = mtime_ms;
         }
         (content.due, content.mtime_ms) = (Due::Never, None);
+        if content.head.is_some() {
+            *content = Content::default();
+        }
         let mut table = lock(&self.table);
         let known = table.get(node)?;
         known.changed = false;
@@ -67,12 +82,28 @@ impl Posix {
 
     /// Writes the spool into an empty inode, and completes that.
     async fn upload(&self, node: NodeId, empty: FileInfo, spool: &Spool) -> Result<FileInfo, Errno> {
-        let name = lock(&self.table).path(node, None).unwrap_or_else(|_| empty.name.clone());
-        let writer = Writer::new(name, empty);
-        while writer.length() < spool.length() {
-            let bytes = spool.read(writer.length(), CHUNK).await?;
-            writer.write(self.fuse.data(), writer.length(), &bytes, self.client().deadline()).await?;
+        let writer = self.writer(node, empty, 0);
+        self.write_spool(&writer, spool).await?;
+        self.complete(&writer).await
+    }
+
+    fn writer(&self, node: NodeId, empty: FileInfo, shared: u64) -> Writer {
+        Writer::after(shared, lock(&self.table).path(node, None).unwrap_or_else(|_| empty.name.clone()), empty)
+    }
+
+    async fn append(&self, writer: &Writer, bytes: &[u8]) -> Result<(), Errno> {
+        writer.write(self.fuse.data(), writer.length(), bytes, self.client().deadline()).await
+    }
+
+    async fn write_spool(&self, writer: &Writer, spool: &Spool) -> Result<(), Errno> {
+        let start = writer.length();
+        while writer.length() - start < spool.length() {
+            self.append(writer, &spool.read(writer.length() - start, CHUNK).await?).await?;
         }
+        Ok(())
+    }
+
+    async fn complete(&self, writer: &Writer) -> Result<FileInfo, Errno> {
         let completed = writer.complete(self.fuse.data(), self.client().deadline()).await;
         lock(&self.recent).drop_entries();
         completed
@@ -88,32 +119,99 @@ impl Posix {
         uploaded
     }
 
-    async fn replace(&self, node: NodeId, spool: &Spool) -> Result<FileInfo, Errno> {
+    pub(super) async fn stage(&self, node: NodeId) -> Result<Staged, Errno> {
         let name = format!("{STAGING_PREFIX}{:016x}", chance::stream("staging").bits());
-        let beside = |path: &str| format!("{}/{name}", path.rsplit_once('/').map_or("", |(dir, _)| dir));
         let (old, attributes) = lock(&self.table).get(node).map(|known| (known.inode(), known.attributes.clone()))?;
-        let (path, guard) = self.locate(node, old).await?;
-        let mut staged = beside(&path);
-        let empty = self.make_at(staged.clone(), Kind::File, attributes).await?;
-        drop(guard);
-        let new = empty.id;
-        let replaced = async {
-            let info = self.upload(node, empty, spool).await?;
-            // Directories may have been renamed during the upload.
-            let (to, _guard) = self.locate(node, old).await?;
-            if to != path {
-                staged = self.client().locate(new).await?.unwrap_or_else(|| beside(&to));
+        let (path, _guard) = self.locate(node, old).await?;
+        let path = format!("{}/{name}", dir_of(&path));
+        Ok(Staged { info: self.make_at(path.clone(), Kind::File, attributes).await?, path })
+    }
+
+    async fn replace(&self, node: NodeId, spool: &Spool) -> Result<FileInfo, Errno> {
+        let staged = self.stage(node).await?;
+        let uploaded = self.upload(node, staged.info.clone(), spool).await;
+        self.install(node, staged, uploaded).await
+    }
+
+    /// Publishes a version that shares its head. If that cannot be, it returns none and the spool holds all of the content.
+    async fn replace_tail(&self, node: NodeId, content: &mut Content) -> Result<Option<FileInfo>, Errno> {
+        let mut unused = None;
+        if let (Some(head), Some(spool), Some(source)) = (&mut content.head, &content.spool, &content.source)
+            && let Some(staged) = &head.staged
+            && let Some(path) = self.client().locate(staged.info.id).await?
+            && let Some(staged) = head.staged.take().map(|staged| Staged { path, ..staged })
+        {
+            let shared = head.shared_by(head.length() + spool.length(), staged.info.block_size);
+            let (writer, mut unshared) = (self.writer(node, staged.info.clone(), shared), false);
+            let uploaded = async {
+                while writer.length() < head.length() {
+                    let piece = source.piece(self.fuse.data(), writer.length()..head.length()).await;
+                    self.append(&writer, &piece.inspect_err(|_| unshared = true)?).await?;
+                }
+                self.write_spool(&writer, spool).await?;
+                self.pin_head(&staged, shared).await.inspect_err(|errno| unshared = *errno != Errno::EAGAIN)?;
+                self.complete(&writer).await
+            };
+            match uploaded.await {
+                Err(_) if unshared => unused = Some(staged),
+                uploaded => return self.install(node, staged, uploaded).await.map(Some),
             }
-            lock(&self.table).get(node)?.becomes(new);
-            self.change(Change::Rename { from: staged.clone(), to }).await?;
+        }
+        let copied = self.unshare(node, content, u64::MAX).await;
+        // Only now: it may be all that keeps the head's blocks.
+        if let Some(staged) = unused {
+            self.discard(staged).await;
+        }
+        copied.map(|()| None)
+    }
+
+    /// Renames a staged version over its file, or else removes it.
+    async fn install(
+        &self,
+        node: NodeId,
+        mut staged: Staged,
+        uploaded: Result<FileInfo, Errno>,
+    ) -> Result<FileInfo, Errno> {
+        let replaced = async {
+            let info = uploaded?;
+            // Directories may have been renamed during the upload.
+            let old = lock(&self.table).get(node)?.inode();
+            let (to, _guard) = self.locate(node, old).await?;
+            if dir_of(&to) != dir_of(&staged.path) {
+                let beside = format!("{}/{}", dir_of(&to), staged.info.name);
+                staged.path = self.client().locate(info.id).await?.unwrap_or(beside);
+            }
+            lock(&self.table).get(node)?.becomes(info.id);
+            self.change(Change::Rename { from: staged.path.clone(), to }).await?;
             Ok(info)
         };
         let replaced = replaced.await;
-        // Without a leader it would only wait once more. A later listing removes what stays.
-        if replaced.as_ref().is_err_and(|errno| *errno != Errno::EAGAIN) {
-            let moved = self.client().locate(new).await.ok().flatten().filter(|path| is_staged(path));
-            let _left = self.delete(moved.unwrap_or(staged)).await;
+        match replaced {
+            // Without a leader it would only wait once more.
+            Err(Errno::EAGAIN) => lock(&self.leftovers).push(staged),
+            Err(_) => self.discard(staged).await,
+            Ok(_) => {
+                let leftovers = std::mem::take(&mut *lock(&self.leftovers));
+                for staged in leftovers {
+                    self.discard(staged).await;
+                }
+            }
         }
         replaced
     }
+
+    /// Removes a staged version, now or after the next publication. If the mount ends first, a later listing does.
+    pub(super) async fn discard(&self, staged: Staged) {
+        let removed = async {
+            let moved = self.client().locate(staged.info.id).await?.filter(|path| is_staged(path));
+            self.delete(moved.unwrap_or_else(|| staged.path.clone())).await
+        };
+        if removed.await.is_err_and(|error| error.retryable()) {
+            lock(&self.leftovers).push(staged);
+        }
+    }
+}
+
+fn dir_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(dir, _)| dir)
 }

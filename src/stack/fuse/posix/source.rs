@@ -1,6 +1,7 @@
 //! Reads one version of a file from the cache. The kernel asks for 128 KiB at a time, so sequential reads fetch ahead.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::Bytes;
 
@@ -8,13 +9,15 @@ use crate::rt::chan;
 use crate::stack::fuse::Errno;
 use crate::stack::fuse::data::{CHUNK, DataPath};
 use crate::stack::fuse::reader::Reader;
-use crate::stack::wire::{BlockInfo, FileInfo, FsResult};
+use crate::stack::wire::{BlockInfo, FileInfo, FsResult, InodeId};
 
 /// Chunks that are kept: the kernel's requests may overtake each other.
 const KEPT: usize = 2;
 
 pub(super) struct Source {
     reader: Reader,
+    /// The path that this mount had for it. Another mount may have renamed it.
+    pub path: String,
     /// Its writer, on another mount, had not published it yet.
     pub unfinished: bool,
     recent: chan::Mutex<Recent>,
@@ -34,11 +37,22 @@ impl Source {
         if unfinished {
             blocks.clear();
         }
-        Ok(Self { reader: Reader::new(path, info, blocks)?, unfinished, recent: chan::Mutex::default() })
+        Ok(Self { reader: Reader::new(path.clone(), info, blocks)?, path, unfinished, recent: chan::Mutex::default() })
     }
 
-    pub fn path(&self) -> &str {
-        &self.reader.path
+    pub fn inode(&self) -> InodeId {
+        self.reader.info.id
+    }
+
+    /// Bytes of the blocks that end at `offset` or before it.
+    pub fn whole_blocks(&self, offset: u64) -> u64 {
+        self.reader.whole_blocks(offset)
+    }
+
+    /// The beginning of a range, for copying it.
+    pub async fn piece(&self, data: &DataPath, range: Range<u64>) -> Result<Bytes, Errno> {
+        let bytes = self.fetch(data, range.start, CHUNK.min(range.end - range.start)).await?;
+        if bytes.is_empty() { Err(Errno::EIO) } else { Ok(bytes) }
     }
 
     pub fn length(&self) -> u64 {

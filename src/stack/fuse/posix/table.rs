@@ -40,6 +40,8 @@ pub(super) struct Node {
     pub changed: bool,
     /// Changes were lost with its last handle, and the kernel may still have their pages.
     pub dropped: bool,
+    /// The kernel may still have their size too, until its next lookup.
+    pub size_dropped: bool,
     /// While it is open, and how often.
     pub file: Option<(Arc<OpenFile>, u32)>,
     lookups: u64,
@@ -72,6 +74,7 @@ impl Node {
             attributes,
             changed,
             dropped,
+            size_dropped: false,
             file,
             lookups,
             children,
@@ -187,7 +190,7 @@ impl Table {
         let same = |node: &NodeId| self.nodes.get(node).is_some_and(|node| node.is(info.id) || node.changed);
         let node = self.at(parent, name).filter(same).unwrap_or_else(|| node_of(info.id));
         let found = self.nodes.entry(node).or_insert_with(|| Node::new(Place::Replaced, info.id, info.dir));
-        found.lookups += 1;
+        (found.lookups, found.size_dropped) = (found.lookups + 1, false);
         found.update(info, Some(attributes));
         self.link(node, (parent, name), Place::Replaced);
         node
@@ -249,7 +252,9 @@ impl Table {
 
     pub fn drop_changes(&mut self, node: NodeId) {
         if let Ok(found) = self.get(node) {
-            found.dropped |= std::mem::take(&mut found.changed);
+            let changed = std::mem::take(&mut found.changed);
+            found.dropped |= changed;
+            found.size_dropped |= changed;
         }
     }
 

@@ -21,7 +21,7 @@ impl BlockMap {
         self.lengths.get(&block).copied()
     }
 
-    /// Notes a block that is not known yet.
+    /// Notes a block.
     pub fn insert(&mut self, block: BlockId, length: u64) {
         self.hash.add(&(block, length));
         if let Some(old) = self.lengths.insert(block, length) {
@@ -44,12 +44,16 @@ impl BlockMap {
 
     /// Forgets the blocks of `file` from the `first`-th on; adds them to `freed`.
     pub fn free(&mut self, file: InodeId, first: u64, freed: &mut Vec<BlockId>) {
-        let start = freed.len();
-        freed.extend(self.of(file, first).map(|(block, _)| block));
-        for block in &freed[start..] {
-            if let Some(length) = self.lengths.remove(block) {
-                self.hash.remove(&(*block, length));
-            }
+        for (block, _) in self.of(file, first).collect::<Vec<_>>() {
+            self.remove(block, freed);
+        }
+    }
+
+    /// Forgets one block, and adds it to `freed` if it was committed.
+    pub fn remove(&mut self, block: BlockId, freed: &mut Vec<BlockId>) {
+        if let Some(length) = self.lengths.remove(&block) {
+            self.hash.remove(&(block, length));
+            freed.push(block);
         }
     }
 

@@ -95,8 +95,12 @@ impl State {
         if !blocks_fit(length, block_size) {
             return Err(FsError::Invalid(format!("{length} bytes are too many for blocks of {block_size}")));
         }
-        let count = block_count(length, block_size);
-        let whole = |(block, held): &(BlockId, u64)| *held == block_length(length, block_size, block.sequence());
+        if self.shares.is_loose(file) || length < self.shares.length(file) {
+            return Err(FsError::Invalid(format!("{} shares blocks that are not pinned, or too many", path())));
+        }
+        let own = self.own_length(file, length);
+        let count = block_count(own, block_size);
+        let whole = |(block, held): &(BlockId, u64)| *held == block_length(own, block_size, block.sequence());
         let committed = self.blocks.of(file, 0).take_while(|(b, _)| b.sequence() < count).filter(whole).count() as u64;
         if committed != count && !planted(Bug::CompletedEarly) {
             return Err(FsError::Invalid(format!("{} has {committed} of {count} blocks committed", path())));
@@ -257,15 +261,16 @@ impl State {
 
     /// Removes an inode with all below, and their blocks.
     pub(super) fn forget(&mut self, id: InodeId, freed: &mut Vec<BlockId>) {
-        let (blocks, wanted, extras) = (&mut self.blocks, &mut self.wanted, &mut self.extras);
-        let (derives, mut gone) = (!self.lineages.is_empty(), Vec::new());
-        self.tree.remove(id, |file| {
-            wanted.remove(file);
-            extras.remove(file);
-            blocks.free(file, 0, freed);
-            gone.extend(derives.then_some(file));
-        });
-        self.lineages.remove(gone, &self.tree);
+        let mut gone = Vec::new();
+        self.tree.remove(id, |file| gone.push(file));
+        for file in &gone {
+            self.wanted.remove(*file);
+            self.extras.remove(*file);
+            self.free_file(*file, freed);
+        }
+        if !self.lineages.is_empty() {
+            self.lineages.remove(gone, &self.tree);
+        }
     }
 
     pub(super) fn writable(&self, path: FsPath<'_>) -> FsResult<()> {

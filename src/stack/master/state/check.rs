@@ -22,7 +22,8 @@ impl State {
     /// 6. terms of office are in order;
     /// 7. what is wanted in an under-store is a completed file that is not there;
     /// 8. what can be made again is a whole file, and so is what it came from;
-    /// 9. all hashes are right.
+    /// 9. shared blocks fit the files that begin with them;
+    /// 10. all hashes are right.
     pub fn check(&self) -> Result<(), Broken> {
         self.tree.check(self.applied).map_err(Broken)?;
         self.check_mounts().map_err(Broken)?;
@@ -34,6 +35,7 @@ impl State {
         self.offices.check(self.applied).map_err(Broken)?;
         self.check_wanted().map_err(Broken)?;
         self.extras.check(&self.tree).map_err(Broken)?;
+        self.check_shares().map_err(Broken)?;
         self.check_lineages().map_err(Broken)
     }
 
@@ -66,10 +68,11 @@ impl State {
         for (block, held) in self.blocks.iter() {
             let fits = match self.tree.get(block.file()).map(|inode| &inode.kind) {
                 Some(Kind::File { length, block_size, completed: true }) => {
-                    held == block_length(*length, *block_size, block.sequence())
+                    held == block_length(self.own_length(block.file(), *length), *block_size, block.sequence())
                 }
                 Some(Kind::File { block_size, .. }) => held <= *block_size,
-                _ => false,
+                Some(Kind::Dir { .. }) => false,
+                None => self.shares.block_length(block) == Some(held),
             };
             if !fits || held == 0 || block.sequence() > BlockId::SEQUENCE_MAX {
                 return Err(format!("block {} of {held} bytes has no place in a file", block.0));
@@ -95,7 +98,8 @@ impl State {
     fn check_files(&self) -> Result<(), String> {
         for inode in self.tree.iter().filter(|inode| inode.ufs.is_none()) {
             if let Kind::File { length, block_size, completed: true } = inode.kind
-                && self.blocks.of(inode.id, 0).count() as u64 != block_count(length, block_size)
+                && self.blocks.of(inode.id, 0).count() as u64
+                    != block_count(self.own_length(inode.id, length), block_size)
             {
                 return Err(format!("file {} lacks blocks", inode.id.0));
             }

@@ -82,7 +82,14 @@ impl State {
         change: &PosixChange,
         freed: &mut Vec<BlockId>,
     ) -> FsResult<Outcome> {
-        let (PosixChange::Make { path, attributes, .. } | PosixChange::Set { path, attributes, .. }) = change;
+        let (path, attributes) = match change {
+            PosixChange::Make { path, attributes, .. } | PosixChange::Set { path, attributes, .. } => {
+                (path, attributes)
+            }
+            PosixChange::Share { file, from, length, pinned } => {
+                return self.share((*file, *from), (*length, *pinned), freed);
+            }
+        };
         if attributes.link.as_ref().is_some_and(|target| target.is_empty() || target.len() >= PATH_MAX) {
             return Err(FsError::Invalid("the target of a symbolic link is empty or too long".into()));
         }

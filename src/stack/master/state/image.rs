@@ -15,6 +15,7 @@ use super::mounts::{Mount, MountTable};
 use super::offices::{Office, Offices};
 use super::path::FsPath;
 use super::retry::{Recorded, RetryCache};
+use super::shares::{Head, Shares};
 use super::through::WantedFiles;
 use super::tree::{Inode, Kind, Tree};
 use super::{Broken, State};
@@ -28,8 +29,10 @@ const PLAIN: u16 = 2;
 const WITH_LINEAGES: u16 = 3;
 /// Then also the extras of inodes, and the parts of a backup.
 const WITH_EXTRAS: u16 = 4;
-/// Then also intents. A state is written in the oldest version that holds it.
-const VERSION: u16 = 5;
+/// Then also intents.
+const WITH_INTENTS: u16 = 5;
+/// Intents are optional, and shared blocks follow. A state is written in the oldest version that holds it.
+const VERSION: u16 = 6;
 
 /// Why bytes are not a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -112,8 +115,19 @@ impl State {
         };
         let lineages: Vec<(InodeId, &Vec<InodeId>)> = self.lineages.iter().collect();
         let extras: Vec<(InodeId, &Extra)> = self.extras.iter().collect();
-        let written = if let Some(upgraded) = &self.upgraded {
-            postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages, extras, &self.restoring, upgraded))
+        let written = if self.shares.begun {
+            let later = (&self.upgraded, self.shares.iter().collect::<Vec<_>>());
+            postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages, extras, &self.restoring, later))
+        } else if let Some(upgraded) = &self.upgraded {
+            postcard::to_stdvec(&(
+                MAGIC,
+                WITH_INTENTS.to_le_bytes(),
+                image,
+                lineages,
+                extras,
+                &self.restoring,
+                upgraded,
+            ))
         } else if !extras.is_empty() || !self.restoring.is_empty() {
             postcard::to_stdvec(&(MAGIC, WITH_EXTRAS.to_le_bytes(), image, lineages, extras, &self.restoring))
         } else if !lineages.is_empty() {
@@ -151,8 +165,13 @@ impl State {
             all.into_iter().for_each(|(id, extra)| extras.edit(id, |own| *own = extra));
             (restoring, rest) = (parts, more);
         }
-        let mut upgraded = None;
+        let (mut upgraded, mut shares) = (None, Shares::default());
         if version == VERSION {
+            let ((found, heads), more) =
+                postcard::take_from_bytes::<(_, Vec<(InodeId, Head)>)>(rest).map_err(|e| malformed(&e.to_string()))?;
+            heads.into_iter().for_each(|(file, head)| shares.insert(file, head));
+            (upgraded, shares.begun, rest) = (found, true, more);
+        } else if version == WITH_INTENTS {
             let (found, more) = postcard::take_from_bytes(rest).map_err(|e| malformed(&e.to_string()))?;
             (upgraded, rest) = (Some(found), more);
         }
@@ -184,6 +203,7 @@ impl State {
             wanted,
             lineages,
             extras,
+            shares,
             restoring,
             upgraded,
             applied: image.applied,

@@ -67,6 +67,9 @@ impl State {
         let (id, Kind::File { length, completed: true, .. }) = (file.id, &file.kind) else {
             return Err(FsError::Invalid(format!("{} is no whole file", path.as_str())));
         };
+        if !self.shares.head(id).is_empty() {
+            return Err(FsError::Invalid(format!("{} shares blocks with an older version", path.as_str())));
+        }
         if inputs.is_empty() || inputs.len() > INPUTS_MAX {
             return Err(FsError::Invalid(format!("a file is made of 1 to {INPUTS_MAX} others, not {}", inputs.len())));
         }

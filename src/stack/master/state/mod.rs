@@ -20,6 +20,7 @@ mod offices;
 mod path;
 mod restore;
 mod retry;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod through;
@@ -45,10 +46,11 @@ use lineage::Lineages;
 use mounts::MountTable;
 use offices::Offices;
 use retry::RetryCache;
+use shares::Shares;
 use through::WantedFiles;
 use tree::{Inode, Kind, Stamp, Tree, block_count, block_length};
 
-use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, Mark, OpId};
+use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, InodeId, Mark, OpId};
 
 /// Everything that the journal builds.
 #[derive(Debug, Clone)]
@@ -61,6 +63,7 @@ pub struct State {
     wanted: WantedFiles,
     lineages: Lineages,
     extras: Extras,
+    shares: Shares,
     /// The parts of a backup that have been journaled so far.
     restoring: Vec<u8>,
     upgraded: Option<Upgraded>,
@@ -97,6 +100,7 @@ impl State {
             wanted: WantedFiles::default(),
             lineages: Lineages::default(),
             extras: Extras::default(),
+            shares: Shares::default(),
             restoring: Vec::new(),
             upgraded: None,
             applied: 0,
@@ -191,13 +195,22 @@ impl State {
     }
 
     fn blocks_of(&self, inode: &Inode) -> Vec<(BlockId, u64)> {
+        let mut blocks = self.shares.head(inode.id).to_vec();
         match inode.kind {
-            Kind::Dir { .. } => Vec::new(),
-            Kind::File { completed: false, .. } => self.blocks.of(inode.id, 0).collect(),
-            Kind::File { length, block_size, .. } => (0..block_count(length, block_size))
-                .map(|sequence| (BlockId::new(inode.id, sequence), block_length(length, block_size, sequence)))
-                .collect(),
+            Kind::Dir { .. } => {}
+            Kind::File { completed: false, .. } => blocks.extend(self.blocks.of(inode.id, 0)),
+            Kind::File { length, block_size, .. } => {
+                let length = self.own_length(inode.id, length);
+                let own = |sequence| (BlockId::new(inode.id, sequence), block_length(length, block_size, sequence));
+                blocks.extend((0..block_count(length, block_size)).map(own));
+            }
         }
+        blocks
+    }
+
+    /// How many of a file's `length` bytes are in blocks of its own.
+    fn own_length(&self, file: InodeId, length: u64) -> u64 {
+        length.saturating_sub(self.shares.length(file))
     }
 
     /// Bytes of a committed block; none if no worker ever committed it or its file is gone.
@@ -293,18 +306,27 @@ impl State {
         let all = hash::of(&(self.applied, self.tree.next(), self.retries.capacity(), parts));
         all.wrapping_add(self.lineages.hash())
             .wrapping_add(self.extras.hash())
+            .wrapping_add(self.shares.hash())
             .wrapping_add(self.restoring.len() as u128)
             .wrapping_add(self.upgraded.as_ref().map_or(0, Upgraded::hash))
     }
 
     fn commit_block(&mut self, block: BlockId, length: u64, freed: &mut Vec<BlockId>) -> FsResult<Outcome> {
+        if self.shares.block_length(block) == Some(length) {
+            self.blocks.insert(block, length);
+            return Ok(Outcome::Done);
+        }
         let Some(inode) = self.tree.get(block.file()) else {
+            if let Some(known) = self.shares.block_length(block) {
+                return Err(FsError::Invalid(format!("block {} has {known} bytes, not {length}", block.0)));
+            }
             freed.push(block);
             return Err(FsError::Unknown(format!("block {}", block.0)));
         };
         let Kind::File { length: file_length, block_size, completed } = inode.kind else {
             return Err(FsError::Invalid(format!("block {} belongs to a directory", block.0)));
         };
+        let file_length = self.own_length(inode.id, file_length);
         let most = if completed { block_length(file_length, block_size, block.sequence()) } else { block_size };
         let legal = block.sequence() <= BlockId::SEQUENCE_MAX && length > 0;
         if !legal || length > most || (completed && length < most) {

@@ -151,11 +151,6 @@ impl State {
         if self.wanted.contains(file) { self.tree.path_of(file) } else { "/".into() }
     }
 
-    /// Whether the block's file has a copy in its under-store.
-    pub fn persisted(&self, block: BlockId) -> bool {
-        self.tree.get(block.file()).is_some_and(|inode| inode.ufs.is_some())
-    }
-
     /// Whether changes of `path` go through to an under-store.
     pub fn goes_through(&self, path: &str) -> bool {
         FsPath::parse(path).is_ok_and(|path| self.through(path).is_some())
@@ -285,7 +280,7 @@ impl State {
         self.wanted.remove(file);
         self.extras.edit(file, |extra| extra.shadows = false);
         if wanted.write == WriteType::Through {
-            self.blocks.free(file, 0, freed);
+            self.uncache(file, freed);
         }
         Ok(Outcome::Done)
     }

@@ -5,7 +5,7 @@ use super::command::Outcome;
 use super::path::FsPath;
 use super::tree::Kind;
 use crate::stack::wire::master::is_staged;
-use crate::stack::wire::{BlockId, FsError, FsResult, InodeId};
+use crate::stack::wire::{FsError, FsResult, InodeId};
 
 impl State {
     /// Bytes of the blocks that no worker may evict.
@@ -26,10 +26,6 @@ impl State {
             }
         }
         Ok(found)
-    }
-
-    pub(crate) fn blocks_of_file(&self, file: InodeId) -> Vec<BlockId> {
-        self.blocks.of(file, 0).map(|(block, _)| block).collect()
     }
 
     /// Where an inode is now, if it still exists.

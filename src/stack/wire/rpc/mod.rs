@@ -37,7 +37,7 @@ use serde::de::DeserializeOwned;
 
 use super::FsError;
 use super::master::{Admin, Change, MasterReply, MasterRequest, Query};
-use super::worker::{WorkerReply, WorkerRequest};
+use super::worker::{WorkerCall, WorkerReply, WorkerRequest};
 
 /// Longest frame that either side accepts, in bytes, without its length field.
 pub const FRAME_MAX: usize = 8 << 20;
@@ -73,7 +73,7 @@ pub struct MasterProtocol;
 impl Protocol for MasterProtocol {
     const NAME: &'static str = "master";
     const VERSION: u16 = 1;
-    const NEWEST: u16 = 2;
+    const NEWEST: u16 = 3;
     type Request = MasterRequest;
     type Response = MasterReply;
 
@@ -114,6 +114,19 @@ impl Protocol for WorkerProtocol {
     const PLAIN_ON_LOOPBACK: bool = true;
     const VERSION: u16 = 1;
     type Request = WorkerRequest;
+    type Response = WorkerReply;
+}
+
+/// [`WorkerProtocol`] with the requests of later versions.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct WorkerCalls;
+
+impl Protocol for WorkerCalls {
+    const NAME: &'static str = WorkerProtocol::NAME;
+    const PLAIN_ON_LOOPBACK: bool = WorkerProtocol::PLAIN_ON_LOOPBACK;
+    const VERSION: u16 = WorkerProtocol::VERSION;
+    const NEWEST: u16 = 2;
+    type Request = WorkerCall;
     type Response = WorkerReply;
 }
 

@@ -30,7 +30,7 @@ impl BlockFile {
         }
         let sums = file.read_to_vec(table_at, (chunk_count(header.length) * 4) as usize).await?;
         let table = decode_table(&header, &sums).map_err(corrupt)?;
-        Ok(Self { file, block, meta: Meta { length: header.length, origin: header.origin, table } })
+        Ok(Self { file, block, meta: Meta { length: header.length, origin: header.origin, table, adopted: true } })
     }
 
     pub const fn length(&self) -> u64 {

@@ -5,6 +5,7 @@
 //! | `plan.rs` | where blocks go and which leave; pure |
 //! | `format.rs` | the file of one block and its checksums; pure |
 //! | `new_block.rs` | a block being written: durable before it is readable |
+//! | `keep.rs` | pins a block that a new version of its file shares |
 //! | `recover.rs` | what is found after a restart |
 //!
 //! Rule: bytes leave the store only after their checksums match. One task, [`Store::sweep`], removes files; everybody else
@@ -12,6 +13,7 @@
 
 mod block_file;
 pub mod format;
+mod keep;
 mod new_block;
 pub mod plan;
 mod recover;
@@ -19,6 +21,7 @@ mod recover;
 mod tests;
 
 pub(crate) use block_file::BlockFile;
+pub(super) use keep::Keeps;
 pub use new_block::NewBlock;
 
 use std::collections::BTreeMap;
@@ -59,6 +62,8 @@ pub struct Meta {
     /// Where they came from.
     pub origin: Origin,
     table: Vec<u32>,
+    /// Whether it was read from the disk, and not written by this process.
+    adopted: bool,
 }
 
 /// What a read finds.
@@ -103,6 +108,20 @@ struct Inner {
     plan: Plan,
     metas: BTreeMap<BlockId, Arc<Meta>>,
     report: Report,
+    keeps: Keeps,
+    /// When each block was last kept.
+    kept: BTreeMap<BlockId, Keeps>,
+}
+
+impl Inner {
+    fn drop_block(&mut self, block: BlockId) -> bool {
+        let here = self.plan.drop_block(block);
+        if here {
+            self.metas.remove(&block);
+            self.report.remove(block);
+        }
+        here
+    }
 }
 
 /// All blocks of a worker.
@@ -129,6 +148,8 @@ impl Store {
             plan: Plan::new(levels.into_iter().map(|l| l.level).collect()),
             metas: BTreeMap::new(),
             report: Report::default(),
+            keeps: Keeps::default(),
+            kept: BTreeMap::new(),
         };
         for (dir, path) in paths.iter().enumerate() {
             for (block, meta) in recover::scan(path).await? {
@@ -262,13 +283,7 @@ impl Store {
 
     /// The block is to go as soon as nobody reads or writes it; nobody finds it any more. False if it was not here.
     pub fn drop_block(&self, block: BlockId) -> bool {
-        let mut inner = lock(&self.inner);
-        let here = inner.plan.drop_block(block);
-        if here {
-            inner.metas.remove(&block);
-            inner.report.remove(block);
-        }
-        drop(inner);
+        let here = lock(&self.inner).drop_block(block);
         self.sweep.notify_one();
         here
     }
@@ -291,10 +306,19 @@ impl Store {
     /// The master wants a block gone. Nothing if it does not know yet that the block is here (again): it will repeat
     /// itself.
     pub fn free(&self, block: BlockId) {
+        self.free_as_of(block, self.keeps());
+    }
+
+    /// The same, unless the block was kept after `asked`.
+    pub(super) fn free_as_of(&self, block: BlockId, asked: Keeps) {
         let mut inner = lock(&self.inner);
+        if inner.kept.get(&block) > Some(&asked) {
+            return;
+        }
         if inner.report.told(block) {
+            inner.drop_block(block);
             drop(inner);
-            self.drop_block(block);
+            self.sweep.notify_one();
         } else if !inner.plan.holds(block) {
             inner.report.remove(block);
         }
@@ -367,7 +391,10 @@ impl Store {
         for leaving in self.leaving() {
             match self.remove_files(leaving).await {
                 Ok(()) => {
-                    lock(&self.inner).plan.gone(leaving.block);
+                    let mut inner = lock(&self.inner);
+                    inner.plan.gone(leaving.block);
+                    inner.kept.remove(&leaving.block);
+                    drop(inner);
                     self.removed.send_modify(|n| *n += 1);
                 }
                 // Tried again later. Those who wait for the space must not hear of it, or they would ask for ever.
@@ -432,14 +459,19 @@ pub fn block_named(name: &str) -> Option<BlockId> {
     u64::from_str_radix(name, 16).ok().filter(|_| as_written).map(BlockId)
 }
 
+/// The name of a block's file.
+pub(crate) fn block_name(block: BlockId) -> String {
+    format!("{:016x}", block.0)
+}
+
 fn temp_dir(root: &str) -> String {
     format!("{root}/tmp")
 }
 
 fn block_path(root: &str, block: BlockId) -> String {
-    format!("{root}/blocks/{:016x}", block.0)
+    format!("{root}/blocks/{}", block_name(block))
 }
 
 fn temp_path(root: &str, block: BlockId) -> String {
-    format!("{root}/tmp/{:016x}", block.0)
+    format!("{root}/tmp/{}", block_name(block))
 }

@@ -125,7 +125,7 @@ impl NewBlock {
             return Err(StoreError::Gone);
         }
         self.claim.sealed = true;
-        inner.metas.insert(block, Arc::new(Meta { length, origin: header.origin, table }));
+        inner.metas.insert(block, Arc::new(Meta { length, origin: header.origin, table, adopted: false }));
         drop(inner);
         self.claim.place.store.sweep.notify_one();
         Ok(())

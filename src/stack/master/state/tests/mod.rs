@@ -3,6 +3,7 @@
 mod model;
 mod random;
 mod samples;
+mod sharing;
 
 use super::*;
 use crate::stack::wire::FsError::*;

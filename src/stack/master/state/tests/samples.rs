@@ -1,4 +1,4 @@
-//! Stored samples of the states `SGst` 4 and 5, and of the journal entries that came with them.
+//! Stored samples of the states `SGst` 4 to 6, and of the journal entries that came with them.
 
 use super::*;
 use crate::stack::wire::master::PosixChange;
@@ -73,4 +73,34 @@ fn stored_intents_open_whole() {
     assert_eq!(bench.names("/m"), ["b", "c"]);
     let intents: Vec<_> = stored.intents().map(|intent| (intent.op.seq, intent.stage)).collect();
     assert_eq!(intents, [(2, Stage::Removing)]);
+}
+
+/// After [`upgraded_entries`]: a stored file's block is cached, shared by its next version, and pinned.
+fn sharing_entries() -> Vec<Command> {
+    let change = |seq, change| Command::Change { op: OpId { client: 3, seq }, wall_ms: 3000, change };
+    let (old, new) = (InodeId(3), InodeId(5));
+    vec![
+        Command::CommitBlock { block: BlockId::new(old, 0), length: 3 },
+        change(1, Change::Create { path: s("/m/next"), block_size: 10 }),
+        change(2, sharing::share(new, old, 3, false)),
+        Command::CommitBlock { block: BlockId::new(new, 0), length: 2 },
+        change(3, sharing::share(new, new, 3, true)),
+        change(4, Change::Complete { file: new, length: 5 }),
+        change(5, Change::Rename { from: s("/m/next"), to: s("/m/b") }),
+    ]
+}
+
+#[test]
+fn stored_shared_blocks_open_whole() {
+    let mut bench = Bench::new();
+    entries().iter().chain(&upgraded_entries()).for_each(|entry| drop(bench.command(entry)));
+    for entry in &sharing_entries() {
+        assert!(bench.command(entry).result.is_ok(), "{entry}");
+    }
+    assert_eq!(postcard::from_bytes::<Vec<Command>>(include_bytes!("sharing.entries")).unwrap(), sharing_entries());
+    let stored = State::decode(include_bytes!("version-6.state")).unwrap();
+    assert_eq!(stored.state_hash(), bench.state.state_hash());
+    let blocks = [(BlockId::new(InodeId(3), 0), 3), (BlockId::new(InodeId(5), 0), 2)];
+    assert_eq!(stored.blocks("/m/b").unwrap().1, blocks);
+    assert_eq!((stored.persisted(blocks[0].0), stored.stored_head(InodeId(5)).unwrap().length), (false, 3));
 }
