@@ -97,8 +97,9 @@ impl Workload {
                 &root[mount.path().trim_end_matches('/').len()..]
             );
             let outside = cluster.store_of(lab, &url).and_then(|store| store.outside(&url));
-            // On Kubernetes the keys are Fluid's, and a restore would bring revoked ones back.
-            if let (Some(Outside::Bucket(server, place)), None) = (&outside, &cluster.kubernetes) {
+            // On Kubernetes a restore would bring revoked keys back, so a scenario has to ask for this with the log-only load.
+            let changes_keys = cluster.kubernetes.is_none() || scenario.spec.workload.paths == 2;
+            if let Some(Outside::Bucket(server, place)) = outside.as_ref().filter(|_| changes_keys) {
                 load.keys.get_or_init(|| Keys::new(server.clone(), place.scheme, mount.path()));
             }
             outside.into_iter().for_each(|outside| _ = load.outside.set(outside));
