@@ -58,7 +58,7 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     generator.vary(&mut told, &later.iter().map(within).collect::<Vec<_>>(), Duration::ZERO, &drawing);
     let masters = scenario.runtime.flavor().master(&scenario.runtime.metadata().name);
     let spares_masters = |step: &Step| minority.is_none() || !step.to_string().contains(&masters);
-    told.extend(typed(storm, &struck, seed).into_iter().filter(|(_, step)| spares_masters(step)));
+    told.extend(typed(storm, generator.stretch, &struck, seed).into_iter().filter(|(_, step)| spares_masters(step)));
     if storm.faults.is_empty() && minority.is_none() {
         told.extend(volumes::draw(scenario, storm.lasting.0, &mut chance(seed, "volumes", 0)));
     }
@@ -101,7 +101,8 @@ fn timed(steps: &[Step]) -> (Vec<(Duration, Step)>, Duration) {
 }
 
 /// Commands at their times. People go on in quiet times too, and do something when something `struck`.
-fn typed(storm: &Storm, struck: &[Duration], seed: Seed) -> Vec<(Duration, Step)> {
+/// A long storm has no more of them: each may block for minutes, and holds up the heal.
+fn typed(storm: &Storm, stretch: u32, struck: &[Duration], seed: Seed) -> Vec<(Duration, Step)> {
     let alone = storm.commands.iter().map(std::slice::from_ref).zip(0..).map(|(line, place)| ("command", place, line));
     let sessions = storm.sessions.iter().map(Vec::as_slice).zip(0..).map(|(lines, place)| ("session", place, lines));
     let mut told = Vec::new();
@@ -111,7 +112,7 @@ fn typed(storm: &Storm, struck: &[Duration], seed: Seed) -> Vec<(Duration, Step)
             continue;
         }
         let mut last = Duration::ZERO;
-        for (at, line) in arrivals(&mut dice, SECOND, storm.lasting.0).into_iter().zip(lines.iter().cycle()) {
+        for (at, line) in arrivals(&mut dice, SECOND * stretch, storm.lasting.0).into_iter().zip(lines.iter().cycle()) {
             let before = struck.iter().rfind(|struck| **struck < at).filter(|_| dice.ratio(1, PROMPTED));
             let soon = before.map(|struck| *struck + Duration::from_millis(1 << dice.range(PROMPTED_AFTER)));
             last = soon.map_or(at, |soon| soon.min(at)).max(last);
