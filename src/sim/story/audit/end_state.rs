@@ -40,7 +40,14 @@ impl Story<'_> {
             Ok(scanned) => scanned,
             Err(why) => return Ok(Some(Wait::new("the final scan", "a listing", why))),
         };
-        self.recovered("the cache keeps and frees files", since, rereads.wrong);
+        let mut wrong = rereads.wrong;
+        for left in &rereads.left_behind {
+            match left.unexplained(&self.faults.ledger) {
+                Some(seen) => wrong = wrong.or(Some(seen)),
+                None => self.auditor.skip("L3", Reason::Blocked),
+            }
+        }
+        self.recovered("the cache keeps and frees files", since, wrong);
         (0..rereads.too_large).for_each(|_| self.auditor.skip("L3", Reason::TooLarge));
         let partly_read = tree.entries.iter().filter(|(_, seen)| seen.length > WHOLE_MAX);
         partly_read.for_each(|_| self.auditor.skip("S7", Reason::TooLarge));
