@@ -36,7 +36,7 @@ manifests:
           levels:
             - mediumtype: HDD
               path: /mnt/disk1
-              quota: 24Mi
+              quota: 4Mi
               high: "0.3"
               low: "0.1"
         master:
@@ -54,7 +54,7 @@ parameters:
 workload:
   clients: 4
   root: /data/work
-  think_time: {min: 100ms, max: 500ms}
+  think_time: {min: 1s, max: 3s}
   tail: 5s
   paths: 100
   file_size: {min: 64Ki, max: 1Mi}
@@ -62,8 +62,8 @@ workload:
 
 steps:
   - wait: 2s
-  - partition: {from: masters, to: under_stores, for: 20s}
-  - wait: 20s
+  - partition: {from: masters, to: under_stores, for: 40s}
+  - wait: 40s
 
 verdict: {violation: [EvictedUnpersisted]}
 planted: late-pin

@@ -10,7 +10,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::join3;
+use futures_util::future::{OptionFuture, join4};
 
 use super::backup::{self, BackupError};
 use super::config::MasterConfig;
@@ -197,6 +197,7 @@ async fn take_office(service: Arc<Service>, term: u64) {
         tracing::info!(term, %error, "not in office yet");
         sleep(CONFIRM_RETRY).await;
     }
+    let is_new = service.replica.read(|state, _| state.is_fresh());
     while let Err(error) = backup::begin(&service).await {
         tracing::error!(term, %error, "cannot begin");
         if !matches!(error, BackupError::Refused(_)) {
@@ -207,7 +208,8 @@ async fn take_office(service: Arc<Service>, term: u64) {
         sleep(CONFIRM_RETRY).await;
     }
     if let Some(term) = enter_office(&service, term) {
-        join3(jobs::run(&service, &term), persist::run(&service, &term), lineage::run(&service, &term)).await;
+        let upgrade = OptionFuture::from(is_new.then(|| service.upgrade_new_group(&term)));
+        join4(upgrade, jobs::run(&service, &term), persist::run(&service, &term), lineage::run(&service, &term)).await;
     }
 }
 

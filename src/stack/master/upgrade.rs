@@ -4,7 +4,7 @@ use super::service::Service;
 use super::state::{Command, Part};
 use super::term::Term;
 use crate::base::lock;
-use crate::rt::time::{Duration, Instant};
+use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::wire::{FsError, FsResult};
 
 /// How long an answer counts that a master is older, or does not answer.
@@ -22,6 +22,14 @@ impl Service {
         self.journal(term, Command::Part(Part::Upgrade)).await?;
         tracing::info!("all masters speak protocol version 2");
         Ok(true)
+    }
+
+    /// An empty journal has nothing that an older release would need. At its first rename a master may be down, and could not tell its version.
+    pub(super) async fn upgrade_new_group(&self, term: &Term) {
+        let has_peers = self.config.members.len() > 1 && self.config.shared.is_none();
+        while has_peers && !self.upgrade(term).await.unwrap_or(false) {
+            sleep(ASK_AGAIN).await;
+        }
     }
 
     /// Refuses to share blocks until all masters speak version 3. The first shared block cannot be undone either.
