@@ -132,6 +132,10 @@ pub fn draw(spec: &mut Spec, seed: Seed) {
     if must_keep_files && !spec.workload.programs.contains(&Program::Rewrites) {
         unless_written(spec, |spec| spec.workload.programs.push(Program::Rewrites));
     }
+    // `copies` reads stored files of a megabyte. In the smallest blocks, that can make one storm take a minute.
+    if spec.workload.programs.contains(&Program::Copies) && spec.parameters.master.block_size == kibi(4) {
+        unless_written(spec, |spec| spec.parameters.master.block_size = kibi(64));
+    }
     // Files of a hundred tiny blocks take half of a hunt's time, and find no more than files of a few.
     let most = spec.parameters.master.block_size.get() * BLOCKS;
     let sizes = &spec.workload.file_size;

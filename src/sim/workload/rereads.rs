@@ -129,12 +129,15 @@ pub(crate) async fn scan_cold_and_warm(
 }
 
 /// Repeats `attempt` until it returns 0 or stops improving. Returns its best result.
+///
+/// The pauses grow to [`PAUSE`]: thousands of files may each need a second attempt, within the run's time limit.
 async fn until_zero<F: Future<Output = u64>>(attempt: impl Fn() -> F) -> u64 {
-    let (mut best, mut stalled) = (attempt().await, 0);
-    while best > 0 && PAUSE * stalled < RESPONSE {
-        sleep(PAUSE).await;
+    let (mut best, mut stalled, mut pause) = (attempt().await, Duration::ZERO, PAUSE / 16);
+    while best > 0 && stalled < RESPONSE {
+        sleep(pause).await;
         let now = attempt().await;
-        (best, stalled) = if now < best { (now, 0) } else { (best, stalled + 1) };
+        (best, stalled) = if now < best { (now, Duration::ZERO) } else { (best, stalled + pause) };
+        pause = PAUSE.min(pause * 4);
     }
     best
 }
