@@ -1,7 +1,6 @@
 //! UDP. Each datagram draws its own latency and loss, so datagrams overtake each other.
 //!
-//! Follows Linux: a full receive buffer drops, and a connected socket hears of a closed port. Differs: no broadcast, multicast, duplicates or
-//! fragments.
+//! Follows Linux: a full receive buffer drops, and a connected socket hears of a closed port. Differs: no broadcast, multicast or fragments.
 
 use std::collections::VecDeque;
 use std::io;
@@ -179,7 +178,13 @@ impl Net {
             from.set_ip(source);
         }
         if let Some(target) = self.hosts.owner(host, *to.ip()) {
-            self.launch(cx, Packet { sender: key.0, serial, hosts: (host, target), from, to, payload: Some(payload) });
+            let packet =
+                |payload| Packet { sender: key.0, serial, hosts: (host, target), from, to, payload: Some(payload) };
+            let link = self.links.id(host, target);
+            if self.links.duplicates(link) {
+                self.launch(cx, packet(payload.clone()));
+            }
+            self.launch(cx, packet(payload));
         }
         Ok(())
     }

@@ -198,6 +198,13 @@ impl Net {
         }
     }
 
+    /// A RST did not get through. If it answered a SYN, the client sends that again.
+    pub(super) fn repeat_syn(&mut self, cx: &mut Ctx<'_>, key: SlabKey) {
+        if self.conns.get(key).is_some_and(|conn| conn.end[CLIENT].phase == Phase::SynSent) {
+            self.arm_handshake(cx, key);
+        }
+    }
+
     pub(super) fn on_handshake_timer(&mut self, cx: &mut Ctx<'_>, key: SlabKey, side: Side) {
         let Some(conn) = self.conns.get_mut(key) else { return };
         let end = &mut conn.end[side];

@@ -115,6 +115,12 @@ impl Links {
         &mut self.all[id.0 as usize]
     }
 
+    /// Whether a datagram is sent twice: on a lossy link, a quarter as often as one is lost.
+    pub(super) fn duplicates(&mut self, id: LinkId) -> bool {
+        let link = self.get(id);
+        draw(&mut link.stream, link.rule.loss) && link.stream.ratio(1, 4)
+    }
+
     /// Hands over a segment with `bytes` of payload: when it will arrive, or why it will not.
     pub fn send(&mut self, id: LinkId, now: SimTime, bytes: u64) -> Result<SimTime, Cause> {
         let link = self.get(id);

@@ -201,6 +201,8 @@ impl NetWhat {
 #[derive(Debug)]
 pub struct Net {
     config: NetConfig,
+    /// See [`Self::split_messages`].
+    splits: bool,
     hosts: Hosts,
     links: Links,
     conns: Slab<Conn>,
@@ -247,6 +249,7 @@ impl Net {
     pub fn new(seed: Seed, config: NetConfig) -> Self {
         Self {
             config,
+            splits: false,
             hosts: Hosts::default(),
             links: Links::new(seed, config.link, config.loopback),
             conns: Slab::default(),

@@ -11,13 +11,15 @@ use std::time::Duration;
 use super::config::TcpConfig;
 use super::conn::{Conn, Holder, Phase, Side};
 use super::flow::Segment;
-use super::link::Cause;
+use super::link::{Cause, LinkId};
 use super::slab::SlabKey;
 use super::{Ctx, Kind, Net, NetEvent, NetTrace, NetWhat};
 use crate::base::SimTime;
 
+/// The payload of an Ethernet packet.
+const PACKET: u32 = 1448;
 /// Four packets: the loss of the first leaves three to answer with duplicate acknowledgements.
-const FAST_BYTES: u64 = 4 * 1448;
+const FAST_BYTES: u64 = 4 * PACKET as u64;
 
 impl Cause {
     /// As the trace calls it.
@@ -47,6 +49,11 @@ fn arm_at(cx: &mut Ctx<'_>, key: SlabKey, conn: &mut Conn, side: Side, due: SimT
 }
 
 impl Net {
+    /// Between hosts, lets the first packet of a message arrive before the rest, so that a read can be short.
+    pub(crate) const fn split_messages(&mut self) {
+        self.splits = true;
+    }
+
     /// Sends what may be sent in the direction of `side`.
     pub(super) fn pump(&mut self, cx: &mut Ctx<'_>, key: SlabKey, side: Side) {
         let Some(conn) = self.conns.get_mut(key) else { return };
@@ -54,16 +61,20 @@ impl Net {
             return;
         }
         let link = conn.link[side];
+        let splits = self.splits && link != LinkId::LOOPBACK;
         while !conn.flow[side].recovering {
             let flow = &mut conn.flow[side];
-            let Some(end) = flow.next_segment(self.config.tcp.segment) else {
+            let limit = |first: bool| if first && splits { PACKET } else { self.config.tcp.segment };
+            let (next, last_limit) =
+                (flow.next_segment(limit(flow.inflight.is_empty())), limit(flow.inflight.len() == 1));
+            let Some(end) = next else {
                 flow.stalled = flow.is_shut();
                 break;
             };
             // What is written in one instant leaves as one segment.
             if let Some(last) = flow.inflight.back_mut()
                 && last.sent_at == cx.now
-                && end - last.start <= u64::from(self.config.tcp.segment)
+                && end - last.start <= u64::from(last_limit)
                 && !self.links.is_narrow(link)
             {
                 (last.end, flow.sent) = (end, end);
@@ -272,7 +283,10 @@ impl Net {
                 let arrival = arrival.max(SimTime(conn.flow[from].last_arrival.0 + 1));
                 cx.at(arrival, NetEvent::new(Kind::Reset, key, from, 0));
             }
-            Err(cause) => cx.note(conn.line(cause.what(), from, 0)),
+            Err(cause) => {
+                cx.note(conn.line(cause.what(), from, 0));
+                self.repeat_syn(cx, key);
+            }
         }
         self.reap(key);
     }
@@ -281,7 +295,8 @@ impl Net {
         let (key, side) = (event.key, Side::from(event.side));
         let Some(conn) = self.conns.get_mut(key) else { return };
         if let Err(cause) = self.links.arrive(conn.link[side], event) {
-            return cx.note(conn.line(cause.what(), side, 0));
+            cx.note(conn.line(cause.what(), side, 0));
+            return self.repeat_syn(cx, key);
         }
         cx.note(conn.line(NetWhat::Reset, side, 0));
         self.reset_end(key, 1 - side);
