@@ -32,12 +32,11 @@
 //! # */
 //! fn no_number_is_lost() {
 //!     guest::seeds(0..200).run(|sim| {
-//!         guest::host(sim, "db", serve);
+//!         guest::server(sim, "db", serve);
 //!         sim.run_for(Duration::from_secs(1));
-//!         guest::run(sim, || send(7))?;
+//!         guest::call(sim, |number| send(number).unwrap(), 7);
 //!         sim.power_loss("db").end();
-//!         assert_eq!(guest::run_on(sim, "db", || std::fs::read("/last"))?, [7]);
-//!         io::Result::Ok(())
+//!         assert_eq!(guest::call_on(sim, "db", |()| std::fs::read("/last").unwrap(), ()), [7]);
 //!     });
 //! }
 //! ```
@@ -49,10 +48,13 @@
 //!
 //! # Sharing values with a guest
 //!
-//! A guest has its own statics, thread-locals and file descriptors, and shares the heap with the test. Pass plain data in and out: strings,
-//! collections, atomics in an `Arc`, a [`History`](lab::history::History). Do not pass files, sockets, runtimes or references to statics that
-//! change: they mean something else on the other side. Do not share channels or async locks, which queue a waiter on the stack of a thread
-//! that may be killed. Do not lock a shared `Mutex` in the test while a guest may hold it.
+//! A guest has its own statics, thread-locals and file descriptors, so no pointer may cross between it and the test. The entry points take a
+//! function, or a closure that captures nothing. Configure it with [`Guest::args`], [`Guest::env`] and [`Guest::file`]. [`call`] copies its
+//! input and output, and [`remember`] keeps a value for the test and for later guests.
+//!
+//! The deprecated entry points take any closure, and can cause undefined behaviour in safe code: a reference to a static, even one hidden in
+//! a value, means another copy on the other side. If you must share an atomic or a [`History`](lab::history::History), share nothing
+//! else: no files, sockets, runtimes, channels or async locks. Do not lock a shared `Mutex` in the test while a guest may hold it.
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static")))]
 mod cpu;
@@ -62,6 +64,9 @@ mod kernel;
 #[path = "unsupported.rs"]
 mod kernel;
 
+mod closures;
+mod notes;
+
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -69,10 +74,15 @@ use std::process::{ExitCode, Termination};
 use std::rc::Rc;
 use std::time::Duration;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use stormglass_lab::sim::mistake;
 pub use stormglass_lab::{self as lab, Seeds, Sim, seeds};
 
+#[expect(deprecated, reason = "they stay for released tests")]
+pub use self::closures::{client, host, run, run_on};
 use self::kernel::Kernel;
+pub use self::notes::{recall, remember};
 
 /// How a guest process ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,6 +119,8 @@ pub struct Guest {
     allowed: BTreeSet<String>,
     #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
     strace: bool,
+    #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
+    may_panic: bool,
 }
 
 /// It leaves out the environment and the files, which may hold secrets.
@@ -159,6 +171,7 @@ impl Guest {
             spin_limit: 10,
             allowed,
             strace,
+            may_panic: false,
         }
     }
 
@@ -213,26 +226,44 @@ impl Guest {
         self
     }
 
+    /// Logs the panics of its threads without failing the test.
+    #[doc(hidden)]
+    pub const fn may_panic(mut self) -> Self {
+        self.may_panic = true;
+        self
+    }
+
     /// Adds a host that runs `main`, and runs it again with fresh statics after each restart. A panic in any thread, or an exit code other
     /// than 0, fails the test unless the host [may crash](Sim::may_crash).
-    pub fn host<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: impl Fn() -> T + Send + 'static) {
-        // Never dropped: its destructor would run in whichever process ends last.
-        let (kernel, guest, main) = (kernel(sim), self.clone(), &*Box::leak(Box::new(main)));
+    pub fn server<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
+        let (kernel, guest) = (kernel(sim), self.clone());
         sim.host(name, move || succeeds(guest.start(kernel.clone(), main)));
     }
 
     /// Runs `main` once in the background on the host `name`, which is added if needed. The test waits for it, and fails if it fails.
-    pub fn client<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) {
-        sim.client(name, succeeds(self.process(sim, main)));
+    pub fn background<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
+        sim.client(name, succeeds(self.start(kernel(sim), main)));
     }
 
-    /// `main` as a future that gives how the process ended.
-    pub fn process<T, F>(&self, sim: &Sim, main: F) -> impl Future<Output = Exit> + use<T, F>
+    /// Runs `function` as a process on the host `name`, beside its program, and returns its output.
+    ///
+    /// Input and output are copied as JSON: a float may lose its last bit, and `Some(())` becomes `None`.
+    pub fn call_on<I, O>(&self, sim: &Sim, name: &str, function: fn(I) -> O, input: I) -> O
     where
-        T: Termination + 'static,
-        F: FnOnce() -> T + Send + 'static,
+        I: Serialize + DeserializeOwned + 'static,
+        O: Serialize + DeserializeOwned + 'static,
     {
-        self.start(kernel(sim), main)
+        let input = notes::encode(&input);
+        notes::decode(&self.output_on(sim, name, move || notes::encode(&function(notes::decode(&input)))))
+    }
+
+    /// As [`Self::call_on`], on the test's own host.
+    pub fn call<I, O>(&self, sim: &Sim, function: fn(I) -> O, input: I) -> O
+    where
+        I: Serialize + DeserializeOwned + 'static,
+        O: Serialize + DeserializeOwned + 'static,
+    {
+        self.call_on(sim, "test", function, input)
     }
 
     fn start<T: Termination, F>(&self, kernel: Rc<Kernel>, main: F) -> impl Future<Output = Exit> + use<T, F>
@@ -243,11 +274,10 @@ impl Guest {
         kernel::run(kernel, self.clone(), Box::new(move || code(main().report())))
     }
 
-    /// `main` as a future for [`Sim::start_client`] and its like. It gives what `main` returned, or how the process ended before that.
-    pub fn program<T, F>(&self, sim: &Sim, main: F) -> impl Future<Output = Result<T, Exit>> + use<T, F>
+    /// What `main` returned, or how the process ended before that.
+    fn output_of<T: 'static, F>(&self, sim: &Sim, main: F) -> impl Future<Output = Result<T, Exit>> + use<T, F>
     where
-        T: Send + 'static,
-        F: FnOnce() -> T + Send + 'static,
+        F: FnOnce() -> T + 'static,
     {
         let output = Rc::new(Cell::new(None));
         let into = output.clone();
@@ -262,36 +292,38 @@ impl Guest {
         }
     }
 
-    /// Runs `main` on the host `name`, beside its program, and returns its output.
-    pub fn run_on<T: Send + 'static>(&self, sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) -> T {
-        let output = sim.run_on(name, self.program(sim, main));
+    fn output_on<T: 'static>(&self, sim: &Sim, name: &str, main: impl FnOnce() -> T + 'static) -> T {
+        let output = sim.run_on(name, self.output_of(sim, main));
         output.unwrap_or_else(|exit| stormglass_lab::sim::fail(&format!("`{name}` ended before it returned: {exit}")))
     }
-
-    /// Runs `main` on the test's own host, and returns its output.
-    pub fn run<T: Send + 'static>(&self, sim: &Sim, main: impl FnOnce() -> T + Send + 'static) -> T {
-        self.run_on(sim, "test", main)
-    }
 }
 
-/// Adds a host that runs `main`; see [`Guest::host`].
-pub fn host<T: Termination + 'static>(sim: &Sim, name: &str, main: impl Fn() -> T + Send + 'static) {
-    Guest::new().host(sim, name, main);
+/// Adds a host that runs `main`; see [`Guest::server`].
+pub fn server<T: Termination + 'static>(sim: &Sim, name: &str, main: fn() -> T) {
+    Guest::new().server(sim, name, main);
 }
 
-/// Runs `main` in the background; see [`Guest::client`].
-pub fn client<T: Termination + 'static>(sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) {
-    Guest::new().client(sim, name, main);
+/// Runs `main` in the background; see [`Guest::background`].
+pub fn background<T: Termination + 'static>(sim: &Sim, name: &str, main: fn() -> T) {
+    Guest::new().background(sim, name, main);
 }
 
-/// Runs `main` on the test's own host, and returns its output.
-pub fn run<T: Send + 'static>(sim: &Sim, main: impl FnOnce() -> T + Send + 'static) -> T {
-    Guest::new().run(sim, main)
+/// Runs `function` on the test's own host, and returns its output; see [`Guest::call_on`].
+pub fn call<I, O>(sim: &Sim, function: fn(I) -> O, input: I) -> O
+where
+    I: Serialize + DeserializeOwned + 'static,
+    O: Serialize + DeserializeOwned + 'static,
+{
+    Guest::new().call(sim, function, input)
 }
 
-/// Runs `main` on the host `name`, and returns its output.
-pub fn run_on<T: Send + 'static>(sim: &Sim, name: &str, main: impl FnOnce() -> T + Send + 'static) -> T {
-    Guest::new().run_on(sim, name, main)
+/// Runs `function` on the host `name`, and returns its output; see [`Guest::call_on`].
+pub fn call_on<I, O>(sim: &Sim, name: &str, function: fn(I) -> O, input: I) -> O
+where
+    I: Serialize + DeserializeOwned + 'static,
+    O: Serialize + DeserializeOwned + 'static,
+{
+    Guest::new().call_on(sim, name, function, input)
 }
 
 /// What the guests of a host have written to standard output and standard error: at least the last MiB of it.

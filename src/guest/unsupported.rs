@@ -18,6 +18,10 @@ impl Kernel {
     }
 }
 
+pub fn visit(work: &mut dyn FnMut()) {
+    work();
+}
+
 pub async fn run(kernel: Rc<Kernel>, _: Guest, _: Box<dyn FnOnce() -> u8>) -> Exit {
     match *kernel {}
 }

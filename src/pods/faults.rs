@@ -63,8 +63,25 @@ fn object(name: &str) -> String {
     name.split_once('.').map_or_else(|| name.into(), |(name, namespace)| format!("{name} -n {namespace}"))
 }
 
+/// The objects of a kind, as `NAME` or `NAME.NAMESPACE`.
+fn names(plane: &Plane, kind: &str) -> Vec<String> {
+    plane.objects(kind).iter().map(|object| host_of(&object.key.namespace, &object.key.name)).collect()
+}
+
+/// The pods that a fault names.
+const fn pods_of(step: &mut Step) -> [Option<&mut String>; 2] {
+    match step {
+        Step::DeletePod { target }
+        | Step::Kill { target, .. }
+        | Step::Freeze { target, .. }
+        | Step::RestoreVolumes { target, .. } => [Some(target), None],
+        Step::Partition { from, to, .. } => [Some(from), to.as_mut()],
+        _ => [None, None],
+    }
+}
+
 impl<'s> Cluster<'s> {
-    /// Starts a storm of all kinds but restores, on the nodes and on the pods that there are now. All faults end within `lasts`; pods may
+    /// Starts a storm of all kinds but restores, on the nodes and the pods. All faults end within `lasts`; pods may
     /// still move then. This call does not advance time.
     pub fn storm(&self, lasts: Duration) {
         self.storm_of(&KINDS.map(|(kind, _)| kind)[..KINDS.len() - 1], lasts);
@@ -72,13 +89,10 @@ impl<'s> Cluster<'s> {
 
     /// A storm of these kinds only. Each seed uses a random subset of them.
     pub fn storm_of(&self, kinds: &[Kind], lasts: Duration) {
-        let names = |kind: &str| {
-            self.plane.objects(kind).into_iter().map(|object| host_of(&object.key.namespace, &object.key.name))
-        };
-        let pods: Vec<String> = names("pods").collect();
+        let pods = names(&self.plane, "pods");
         let sets: Vec<String> = ["statefulset", "deployment"]
             .iter()
-            .flat_map(|kind| names(kind).map(move |name| format!("{kind}/{name}")))
+            .flat_map(|kind| names(&self.plane, kind).into_iter().map(move |name| format!("{kind}/{name}")))
             .collect();
         let nodes: Vec<String> = self.machines.borrow().nodes.iter().map(|(node, _)| node.name.clone()).collect();
         if pods.is_empty() {
@@ -102,16 +116,28 @@ impl<'s> Cluster<'s> {
             })
         };
         let kinds: Vec<&str> = KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).map(|(_, name)| *name).collect();
-        // A pod that has not started yet has no host.
-        pods.iter().for_each(|pod| _ = self.sim.machine(pod));
+        let (own, drawn) = (self.plane.clone(), pods.clone());
+        let aim = move |_: &Sim, step: &mut Step, rng: &mut Stream| {
+            let mut now = names(&own, "pods");
+            // A Deployment's pods get new names. One that is only being replaced keeps its faults.
+            if now.iter().any(|pod| !drawn.contains(pod)) {
+                for pod in pods_of(step).into_iter().flatten() {
+                    if !now.is_empty() {
+                        *pod = now.swap_remove(rng.below(now.len() as u64) as usize);
+                    }
+                }
+            }
+        };
         let (plane, machines) = (self.plane.clone(), self.machines.clone());
         let inject =
             move |sim: &Sim, step| Cluster { sim, plane: plane.clone(), machines: machines.clone() }.inject(step);
-        self.sim.storm_by(&kinds, lasts, DENSITY, draw, Rc::new(inject));
+        self.sim.storm_aimed_by(&kinds, lasts, DENSITY, draw, aim, Rc::new(inject));
     }
 
     /// Gives back the steps that the lab injects itself.
-    fn inject(&self, step: Step) -> Option<Step> {
+    fn inject(&self, mut step: Step) -> Option<Step> {
+        // A pod that has not started yet has no host.
+        pods_of(&mut step).into_iter().flatten().for_each(|pod| _ = self.sim.machine(pod));
         match step {
             Step::DeletePod { target } => self.delete_pod(&target),
             Step::RollingUpdate { target } => self.rolling_update(&target),

@@ -6,19 +6,19 @@
 //! ```no_run
 //! # use std::time::Duration;
 //! # fn serve() {}
-//! # fn check() {}
+//! # fn check((): ()) {}
 //! # const MANIFEST: &str = "";
 //! use stormglass_pods::{Cluster, guest};
 //!
 //! guest::seeds(0..100).run(|sim| {
 //!     let cluster = Cluster::new(sim, 3);
-//!     cluster.image("example/kv", serve);
+//!     cluster.register("example/kv", serve);
 //!     cluster.apply(MANIFEST);
 //!     cluster.kubectl("rollout status statefulset/kv")?;
 //!     cluster.storm(Duration::from_secs(120));
 //!     sim.run_for(Duration::from_secs(120));
 //!     cluster.kubectl("rollout status statefulset/kv")?;
-//!     guest::run(sim, check);
+//!     guest::call(sim, check, ());
 //!     Ok::<_, String>(())
 //! });
 //! ```
@@ -29,6 +29,7 @@ mod faults;
 mod machines;
 mod node;
 mod plane;
+mod restarts;
 mod runtime;
 mod volumes;
 
@@ -64,12 +65,34 @@ impl<'s> Cluster<'s> {
     }
 
     /// Registers `main` as an image. A name without a tag stands for all its tags.
-    pub fn image<T: Termination + 'static>(&self, name: &str, main: impl Fn() -> T + Send + Sync + 'static) {
-        self.image_with(name, Guest::new(), main);
+    pub fn register<T: Termination + 'static>(&self, image: &str, main: fn() -> T) {
+        self.add_image(image, Guest::new(), main);
     }
 
-    /// As [`Self::image`], with the files, environment and limits of `guest`. The pod's spec adds to them.
+    /// As [`Self::register`], with the files, environment and limits of `guest`. The pod's spec adds to them.
+    pub fn register_with<T: Termination + 'static>(&self, image: &str, guest: Guest, main: fn() -> T) {
+        self.add_image(image, guest, main);
+    }
+
+    /// As [`Self::register`], with a closure.
+    #[deprecated(note = "unsound if a shared value points into a static; use `register`")]
+    pub fn image<T: Termination + 'static>(&self, name: &str, main: impl Fn() -> T + Send + Sync + 'static) {
+        self.add_image(name, Guest::new(), main);
+    }
+
+    /// As [`Self::register_with`], with a closure.
+    #[deprecated(note = "unsound if a shared value points into a static; use `register_with`")]
     pub fn image_with<T: Termination + 'static>(
+        &self,
+        name: &str,
+        guest: Guest,
+        main: impl Fn() -> T + Send + Sync + 'static,
+    ) {
+        self.add_image(name, guest, main);
+    }
+
+    #[expect(deprecated, reason = "`register` gives it a function")]
+    fn add_image<T: Termination + 'static>(
         &self,
         name: &str,
         guest: Guest,

@@ -19,6 +19,7 @@ use stormglass_kube::kube::runtime::{
 
 use crate::node::{Node, Order};
 use crate::plane::Plane;
+use crate::restarts::Restarts;
 
 /// An order waits for at most so long.
 const SLICE: Duration = Duration::from_millis(20);
@@ -57,6 +58,7 @@ pub struct Pod {
     containers: Vec<Container>,
     /// By mount point.
     mounts: BTreeMap<String, (Volume, DiskId)>,
+    restarts: Restarts,
 }
 
 impl Pod {
@@ -230,7 +232,14 @@ impl Machines {
         if !sim.power_losses(&name).1 {
             world.power_on(host);
         }
-        let pod = Pod { name, host, node: node.clone(), containers: Vec::new(), mounts: BTreeMap::new() };
+        let pod = Pod {
+            name,
+            host,
+            node: node.clone(),
+            containers: Vec::new(),
+            mounts: BTreeMap::new(),
+            restarts: Restarts::default(),
+        };
         self.pods.insert(spec.sandbox.clone(), pod);
         Some(())
     }
@@ -247,7 +256,7 @@ impl Machines {
             .next()
             .map(|name| name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(name, _)| name));
         let Some(image) = self.images.get(&spec.image).or_else(|| self.images.get(untagged?)) else {
-            mistake(&format!("pod {} runs the image `{}`; register it with `cluster.image`", spec.pod, spec.image))
+            mistake(&format!("pod {} runs the image `{}`; register it with `cluster.register`", spec.pod, spec.image))
         };
         pod.settle(sim);
         if pod.containers.is_empty() {
@@ -266,8 +275,9 @@ impl Machines {
             };
         }
         if image.may_crash {
-            sim.may_crash(&pod.name);
+            guest = guest.may_panic();
         }
+        pod.restarts.note(sim, &pod.name, &spec.name);
         let (process, domain) = ((image.start)(sim, guest), format!("{}.svc.cluster.local", spec.pod.namespace));
         let client = sim.start_client(&pod.name, async move {
             backend::search(&domain);

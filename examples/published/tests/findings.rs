@@ -1,4 +1,5 @@
 //! The findings of docs/guests.md. Each test passes if a seed fails; `--nocapture` shows that seed.
+#![expect(deprecated, reason = "they pass only functions to their guests")]
 
 use std::fs::File;
 use std::time::Duration;

@@ -30,6 +30,7 @@ unsafe extern "C" {
     fn __libc_free(block: *mut c_void);
     static __ehdr_start: u8;
     static _etext: u8;
+    static _end: u8;
 }
 
 thread_local! {
@@ -47,6 +48,10 @@ pub(super) fn is_global_allocator() -> bool {
 /// Whether a thread may be preempted at this address. glibc and the unwinder may hold a lock that all processes share.
 pub(super) fn is_own_code(address: usize) -> bool {
     (&raw const __ehdr_start as usize..&raw const _etext as usize).contains(&address)
+}
+
+fn is_static(address: usize) -> bool {
+    (&raw const __ehdr_start as usize..&raw const _end as usize).contains(&address)
 }
 
 /// Four sizes for each power of two, from 64 bytes.
@@ -233,7 +238,8 @@ unsafe extern "C" fn free(block: *mut c_void) {
     unsafe {
         match Heap::of(block) {
             Some(heap) => heap.release(super::cpu(), block),
-            None if guest().is_some() => {}
+            // A reference count in a static, as of `Arc::<str>::default()`, is counted up in one copy and down in another.
+            None if guest().is_some() || is_static(block as usize) => {}
             None => __libc_free(block),
         }
     }

@@ -3,17 +3,19 @@
 //! A guest thread is a stack and a block of thread-local storage that glibc has prepared; no real thread exists for it. [`Thread::resume`]
 //! switches to it, and its next system call switches back. Safety rests on four invariants:
 //!
-//! 1. **One thread.** Only the simulation's thread runs guests, and every other thread of the process waits for it. [`install`] checks that.
+//! 1. **One thread.** Only the simulation's thread runs guests, and every other thread of the process waits for it. [`install`] checks that,
+//!    and [`is_alone`] does again after the test has started one.
 //! 2. **Statics.** The program's `.data` and `.bss` are swapped for those of a process while its threads are served ([`Image::enter`]). This
 //!    module keeps its own state on the heap, behind a pointer that is the same in every copy.
 //! 3. **Pointers.** The arguments of a system call are valid, as the kernel would require of the guest's own unsafe code ([`Ptr`]).
-//! 4. **Sharing.** What the test shares with a guest holds no pointer into the guest's statics or stacks: see the package's documentation. The
-//!    stack of a killed thread is kept unchanged for a while, in case a waiter on it is still queued somewhere.
+//! 4. **Sharing.** What the test shares with a guest holds no pointer into statics or stacks. Only the deprecated entry points can break
+//!    that. The stack of a killed thread is kept unchanged for a while, in case a waiter on it is still queued somewhere.
 //!
 //! | file | job |
 //! |---|---|
 //! | `trap` | signal handlers: system calls, `rdtsc`, faults |
 //! | `spin` | threads that make no calls |
+//! | `locks` | preemption at atomic instructions |
 //! | `thread` | stacks, creation, and the switch |
 //! | `image` | statics, environment and constructors of a process |
 //! | `heap` | `malloc` for guests |
@@ -23,6 +25,7 @@
 
 mod heap;
 mod image;
+mod locks;
 mod memory;
 mod spin;
 mod symbols;
@@ -37,6 +40,7 @@ use std::task::{Context, Poll};
 
 use stormglass_lab::base::TaskId;
 use stormglass_lab::rt::backend::Engine;
+use stormglass_lab::rt::escape;
 
 pub use self::image::{Image, Start};
 pub use self::memory::{Arg, Mapping, Ptr, memory_file};
@@ -105,6 +109,8 @@ pub struct Turn {
     pub ticks: u32,
     /// Its latest turns that ended with [`Request::Spin`].
     pub spins: u32,
+    /// It is preempted after so many atomic instructions, if they come soon; 0 for never.
+    pub atomics: u32,
 }
 
 const READINGS: u32 = 1000;
@@ -130,6 +136,18 @@ struct Cpu {
     images: image::Images,
     /// The next address to suggest for a guest's mapping.
     next_mapping: Cell<usize>,
+}
+
+thread_local! {
+    static COMPANY: Cell<Company> = const { Cell::new(Company::None) };
+}
+
+/// Whether threads that the calling one has started still run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Company {
+    None,
+    Unknown,
+    Some,
 }
 
 /// Set before any constructor runs, so that every copy of the statics has it.
@@ -164,6 +182,7 @@ impl Cpu {
         self.request.set(Some(request));
         // SAFETY: `resume` has saved the world's context, and keeps this thread's in place until the switch back.
         unsafe { thread::switch(self.running.get().0, self.world.as_ptr()) };
+        locks::begin(self);
         self.answer.get()
     }
 
@@ -210,7 +229,7 @@ impl Cpu {
 }
 
 /// Runs a closure of a guest in the world; see the lab's `GUEST`.
-fn visit(work: &mut dyn FnMut()) {
+pub fn visit(work: &mut dyn FnMut()) {
     let Some(cpu) = guest() else { return work() };
     // SAFETY: only the lifetime changes, and `ask` returns after the closure has run.
     let work = unsafe { std::mem::transmute::<&mut dyn FnMut(), &'static mut dyn FnMut()>(work) };
@@ -239,6 +258,24 @@ fn thread_states() -> Vec<char> {
     stats.filter_map(|stat| stat.rsplit_once(") ")?.1.chars().next()).collect()
 }
 
+pub const NOT_ALONE: &str = "guests cannot run beside other threads; run one test (`--exact`), and join each thread that starts outside of a guest";
+
+/// Whether no thread runs that could use the statics while they are a guest's.
+#[expect(clippy::disallowed_methods, reason = "it waits for the real process")]
+pub fn is_alone() -> bool {
+    if COMPANY.get() == Company::Unknown {
+        // This thread, the test's, and the main thread if that is another.
+        let expected = if std::thread::current().name() == Some("main") { 2 } else { 3 };
+        // Linux lists a joined thread for a moment longer.
+        let alone = (0..1000).any(|tries| {
+            std::thread::sleep(std::time::Duration::from_millis(u64::from(tries > 0)));
+            escape::unwatched(thread_states).len() <= expected
+        });
+        COMPANY.set(if alone { Company::None } else { Company::Some });
+    }
+    COMPANY.get() == Company::None
+}
+
 /// Prepares the calling thread to run guests. `alone` says that no other thread of the process is at work.
 ///
 /// # Errors
@@ -257,13 +294,9 @@ pub fn install(alone: bool) -> Result<(), String> {
     if INSTALLED.get() {
         return Ok(());
     }
-    // This thread, the test's, and the main thread if that is another.
-    let expected = if std::thread::current().name() == Some("main") { 2 } else { 3 };
-    if thread_states().len() > expected {
-        return Err(
-            "guests cannot run beside other threads; run one test (`--exact`), and start no thread outside of a guest"
-                .into(),
-        );
+    COMPANY.set(Company::Unknown);
+    if !is_alone() {
+        return Err(NOT_ALONE.into());
     }
     // The thread that started this one still uses statics on its way into `join`.
     while thread_states().iter().filter(|state| ['R', 'D'].contains(state)).count() > 1 {

@@ -9,11 +9,11 @@ use std::ops::Range;
 
 use libc::{REG_EFL, REG_RIP, REG_RSP, c_int, mcontext_t, siginfo_t, ucontext_t};
 
-use super::{Cpu, Fatal, Request, guest, heap, image, thread_pointer, trap};
+use super::{Cpu, Fatal, Request, guest, heap, image, locks, thread_pointer, trap};
 
 pub(super) const TICKS_PER_SECOND: u32 = 100;
 /// The flag that raises SIGTRAP after each instruction.
-const STEP: i64 = 1 << 8;
+pub(super) const STEP: i64 = 1 << 8;
 /// Instructions in the longest loop that is recognized.
 const LONGEST: usize = 10_000;
 /// A larger heap is not compared.
@@ -29,13 +29,15 @@ const MOST_SPINS: u32 = 12;
 type Point = [i64; 2];
 
 #[derive(Default, Clone, Copy)]
-enum Probe {
+pub(super) enum Probe {
     #[default]
     Off,
     /// Steps until the state is this one again.
     Round { registers: [i64; 18], progress: [u32; 3], stack: u32, rest: u32 },
     /// Steps to the point, for at most so many instructions.
     Approach(Point, usize),
+    /// Steps to an atomic instruction.
+    Locks(locks::Search),
     /// It is there, and about to switch.
     Stopping,
 }
@@ -48,7 +50,7 @@ pub(super) struct Watchdog {
     pub may_step: Cell<bool>,
     /// Ticks in a row with this progress.
     quiet: Cell<(u32, [u32; 3])>,
-    probe: Cell<Probe>,
+    pub probe: Cell<Probe>,
     /// The round so far. It never grows beyond its first capacity: a handler must not allocate.
     points: RefCell<Vec<Point>>,
 }
@@ -116,7 +118,10 @@ pub(super) unsafe extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, context: *m
     let own_stack = cpu.running.get().1 + RED_ZONE..thread_pointer();
     let free =
         own_stack.contains(&(context.gregs[REG_RSP as usize] as usize)) && context.gregs[REG_EFL as usize] & STEP == 0;
-    if matches!((dog.probe.get(), free), (Probe::Stopping, _) | (Probe::Round { .. } | Probe::Approach(..), false)) {
+    if matches!(
+        (dog.probe.get(), free),
+        (Probe::Stopping | Probe::Locks(_), _) | (Probe::Round { .. } | Probe::Approach(..), false)
+    ) {
         return;
     }
     dog.ticks.update(|ticks| ticks + 1);
@@ -171,6 +176,7 @@ fn step(cpu: &Cpu, context: &mcontext_t) -> Probe {
             Probe::Stopping
         }
         Probe::Approach(point, left) if left > 0 => Probe::Approach(point, left - 1),
+        Probe::Locks(search) => locks::step(cpu, search, context),
         _ => Probe::Off,
     }
 }

@@ -96,6 +96,7 @@ unsafe extern "C" fn pthread_create(
         fn pthread_attr_getdetachstate(attributes: *const pthread_attr_t, state: *mut c_int) -> c_int;
     }
     let Some(cpu) = guest() else {
+        super::COMPANY.set(super::Company::Unknown);
         let create = next!(pthread_create: fn(*mut usize, *const pthread_attr_t, *const c_void, *mut c_void) -> c_int);
         // SAFETY: the arguments are the caller's.
         return unsafe { create(handle, attributes, function as *const c_void, argument) };

@@ -16,6 +16,9 @@ const SMALLEST: usize = 512 << 10;
 /// So many stacks of killed threads are kept unchanged. Linux allows a process 65,530 mappings.
 const QUARANTINE: usize = 1024;
 
+/// MXCSR and, above it, the x87 control word, as a process starts with them.
+const FLOAT_CONTROL: usize = 0x037f_0000_1f80;
+
 /// A thread that does not run: its stack pointer and its thread pointer.
 #[repr(C)]
 #[derive(Default, Clone, Copy)]
@@ -30,15 +33,17 @@ pub(super) struct Context {
 /// `to` was saved by this function or made by [`Thread::new`], and has not been resumed since.
 #[unsafe(naked)]
 pub(super) unsafe extern "C" fn switch(from: *mut Context, to: *const Context) {
-    // The callee-saved registers of the System V ABI stay on the stack.
+    // The callee-saved registers of the System V ABI stay on the stack, with the control words of SSE and x87.
     naked_asm!(
         "push rbp; push rbx; push r12; push r13; push r14; push r15",
+        "sub rsp, 8; stmxcsr [rsp]; fnstcw [rsp + 4]",
         "mov [rdi], rsp",
         "mov rax, fs:0",
         "mov [rdi + 8], rax",
         "mov rsp, [rsi]",
         "mov rax, [rsi + 8]",
         "wrfsbase rax",
+        "ldmxcsr [rsp]; fldcw [rsp + 4]; add rsp, 8",
         "pop r15; pop r14; pop r13; pop r12; pop rbx; pop rbp",
         "ret",
     )
@@ -154,14 +159,15 @@ impl Thread {
         let Clone { args: [_, top, id_word, exit_word, thread, _], returns_to } =
             cpu.stacks.cloned.take().filter(|_| failed == 0)?;
         let top = top as *mut usize;
-        // SAFETY: the words below `top` are the new stack's; `switch` pops six registers from them and returns into `begin`, which
+        // SAFETY: the words below `top` are the new stack's; `switch` pops the control words and six registers from them and returns into `begin`, which
         // returns to glibc. `id_word` is in the new control block.
         unsafe {
             top.sub(1).write(returns_to);
             top.sub(2).write(begin as *const () as usize);
+            top.sub(9).write(FLOAT_CONTROL);
             (id_word as *mut u32).write(id);
         }
-        let context = Box::new(Context { stack: top.wrapping_sub(8) as usize, thread });
+        let context = Box::new(Context { stack: top.wrapping_sub(9) as usize, thread });
         Some(Self { context, stack: (lowest, size), exit_word, joined: false })
     }
 

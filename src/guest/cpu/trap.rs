@@ -8,7 +8,7 @@ use libc::{
 };
 
 use super::thread::{self, GUARD};
-use super::{Cpu, Fatal, cpu, guest, spin, thread_pointer};
+use super::{Cpu, Fatal, cpu, guest, locks, spin, thread_pointer};
 
 // The only instructions whose system calls are never trapped. Unwinders know a signal frame by exactly these bytes.
 global_asm!(
@@ -109,7 +109,8 @@ pub(super) fn install() -> io::Result<()> {
 /// Runs on the guest's stack, which keeps the signal frame while other threads run.
 unsafe extern "C" fn on_call(_: c_int, _: *mut siginfo_t, context: *mut ucontext_t) {
     // SAFETY: the kernel gives the interrupted context, and restores it when this returns.
-    let registers = unsafe { &mut (*context).uc_mcontext.gregs };
+    let context = unsafe { &mut (*context).uc_mcontext };
+    let registers = &mut context.gregs;
     let args =
         [REG_RDI, REG_RSI, REG_RDX, REG_R10, REG_R8, REG_R9].map(|register| registers[register as usize] as usize);
     let (number, returns_to) = (registers[REG_RAX as usize], registers[REG_RIP as usize] as usize);
@@ -117,6 +118,9 @@ unsafe extern "C" fn on_call(_: c_int, _: *mut siginfo_t, context: *mut ucontext
         Some(cpu) => cpu.call(number, args, true),
         None => while_creating(cpu(), number, args, returns_to),
     };
+    if let Some(cpu) = guest() {
+        locks::resume(cpu, context);
+    }
 }
 
 /// Answers the system calls of glibc's `pthread_create` for [`thread::Thread::new`].

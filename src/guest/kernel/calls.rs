@@ -33,6 +33,10 @@ impl Process {
             SYS_epoll_wait | SYS_epoll_pwait => self.epoll_wait(a, b.ptr(), c.int(), millis(d)).await,
             SYS_epoll_pwait2 => self.epoll_wait(a, b.ptr(), c.int(), read_span(d.ptr())?).await,
             SYS_gettid => Ok(thread as usize),
+            SYS_prctl if a.int() == PR_SET_NAME => {
+                self.kernel.names.set(thread, &self.host_name(), &b.ptr().c_string()?);
+                Ok(0)
+            }
             _ => Box::pin(self.descriptor_call(number, args)).await,
         }
     }

@@ -83,6 +83,9 @@ impl Process {
             limit = limit.map(|deadline| deadline.saturating_sub(now));
         }
         require(word.ptr().read::<i32>()? == value.int(), libc::EAGAIN)?;
+        if self.scheduler.temper.wakes_spuriously() {
+            return Ok(0);
+        }
         let waker = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
         let waiter = Rc::new(Waiter { bits, waker, woken: Cell::new(false) });
         let waiting = Waiting(&self.kernel.futexes, self.futex_key(word.size()), waiter.clone());

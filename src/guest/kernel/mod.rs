@@ -8,6 +8,7 @@ mod epoll;
 mod fs;
 mod futex;
 mod io;
+mod names;
 mod output;
 mod pipe;
 mod process;
@@ -15,6 +16,7 @@ mod schedule;
 mod signal;
 mod socket;
 mod system;
+mod temper;
 mod time;
 mod wait;
 
@@ -30,6 +32,7 @@ use stormglass_lab::world::engine::World;
 pub use self::Error::{Errno, Unsupported};
 pub use self::process::run;
 pub use self::socket::encode_address;
+pub use crate::cpu::visit;
 
 /// Why a system call failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +70,7 @@ pub struct Kernel {
     mirrors: fs::Mirrors,
     unix_sockets: socket::UnixNames,
     output: output::Transcripts,
+    names: names::ThreadNames,
 }
 
 impl Kernel {
@@ -77,7 +81,14 @@ impl Kernel {
     pub fn of(sim: &Sim) -> std::result::Result<Rc<Self>, String> {
         thread_local!(static KERNEL: OnceCell<Rc<Kernel>> = const { OnceCell::new() });
         crate::cpu::install(sim.is_alone())?;
+        let names = || {
+            let names = names::ThreadNames::default();
+            let listed = names.clone();
+            sim.reporter().list_threads(move || listed.lines());
+            names
+        };
         let new = || Self {
+            names: names(),
             world: sim.lab().world.clone(),
             disks: sim.lab().disks.clone(),
             reporter: sim.reporter(),

@@ -13,6 +13,7 @@ use stormglass_lab::world::engine::glass::net::Owner;
 use super::descriptor::Table;
 use super::output::Lines;
 use super::schedule::Scheduler;
+use super::temper::Temper;
 use super::wait::WaitQueue;
 use super::{Kernel, fs, signal};
 use crate::cpu::{Image, Start};
@@ -54,7 +55,7 @@ pub async fn run(kernel: Rc<Kernel>, settings: Guest, main: Box<dyn FnOnce() -> 
     let running = Running(Rc::new(Process {
         owner,
         id: kernel.next_id(),
-        scheduler: Scheduler::new(world.stream("guest/schedule")),
+        scheduler: Scheduler::new(world.stream("guest/schedule"), Temper::new(world.stream("guest/temper"))),
         files: Table::new(),
         mappings: fs::Mappings::default(),
         directory: RefCell::new(settings.directory.clone()),

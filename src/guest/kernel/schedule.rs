@@ -1,4 +1,5 @@
-//! Threads as tasks of the world. The seed decides where a thread is preempted: after a system call, at an allocation, or in a spin loop.
+//! Threads as tasks of the world. The seed decides where a thread is preempted: after a system call, at an allocation, around a
+//! lock, or in a spin loop.
 
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
@@ -13,7 +14,9 @@ use stormglass_lab::base::{SimTime, Stream, TaskId};
 use stormglass_lab::rt::backend::Engine;
 use stormglass_lab::rt::{escape, time::sleep};
 
+use super::names::call_name;
 use super::process::Process;
+use super::temper::Temper;
 use super::{Errno, Error, Result, require};
 use crate::Exit;
 use crate::cpu::{self, Arg, Entry, Fatal, Request, Thread, Turn};
@@ -41,6 +44,7 @@ pub struct Scheduler {
     chance: RefCell<Stream>,
     /// One turn in so many is cut short.
     calm: u64,
+    pub temper: Temper,
     /// By `pthread_t`.
     threads: RefCell<BTreeMap<usize, State>>,
     /// The latest reading of the monotonic clock, in nanoseconds.
@@ -49,11 +53,12 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    pub fn new(mut chance: Stream) -> Self {
+    pub fn new(mut chance: Stream, temper: Temper) -> Self {
         let calm = 2 << chance.below(6);
         Self {
             chance: chance.into(),
             calm,
+            temper,
             threads: RefCell::default(),
             reading: Cell::new(0),
             busy_until: Cell::default(),
@@ -77,6 +82,14 @@ impl Scheduler {
     pub async fn give_way(&self) {
         let pause = 16 << self.chance.borrow_mut().below(13);
         sleep(Duration::from_nanos(pause)).await;
+    }
+
+    /// As [`Self::give_way`], or for as long as a busy machine takes.
+    async fn preempt(&self, now: SimTime) {
+        match self.temper.delay(now).filter(|_| self.threads.borrow().len() > 1) {
+            Some(delay) => sleep(delay).await,
+            None => self.give_way().await,
+        }
     }
 
     /// Counts the time that work takes. Without it, a loop of calls would stop the clock.
@@ -115,6 +128,10 @@ impl Process {
         let task = cpu::spawn(&*self.kernel.world, "thread", async move {
             let mut serve = pin!(process.serve(thread, id));
             poll_fn(|cx| {
+                if !cpu::is_alone() {
+                    process.kernel.reporter.mistake(cpu::NOT_ALONE.into());
+                    return Poll::Pending;
+                }
                 cpu::set_spin_limit(process.settings.spin_limit);
                 if process.has_ended() { Poll::Pending } else { process.image.enter(|| serve.as_mut().poll(cx)) }
             })
@@ -127,9 +144,11 @@ impl Process {
     /// Runs a thread until it ends.
     async fn serve(self: &Rc<Self>, mut thread: Thread, id: u32) {
         let (scheduler, mut answer, mut ticks, mut spins) = (&self.scheduler, 0, 0, 0);
-        loop {
-            let fuel = scheduler.fuel();
-            let mut turn = Turn { clocks: self.clocks(), fuel, readings: 0, ticks, spins };
+        let _alive = self.kernel.names.alive(id);
+        for turns in 0.. {
+            let (fuel, has_rivals) = (scheduler.fuel(), scheduler.threads.borrow().len() > 1);
+            let atomics = if has_rivals && spins == 0 { scheduler.temper.atomics(turns) } else { 0 };
+            let mut turn = Turn { clocks: self.clocks(), fuel, readings: 0, ticks, spins, atomics };
             let request = thread.resume(answer, &mut turn);
             scheduler.reading.set(turn.clocks[0]);
             let (is_call, before) = (matches!(request, Request::Call { .. }), self.kernel.world.now());
@@ -140,7 +159,7 @@ impl Process {
                     (self.system_call(id, number, args).await, may_preempt_after(number, trapped))
                 }
                 Request::Preempt => {
-                    scheduler.give_way().await;
+                    scheduler.preempt(before).await;
                     (Ok(0), true)
                 }
                 Request::Spin => {
@@ -161,16 +180,15 @@ impl Process {
                 let work = CALL + STEP * (fuel.saturating_sub(turn.fuel.max(1)).min(LONGEST_TURN) + turn.readings);
                 scheduler.charge(self.kernel.world.now(), work).await;
                 if scheduler.preempts() {
-                    scheduler.give_way().await;
+                    scheduler.preempt(self.kernel.world.now()).await;
                 }
             }
         }
     }
 
     async fn system_call(self: &Rc<Self>, thread: u32, number: i64, args: [Arg; 6]) -> Result {
-        let result = self.call(thread, number, args).await;
-        let name =
-            || syscalls::Sysno::new(number as usize).map_or_else(|| number.to_string(), |call| call.name().into());
+        self.kernel.names.calls(thread, number);
+        let (result, name) = (self.call(thread, number, args).await, || call_name(number));
         if self.settings.strace {
             let args = args.map(|arg| format!("{:#x}", arg.size()))[..4].join(", ");
             self.tell("call", format!("[{thread}] {}({args}) = {result:?}", name()));
@@ -200,7 +218,11 @@ impl Process {
             Request::Visit(visit) => visit.run(),
             Request::Panic(message, backtrace) => {
                 self.flush_lines();
-                self.image.leave(|| self.kernel.world.panicked(&message));
+                if self.settings.may_panic {
+                    self.tell("panic", message);
+                } else {
+                    self.image.leave(|| self.kernel.world.panicked(&message));
+                }
                 backtrace.into_iter().for_each(|backtrace| self.print_backtrace(&backtrace));
             }
             Request::Fatal(why, backtrace) => self.crash(why, &backtrace),

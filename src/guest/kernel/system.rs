@@ -53,7 +53,7 @@ impl Process {
 
     pub fn prctl(option: i32, into: Ptr, len: usize) -> Result {
         match option {
-            libc::PR_SET_NAME | libc::PR_SET_TIMERSLACK | libc::PR_SET_DUMPABLE | PR_SET_VMA => Ok(0),
+            libc::PR_SET_TIMERSLACK | libc::PR_SET_DUMPABLE | PR_SET_VMA => Ok(0),
             libc::PR_GET_NAME => into.write(*b"guest\0\0\0\0\0\0\0\0\0\0\0").map(|()| 0),
             // Without the vDSO, so that rustix asks the kernel for the time.
             PR_GET_AUXV => {

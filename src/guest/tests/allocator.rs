@@ -25,7 +25,7 @@ static ALLOCATOR: Own = Own;
 
 #[test]
 fn a_custom_allocator_is_refused() {
-    let test = || stormglass_guest::seeds(0..1).run(|sim| stormglass_guest::run(sim, || ()));
+    let test = || stormglass_guest::seeds(0..1).run(|sim| stormglass_guest::call(sim, |()| (), ()));
     let said = std::panic::catch_unwind(test).unwrap_err().downcast::<String>().unwrap();
     assert!(said.contains("move `#[global_allocator]` out of the test"), "{said}");
 }

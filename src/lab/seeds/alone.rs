@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use super::cause;
 use super::env::{self, ANSWER, REPORT, TRACE, VARIATION};
 use crate::base::{Seed, SimTime, visible_line};
-use crate::harness::fault::Step;
 use crate::harness::report::page::{Summary, Violation, page};
 use crate::harness::report::timeline::Timeline;
 use crate::harness::search::files;
@@ -21,6 +20,8 @@ use crate::harness::search::probe::{Feedback, Probe};
 use crate::markers;
 use crate::rt::interpose;
 use crate::rt::log::{Targets, WorldLog};
+use crate::sim::planned::Planned;
+use crate::sim::tally::StormTally;
 use crate::sim::tell::{answer, fail, mistake, say};
 use crate::sim::{Ending, Sim, TEST};
 use crate::trace::written::Both;
@@ -35,7 +36,7 @@ pub(super) struct Request {
     pub test: String,
     pub seed: u64,
     /// In place of the seed's storms.
-    pub steps: Option<Vec<Step>>,
+    pub steps: Option<Vec<Planned>>,
     /// The command that does the same.
     pub command: String,
 }
@@ -48,29 +49,15 @@ pub(super) struct Answer {
     pub acted: BTreeMap<String, (u64, u64)>,
     pub reached: BTreeMap<String, u64>,
     /// The steps of its storms, and their times.
-    pub steps: Vec<Step>,
+    pub steps: Vec<Planned>,
     pub times: Vec<Duration>,
+    pub storms: StormTally,
     /// When it failed, and the message.
     pub failure: Option<(SimTime, String)>,
     /// The signature of that failure.
     pub signature: Option<String>,
     pub warnings: BTreeSet<String>,
     pub feedback: Option<Feedback>,
-}
-
-impl Answer {
-    /// Adds the answer of a later `run` in the same test.
-    pub fn and(self, later: Self) -> Self {
-        let (mut kept, other) = if later.failure.is_some() { (later, self) } else { (self, later) };
-        kept.trace_hash += &other.trace_hash;
-        kept.reached.extend(other.reached);
-        kept.warnings.extend(other.warnings);
-        for (kind, (injected, effects)) in other.acted {
-            let sum = kept.acted.entry(kind).or_default();
-            *sum = (sum.0 + injected, sum.1 + effects);
-        }
-        kept
-    }
 }
 
 type Panic = Box<dyn Any + Send>;
@@ -142,6 +129,7 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         }),
         steps: storms.steps,
         times: storms.times,
+        storms: storms.tally,
         warnings: sim.reporter.take_warnings(),
         ..Answer::default()
     };

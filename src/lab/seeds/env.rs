@@ -4,7 +4,7 @@
 use std::fmt::Display;
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -35,13 +35,6 @@ pub(super) fn parsed<T: FromStr<Err: Display>>(name: &str) -> Option<T> {
 
 pub(super) fn thread_name() -> Option<String> {
     std::thread::current().name().map(ToOwned::to_owned)
-}
-
-/// `target/stormglass`, found from the test's binary, which is in `target/PROFILE/deps`.
-pub(super) fn default_folder() -> PathBuf {
-    let binary = std::env::current_exe().unwrap_or_default();
-    let target = binary.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
-    target.unwrap_or(Path::new("target")).join("stormglass")
 }
 
 /// Ends this process after so much wall-clock time, even if its parent is gone.

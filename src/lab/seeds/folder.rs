@@ -49,7 +49,7 @@ pub(super) fn finish(test: &Test<'_>, folder: &Path, signature: &str, time: Dura
         let at = run.answer.times.get(part.at).copied().unwrap_or_default();
         let _ = writeln!(text, "  It fails only if `{}` comes{}.", line(&plan.steps[part.at]), window(&part, at));
     }
-    let command = replay(test.name, &path);
+    let command = test.call.selector() + &replay(test.name, &path);
     let _ = write!(text, "\nTimeline: {}\nReplay:\n\n    {command}\n", folder.join(REPORT).display());
     files::write(&folder.join("report.txt"), &text)?;
     Ok((text, command))

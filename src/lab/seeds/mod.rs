@@ -1,6 +1,7 @@
 //! A test over many seeds. Each runs in a child process, on all cores; a failure is shrunk and kept in a folder.
 
 mod alone;
+mod call;
 mod cause;
 mod env;
 mod folder;
@@ -16,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use self::alone::Request;
+use self::call::Call;
 use self::plan::Plan;
 use self::sweep::Sweep;
 use crate::sim::tell::{fail, mistake, say};
@@ -146,6 +148,10 @@ impl Seeds {
         expects_failure: bool,
     ) -> Option<Result<(), Failed>> {
         let name = name(type_name_of_val(test));
+        let call = Call::next(&name);
+        if call.is_skipped() {
+            return None;
+        }
         let request = if let Some(path) = env::text(env::PLAN) {
             let plan = Plan::read(Path::new(&path)).unwrap_or_else(|why| mistake(&why));
             if plan.test != name {
@@ -155,19 +161,23 @@ impl Seeds {
                 ));
             }
             Request {
-                command: folder::replay(&name, Path::new(&path)),
+                command: call.selector() + &folder::replay(&name, Path::new(&path)),
                 test: name,
                 seed: plan.seed,
                 steps: Some(plan.steps),
             }
         } else if let Some(seed) = env::parsed(env::SEED) {
-            Request { command: command(&name, seed), test: name, seed, steps: None }
+            Request { command: call.selector() + &command(&name, seed), test: name, seed, steps: None }
         } else {
             let known = sweep::markers();
             if let Some(unknown) = self.must_reach.iter().find(|marker| !known.contains(*marker)) {
                 return Some(Err(Failed::Void(format!("the program has no marker \"{unknown}\"; it has {known:?}"))));
             }
-            return Some(Sweep::new(self, &name, expects_failure).run());
+            let result = Sweep::new(self, &name, &call, expects_failure).run();
+            if let (Err(failed), false) = (&result, expects_failure) {
+                Call::failed(&name, failed.said());
+            }
+            return Some(result);
         };
         if replay::runs_here() {
             alone::run(&request, self.timeout, test);

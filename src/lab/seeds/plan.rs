@@ -5,8 +5,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::harness::fault::Step;
 use crate::harness::search::files;
+use crate::sim::planned::Planned;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -14,7 +14,7 @@ pub(super) struct Plan {
     /// Other tests that the command matches leave the plan alone.
     pub test: String,
     pub seed: u64,
-    pub steps: Vec<Step>,
+    pub steps: Vec<Planned>,
 }
 
 impl Plan {
@@ -23,7 +23,7 @@ impl Plan {
         // Through JSON values, so that a step is a mapping with one key, as the shrinker has it.
         let value: Value = serde_saphyr::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))?;
         for (step, number) in value["steps"].as_array().into_iter().flatten().zip(1..) {
-            Step::deserialize(step).map_err(|error| format!("{}: step {number}: {error}", path.display()))?;
+            Planned::deserialize(step).map_err(|error| format!("{}: step {number}: {error}", path.display()))?;
         }
         Self::deserialize(value).map_err(|error| format!("{}: {error}", path.display()))
     }
@@ -41,7 +41,7 @@ impl Plan {
 }
 
 /// `kill: {restart_after: 2s, target: a}`.
-pub(super) fn line(step: &Step) -> String {
+pub(super) fn line(step: &Planned) -> String {
     let whole = flow(&json!(step));
     whole[1..whole.len() - 1].to_owned()
 }
@@ -73,12 +73,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::harness::fault::Step;
     use crate::harness::value::Span;
 
     proptest! {
         #[test]
         fn any_host_name_reads_back(target in "no|null|1e3|0x1f|12|[ -~é]{0,6}") {
-            let steps = vec![Step::Wait(Span::millis(5)), Step::NextStorm {}, Step::Kill { target, restart_after: Span::secs(2) }];
+            let steps = [Step::Wait(Span::millis(5)), Step::NextStorm {}, Step::Kill { target, restart_after: Span::secs(2) }];
+            let steps = steps.map(Planned::Step).into();
             let plan = Plan { test: "a::b".into(), seed: u64::MAX, steps };
             let read: Value = serde_saphyr::from_str(&plan.text()).unwrap();
             prop_assert_eq!(read, plan.value());

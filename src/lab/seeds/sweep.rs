@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::alone::Answer;
+use super::call::Call;
 use super::plan::Plan;
 use super::system::{Run, Test};
 use super::totals::{Record, Totals};
@@ -69,25 +70,26 @@ pub(super) struct Sweep<'a> {
 
 impl<'a> Sweep<'a> {
     /// With `expects_failure` it is not sharded, and ends at the first failure, even in a hunt.
-    pub fn new(seeds: &'a Seeds, name: &'a str, expects_failure: bool) -> Self {
+    pub fn new(seeds: &'a Seeds, name: &'a str, call: &'a Call, expects_failure: bool) -> Self {
         let time = env::parsed::<Span>("STORMGLASS_FOR").map(Span::get).or(seeds.hunt);
         let shard = env::parsed::<Shard>("STORMGLASS_SHARD").filter(|_| !expects_failure);
         let range = super::chosen().or_else(|| time.is_none().then(|| seeds.range.clone()));
         let runs = range.as_ref().map(|range| range.end.saturating_sub(range.start));
         let failures = (expects_failure || time.is_none()).then_some(1);
         let root = env::text("STORMGLASS_FAILURES").map(PathBuf::from).or_else(|| seeds.failures.clone());
-        let own: PathBuf = env::text("CARGO_PKG_NAME").into_iter().chain([name.replace("::", ".")]).collect();
+        let own = name.replace("::", ".") + &call.suffix();
+        let own: PathBuf = env::text("CARGO_PKG_NAME").into_iter().chain([own]).collect();
         // A test that names its seeds must run them, whatever a nightly job has exported.
         let corpus = env::text("STORMGLASS_CORPUS")
             .filter(|_| time.is_some())
             .map(PathBuf::from)
             .or_else(|| seeds.corpus.clone());
-        let mut folder = root.unwrap_or_else(env::default_folder).join(&own);
+        let mut folder = root.unwrap_or_else(files::tests_folder).join(&own);
         folder.extend(shard.map(Shard::folder));
         let folder = files::absolute(&folder.to_string_lossy()).into();
         Self {
             seeds,
-            test: Test { name, timeout: seeds.timeout },
+            test: Test { name, call, timeout: seeds.timeout },
             range,
             limits: Limits { time, runs, failures, shard },
             folder,
@@ -180,8 +182,8 @@ impl<'a> Sweep<'a> {
                     unsaved.insert(signature.clone(), text);
                 }
             }
-            let Answer { acted, reached, warnings, .. } = run.answer;
-            let record = Record { seed, variation, failure, acted, reached, warnings, new };
+            let Answer { acted, storms, reached, warnings, .. } = run.answer;
+            let record = Record { seed, variation, failure, acted, storms, reached, warnings, new };
             totals.add(&record, hunt.spent());
             if let Some(Err(error)) = log.as_ref().map(|log| log.run(number, hunt.spent(), &record)) {
                 say(&format!("warning: cannot write the hunt's log in {}: {error}", self.folder.display()));
@@ -234,7 +236,7 @@ impl<'a> Sweep<'a> {
     }
 
     fn command(&self, seed: u64, variation: &str) -> String {
-        let command = super::command(self.test.name, seed);
+        let command = self.test.call.selector() + &super::command(self.test.name, seed);
         match variation {
             "" | "[]" => command,
             _ => format!("{}='{}' {command}", env::VARIATION, variation.replace('\'', r"'\''")),
@@ -260,7 +262,12 @@ impl<'a> Sweep<'a> {
             ),
         };
         let (mut text, command) = finished.unwrap_or_else(|text| (text, self.command(seed, variation)));
-        let _ = write!(text, "\n{count} of {} seeds failed this way. {}", totals.runs, self.again(seed, variation));
+        let _ = write!(
+            text,
+            "\n{count} of {} seeds failed this way, the lowest being {seed}. {}",
+            totals.runs,
+            self.again(seed, variation)
+        );
         Found { signature: signature.into(), text, command }
     }
 
@@ -273,9 +280,16 @@ impl<'a> Sweep<'a> {
             return Ok(());
         }
         say(&format!("{} seeds passed", totals.runs));
+        totals.storms.summary().iter().for_each(|summary| say(summary));
+        totals.storms.warning().iter().for_each(|warning| warn(&format!("{}: {warning}", self.test.name)));
         let missed = markers().into_iter().filter(|name| !totals.reached.contains_key(*name));
         missed.for_each(|name| say(&format!("never reached: {name}")));
-        totals.vacuous(&self.seeds.must_reach).map_or(Ok(()), |why| Err(Failed::Vacuous(why)))
+        let mut idle = totals.storms.vacuous();
+        // A shard may have very few seeds.
+        idle.take_if(|_| self.limits.shard.is_some())
+            .iter()
+            .for_each(|why| warn(&format!("{}: {why}", self.test.name)));
+        totals.vacuous(&self.seeds.must_reach).or(idle).map_or(Ok(()), |why| Err(Failed::Vacuous(why)))
     }
 
     /// One case for each failure signature, and one for the other seeds.

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::alone::Answer;
+use super::call::Call;
 use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE, VARIATION};
 use super::plan::Plan;
 use super::replay;
@@ -22,6 +23,7 @@ const LINES: usize = 40;
 
 pub(super) struct Test<'a> {
     pub name: &'a str,
+    pub call: &'a Call,
     pub timeout: Duration,
 }
 
@@ -88,7 +90,8 @@ impl Test<'_> {
         replay::fix_addresses();
         // Empty counts as unset: parallel runs must not inherit one file to write to.
         let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, ""), (VARIATION, "")];
-        let env = usual.iter().chain(variables).map(|(name, value)| ((*name).into(), (*value).into())).collect();
+        let env = usual.iter().chain(variables).map(|(name, value)| ((*name).into(), (*value).into()));
+        let env = env.chain(self.call.variables()).collect();
         let ended = match child::run(&args, &Surroundings { dir: None, env, memory: Some(MEMORY_LIMIT) }, self.timeout)
         {
             Ok(ended) => ended,
@@ -96,8 +99,8 @@ impl Test<'_> {
         };
         let output = String::from_utf8_lossy(&ended.out);
         let marker = format!("{ANSWER} ");
-        let answers = output.split(&marker).skip(1).filter_map(|rest| serde_json::from_str(rest.lines().next()?).ok());
-        let answer = answers.reduce(Answer::and);
+        let answer: Option<Answer> =
+            output.split(&marker).skip(1).find_map(|rest| serde_json::from_str(rest.lines().next()?).ok());
         let void = match (ended.status, &answer) {
             (Err(Killed::Time), _) => Some(format!("fails by taking longer than {:?}", self.timeout)),
             (Err(Killed::Memory), _) => Some(format!("fails by taking more than {} of memory", ByteSize(MEMORY_LIMIT))),

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::harness::report::hunt::{Learning, Report, Section};
 use crate::harness::search::guide::Novelty;
+use crate::sim::tally::StormTally;
 
 /// One run in the log.
 #[derive(Serialize, Deserialize)]
@@ -17,6 +18,8 @@ pub(super) struct Record {
     pub variation: String,
     pub failure: Option<String>,
     pub acted: BTreeMap<String, (u64, u64)>,
+    #[serde(default)]
+    pub storms: StormTally,
     pub reached: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub warnings: BTreeSet<String>,
@@ -28,6 +31,7 @@ pub(super) struct Record {
 pub(super) struct Totals {
     pub runs: u64,
     acted: BTreeMap<String, (u64, u64)>,
+    pub storms: StormTally,
     /// By marker: the runs that reached it.
     pub reached: BTreeMap<String, u64>,
     pub warnings: BTreeSet<String>,
@@ -40,6 +44,7 @@ impl Totals {
     /// Counts a run that ended at this time of the hunt.
     pub fn add(&mut self, record: &Record, at: Duration) {
         self.runs += 1;
+        self.storms += record.storms;
         for (kind, (injected, effects)) in &record.acted {
             let sum = self.acted.entry(kind.clone()).or_default();
             *sum = (sum.0 + injected, sum.1 + effects);

@@ -31,6 +31,8 @@ struct Findings {
     failure: Option<String>,
     mistake: Option<String>,
     warnings: BTreeSet<String>,
+    aiming: bool,
+    threads: Option<Box<dyn Fn() -> Vec<String>>>,
 }
 
 impl Reporter {
@@ -47,6 +49,24 @@ impl Reporter {
     /// Adds a warning; a test prints each once.
     pub fn warn(&self, what: String) {
         self.0.borrow_mut().warnings.insert(what);
+    }
+
+    /// Sets what lists the threads of guests in the report of a deadlock.
+    pub fn list_threads(&self, lines: impl Fn() -> Vec<String> + 'static) {
+        self.0.borrow_mut().threads = Some(Box::new(lines));
+    }
+
+    /// Whether a crash waits for a disk call.
+    pub fn is_aiming(&self) -> bool {
+        self.0.borrow().aiming
+    }
+
+    pub(super) fn set_aiming(&self, aiming: bool) {
+        self.0.borrow_mut().aiming = aiming;
+    }
+
+    pub(super) fn threads(&self) -> Vec<String> {
+        self.0.borrow().threads.iter().flat_map(|lines| lines()).collect()
     }
 
     pub(crate) fn take_warnings(&self) -> BTreeSet<String> {
@@ -96,9 +116,11 @@ impl Sim {
         self.panics_seen.update(|seen| seen + panics.len());
         let mut bad: Vec<Crash> = panics.into_iter().map(|panic| self.crash_of(panic)).collect();
         bad.append(&mut self.errors.borrow_mut());
+        let clients = self.client_errors.take().into_iter().map(|crash| (crash, true));
         self.check_assertions();
-        for (at, name, what) in bad {
-            if !self.with(&name, |host| host.may_crash) {
+        for ((at, name, what), of_client) in bad.into_iter().map(|crash| (crash, false)).chain(clients) {
+            // No client starts again, so its later checks would never run.
+            if !self.with(&name, |host| host.may_crash) && (of_client || !self.excuses(&name, &what)) {
                 self.failed_at.set(Some(at));
                 fail(&format!("`{name}` {what}"));
             }

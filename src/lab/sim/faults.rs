@@ -54,6 +54,7 @@ impl Sim {
         let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
         self.timeline.fault(self.lab.now(), &said, &hosts);
         self.tell("fault", said.clone());
+        self.begun.update(|count| count + 1);
         let id = self.number();
         self.standing
             .borrow_mut()
@@ -68,6 +69,7 @@ impl Sim {
             self.tell("ends", said);
             let acted = end(self);
             if !wanted {
+                self.storms.borrow_mut().tally.effective += u64::from(acted > 0);
                 return;
             }
             let mut all = self.acted.borrow_mut();
@@ -128,6 +130,12 @@ impl Sim {
         ["kill", "terminate", "power_loss"].iter().any(|kind| self.stands(kind, name))
     }
 
+    /// How many faults there have been; none while one lasts.
+    #[doc(hidden)]
+    pub fn faults_so_far(&self) -> Option<u64> {
+        self.standing.borrow().is_empty().then(|| self.begun.get())
+    }
+
     /// How often a host has lost power, and whether it has none now.
     #[doc(hidden)]
     pub fn power_losses(&self, name: &str) -> (u64, bool) {
@@ -142,11 +150,22 @@ impl Sim {
     /// Pauses a host's processes, like a long garbage collection.
     pub fn freeze(&self, name: &str) -> Fault<'_> {
         let frozen = self.all_running(name);
-        frozen.iter().for_each(|process| self.lab.world.freeze(*process));
+        for process in &frozen {
+            *self.freezes.borrow_mut().entry(*process).or_default() += 1;
+            self.lab.world.freeze(*process);
+        }
         self.fault("freeze", &[name], move |sim| {
             let still = frozen.iter().filter(|process| sim.lab.world.running(**process));
-            still.map(|process| sim.lab.world.thaw(*process) as u64).sum()
+            still.map(|process| sim.thaw(*process)).sum()
         })
+    }
+
+    /// Ends one freeze of a process, and returns its effects. The last of several that overlap counts those of all.
+    fn thaw(&self, process: ProcessId) -> u64 {
+        let mut freezes = self.freezes.borrow_mut();
+        let left = freezes.entry(process).or_insert(1);
+        *left -= 1;
+        if *left == 0 { self.lab.world.thaw(process) as u64 } else { 0 }
     }
 
     /// Silently drops all traffic between two hosts.
@@ -194,7 +213,7 @@ impl Sim {
         self.ruled("slow_link", a, b, Patch { latency: Some(Latency::Const(latency)), ..Patch::default() })
     }
 
-    /// Drops `percent` percent of the segments between two hosts; TCP retransmits them.
+    /// Drops `percent` percent of the segments between two hosts; TCP retransmits them. Some datagrams arrive twice.
     pub fn lossy_link(&self, a: &str, b: &str, percent: u32) -> Fault<'_> {
         self.ruled(
             "lossy_link",
@@ -234,13 +253,18 @@ impl Sim {
             DiskFault::Slow { .. } => "disk_slow",
             DiskFault::ReadOnly => "disk_read_only",
         };
-        match self.lab.disks.inject(self.with(name, |host| host.disk), fault) {
-            Err(error) => super::mistake(&error.to_string()),
-            Ok(id) => self.fault(kind, &[name], move |sim| {
-                sim.lab.disks.clear(id);
-                sim.lab.disks.hits(id)
-            }),
+        let excuses = self.in_storm.get() && fault != DiskFault::Stall;
+        let injected = self.lab.disks.inject(self.with(name, |host| host.disk), fault);
+        let id = injected.unwrap_or_else(|error| super::mistake(&error.to_string()));
+        if excuses {
+            self.with(name, |host| host.disk_errors.add(id));
         }
+        let (hosts, name) = ([name], name.to_owned());
+        self.fault(kind, &hosts, move |sim| {
+            sim.with(&name, |host| host.disk_errors.end(id, sim.now()));
+            sim.lab.disks.clear(id);
+            sim.lab.disks.hits(id)
+        })
     }
 
     /// Fills a host's disk.

@@ -4,9 +4,14 @@
 //! panic or an error that ends a program fails the test at once, unless the host may crash.
 
 mod checks;
+mod draw;
+mod excuse;
 mod faults;
 mod here;
+mod kinds;
+pub(crate) mod planned;
 mod storm;
+pub(crate) mod tally;
 pub(crate) mod tell;
 
 use std::cell::{Cell, RefCell};
@@ -20,8 +25,8 @@ use std::time::Duration;
 
 #[doc(hidden)]
 pub use checks::Reporter;
+pub use draw::Kind;
 pub use faults::Fault;
-pub use storm::Kind;
 #[doc(hidden)]
 pub use tell::{fail, mistake, say};
 
@@ -105,6 +110,7 @@ struct Host {
     starts: usize,
     crashed: BTreeSet<ProcessId>,
     power_losses: u64,
+    disk_errors: excuse::DiskErrors,
 }
 
 /// A handle to a client's output; see [`Sim::wait`].
@@ -138,14 +144,20 @@ pub struct Sim {
     /// How often the shortest latency may double.
     farthest: u64,
     hosts: RefCell<BTreeMap<String, Host>>,
-    clients: RefCell<BTreeSet<ProcessId>>,
+    /// Those that the test waits for, each with what it leaves when it returns.
+    clients: RefCell<BTreeMap<ProcessId, Client<()>>>,
     /// What comes at a time, in order.
     plan: RefCell<BTreeMap<(SimTime, u64), Act>>,
     numbered: Cell<u64>,
     standing: RefCell<BTreeMap<u64, faults::Standing>>,
     /// Of the test's own faults, not of storms': how often each kind came, and how often it had an effect.
     acted: RefCell<BTreeMap<&'static str, (u64, u64)>>,
+    /// Counts all faults.
+    begun: Cell<u64>,
     in_storm: Cell<bool>,
+    armed: RefCell<Vec<kinds::Armed>>,
+    /// By process: the freezes that hold it.
+    freezes: RefCell<BTreeMap<ProcessId, u32>>,
     /// Hosts that are cut off from all others, also from those that come later.
     isolated: RefCell<Vec<(HostId, faults::Links)>>,
     layers: RefCell<Layers>,
@@ -155,6 +167,7 @@ pub struct Sim {
     /// When the failure that ends the test happened, if that is earlier than it was noticed.
     pub(crate) failed_at: Cell<Option<SimTime>>,
     errors: Rc<RefCell<Vec<Crash>>>,
+    client_errors: Rc<RefCell<Vec<Crash>>>,
     panics_seen: Cell<usize>,
     names: Rc<RefCell<Vec<String>>>,
     pub(crate) reporter: Reporter,
@@ -176,6 +189,9 @@ impl Sim {
         let mut distance = seed.stream("distance", 0);
         // Hosts of one rack in half of the seeds; else each two have a distance of their own.
         let farthest = if distance.ratio(1, 2) { 0 } else { 9 };
+        if let Some(glass) = lab.world.as_glass().filter(|_| seed.stream("packets", 0).ratio(1, 2)) {
+            glass.network(|net, _| net.split_messages());
+        }
         Ok(Self {
             lab,
             seed,
@@ -187,13 +203,17 @@ impl Sim {
             numbered: Cell::default(),
             standing: RefCell::default(),
             acted: RefCell::default(),
+            begun: Cell::default(),
             in_storm: Cell::default(),
+            armed: RefCell::default(),
+            freezes: RefCell::default(),
             isolated: RefCell::default(),
             layers: RefCell::default(),
             storms: RefCell::default(),
             timeline: Timeline::default(),
             failed_at: Cell::default(),
             errors: Rc::default(),
+            client_errors: Rc::default(),
             panics_seen: Cell::default(),
             names: Rc::default(),
             reporter: Reporter::default(),
@@ -265,13 +285,13 @@ impl Sim {
         F: Future + 'static,
         F::Output: Ending,
     {
-        let (errors, host) = (self.errors.clone(), name.to_owned());
+        let (errors, host) = (self.client_errors.clone(), name.to_owned());
         let client = self.start_client(name, async move {
             if let Some(error) = future.await.error() {
                 errors.borrow_mut().push(ended(host, &error));
             }
         });
-        self.clients.borrow_mut().insert(client.process);
+        self.clients.borrow_mut().insert(client.process, client);
     }
 
     /// Like [`Self::client`], but returns a handle to the output.
@@ -380,6 +400,7 @@ impl Sim {
             starts: 0,
             crashed,
             power_losses: 0,
+            disk_errors: excuse::DiskErrors::default(),
         };
         self.hosts.borrow_mut().insert(name.to_owned(), host);
     }
@@ -416,7 +437,10 @@ impl Sim {
         let (id, program) = self.with(name, |host| (host.id, host.program.clone()));
         let Some(program) = program else { return };
         if let Ok(process) = self.lab.world.start(id, name, here::program(async move { program().await })) {
-            self.with(name, |host| (host.process, host.starts) = (Some(process), host.starts + 1));
+            self.with(name, |host| {
+                (host.process, host.starts) = (Some(process), host.starts + 1);
+                host.disk_errors.restart(&self.lab.disks, host.disk);
+            });
         }
     }
 
@@ -439,13 +463,15 @@ impl Sim {
             }
             let exit = awaited.map(|(_, process)| Awaited { says: format!("exit {process} "), hosts: None });
             // A restart is due a second after the crash.
-            let restarted = self.hosts.borrow().values().filter(|host| host.may_crash).map(|host| host.id).collect();
+            let restarts = |host: &&Host| host.may_crash || host.disk_errors.any();
+            let restarted = self.hosts.borrow().values().filter(restarts).map(|host| host.id).collect();
             let crash = Awaited { says: "exit ".into(), hosts: Some(restarted) };
-            world.look_out(exit.into_iter().chain([crash]).collect());
+            world.look_out(self.awaited_disk_calls().into_iter().chain(exit).chain([crash]).collect());
             let stop = world.run_until(due.unwrap_or(until).min(until));
             self.look_after();
             match stop {
-                Stop::Came(_) | Stop::Reached | Stop::Idle => {}
+                Stop::Came(which) => self.disk_call_came(which),
+                Stop::Reached | Stop::Idle => {}
                 stop => fail(&format!("the simulation stopped: {stop:?}{}", self.waiting())),
             }
             if due.is_some_and(|due| due <= world.world_now()) {
@@ -467,16 +493,19 @@ impl Sim {
 
     /// What tasks wait for, a line each.
     fn waiting(&self) -> String {
-        self.lab.world.pending().iter().take(20).map(|task| format!("\n  {task}")).collect()
+        let tasks = self.lab.world.pending().into_iter().take(20).map(|task| task.to_string());
+        tasks.chain(self.reporter.threads().into_iter().take(20)).map(|line| format!("\n  {line}")).collect()
     }
 
     /// Waits for the clients, and tells of each kind of fault how often it came and how often it had an effect.
     pub(crate) fn finish(&self) -> BTreeMap<&'static str, (u64, u64)> {
         let until = self.lab.now() + PATIENCE;
         let clients = std::mem::take(&mut *self.clients.borrow_mut());
-        for process in clients {
-            let name = self.lab.world.host_name(self.lab.world.host_of(process));
-            self.go(until, Some((&name, process)));
+        for (process, client) in clients {
+            self.go(until, Some((&client.name, process)));
+            if client.take().is_none() {
+                self.reporter.warn(format!("a client on `{}` was killed, so its later checks never ran", client.name));
+            }
         }
         self.check_assertions();
         self.warn_of_crash_loops();

@@ -3,99 +3,47 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use super::Sim;
+use super::kinds::Strike;
+use super::planned::{Named, Planned};
+use super::tally::StormTally;
 use super::tell::mistake;
-use super::{Sim, TEST};
 use crate::base::{Seed, SimTime, Stream};
 use crate::harness::fault::Step;
 use crate::harness::layers::Patch;
-use crate::harness::link::{self, Direction, Latency};
+use crate::harness::link::{self, Direction};
 use crate::harness::search::probe::{Probe, host_kind};
 use crate::harness::storm::{Generator, with_waits};
-use crate::harness::value::{Odds, Span};
+use crate::harness::value::Span;
 use crate::harness::variation::{Branch, Faults, Trigger};
-
-/// A kind of fault that a storm can inject.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the functions of the same names tell what they do")]
-pub enum Kind {
-    Kill,
-    PowerLoss,
-    Freeze,
-    Partition,
-    PartitionOneWay,
-    Isolate,
-    SlowLink,
-    LossyLink,
-    ResetConnections,
-    DiskStall,
-}
-
-impl Kind {
-    /// All kinds. Storms inject no other faults, such as disk errors or clock offsets; tests inject those explicitly.
-    pub const ALL: [Self; 10] = [
-        Self::Kill,
-        Self::PowerLoss,
-        Self::Freeze,
-        Self::Partition,
-        Self::PartitionOneWay,
-        Self::Isolate,
-        Self::SlowLink,
-        Self::LossyLink,
-        Self::ResetConnections,
-        Self::DiskStall,
-    ];
-}
-
-/// How a kind is drawn: from a host with a program, any other host, a number from 1 to 100 and a duration.
-type Draw = fn(String, String, u64, Span) -> Step;
-
-/// Each kind with its name for the generator.
-const KINDS: [(Kind, &str, Draw); 10] = [
-    (Kind::Kill, "kill", |target, _, _, restart_after| Step::Kill { target, restart_after }),
-    (Kind::PowerLoss, "power_loss", |target, _, _, restart_after| Step::PowerLoss { target, restart_after }),
-    (Kind::Freeze, "freeze", |target, _, _, lasting| Step::Freeze { target, lasting }),
-    (Kind::Partition, "partition", |from, to, _, lasting| partition(from, Some(to), Direction::Both, lasting)),
-    (Kind::PartitionOneWay, "partition_one_way", |from, to, _, lasting| {
-        partition(from, Some(to), Direction::Out, lasting)
-    }),
-    (Kind::Isolate, "isolate", |from, _, _, lasting| partition(from, None, Direction::Both, lasting)),
-    (Kind::SlowLink, "slow_link", |from, to, strength, lasting| Step::Degrade {
-        from,
-        to,
-        latency: Some(Latency::Const(Span::millis(strength * 5))),
-        loss: None,
-        lasting,
-    }),
-    (Kind::LossyLink, "lossy_link", |from, to, strength, lasting| Step::Degrade {
-        from,
-        to,
-        latency: None,
-        loss: Some(Odds { num: strength.div_ceil(2), den: 100 }),
-        lasting,
-    }),
-    (Kind::ResetConnections, "reset_connections", |from, to, _, _| Step::ResetConnections { from, to }),
-    (Kind::DiskStall, "disk_stall", |target, _, _, lasting| Step::DiskStall { target, lasting }),
-];
-
-const fn partition(from: String, to: Option<String>, direction: Direction, lasting: Span) -> Step {
-    Step::Partition { from, to, direction, lasting }
-}
 
 /// The generator's times are made for a storm of so many seconds, and scaled from there.
 const NOMINAL: u32 = 120;
-/// Small services recover faster than the cache, so their storms are denser.
-const DENSITY: u32 = 5;
 
 /// Injects the steps that it knows, and gives the others back.
 pub type Injector = Rc<dyn Fn(&Sim, Step) -> Option<Step>>;
+
+/// Chooses a fault's hosts anew when it strikes, if those that it was drawn among have changed.
+type Aim = Rc<dyn Fn(&Sim, &mut Planned, &mut Stream)>;
+type Draw<'a> = &'a dyn Fn(&str, &mut Stream, Span) -> Option<Planned>;
+
+pub(super) struct Storm<'a> {
+    pub kinds: &'a [&'static str],
+    pub lasts: Duration,
+    pub density: u32,
+    pub draw: Draw<'a>,
+    pub aim: Aim,
+    pub injector: Injector,
+}
 
 /// The storms of a test.
 #[derive(Default)]
 pub(crate) struct Storms {
     /// The plan to follow in place of the seed's storms.
-    pub replay: Option<Vec<Step>>,
-    /// The steps of the storms so far.
-    pub steps: Vec<Step>,
+    pub replay: Option<Vec<Planned>>,
+    /// The steps of the storms so far. Those that have struck name the hosts that they hit.
+    pub steps: Vec<Planned>,
+    pub tally: StormTally,
     /// When each of those steps comes.
     pub times: Vec<Duration>,
     /// Changes the seed's storms.
@@ -108,37 +56,6 @@ pub(crate) struct Storms {
 }
 
 impl Sim {
-    /// Starts a storm: random faults of all kinds on the hosts that run a program. All of them end within `lasts`. This
-    /// call does not advance time.
-    pub fn storm(&self, lasts: Duration) {
-        self.storm_of(&Kind::ALL, lasts);
-    }
-
-    /// A storm of these kinds only. Each seed uses a random subset of them.
-    pub fn storm_of(&self, kinds: &[Kind], lasts: Duration) {
-        let all: Vec<String> = self.hosts.borrow().keys().cloned().collect();
-        let hosts: Vec<&String> = all.iter().filter(|name| self.with(name, |host| host.program.is_some())).collect();
-        if hosts.is_empty() {
-            mistake("a storm needs hosts: call `host` before it");
-        }
-        let kinds: Vec<&str> =
-            KINDS.iter().filter(|(kind, ..)| kinds.contains(kind)).map(|(_, name, _)| *name).collect();
-        let draw = |name: &str, rng: &mut Stream, span| {
-            let host = *rng.pick(&hosts)?;
-            // Clients are cut off too, but not stopped.
-            let peers: Vec<&String> = all.iter().filter(|peer| *peer != host && *peer != TEST).collect();
-            let peer = rng.pick(&peers).map_or(TEST, |peer| peer);
-            let (.., draw) = KINDS.iter().find(|(_, known, _)| *known == name)?;
-            let step = draw(host.clone(), peer.to_owned(), rng.range(1..=100), span);
-            let on_link = matches!(
-                step,
-                Step::Partition { to: Some(_), .. } | Step::Degrade { .. } | Step::ResetConnections { .. }
-            );
-            (!on_link || all.iter().any(|name| name == peer)).then_some(step)
-        };
-        self.storm_by(&kinds, lasts, DENSITY, draw, Rc::new(|_, step| Some(step)));
-    }
-
     /// A storm whose faults the caller draws and injects.
     #[doc(hidden)]
     pub fn storm_by(
@@ -149,6 +66,30 @@ impl Sim {
         draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>,
         injector: Injector,
     ) {
+        self.storm_aimed_by(kinds, lasts, density, draw, |_, _, _| {}, injector);
+    }
+
+    /// As [`Self::storm_by`]. `aim` may change each fault when it strikes, unless that comes from a plan file.
+    #[doc(hidden)]
+    pub fn storm_aimed_by(
+        &self,
+        kinds: &[&'static str],
+        lasts: Duration,
+        density: u32,
+        draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>,
+        aim: impl Fn(&Self, &mut Step, &mut Stream) + 'static,
+        injector: Injector,
+    ) {
+        let aim: Aim = Rc::new(move |sim, fault, rng| {
+            if let Planned::Step(step) = fault {
+                aim(sim, step, rng);
+            }
+        });
+        let draw: Draw<'_> = &|kind, rng, lasting| draw(kind, rng, lasting).map(Planned::Step);
+        self.start_storm(Storm { kinds, lasts, density, draw, aim, injector });
+    }
+
+    pub(super) fn start_storm(&self, Storm { kinds, lasts, density, draw, aim, injector }: Storm<'_>) {
         let mut storms = self.storms.borrow_mut();
         let seed: Seed = self.seed.fork("storm", storms.count);
         let generator =
@@ -164,36 +105,57 @@ impl Sim {
         let steps = match &storms.replay {
             None => drawn,
             Some(plan) => {
-                let mut each = plan.split(|step| *step == Step::NextStorm {});
+                let mut each = plan.split(|step| matches!(step, Planned::Step(Step::NextStorm {})));
                 each.nth(storms.count as usize).unwrap_or_default().to_vec()
             }
         };
-        let (first, mut at) = (storms.count == 0, Duration::ZERO);
+        let (first, mut at, storm_ends) = (storms.count == 0, Duration::ZERO, self.now() + lasts);
         storms.count += 1;
-        for mut step in (!first).then_some(Step::NextStorm {}).into_iter().chain(steps) {
+        for mut step in (!first).then_some(Planned::Step(Step::NextStorm {})).into_iter().chain(steps) {
             // A plan that was shrunk or edited must end with the storm too: the test relies on that.
             let left = Span(lasts.saturating_sub(at));
             step.lasting_mut().into_iter().for_each(|span| *span = left.min(*span));
             storms.times.push(self.now() + at);
             storms.steps.push(step.clone());
             match step {
-                Step::Wait(span) => at += span.0,
+                Planned::Step(Step::Wait(span)) => at += span.0,
+                Planned::Step(Step::NextStorm {}) => {}
                 _ if at > lasts => {}
-                fault => {
-                    let injector = injector.clone();
-                    self.after(at, move |sim| {
-                        sim.probe(&fault);
-                        sim.in_storm.set(true);
-                        injector(sim, fault).into_iter().for_each(|fault| sim.inject(fault));
-                        sim.in_storm.set(false);
-                    });
+                _ => {
+                    let (index, aim, injector) = (storms.steps.len() - 1, aim.clone(), injector.clone());
+                    storms.tally.planned += 1;
+                    self.after(at, move |sim| sim.strike(index, &aim, &injector, storm_ends));
                 }
             }
         }
     }
 
+    fn strike(&self, index: usize, aim: &Aim, injector: &Injector, storm_ends: Duration) {
+        let mut fault = self.storms.borrow().steps[index].clone();
+        if self.storms.borrow().replay.is_none() {
+            aim(self, &mut fault, &mut self.seed.stream("aim", index as u64));
+            self.storms.borrow_mut().steps[index] = fault.clone();
+        }
+        self.storms.borrow_mut().tally.due += 1;
+        self.probe(&fault);
+        self.as_storm(|| match fault {
+            Planned::Step(step) => injector(self, step).into_iter().for_each(|step| self.inject(step)),
+            Planned::Named(Named { kind, place }) => {
+                let strike = Strike { target: place.target, lasting: place.lasting.0, storm_ends };
+                (kind.inject)(self, &place.fields, strike);
+            }
+        });
+    }
+
+    /// The faults of `inject` are a storm's, not the test's own.
+    pub(super) fn as_storm(&self, inject: impl FnOnce()) {
+        self.in_storm.set(true);
+        inject();
+        self.in_storm.set(false);
+    }
+
     /// Tells the probe of a fault that is about to be injected. The abstract state is which kinds of hosts run.
-    fn probe(&self, fault: &Step) {
+    fn probe(&self, fault: &Planned) {
         let Some(probe) = self.storms.borrow().probe.clone() else { return };
         let (names, now): (Vec<String>, _) = (self.hosts.borrow().keys().cloned().collect(), self.lab().now());
         probe.state(
@@ -234,14 +196,14 @@ impl Sim {
 }
 
 /// Draws a fault of a kind.
-struct Drawing<D>(D);
+struct Drawing<'a>(Draw<'a>);
 
-impl<D: Fn(&str, &mut Stream, Span) -> Option<Step>> Faults<Step> for Drawing<D> {
-    fn draw(&self, generator: &Generator<'_>) -> Vec<(Duration, Step)> {
-        generator.faults(&self.0).into_iter().map(|drawn| (drawn.at, drawn.fault)).collect()
+impl Faults<Planned> for Drawing<'_> {
+    fn draw(&self, generator: &Generator<'_>) -> Vec<(Duration, Planned)> {
+        generator.faults(self.0).into_iter().map(|drawn| (drawn.at, drawn.fault)).collect()
     }
 
-    fn at(&self, trigger: &Trigger, kind: &str, rng: &mut Stream, lasting: Span) -> Option<(Step, bool)> {
+    fn at(&self, trigger: &Trigger, kind: &str, rng: &mut Stream, lasting: Span) -> Option<(Planned, bool)> {
         let step = self.0(kind, rng, lasting)?;
         let hits = step.target() == Some(&trigger.host);
         Some((step, hits))
@@ -249,7 +211,7 @@ impl<D: Fn(&str, &mut Stream, Span) -> Option<Step>> Faults<Step> for Drawing<D>
 }
 
 /// The steps of a storm that begins at the plan time `before`. Every fault ends within it.
-fn plan(generator: Generator<'_>, faults: &impl Faults<Step>, variation: &[Branch], before: Duration) -> Vec<Step> {
+fn plan(generator: Generator<'_>, faults: &Drawing<'_>, variation: &[Branch], before: Duration) -> Vec<Planned> {
     let (calms, mut timed) = (generator.calms(), faults.draw(&generator));
     timed.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
     // These plans have no triggers: the fault comes at the first whole millisecond after its event.
@@ -260,5 +222,5 @@ fn plan(generator: Generator<'_>, faults: &impl Faults<Step>, variation: &[Branc
         let left = Span::millis(generator.lasting.saturating_sub(*at).as_millis() as u64);
         step.lasting_mut().into_iter().for_each(|span| *span = left.min(*span));
     }
-    with_waits(timed, Duration::ZERO, Step::Wait)
+    with_waits(timed, Duration::ZERO, |span| Planned::Step(Step::Wait(span)))
 }

@@ -6,6 +6,7 @@
     clippy::unwrap_used,
     reason = "guests are ordinary programs"
 )]
+#![expect(deprecated, reason = "released tests use the entry points that take closures")]
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -169,7 +170,7 @@ fn a_custom_resource_is_refused() {
 
 #[test]
 fn an_unknown_image_is_refused() {
-    refuses("example/web:1", "busybox", "register it with `cluster.image`");
+    refuses("example/web:1", "busybox", "register it with `cluster.register`");
 }
 
 #[test]
@@ -192,4 +193,44 @@ fn server_side_apply_is_refused() {
         let refusal = Cluster::new(sim, 1).kubectl("apply --server-side -f web.yaml").unwrap_err();
         assert!(refusal.contains("--server-side"), "{refusal}");
     });
+}
+
+/// A Deployment of one pod with these containers.
+fn deployment(containers: &str) -> String {
+    let pod = format!(
+        "{{metadata: {{labels: {{app: a}}}}, spec: {{terminationGracePeriodSeconds: 1, containers: {containers}}}}}"
+    );
+    let spec = format!("{{selector: {{matchLabels: {{app: a}}}}, template: {pod}}}");
+    format!("{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: a}}, spec: {spec}}}")
+}
+
+#[test]
+fn a_storm_also_deletes_the_pods_that_replace_others() {
+    seeds(0..8).shrink_for(Duration::ZERO).catch(|sim| {
+        let cluster = Cluster::new(sim, 1);
+        cluster.register("counter", || {
+            let starts = guest::recall("starts").unwrap_or(0) + 1;
+            guest::remember("starts", &starts);
+            assert!(starts < 4);
+            std::thread::park();
+        });
+        cluster.apply(&deployment("[{name: a, image: counter}]"));
+        sim.run_for(15 * SEC);
+        cluster.storm_of(&[Kind::DeletePod], 60 * SEC);
+        sim.run_for(60 * SEC);
+    });
+}
+
+#[test]
+fn only_the_image_that_may_crash_does() {
+    let with = |sim: &Sim, excused: &str| {
+        let cluster = Cluster::new(sim, 1);
+        cluster.register("quiet", std::thread::park);
+        cluster.register("buggy", || drop((std::thread::spawn(|| panic!("a bug")), std::thread::park())));
+        cluster.may_crash(excused);
+        cluster.apply(&deployment("[{name: a, image: quiet}, {name: b, image: buggy}]"));
+        sim.run_for(20 * SEC);
+    };
+    seeds(0..1).run(|sim| with(sim, "buggy"));
+    seeds(0..1).catch(|sim| with(sim, "quiet"));
 }

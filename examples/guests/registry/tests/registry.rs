@@ -43,15 +43,15 @@ async fn check(acknowledged: Vec<u64>) -> Result<(), Error> {
 
 fn in_a_storm(sim: &Sim, image: Guest) -> Result<(), Error> {
     let cluster = Cluster::new(sim, 3);
-    cluster.image_with("example/registry", image, registry::main);
+    cluster.register_with("example/registry", image, registry::main);
     cluster.apply(include_str!("../registry.yaml"));
     cluster.kubectl("rollout status statefulset/registry")?;
     cluster.storm(60 * SEC);
-    let acknowledged = guest::run(sim, add)?;
+    let acknowledged = guest::call(sim, |()| add().unwrap(), ());
     sim.run_for(10 * SEC);
     cluster.kubectl("rollout status statefulset/registry --timeout=20m")?;
     sim.run_for(15 * SEC);
-    guest::run(sim, move || check(acknowledged))
+    Ok(guest::call(sim, |numbers| check(numbers).map_err(|error| error.to_string()), acknowledged)?)
 }
 
 #[test]

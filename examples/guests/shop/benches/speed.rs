@@ -97,8 +97,10 @@ fn main() {
     unsafe { ["STORMGLASS_SEED", "STORMGLASS_IN_PROCESS"].into_iter().for_each(|name| std::env::set_var(name, "1")) };
     let simulated = std::sync::OnceLock::new();
     guest::seeds(1..2).run(|sim| {
-        guest::host(sim, "web", || server(std::net::TcpListener::bind("0.0.0.0:80")?));
-        let run = |requests, pause| cost(|| guest::run(sim, move || client("web:80", requests, pause)));
+        guest::server(sim, "web", || server(std::net::TcpListener::bind("0.0.0.0:80")?));
+        let run = |requests, pause| {
+            cost(|| guest::call(sim, |(requests, pause)| client("web:80", requests, pause), (requests, pause)))
+        };
         simulated.get_or_init(|| (run(REQUESTS, Duration::ZERO), run(SECONDS, SEC)));
     });
     let (busy, idle) = *simulated.wait();

@@ -1,8 +1,6 @@
 //! The shop in a storm, and the promises of its database under power losses.
 #![allow(clippy::disallowed_methods, reason = "guests are ordinary programs")]
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering::SeqCst};
 use std::time::Duration;
 
 use stormglass_guest::{self as guest, Guest, Sim, seeds};
@@ -26,11 +24,11 @@ async fn customer() -> Result<(), reqwest::Error> {
     Ok(())
 }
 
-fn in_a_storm(sim: &Sim, shop: Guest) -> Result<(), reqwest::Error> {
-    Guest::new().args(["bank"]).host(sim, "bank", shop::main);
-    shop.args(["http://bank:8080"]).host(sim, "shop", shop::main);
-    sim.storm(20 * SEC);
-    guest::run_on(sim, "customer", customer)
+fn in_a_storm(sim: &Sim, shop: Guest) {
+    Guest::new().args(["bank"]).server(sim, "bank", shop::main);
+    shop.args(["http://bank:8080"]).server(sim, "shop", shop::main);
+    sim.full_storm(20 * SEC);
+    guest::background(sim, "customer", customer);
 }
 
 #[test]
@@ -43,19 +41,21 @@ fn a_new_key_for_each_attempt_is_caught() {
     seeds(0..100).shrink_for(10 * SEC).catch(|sim| in_a_storm(sim, Guest::new().env("SHOP_BUG", "1")));
 }
 
+fn committed() -> i64 {
+    guest::recall("committed").unwrap_or(0)
+}
+
 /// A writer that checks at each start that all its commits are there, and five power losses.
-fn commits_survive(sim: &Sim, pragmas: &'static str) {
-    let committed = Arc::new(AtomicI64::new(0));
-    let count = committed.clone();
-    guest::host(sim, "db", move || -> rusqlite::Result<()> {
-        let db = rusqlite::Connection::open("data.db")?;
+fn commits_survive(sim: &Sim, pragmas: &str) {
+    Guest::new().args([pragmas]).server(sim, "db", || -> rusqlite::Result<()> {
+        let (db, pragmas) = (rusqlite::Connection::open("data.db")?, std::env::args().nth(1).unwrap_or_default());
         db.execute_batch(&format!("{pragmas}; pragma wal_autocheckpoint = 8; create table if not exists log (x)"))?;
         assert_eq!(db.query_row("pragma integrity_check", [], |row| row.get::<_, String>(0))?, "ok");
         loop {
             let rows: i64 = db.query_row("select count(*) from log", [], |row| row.get(0))?;
-            assert!(rows >= count.load(SeqCst), "committed rows are gone");
+            assert!(rows >= committed(), "committed rows are gone");
             db.execute("insert into log values (randomblob(700))", [])?;
-            count.store(rows + 1, SeqCst);
+            guest::remember("committed", &(rows + 1));
             std::thread::sleep(SEC / 500);
         }
     });
@@ -64,9 +64,9 @@ fn commits_survive(sim: &Sim, pragmas: &'static str) {
         sim.run_for(chance.duration(SEC / 100, SEC / 20));
         sim.power_loss("db").end();
     }
-    let before = committed.load(SeqCst);
+    let before = committed();
     sim.run_for(SEC / 20);
-    assert!(before > 0 && committed.load(SeqCst) > before);
+    assert!(before > 0 && committed() > before);
 }
 
 #[test]

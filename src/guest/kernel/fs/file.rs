@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use libc::{O_CREAT, O_DIRECTORY, O_EXCL, O_TRUNC};
+use stormglass_lab::rt::backend::tell;
 use stormglass_lab::rt::backend::{FileKey, FileKind, Files, OpenFlags, Timed};
+use stormglass_lab::trace::Kind;
 use stormglass_lab::world::disk::FileId;
 
 use super::path::{Place, is_link, parent};
@@ -167,6 +169,11 @@ impl Process {
             }
         };
         let opened = self.open_file(&path, flags);
+        // A crash can be aimed at this change too.
+        if opened.result.is_ok() && (!exists || flags & O_TRUNC != 0) {
+            let what = if exists { "cut" } else { "create" };
+            tell(|| Kind::Disk { what, file: path.as_str().into(), bytes: 0 });
+        }
         match &opened.result {
             Ok(_) if !exists => self.note_created(&path, libc::S_IFREG, mode.int() as u32)?,
             Ok(file) if flags & O_TRUNC != 0 => {

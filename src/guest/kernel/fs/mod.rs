@@ -9,6 +9,7 @@ mod status;
 
 use std::future::poll_fn;
 use std::task::Poll;
+use std::time::Duration;
 
 use stormglass_lab::rt::backend::{Files, SyncKey, Timed};
 use stormglass_lab::rt::time::sleep;
@@ -29,8 +30,9 @@ impl Kernel {
             })
             .await;
         }
-        if !takes.is_zero() {
-            sleep(takes).await;
+        // A crash may wait for this call, and must come before the next.
+        if !takes.is_zero() || self.reporter.is_aiming() {
+            sleep(takes.max(Duration::from_nanos(1))).await;
         }
         Ok(result?)
     }

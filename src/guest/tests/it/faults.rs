@@ -137,6 +137,15 @@ fn keepalive_and_user_timeout_notice_a_partition() {
 }
 
 #[test]
+fn a_connect_whose_refusal_is_lost_asks_again() {
+    seeds(0..3).run(|sim| {
+        with_host(sim).partition_one_way("db", "test").lasts(2 * SEC);
+        assert_eq!(guest::run(sim, || TcpStream::connect("db:1").unwrap_err().kind()), ErrorKind::ConnectionRefused);
+        assert_eq!(sim.now().as_secs(), 3);
+    });
+}
+
+#[test]
 fn datagrams_are_lost_and_overtake_each_other() {
     seeds(0..3).run(|sim| {
         let receive = || {

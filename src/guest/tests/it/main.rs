@@ -7,13 +7,16 @@
     clippy::unwrap_used,
     reason = "guests are ordinary programs"
 )]
+#![expect(deprecated, reason = "released tests use the entry points that take closures")]
 
 mod faults;
 mod loud;
 mod processes;
 mod signatures;
 mod spin_loops;
+mod storms;
 mod syscalls;
+mod threads;
 mod tokio_programs;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -14,6 +14,13 @@ pub fn make_dir(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 
+/// `target/stormglass`, found from the test's binary, which is in `target/PROFILE/deps`.
+pub fn tests_folder() -> PathBuf {
+    let binary = std::env::current_exe().unwrap_or_default();
+    let target = binary.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
+    target.unwrap_or(Path::new("target")).join("stormglass")
+}
+
 /// The text of a file; none if it cannot be read.
 pub fn read(path: &Path) -> Option<String> {
     fs::read(path).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())

@@ -4,10 +4,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::super::plan::Plan;
+use super::super::plan::{Plan, line};
 use super::super::{Failed, seeds};
 use super::{SEC, said};
-use crate::harness::fault::Step;
 use crate::harness::search::files;
 use crate::names::time::sleep;
 use crate::sim::{Kind, Sim};
@@ -37,11 +36,9 @@ fn a_failure_leaves_a_shrunk_plan_and_a_report() {
     let path = said.split_once("STORMGLASS_PLAN=").unwrap().1.split(" cargo test").next().unwrap().trim_matches('\'');
     assert!(path.ends_with("/assertion-failed-started-times/assertion-failed-started-times-small.yaml"), "{path}");
     let steps = Plan::read(Path::new(path)).unwrap().steps;
-    let faults: Vec<&Step> = steps.iter().filter(|step| !matches!(step, Step::Wait(_) | Step::NextStorm {})).collect();
-    assert!(
-        matches!(faults[..], [Step::Kill { target, .. } | Step::PowerLoss { target, .. }] if target == "b"),
-        "{steps:?}"
-    );
+    let faults: Vec<String> = steps.iter().filter(|step| step.target().is_some()).map(line).collect();
+    let crash = |step: &str| step.starts_with("kill") || step.starts_with("power_loss");
+    assert!(matches!(&faults[..], [step] if crash(step) && step.contains("target: b,")), "{steps:?}");
     let report = files::read(&Path::new(path).with_file_name("index.html")).unwrap();
     assert!(report.contains("started 2 times") && !report.contains("\"moment\":null"));
 }
@@ -58,7 +55,7 @@ fn a_hunt_goes_on_after_a_failure() {
     assert!(runs.parse::<u64>().unwrap() > 1, "{said:?}");
 }
 
-/// A kill within 2 ms of one write is too rare for a storm, unless it is aimed at that write.
+/// A kill within 2 ms of one log line is too rare for a storm, unless it is aimed at that line.
 #[test]
 fn a_corpus_aims_at_events_and_its_failure_replays_alone() {
     let test = |sim: &Sim| {
@@ -70,22 +67,22 @@ fn a_corpus_aims_at_events_and_its_failure_replays_alone() {
                 sleep(SEC).await;
                 if stage.get() != done {
                     stage.set(half_done);
-                    crate::names::fs::write("/step", "1").await?;
+                    tracing::warn!("stepping");
                     sleep(Duration::from_millis(2)).await;
                     stage.set(done);
                 }
-                std::future::pending::<std::io::Result<()>>().await
+                std::future::pending::<()>().await
             }
         });
         sim.storm_of(&[Kind::Kill], 100 * SEC);
         sim.run_for(101 * SEC);
     };
     let corpus = tempfile::tempdir().unwrap();
-    let Some(result) = seeds(0..1000).corpus(corpus.path()).carry_out(&test, false) else { return };
+    let Some(result) = seeds(2000..3000).corpus(corpus.path()).carry_out(&test, false) else { return };
     let Err(Failed::Found(said)) = result else { panic!("{result:?}") };
     // The shrunk plan has been replayed without its variation.
     assert!(said.contains("left half done") && said.contains("STORMGLASS_PLAN="), "{said}");
-    assert!(said.contains(r#"STORMGLASS_VARIATION='[{"#) && said.contains("*/step"), "{said}");
+    assert!(said.contains(r#"STORMGLASS_VARIATION='[{"#) && said.contains(": stepping\""), "{said}");
 }
 
 fn marked(sim: &Sim) {
@@ -99,10 +96,10 @@ fn marked(sim: &Sim) {
 #[test]
 fn a_marker_that_must_be_reached_fails_the_test_if_it_is_not() {
     let result = |marker| seeds(0..2).must_reach(marker).carry_out(&marked, false);
-    let Some(reached) = result("woke up") else { return };
+    let [Some(reached), Some(missed), Some(unknown)] = ["woke up", "overslept", "woke"].map(result) else { return };
     assert!(reached.is_ok(), "{reached:?}");
-    assert_eq!(result("overslept").unwrap().unwrap_err().said(), "none of 2 seeds reached the marker \"overslept\"");
-    assert!(result("woke").unwrap().unwrap_err().said().contains("has no marker \"woke\""));
+    assert_eq!(missed.unwrap_err().said(), "none of 2 seeds reached the marker \"overslept\"");
+    assert!(unknown.unwrap_err().said().contains("has no marker \"woke\""));
 }
 
 #[test]

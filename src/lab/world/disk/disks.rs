@@ -315,6 +315,11 @@ impl Disks {
         self.state.borrow().disks.iter().find_map(|disk| disk.faults.hits(fault)).unwrap_or(0)
     }
 
+    /// Drops from the page cache what failed syncs have left there.
+    pub(crate) fn evict_lost(&self, disk: DiskId) {
+        self.state.borrow_mut().disk(disk).into_iter().for_each(|disk| disk.fs.evict_lost());
+    }
+
     /// Flips the bits of `mask` in one byte of a file, on the platter and in the cache. The path is the disk's own.
     ///
     /// # Errors

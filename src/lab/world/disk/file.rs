@@ -131,6 +131,14 @@ impl FileData {
         self.lost_len = Some(platter.len());
     }
 
+    /// The kernel evicts the pages of a failed sync, and writes the later changes back. Reads then show the platter.
+    pub(super) fn evict_lost(&mut self) {
+        if !self.lost.is_empty() || self.lost_len.is_some() {
+            self.persist(u64::MAX);
+            *self = Self { data: self.platter(), ..Self::default() };
+        }
+    }
+
     /// Changes bits on the platter and in the cache.
     pub(super) fn rot(&mut self, offset: usize, mask: u8) {
         if let Some(byte) = self.data.get_mut(offset) {

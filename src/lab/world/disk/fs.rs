@@ -478,6 +478,19 @@ impl FileSystem {
         }
     }
 
+    /// See [`FileData::evict_lost`].
+    pub(super) fn evict_lost(&mut self) {
+        for node in self.nodes.iter_mut().flatten() {
+            if let Kind::File(file) = &mut node.kind {
+                let before = file.len() as u64;
+                file.evict_lost();
+                if node.charged {
+                    self.used = self.used - before + file.len() as u64;
+                }
+            }
+        }
+    }
+
     /// The power goes. All handles must be forgotten by the caller.
     pub fn crash(&mut self, survival: &mut dyn Survival) {
         let changes = std::mem::take(&mut self.changes);

@@ -1,0 +1,226 @@
+//! What storms find, and the passes that they refuse.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::thread::{park, sleep};
+use std::time::{Duration, SystemTime};
+
+use stormglass_guest::lab::sim::Kind;
+use stormglass_guest::{self as guest, Guest, Seeds, Sim};
+
+use crate::{MS, SEC, fails_with};
+
+fn seeds(count: u64) -> Seeds {
+    guest::seeds(0..count).shrink_for(Duration::ZERO)
+}
+
+fn greet() -> io::Result<()> {
+    TcpListener::bind("0.0.0.0:80")?.incoming().flatten().for_each(|mut peer| drop(peer.write_all(&[7; 4000])));
+    Ok(())
+}
+
+fn greeting() -> io::Result<usize> {
+    TcpStream::connect_timeout(&"10.0.0.2:80".parse().unwrap(), SEC / 2)?.read(&mut [0; 4000])
+}
+
+#[test]
+fn a_client_that_starts_later_is_cut_off_too() {
+    seeds(30).catch(|sim| {
+        guest::server(sim, "web", greet);
+        guest::server(sim, "other", park);
+        sim.run_for(SEC);
+        sim.storm_of(&[Kind::Partition], 20 * SEC);
+        guest::background(sim, "late", || (0..80).try_for_each(|_| greeting().map(|_| sleep(250 * MS))));
+    });
+}
+
+#[test]
+fn a_test_that_ends_before_its_storm_fails() {
+    let result = std::panic::catch_unwind(|| {
+        seeds(3).run(|sim| {
+            guest::server(sim, "web", greet);
+            sim.storm(3600 * SEC);
+        });
+    });
+    // The child processes pass; their parent judges them all.
+    if std::env::var_os("STORMGLASS_ANSWER").is_none() {
+        let said = result.unwrap_err().downcast::<String>().unwrap();
+        assert!(said.contains("faults had an effect; keep the test running"), "{said}");
+    }
+}
+
+#[test]
+fn each_catch_needs_a_failure_of_its_own() {
+    seeds(1).catch(|sim| guest::call(sim, |bug: bool| assert!(!bug), true));
+    let second = std::panic::catch_unwind(|| seeds(1).catch(|sim| guest::call(sim, |bug: bool| assert!(!bug), false)));
+    assert_eq!(second.is_err(), std::env::var_os("STORMGLASS_ANSWER").is_none());
+}
+
+#[test]
+fn a_test_may_catch_the_failure_of_an_earlier_run() {
+    let first = std::panic::catch_unwind(|| seeds(1).run(|sim| guest::call(sim, |bug: bool| assert!(!bug), true)));
+    assert!(first.is_err());
+    seeds(1).run(|sim| guest::call(sim, |bug: bool| assert!(!bug), false));
+}
+
+#[test]
+fn the_longer_of_two_freezes_holds() {
+    seeds(1).run(|sim| {
+        guest::server(sim, "clock", || (0..99).for_each(|ticks| (guest::remember("ticks", &ticks), sleep(SEC)).1));
+        sim.run_for(SEC / 2);
+        sim.freeze("clock").lasts(10 * SEC);
+        sim.freeze("clock").lasts(SEC);
+        sim.run_for(9 * SEC);
+        assert_eq!(guest::recall("ticks"), Some(0));
+        sim.run_for(SEC + MS);
+        assert_eq!(guest::recall("ticks"), Some(1));
+    });
+}
+
+#[test]
+fn one_read_may_get_part_of_a_message() {
+    seeds(10).catch(|sim| {
+        guest::server(sim, "web", greet);
+        sim.run_for(SEC);
+        assert_eq!(guest::call(sim, |()| greeting().unwrap(), ()), 4000);
+    });
+}
+
+#[test]
+fn a_lossy_link_repeats_datagrams() {
+    seeds(3).catch(|sim| {
+        guest::server(sim, "sink", || {
+            let (socket, mut seen, mut byte) = (UdpSocket::bind("0.0.0.0:9").unwrap(), Vec::new(), [0]);
+            while socket.recv(&mut byte).is_ok() {
+                assert!(!seen.contains(&byte));
+                seen.push(byte);
+            }
+        });
+        sim.run_for(SEC);
+        sim.lossy_link("test", "sink", 30);
+        let send = |()| (0..100).for_each(|n| drop(UdpSocket::bind("0.0.0.0:0").unwrap().send_to(&[n], "sink:9")));
+        guest::call(sim, send, ());
+        sim.run_for(SEC);
+    });
+}
+
+/// Rewrites a counter every four seconds: in place, or through a synced temporary file.
+fn count() -> io::Result<()> {
+    let mut count: u64 = fs::read_to_string("/count")?.parse().unwrap();
+    loop {
+        sleep(4 * SEC);
+        count += 1;
+        let path = if std::env::var_os("IN_PLACE").is_some() { "/count" } else { "/next" };
+        let mut file = File::create(path)?;
+        file.write_all(count.to_string().as_bytes())?;
+        file.sync_all()?;
+        fs::rename(path, "/count")?;
+    }
+}
+
+fn counts_in(sim: &Sim, guest: Guest, storm: fn(&Sim, Duration)) {
+    guest.file("/count", "0").server(sim, "db", count);
+    storm(sim, 60 * SEC);
+    sim.run_for(62 * SEC);
+}
+
+#[test]
+fn a_kill_falls_between_a_truncation_and_a_write() {
+    let kills = |sim: &Sim, lasts| sim.storm_of(&[Kind::Kill], lasts);
+    // With shrinking, so that a plan with such a fault is read back and fails again.
+    guest::seeds(0..100).catch(|sim| counts_in(sim, Guest::new().env("IN_PLACE", "1"), kills));
+}
+
+#[test]
+fn a_correct_program_may_exit_on_a_disk_error() {
+    seeds(60).run(|sim| counts_in(sim, Guest::new(), Sim::full_storm));
+}
+
+const CRASHES: [&str; 3] = ["kill", "power_loss", "terminate"];
+
+#[test]
+fn a_disk_error_excuses_no_other_assertion() {
+    seeds(60).catch(|sim| {
+        guest::server(sim, "db", || {
+            loop {
+                let _ignored = fs::write("/value", "new");
+                assert_ne!(fs::read("/value").ok(), Some(Vec::new()), "the write was ignored");
+                sleep(100 * MS);
+            }
+        });
+        sim.full_storm_without(&CRASHES, 20 * SEC);
+        sim.run_for(20 * SEC);
+    });
+}
+
+#[test]
+fn a_sync_that_is_retried_has_lost_its_data() {
+    seeds(200).catch(|sim| {
+        guest::server(sim, "db", || -> io::Result<()> {
+            let mut log = File::options().create(true).append(true).open("/log")?;
+            assert!(!fs::read("/log")?.contains(&0), "the log has a hole");
+            loop {
+                log.write_all(&[7; 2048])?;
+                log.sync_all().or_else(|_| log.sync_all())?;
+                sleep(100 * MS);
+            }
+        });
+        sim.full_storm_without(&["power_loss"], 10 * SEC);
+        sim.run_for(12 * SEC);
+    });
+}
+
+/// Writes until it gets an error.
+fn until_the_disk_fails() {
+    while fs::write("/value", [7; 20_000]).is_ok() {
+        sleep(100 * MS);
+    }
+}
+
+#[test]
+fn a_disk_error_excuses_no_exit_long_after_it() {
+    seeds(30).catch(|sim| {
+        guest::server(sim, "db", || (until_the_disk_fails(), sleep(30 * SEC), Err::<(), _>("a write is missing")).2);
+        sim.full_storm_without(&CRASHES, 10 * SEC);
+        sim.run_for(50 * SEC);
+    });
+}
+
+#[test]
+fn a_disk_error_excuses_no_client() {
+    seeds(30).catch(|sim| {
+        guest::server(sim, "db", until_the_disk_fails);
+        guest::background(sim, "db", || (0..100).try_for_each(|_| fs::write("/check", "x").map(|()| sleep(100 * MS))));
+        sim.full_storm_without(&CRASHES, 10 * SEC);
+    });
+}
+
+#[test]
+fn an_exit_without_a_disk_error_fails() {
+    fails_with(&["exit status 3"], |sim| {
+        guest::server(sim, "db", || (sleep(19 * SEC), std::process::ExitCode::from(3)).1);
+        sim.full_storm_without(&CRASHES, 10 * SEC);
+        sim.run_for(60 * SEC);
+    });
+}
+
+#[test]
+fn the_wall_clock_steps_back() {
+    seeds(30).catch(|sim| {
+        guest::server(sim, "db", || {
+            loop {
+                let before = SystemTime::now();
+                sleep(100 * MS);
+                before.elapsed().unwrap();
+            }
+        });
+        sim.full_storm(20 * SEC);
+        sim.run_for(20 * SEC);
+    });
+}
+
+#[test]
+fn an_unknown_kind_is_named() {
+    fails_with(&["a storm has no fault `clock`; it has: kill,"], |sim| sim.full_storm_without(&["clock"], SEC));
+}
