@@ -1,8 +1,19 @@
-//! Runs Stormglass scenarios from Rust: a distributed cache, with Kubernetes and Fluid, on a simulated network, clock and disk.
+//! Runs a distributed cache, with Kubernetes and Fluid, on a simulated network, clock and disk, and checks it under faults.
 //!
-//! Load a [`Scenario`](sim::scenario::Scenario), call [`sim::run`], and read the [`Outcome`](sim::outcome::Outcome): its
-//! [`Verdict`](oracle::Verdict) and [`Violation`](oracle::Violation)s. [`report`] formats it. To test a service of your own,
-//! use the package `stormglass-lab`.
+//! A [`Test`] runs a scenario file over seeds, and fails with the command that replays a bad one:
+//!
+//! ```no_run
+//! # /*
+//! #[test]
+//! # */
+//! fn the_cache_survives_its_leader() {
+//!     let report = stormglass::Test::new("tests/failover.yaml").seeds(0..20).run();
+//!     insta::assert_snapshot!(report);
+//! }
+//! ```
+//!
+//! For every detail of one run, load a [`Scenario`](sim::scenario::Scenario), call [`sim::run`], and read the
+//! [`Outcome`](sim::outcome::Outcome). To test a service of your own, use the package `stormglass-guest`.
 //!
 //! The modules that this documentation hides are internals. They stay compatible, but new code should not need them.
 
@@ -31,3 +42,7 @@ mod search;
 
 #[doc(hidden)]
 pub mod cli;
+
+mod test;
+
+pub use test::{Finding, Report, Test};

@@ -131,6 +131,11 @@ pub fn main_with(scenarios: &'static include_dir::Dir<'static>) -> ExitCode {
 
 /// Runs the program with the arguments of its process.
 pub fn main() -> ExitCode {
+    ExitCode::from(exit_code())
+}
+
+/// As [`main`].
+pub(crate) fn exit_code() -> u8 {
     let code = match Cli::try_parse() {
         Ok(cli) => carry_out(cli.command),
         Err(mistake) if mistake.use_stderr() => mistake.exit(),
@@ -141,7 +146,7 @@ pub fn main() -> ExitCode {
             0
         }
     };
-    ExitCode::from(if os::anything_lost() { UNWRITTEN } else { code })
+    if os::anything_lost() { UNWRITTEN } else { code }
 }
 
 /// Runs a subcommand; gives its exit code.

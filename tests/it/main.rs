@@ -17,6 +17,7 @@ mod engines;
 mod examples;
 mod explained;
 mod fluid;
+mod front_door;
 mod hunts;
 mod journal;
 mod kube_api;

@@ -11,7 +11,7 @@ const TOO_LONG: usize = 600;
 const MAIN: usize = 60;
 
 /// The layers with their ranks: a module imports from lower ranks only, so equals do not see each other.
-const LAYERS: [(&str, usize); 19] = [
+const LAYERS: [(&str, usize); 20] = [
     ("base", 0),
     ("trace", 1),
     ("rt", 2),
@@ -30,7 +30,8 @@ const LAYERS: [(&str, usize); 19] = [
     ("report", 9),
     ("search", 10),
     ("cli", 11),
-    ("main", 12),
+    ("test", 12),
+    ("main", 13),
 ];
 
 /// The lab's macros, which are at its root.
@@ -241,7 +242,7 @@ pub fn words(source: &Source) -> Vec<Finding> {
 
 /// Only the command line writes to the terminal.
 pub fn prints(source: &Source) -> Vec<Finding> {
-    let doors = ["src/cli/", "src/main.rs", "src/lab/sim/tell.rs", "src/guest/tests/"];
+    let doors = ["src/cli/", "src/main.rs", "src/lab/sim/tell.rs", "src/test/program.rs", "src/guest/tests/"];
     if !source.path.starts_with("src/") || doors.iter().any(|door| source.path.starts_with(door)) {
         return Vec::new();
     }
