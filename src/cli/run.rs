@@ -19,6 +19,7 @@ use crate::harness::search::files;
 use crate::harness::variation::Branch;
 use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
+use crate::report::brief::brief;
 use crate::report::page::{self, Film};
 use crate::report::{ci, run as report};
 use crate::search::children::{self, Trial};
@@ -90,6 +91,9 @@ pub struct Args {
     /// Print only the result, without progress.
     #[arg(long, short)]
     pub quiet: bool,
+    /// Print the whole report of a passing run to a terminal too. A pipe always gets it.
+    #[arg(long, conflicts_with = "quiet")]
+    full: bool,
     /// Parallel runs for a range of seeds [default: the number of cores].
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
@@ -225,6 +229,11 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         Format::Json => os::json(&sweep::Told::new(&outcome)),
         Format::Text if args.quiet => {
             os::painted(report::ending(&outcome, &os::program(), os::out_paint()).trim_start())
+        }
+        Format::Text
+            if os::out_is_terminal() && !args.full && outcome.verdict == Verdict::Pass && outcome.as_declared() =>
+        {
+            os::painted(&brief(&outcome, &os::program(), os::out_paint()))
         }
         Format::Text => os::painted(&report::report(&outcome, &os::program(), os::out_paint())),
         Format::Junit => os::out(&ci::junit_with(&cases, &totals)),

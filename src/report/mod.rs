@@ -29,6 +29,8 @@ pub mod page;
 
 pub mod ci;
 
+pub(crate) mod brief;
+
 #[doc(hidden)]
 pub mod engines;
 

@@ -28,11 +28,15 @@ struct Person {
 
 impl Person {
     fn at(scenario: &str, state: &std::path::Path) -> Self {
+        Self::running(&["shell", scenario], state)
+    }
+
+    fn running(args: &[&str], state: &std::path::Path) -> Self {
         let size = Winsize { ws_row: 40, ws_col: 100, ws_xpixel: 0, ws_ypixel: 0 };
         let ends = openpty(&size, None).expect("a pseudo-terminal");
         let end = || File::from(ends.slave.try_clone().expect("a descriptor"));
         let mut command = program();
-        command.args(["shell", scenario]).env("TERM", "xterm").env("NO_COLOR", "1").env("XDG_STATE_HOME", state);
+        command.args(args).env("TERM", "xterm").env("NO_COLOR", "1").env("XDG_STATE_HOME", state);
         let shell = command.stdin(end()).stdout(end()).stderr(end()).spawn().expect("the program starts");
         Self { terminal: ends.master.into(), shell, seen: String::new(), read: 0 }
     }
@@ -62,6 +66,19 @@ impl Person {
 
     fn prompted(&mut self) {
         self.sees(" s]> ");
+    }
+}
+
+#[test]
+fn a_passing_run_prints_one_screen_unless_all_is_asked_for() {
+    let state = tempfile::tempdir().expect("a folder");
+    for (flags, has_tables) in [(&[][..], false), (&["--full"], true)] {
+        let mut person = Person::running(&[&["run", "goosefs-leader-crash"], flags].concat(), state.path());
+        person.sees("seed 0: pass\r\ntrace ");
+        assert!(person.shell.wait().expect("it ends").success());
+        assert_eq!(person.seen.contains("VIOLATIONS"), has_tables, "{}", person.seen);
+        let brief = person.seen.rsplit_once("simulated  ").map(|(_, rest)| rest.lines().count());
+        assert!(has_tables || brief.is_some_and(|lines| lines < 24), "{}", person.seen);
     }
 }
 
