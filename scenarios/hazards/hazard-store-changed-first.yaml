@@ -31,6 +31,9 @@ under_stores:
     endpoint: store.example
     files: [{path: CHANGES.md, size: 90000}]
 
+# Too far away to tell its version in time.
+links: [{from: demo-master-2, to: masters, latency: {const: 400ms}}]
+
 workload: {clients: 0}
 verdict: by_budget
 
