@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 #
 #   stormglass run a-first-scenario --seed 7          one run
-#   stormglass run a-first-scenario --seeds 0..100    many, each another order of things
+#   stormglass run a-first-scenario --seeds 0..100    100 runs, each with other timing
 #   stormglass shell a-first-scenario                 type what happens, and save it
 #   stormglass schema                                 all keys
 name: a-first-scenario
@@ -10,7 +10,7 @@ about: The leading master is killed under load. Another one takes over, and clie
 # Machines by address. Masters, workers and clients are spread over them.
 nodes: [10.0.0.1, 10.0.0.2, 10.0.0.3]
 
-# As you would give them to kubectl; your own work here too.
+# As you would give them to kubectl. You can list your own files here.
 manifests:
   - manifests/a-first-scenario/dataset.yaml
   - manifests/a-first-scenario/runtime.yaml

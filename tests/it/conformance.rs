@@ -86,8 +86,7 @@ fn a_difference_is_one_and_glass_has_none() {
 }
 
 #[test]
-fn the_manual_has_the_table() {
+fn the_listed_differences_are_those_that_the_tests_require() {
     let table = table::text();
-    let manual = include_str!("../../docs/engines.md");
-    assert!(manual.contains(&format!("```text\n{table}```\n")), "paste this into docs/engines.md:\n{table}");
+    assert!(table == include_str!("conformance/table.txt"), "write this to tests/it/conformance/table.txt:\n{table}");
 }

@@ -1,6 +1,6 @@
 //! The table: every row with what is expected of it, and every engine that does otherwise, with the reason.
 //!
-//! docs/engines.md keeps what [`text`] makes of it. A disagreement is as binding as an expectation: an engine that begins to
+//! table.txt keeps what [`text`] makes of it. A disagreement is as binding as an expectation: an engine that begins to
 //! do a row right fails its test until the line here, and with it that page's, is gone.
 
 use std::fmt::Write;
@@ -168,7 +168,7 @@ pub const TABLE: &[Row] = &[
     row!(port_of_the_killed, listens_where_told, ByKernel, ["end", "ConnectionRefused", "bound again", "connected"]),
 ];
 
-/// The table as docs/engines.md has it, with a line for each disagreement and for what the kernel cannot show.
+/// The table as table.txt has it, with a line for each disagreement and for what the kernel cannot show.
 pub fn text() -> String {
     let mut out = format!("{:<31} {:<7}", "BEHAVIOUR", "kernel");
     EngineKind::ALL.into_iter().for_each(|kind| _ = write!(out, " {:<8}", kind.name()));
