@@ -23,7 +23,7 @@ const NOMINAL: u32 = 120;
 /// Injects the steps that it knows, and gives the others back.
 pub type Injector = Rc<dyn Fn(&Sim, Step) -> Option<Step>>;
 
-/// Chooses a fault's hosts anew when it strikes, if those that it was drawn among have changed.
+/// Picks a fault's targets again at injection, if the set of hosts has changed since it was drawn.
 type Aim = Rc<dyn Fn(&Sim, &mut Planned, &mut Stream)>;
 type Draw<'a> = &'a dyn Fn(&str, &mut Stream, Span) -> Option<Planned>;
 
