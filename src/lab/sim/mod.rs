@@ -95,6 +95,26 @@ fn ended(host: String, error: &str) -> Crash {
     (world_now(), host, format!("ended at {:.6} with an error: {error}", world_now()))
 }
 
+/// Reports how a client failed. A panic names only its host, whose program may be excused.
+struct ClientEnd {
+    errors: Rc<RefCell<Vec<Crash>>>,
+    host: String,
+}
+
+impl ClientEnd {
+    fn fail(&self, error: &str) {
+        self.errors.borrow_mut().push(ended(self.host.clone(), error));
+    }
+}
+
+impl Drop for ClientEnd {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.fail("a client panicked");
+        }
+    }
+}
+
 type Program = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = ()>>>>;
 type Act = Box<dyn FnOnce(&Sim)>;
 
@@ -285,10 +305,12 @@ impl Sim {
         F: Future + 'static,
         F::Output: Ending,
     {
-        let (errors, host) = (self.client_errors.clone(), name.to_owned());
+        let end = ClientEnd { errors: self.client_errors.clone(), host: name.to_owned() };
         let client = self.start_client(name, async move {
+            // A local is dropped while a panic unwinds; a captured value only after that.
+            let end = end;
             if let Some(error) = future.await.error() {
-                errors.borrow_mut().push(ended(host, &error));
+                end.fail(&error);
             }
         });
         self.clients.borrow_mut().insert(client.process, client);

@@ -197,6 +197,20 @@ fn a_disk_error_excuses_no_client() {
 }
 
 #[test]
+fn a_disk_error_excuses_no_panic_of_a_client() {
+    seeds(30).catch(|sim| {
+        guest::server(sim, "db", park);
+        sim.client("db", async {
+            for _ in 0..100 {
+                guest::lab::fs::write("/check", "x").await.unwrap();
+                guest::lab::time::sleep(100 * MS).await;
+            }
+        });
+        sim.full_storm_without(&CRASHES, 10 * SEC);
+    });
+}
+
+#[test]
 fn an_exit_without_a_disk_error_fails() {
     fails_with(&["exit status 3"], |sim| {
         guest::server(sim, "db", || (sleep(19 * SEC), std::process::ExitCode::from(3)).1);
