@@ -351,7 +351,7 @@ mod tests {
 
     #[test]
     fn the_documentation_tells_of_each() {
-        let table = include_str!("../../docs/planted-bugs.md");
+        let table = include_str!("../../scenarios/planted/README.md");
         let missing: Vec<_> = Bugs::ALL.each().filter(|(_, bug)| !table.contains(&format!("| `{bug}` |"))).collect();
         assert_eq!(missing, []);
     }

@@ -1,4 +1,4 @@
-//! Names of earlier releases, re-exported at their old paths. See docs/upgrading.md.
+//! Names of earlier releases, re-exported at their old paths. See CHANGELOG.md.
 #![expect(deprecated, missing_docs, reason = "only old callers use these")]
 
 use k8s_openapi::api::core::v1::ObjectReference;

@@ -1,4 +1,4 @@
-//! Names of earlier releases. See docs/upgrading.md.
+//! Names of earlier releases. See CHANGELOG.md.
 
 use super::master::registry::Registry;
 

@@ -13,7 +13,8 @@ use stormglass::sim::scenario::load;
 fn pages() -> Vec<(String, String)> {
     let docs = std::fs::read_dir("docs").unwrap().map(|entry| entry.unwrap().path());
     let mut paths: Vec<_> = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect();
-    paths.extend(["README.md", "CONTRIBUTING.md"].map(Into::into));
+    paths.extend(["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "scenarios/keys.md"].map(Into::into));
+    paths.extend(["scenarios/planted", "src/oracle", "examples/published"].map(|folder| Path::new(folder).join("README.md")));
     paths.sort();
     let page = |path: &std::path::PathBuf| (path.display().to_string(), std::fs::read_to_string(path).unwrap());
     paths.iter().map(page).collect()
@@ -160,6 +161,6 @@ fn every_key_of_a_scenario_is_in_the_manual() {
     let schema: Value = serde_json::from_str(include_str!("../../scenarios/schema.json")).unwrap();
     let mut table = "| key | | if not given |\n|---|---|---|\n".to_owned();
     keys(&schema, &schema, "", &mut table);
-    let manual = std::fs::read_to_string("docs/scenarios.md").unwrap();
-    assert!(manual.ends_with(&table), "end docs/scenarios.md with this:\n{table}");
+    let manual = std::fs::read_to_string("scenarios/keys.md").unwrap();
+    assert!(manual.ends_with(&table), "end scenarios/keys.md with this:\n{table}");
 }

@@ -1,4 +1,4 @@
-//! The findings of docs/guests.md. Each test passes if a seed fails; `--nocapture` shows that seed.
+//! The findings of README.md. Each test passes if a seed fails; `--nocapture` shows that seed.
 #![expect(deprecated, reason = "they pass only functions to their guests")]
 
 use std::fs::File;

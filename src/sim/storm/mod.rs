@@ -1,7 +1,22 @@
 //! Storms: from a seed to a plain scenario, with every step, target and knob written out.
 //!
-//! What is drawn hangs on the seed and on the name of its place alone, so that a step that is taken out changes none of
-//! the others. The plan is text before it is run: a plan that somebody wrote to a file and runs is the same run.
+//! Each draw depends only on the seed and its own key, so removing a step changes no other. A plan is serialized before it runs, so a
+//! saved plan gives the same run.
+//!
+//! - Many faults wait up to 30 s for a trigger. A storm leaves out the triggers of another runtime, and of volumes, pods or operations
+//!   that it does not have.
+//! - Some partitions of the leader begin at a write to its journal, so that it has entries to truncate. A third of the storms with
+//!   several masters end with a partition of a minority that outlasts the other faults.
+//! - With several masters, 25 % of seeds (40 % for Tachyon, 50 % on Kubernetes) stay within fault tolerance.
+//! - Faults on links are mostly between hosts that exchange messages. `dns` and `connect_fails` come with a reset of the connections.
+//! - Faults that can hit nothing are left out, such as those on the disks of masters that share a journal. A third of the disk faults hit
+//!   the under-store, if that is a directory.
+//! - `disk_error` has odds of at least 1/16, and `store_fails` of 1/8, or 1/2 on a mirror.
+//! - A plan has `fault_wait: 2m`, unless the scenario sets it or has faults in its own steps.
+//! - `low_thresholds` leaves alone the retry cache, multipart uploads, RPC backpressure and limits that reject a request.
+//! - Clocks start within 0.5 s on Kubernetes, because Fluid compares timestamps from two nodes.
+//! - A storm with writing clients and a minimum for `coverage.runs` gets a `rewrites` client, so that a file remains to be checked. If such
+//!   a run on Kubernetes loses its majority for good and has no file left, the harness deletes the master pods and checks the new cluster.
 
 mod failovers;
 mod faults;

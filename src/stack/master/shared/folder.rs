@@ -2,15 +2,18 @@
 //!
 //! | name | what |
 //! |---|---|
-//! | `N-owner.claim` | somebody wants number `N` |
+//! | `N-owner.claim` | the start of a log whose writer claims number `N` |
 //! | `N-owner.open` | the log that is written now |
 //! | `N-owner.log` | one that no leader writes any more |
 //! | `N.checkpoint` | all that came before log `N` |
-//! | `_format_…` | the directory was formatted |
+//! | `_format_…` | an empty marker; a different timestamp means a different journal |
 //!
 //! Rules: a number belongs to one log for ever, and a name to one owner: what a deposed leader still sends finds no file, and never
 //! another's. A log is final once the next number is taken. HDFS renames at once or not at all, and lets one client at a time append
 //! to a file, whatever its name becomes meanwhile.
+//!
+//! Concurrent claimants see each other's claims, and at least one retries. A leader that gets no response from HDFS closes its own log as
+//! a successor would, because it cannot know what was written.
 
 use std::collections::BTreeMap;
 use std::fmt;
