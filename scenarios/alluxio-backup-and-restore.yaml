@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-backup-and-restore
 about: >-
-  A DataBackup writes the master's metadata to its node. Dataset and runtime are deleted and made again from the backup: what was there only in
-  the cache's own metadata is there again.
+  A DataBackup writes the master's metadata to its node. The dataset and runtime are deleted and restored from the backup, with
+  the entries that only the cache had.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-controllers-killed-in-the-setup
 about: >-
-  Fluid's controllers are killed after each step of a setup: the dataset is made, the runtime adopted, its masters are installed, ready and mounted, the
-  files are being counted, the workers scaled up and ready, the dataset is bound. Each next one goes on where the last one was.
+  Fluid's controllers are killed after each step of a dataset's setup, from its creation until it is bound. Each restarted
+  controller resumes the setup.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-copies-cold-and-warm
 about: >-
-  The walkthrough of the Alluxio document: NotBound, Bound, three masters and two workers, an application that lists the files
-  of the mirror, and a job that copies them, slowly from the mirror and then many times faster from the cache.
+  The Alluxio guide: three masters, two workers, an application that lists a mirror's files, and a job that copies them twice,
+  cold from the mirror and warm from the cache.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

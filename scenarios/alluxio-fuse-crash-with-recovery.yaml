@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-fuse-crash-with-recovery
 about: >-
-  The fuse dies under two applications, in the middle of a copy. It comes back, and Fluid, with the feature gate FuseRecovery, binds it over the dead
-  mounts: the one that was told of new mounts goes on, the other's next container finds its files.
+  The FUSE process crashes during a copy, with the feature gate FuseRecovery on. Fluid remounts it: an application with mount
+  propagation continues, and the other recovers with its next container.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-fuse-crash
 about: >-
-  The fuse dies under two applications, in the middle of a copy. It comes back at once, and still they see a mount that nobody answers, until they
-  are made again: that is Fluid without the feature gate FuseRecovery.
+  The FUSE process crashes during a copy, with the feature gate FuseRecovery off. It restarts at once, but both applications keep
+  a dead mount until their pods are recreated.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-leader-fails-in-the-copies
 about: >-
-  The copies of the Alluxio document, and in the middle of each the leader fails: in the cold one its process is killed, in the warm one its pod
-  is deleted. Both copies wait for the next leader and are whole.
+  The leader fails during both copies of the Alluxio guide: its process is killed in the cold one, and its pod is deleted in the
+  warm one. Both wait for the next leader and complete.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

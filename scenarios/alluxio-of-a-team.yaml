@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-of-a-team
 about: >-
-  A dataset in a namespace of its own, on nodes that only its team may use. Its fuse comes and goes with its reader, and
-  comes back to it when it dies; its runtime is deleted while somebody reads, and goes when nobody does.
+  A dataset in its own namespace, on tainted nodes. Its FUSE pod starts on demand and recovers from a crash. A deleted runtime
+  stays until its last reader is gone.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

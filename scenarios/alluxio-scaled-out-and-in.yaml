@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-scaled-out-and-in
 about: >-
-  A runtime of two workers is scaled to three and back. The one that was made last goes, and what it cached with it.
+  A runtime is scaled from two workers to three and back. The newest worker is removed, with its cached blocks.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

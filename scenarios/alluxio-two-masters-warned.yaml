@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-two-masters-warned
 about: >-
-  An AlluxioRuntime with two masters: Fluid warns, and sets it up. Two serve no better than one: while either is away nobody does.
+  Fluid warns about an AlluxioRuntime with two masters, and sets it up. The cache is unavailable while either master is down.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes: {by_hand: true}

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: alluxio-worker-node-loses-power
 about: >-
-  One of two workers' nodes loses power under an application that reads. The runtime is PartialReady, and after five minutes of silence the masters
-  miss the worker and the row shrinks. The node comes back, its pod is made anew, and both are whole again.
+  One of two workers loses its node while an application reads. The runtime turns PartialReady, and its capacity shrinks after
+  five minutes. Both recover when the node returns.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15, 10.0.1.20, 10.0.1.21]
 kubernetes:

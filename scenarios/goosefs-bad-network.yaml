@@ -1,9 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-bad-network
 about: >-
-  A network that is never down and never well: long tails of latency, losses in bursts, connections that are reset, that
-  are refused or never answered, and resolvers that are slow, silent or out of date. A majority always talks, so that the
-  cluster must serve, and lose nothing.
+  Tail latency, bursts of loss, reset and refused connections, and slow or stale DNS. A majority stays connected, so the cluster
+  must serve and lose nothing.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 manifests:

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-document
 about: >-
-  The walkthrough of the GooseFS document: Dataset and GooseFSRuntime created by hand, nine pods, all phases Ready, one leader.
+  The GooseFS guide: a Dataset and a GooseFSRuntime created with kubectl, nine pods, all phases Ready, one leader.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes: {fluid: goosefs, version: v1.18.4-tke.13, by_hand: true}

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-every-master-pod-deleted
 about: >-
-  All three master pods are deleted, a minute apart. Each comes back with an empty journal and learns from the others before the next one
-  goes, so nothing is lost.
+  All three master pods are deleted, a minute apart. Each restarts with an empty journal and catches up before the next is
+  deleted, so nothing is lost.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes: {fluid: goosefs, version: v1.18.4-tke.13, by_hand: false}

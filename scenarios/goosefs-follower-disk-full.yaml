@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-follower-disk-full
 about: >-
-  A follower's disk fills up. The other two masters go on and purge what the follower has not seen; the follower refuses
-  what it cannot keep, and once there is space again it takes over the leader's snapshot and catches up.
+  A follower's disk fills up while the other masters purge their logs. Once it has space again, it installs the leader's snapshot
+  and catches up.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 manifests:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-fs-shell
 about: >-
-  What people type each day at a master's prompt, while clients work beside them: look around, bring data into the cache and
-  out again, make and move files. What is typed is judged as all other changes are, and the leader's death takes none of it.
+  Everyday `goosefs fs` commands run beside the clients: list, load, free, create and move. Their changes are checked like those
+  of clients, and survive a leader crash.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 manifests:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-leader-frozen
 about: >-
-  The leader stands still for 25 s, as in a long garbage collection, and wakes believing that it still leads. By then
-  another master does, and the old one may acknowledge nothing any more.
+  The leader is paused for 25 s, as by a long garbage collection, and another is elected. When it resumes, it must not acknowledge
+  anything.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 manifests:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-leader-isolated
 about: >-
-  The network cuts the leader off from the other masters, while clients still reach it: first both ways, then only what
-  it sends, then only what it hears. It must not acknowledge what no majority holds.
+  The leader is partitioned from the other masters but not from clients: first both ways, then outgoing, then incoming. It must
+  not acknowledge a change without a majority.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 manifests:

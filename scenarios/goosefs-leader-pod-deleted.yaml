@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-leader-pod-deleted
 about: >-
-  The leader's pod is deleted under load, and its journal with it, for that is on an emptyDir. It comes back under its name with nothing, and learns everything from the others.
+  The leader's pod is deleted under load, with its journal on an emptyDir. The new pod starts empty and catches up from the other
+  masters.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes: {fluid: goosefs, version: v1.18.4-tke.13, by_hand: false}

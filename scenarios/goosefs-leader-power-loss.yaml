@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-leader-power-loss
 about: >-
-  The leader's host loses power under load: its peers hear nothing, and what it had not synced may be gone. Another master
-  takes over, and the old leader comes back with a log that it must repair.
+  The leader's host loses power under load: peers get no reset, and unsynced data may be lost. Another master takes over, and the
+  old leader repairs its log when it restarts.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 manifests:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-masters-replaced-in-turn
 about: >-
-  A rolling update by hand, for Fluid's StatefulSets replace a pod only when it is deleted. The masters go one after the other, the last one
-  first, each when the one before has caught up, and the cache serves all the time.
+  A manual rolling update, since Fluid's StatefulSets replace a pod only when it is deleted. Each master is replaced once the
+  previous one has caught up, and the cache keeps serving.
 
 nodes: [node-a, node-b, node-c]
 kubernetes: {fluid: goosefs}

@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-nodes-come-back
 about: >-
-  A node with a master loses power soon after the start, and starts again a minute later: the master finds its journal, for a disk's emptyDir survives a reboot. Then another node cannot reach the API server for a minute, and its kubelet tells again that its pods are ready.
+  A master's node loses power for a minute, and its journal survives on an emptyDir. Then another node loses the API server for a
+  minute, and its kubelet reports its pods ready again.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes: {fluid: goosefs, version: v1.18.4-tke.13}

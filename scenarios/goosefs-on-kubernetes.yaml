@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-on-kubernetes
 about: >-
-  The cluster of the GooseFS document, formed by Fluid on Kubernetes. The leader's process is killed under load; its
-  kubelet starts it again.
+  The cluster of the GooseFS guide, deployed by Fluid on Kubernetes. The leader's process is killed under load, and its kubelet
+  restarts it.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes: {fluid: goosefs, version: v1.18.4-tke.13}

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-only-master-0-dead-on-newer-fluid
 about: >-
-  As goosefs-only-master-0-dead on Fluid v1.0, where the dataset stays Bound: nothing tells that its numbers are frozen.
+  As goosefs-only-master-0-dead, on Fluid v1.0. The dataset stays Bound, so nothing shows that its figures are stale.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-only-master-0-dead
 about: >-
-  Only master 0 is dead, and the quorum lives: an application reads on. Fluid asks master 0 and nobody else: the dataset is Failed, its numbers
-  freeze and a DataLoad waits, until master 0 is back.
+  Master 0 is down, and the quorum keeps serving an application. Fluid queries only master 0, so the dataset is Failed, its
+  figures are stale and a DataLoad waits until that master is back.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes:

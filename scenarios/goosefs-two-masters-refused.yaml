@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-two-masters-refused
 about: >-
-  A GooseFSRuntime with two masters: Fluid says that they survive no more failures than one, and makes nothing. With three it is set up.
+  Fluid rejects a GooseFSRuntime with two masters, which tolerate no more failures than one. With three it is set up.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes:

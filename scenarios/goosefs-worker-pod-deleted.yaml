@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: goosefs-worker-pod-deleted
 about: >-
-  A worker's pod is deleted under load. Its DaemonSet makes another on the same node, the leader counts three workers again, and the rows tell so.
+  A worker's pod is deleted under load. Its DaemonSet replaces it on the same node, and the leader and the runtime's status count
+  three workers again.
 
 nodes: [192.168.1.145, 192.168.1.146, 192.168.1.147]
 kubernetes: {fluid: goosefs, version: v1.18.4-tke.13}

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-disk-rolled-back
 about: >-
-  The disk with the metadata is put back to a snapshot that is older than what was acknowledged. The master must notice, and refuse to
-  serve, rather than answer with what was once; with the latest state of the disk it serves again.
+  The metadata disk is restored from a snapshot that lacks acknowledged changes. The master must detect the rollback and refuse to
+  serve until the latest disk is back.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

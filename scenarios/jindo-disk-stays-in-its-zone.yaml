@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-disk-stays-in-its-zone
 about: >-
-  The disk of the master's metadata is in a zone with one node, and that node is cordoned. The other zone has room, and the
-  pod may not go there: it waits, and says why, until its node takes pods again.
+  The only node in the zone of the metadata disk is cordoned. The master's pod cannot move to the other zone, and stays Pending
+  with that reason until the node is uncordoned.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

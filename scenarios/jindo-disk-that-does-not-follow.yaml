@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-disk-that-does-not-follow
 about: >-
-  The master has to leave its node while the cloud refuses to move disks, then moves them without saying so, then takes its time. The master
-  waits for its disk each time, and comes back with it.
+  The master moves to another node while attach and detach calls fail, lose their response, or are slow. Each time it waits for
+  its disk and recovers.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-master-moves-with-its-disk
 about: >-
-  The walkthrough of the JindoRuntime document: metadata on a cloud disk, the master's node tainted and its pod deleted. The pod
-  comes back on another node of the zone with its disk, and an application that is made again lists the same data.
+  The JindoRuntime guide: the master's node is tainted and its pod deleted. It restarts with its metadata disk on another node of
+  the zone, and a new application lists the same data.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

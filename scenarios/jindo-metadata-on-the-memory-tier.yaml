@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-metadata-on-the-memory-tier
 about: >-
-  Without a volume the metadata lies on the cache's own memory: a pod that is deleted comes back empty, and Fluid's controller mounts again.
+  Without a volume, the metadata is in the cache's memory tier. A deleted master pod restarts empty, and Fluid mounts the
+  under-store again.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

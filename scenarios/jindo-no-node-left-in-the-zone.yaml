@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-no-node-left-in-the-zone
 about: >-
-  Every other node of the disk's zone is tainted too: the master's pod waits, and says why, until a taint is taken back.
+  All nodes in the zone of the metadata disk are tainted. The master's pod stays Pending with that reason until a taint is
+  removed.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-node-loses-power
 about: >-
-  The master's node loses power. Its pod is stuck in Terminating after 340 s, until somebody says that the node is out of service; then it comes back on another node with its disk.
+  The master's node loses power, and after 340 s its pod is stuck in Terminating. Once the node is marked out of service, the pod
+  moves to another node with its disk.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

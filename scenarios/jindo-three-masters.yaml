@@ -1,9 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-three-masters
 about: >-
-  A JindoRuntime with three masters, which are one Raft group. A DataLoad brings two copies of a file into the cache. The leader's
-  pod is deleted: another leads, an application goes on listing its files, both copies are still known, and the pod comes back as a
-  follower.
+  A JindoRuntime with three masters caches two copies of a file, and the leader's pod is deleted. Another master leads and knows
+  both copies, and the pod returns as a follower.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

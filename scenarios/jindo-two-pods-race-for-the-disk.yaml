@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-two-pods-race-for-the-disk
 about: >-
-  Somebody's pod claims the disk of the master's metadata on another node. One node at a time may have it: the pod waits, with
-  the error of upstream, and when the master's pod has to go to a third node either may get it. In the end the master has it.
+  A pod on another node claims the master's metadata disk, and waits with upstream's error. When the master moves to a third node,
+  either may get the disk first. The master has it in the end.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

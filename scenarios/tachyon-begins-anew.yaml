@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-begins-anew
 about: >-
-  The journal of a Tachyon is formatted by hand: refused while a master runs, and once all are stopped the file system begins
-  anew, with what the under-store has. A master that is started under the address of another host says what is wrong.
+  `tachyon format` is refused while a master runs. Once all are stopped it empties the namespace, and the under-store's files are
+  loaded again. A master with another host's address reports the mistake.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env.sh}

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-journal-half-written
 about: >-
-  HDFS takes half of what the leading Tachyon master writes and breaks off, or takes all of it and does not say so; then it is
-  away altogether. Nobody knows what is in the journal until it is read anew, and no acknowledged change is lost or made twice.
+  HDFS applies part of a journal write, then loses a response, then is down. The leader must read the journal again each time, and
+  no acknowledged change is lost or applied twice.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env.sh}

@@ -1,8 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-leader-away-from-zookeeper
 about: >-
-  The leading Tachyon master hears nothing of ZooKeeper, while it reaches HDFS, workers and clients as before. It does not know
-  that another master is chosen: the journal, which that one takes over, keeps the two apart.
+  The Tachyon leader is partitioned from ZooKeeper only, so it misses the election of another master. The journal fences it.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env-three-zookeepers.sh}

@@ -1,8 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-leader-frozen
 about: >-
-  The leading Tachyon master stands still for longer than its session with ZooKeeper lasts. When it wakes it knows nothing of
-  that, and the journal tells it: nothing that it still wants to write gets in.
+  The Tachyon leader is paused until its ZooKeeper session expires. When it resumes, the journal rejects its writes.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env.sh}

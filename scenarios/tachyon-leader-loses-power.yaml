@@ -1,8 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-leader-loses-power
 about: >-
-  The machine of the leading Tachyon master loses its power for a minute. The other takes over; the first comes back and stands
-  by.
+  The Tachyon leader's host loses power for a minute. The standby takes over, and the old leader returns as a standby.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env.sh}

@@ -1,9 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-lost-files-made-again
 about: >-
-  Two workers of Tachyon are gone for good, and with them files that no under-store has. The masters know what the files came
-  from, and make them again, the first before the second, on the worker that is left. It dies of it once, and the work begins
-  anew.
+  Two Tachyon workers are lost, with files that no under-store has. The masters recompute them from their lineage, in order, and
+  retry when the remaining worker crashes.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env.sh}

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-master-fails
 about: >-
-  Two Tachyon masters share a journal on HDFS, and ZooKeeper says who writes it. The leader is killed; the other is in office
-  within 20 s, workers and clients follow, and the files are as they were.
+  Two Tachyon masters share a journal on HDFS, and ZooKeeper elects the leader. It is killed; the other leads within 20 s, workers
+  and clients reconnect, and the files are unchanged.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env.sh}

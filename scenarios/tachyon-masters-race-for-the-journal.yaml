@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-masters-race-for-the-journal
 about: >-
-  Three Tachyon masters are killed and started at once, and whoever is chosen stands still as soon as it leads: the same last
-  log is closed by one master after the other, and one of them at a time writes the next.
+  Three Tachyon masters restart at once, and each new leader is paused at once. Several close the same log, and only one at a time
+  writes the next.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env-three-zookeepers.sh, masters: 3}

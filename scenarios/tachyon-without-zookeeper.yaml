@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: tachyon-without-zookeeper
 about: >-
-  Two of three servers of ZooKeeper are killed, and the third is slow. Whoever leads Tachyon goes on, for the journal is his;
-  when he is killed too, nobody takes his place until ZooKeeper can choose again.
+  Two of three ZooKeeper servers are killed, and the third is slow. The Tachyon leader keeps serving. Once it is killed too, no
+  master leads until ZooKeeper has a quorum again.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: manifests/tachyon/tachyon-env-three-zookeepers.sh}

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema.json
 name: alluxio-restore-storm-on-kubernetes
 about: >-
-  Whatever the seed brings while a cache of Alluxio is made again from a backup of its metadata.
+  Random faults while an Alluxio cache is restored from a backup of its metadata.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

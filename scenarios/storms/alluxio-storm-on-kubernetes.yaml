@@ -1,8 +1,7 @@
 # yaml-language-server: $schema=../schema.json
 name: alluxio-storm-on-kubernetes
 about: >-
-  Whatever the seed brings while people set up a cache of Alluxio and use it: applications come and go, files are loaded and
-  copied.
+  Random faults while an Alluxio cache is set up and used by applications, loads and copies.
 
 nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]
 kubernetes:

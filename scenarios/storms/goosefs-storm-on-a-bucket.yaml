@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../schema.json
 name: goosefs-storm-on-a-bucket
 about: >-
-  Whatever the seed brings, upon a GooseFS cluster that writes through to a bucket in its own time. What the bucket has not got yet is
-  in the workers alone, and stays there.
+  Random faults on a GooseFS cluster that uploads to a bucket in the background. The workers must keep every file until it is
+  uploaded.
 
 nodes: [node-a, node-b, node-c]
 kubernetes:

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema.json
 name: goosefs-storm-on-kubernetes
 about: >-
-  Whatever the seed brings, upon a GooseFS cluster that Fluid formed, its nodes and the control plane of Kubernetes.
+  Random faults on a GooseFS cluster that Fluid deployed, on its nodes and on the Kubernetes control plane.
 
 nodes: [node-a, node-b, node-c]
 kubernetes:

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../schema.json
 name: goosefs-storm
 about: >-
-  Whatever the seed brings, upon masters, workers and clients of a GooseFS cluster. It serves while the faults are within
-  tolerance, and loses only data whose every copy they destroy.
+  Random faults on the masters, workers and clients of a GooseFS cluster. It serves while the faults are within tolerance, and
+  loses only data whose every copy they destroy.
 
 nodes: [node-a, node-b, node-c, node-d, node-e]
 manifests: [../manifests/goosefs/dataset-with-two-mounts.yaml, ../manifests/goosefs/runtime-with-two-tiers.yaml]

@@ -1,8 +1,7 @@
 # yaml-language-server: $schema=../schema.json
 name: jindo-storm-on-a-cloud-disk
 about: >-
-  Whatever the seed brings, upon a cache of JindoFS whose one master keeps its metadata on a disk of the cloud, which has to follow it from
-  node to node.
+  Random faults on a JindoFS cache with one master, whose metadata disk has to follow it from node to node.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

@@ -1,8 +1,7 @@
 # yaml-language-server: $schema=../schema.json
 name: jindo-storm-on-kubernetes
 about: >-
-  Whatever the seed brings while people set up a cache of JindoFS and use it, and a disk of the cloud beside it, which goes from node to
-  node.
+  Random faults while a JindoFS cache is set up and used, beside a cloud disk that moves between nodes.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

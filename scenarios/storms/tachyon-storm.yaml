@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../schema.json
 name: tachyon-storm
 about: >-
-  Whatever the seed brings, upon a Tachyon whose masters share a journal, upon the HDFS that keeps it and upon the ZooKeeper that
-  says who writes it. While one master reaches the journal it serves, and it loses only files whose every copy the faults destroy.
+  Random faults on Tachyon, HDFS and ZooKeeper. It serves while one master reaches the shared journal, and loses only files whose
+  every copy the faults destroy.
 
 nodes: [cluster01, cluster02, cluster03]
 tachyon: {env: ../manifests/tachyon/tachyon-env-three-zookeepers.sh}
