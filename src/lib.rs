@@ -29,6 +29,15 @@ pub use stormglass_stack::stack;
 
 pub mod oracle;
 
+mod deployment;
+mod faults;
+mod outcome;
+mod runner;
+mod scenario;
+mod shell;
+mod storm;
+mod workload;
+
 pub mod sim;
 
 #[doc(hidden)]

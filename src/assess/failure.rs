@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::sim::scenario::Span;
-use crate::sim::scenario::chaos::Experiment;
-use crate::sim::scenario::documents::objects_in;
+use crate::scenario::Span;
+use crate::scenario::chaos::Experiment;
+use crate::scenario::documents::objects_in;
 
 /// One row of an assessment.
 #[derive(Debug, Clone)]

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::{Failure, Setup};
+use crate::deployment::kubernetes::DRAIN_HELD_UP;
 use crate::oracle::{LossKind, Verdict};
-use crate::sim::kubernetes::DRAIN_HELD_UP;
-use crate::sim::outage::{Access, Outage, Spread};
-use crate::sim::outcome::Outcome;
+use crate::outcome::Outcome;
+use crate::outcome::outage::{Access, Outage, Spread};
 
 /// All figures.
 #[derive(Debug, Serialize)]

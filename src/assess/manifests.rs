@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 
 use crate::kube::csi::disk::DISK_DRIVER;
 use crate::kube::fluid::api::{DatasetSpec, Manifest};
-use crate::sim::scenario::chaos::is_chaos;
-use crate::sim::scenario::diagnostic::Diagnostic;
-use crate::sim::scenario::documents::objects_in;
-use crate::sim::scenario::load::{Found, Reader, none, tell};
-use crate::sim::scenario::objects::Objects;
-use crate::sim::scenario::yaml::{Document, text_of};
-use crate::sim::scenario::{LoadError, RuntimeManifest, Scenario, check};
+use crate::scenario::chaos::is_chaos;
+use crate::scenario::diagnostic::Diagnostic;
+use crate::scenario::documents::objects_in;
+use crate::scenario::load::{Found, Reader, none, tell};
+use crate::scenario::objects::Objects;
+use crate::scenario::yaml::{Document, text_of};
+use crate::scenario::{LoadError, RuntimeManifest, Scenario, check};
 
 /// The files of one configuration.
 pub struct Manifests {

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use super::{Failure, Manifests};
 use crate::base::Seed;
 use crate::kube::fluid::api::Mount;
-use crate::sim::scenario::check::Problem;
-use crate::sim::scenario::diagnostic::Diagnostic;
-use crate::sim::scenario::kubernetes::FluidVersion;
-use crate::sim::scenario::load::{self, tell};
-use crate::sim::scenario::mounts::{is_writable, on_file_server};
-use crate::sim::scenario::{LoadError, ManifestSource, Scenario, Span, Spec, text};
+use crate::scenario::check::Problem;
+use crate::scenario::diagnostic::Diagnostic;
+use crate::scenario::kubernetes::FluidVersion;
+use crate::scenario::load::{self, tell};
+use crate::scenario::mounts::{is_writable, on_file_server};
+use crate::scenario::{LoadError, ManifestSource, Scenario, Span, Spec, text};
 use crate::stack::ufs::access::Access;
 use crate::stack::ufs::bucket::{BucketUrl, Scheme};
 

@@ -5,7 +5,7 @@ use super::{Failure, Setup};
 use crate::kube::fluid::api::{MediumType, VolumeType};
 use crate::kube::fluid::flavor::Flavor;
 use crate::oracle::LossKind;
-use crate::sim::scenario::mounts::is_writable;
+use crate::scenario::mounts::is_writable;
 use crate::stack::wire::WriteType;
 
 impl Setup {

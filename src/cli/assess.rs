@@ -13,11 +13,11 @@ use crate::assess::{Choices, Failure, Limits, Manifests, Setup};
 use crate::oracle::Verdict;
 use crate::report::table::render;
 use crate::report::{assess as report, assess_page, run};
+use crate::scenario::kubernetes::FluidVersion;
+use crate::scenario::{LoadError, Span};
 use crate::search::assess::{Request, Stopped, replace};
 use crate::search::moved::from_here;
 use crate::search::results::FailOn;
-use crate::sim::scenario::kubernetes::FluidVersion;
-use crate::sim::scenario::{LoadError, Span};
 
 const EXAMPLES: &str = "\
 Exit codes: 0; 11 above --max-outage; 20 with --fail-on data-loss; 13 if the cache does not serve without a failure; otherwise that of a run that violates an invariant. The limits apply to the first configuration.

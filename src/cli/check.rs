@@ -10,11 +10,11 @@ use super::os::{self, Surroundings};
 use super::seeds::Seeds;
 use super::{BAD_INPUT, run, scenario};
 use crate::base::{Seed, visible};
-use crate::hunt::check::{CONTEXT, compare, judged};
 use crate::oracle::{Verdict, Violation};
+use crate::outcome::Outcome;
 use crate::report::{run as report, sweep};
+use crate::search::check::{CONTEXT, compare, judged};
 use crate::search::children::{self, Trial};
-use crate::sim::outcome::Outcome;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\

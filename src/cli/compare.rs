@@ -9,11 +9,11 @@ use super::run::Plain;
 use super::seeds::Seeds;
 use super::{BAD_INPUT, run, scenario};
 use crate::base::Seed;
-use crate::hunt::compare::{Comparison, Distribution, Opinion, distributions};
 use crate::oracle::Verdict;
+use crate::outcome::compare::{Comparison, Distribution, Opinion, distributions};
 use crate::report::engines::comparison;
+use crate::scenario::Scenario;
 use crate::search::children::{self, Trial};
-use crate::sim::scenario::Scenario;
 use crate::world::engine::EngineKind;
 
 /// Engines do not agree.

@@ -9,9 +9,9 @@ use crate::base::{SimTime, visible_line};
 use crate::harness::search::Trials;
 use crate::harness::search::explain::window;
 use crate::harness::search::failures::shrunk;
+use crate::outcome::{Outcome, Phase};
+use crate::scenario::Span;
 use crate::search::variants::{Failing, plan_of};
-use crate::sim::outcome::{Outcome, Phase};
-use crate::sim::scenario::Span;
 
 const EXAMPLES: &str = "\
 Reruns the scenario without each step to find the required steps, shifts each of those to find its time window, and runs other seeds to measure the failure rate. It uses the scenario that `shrink` wrote, if there is one. Run it before and after a code change to see whether a failure became rarer.

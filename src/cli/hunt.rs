@@ -12,12 +12,12 @@ use crate::base::Seed;
 use crate::base::planted::Bugs;
 use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;
-use crate::hunt::canary;
 use crate::report::run as report;
+use crate::scenario::{Scenario, Span, planted};
+use crate::search::canary;
 use crate::search::hunt::{Event, Request, hunt};
 use crate::search::results::FailOn;
-use crate::sim::scenario::{Scenario, Span, planted};
-use crate::sim::storm;
+use crate::storm;
 
 const EXAMPLES: &str = "\
 A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. Without scenarios it runs the built-in storms. Each failure signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass --help`.

@@ -11,9 +11,9 @@ use crate::base::planted::Bugs;
 use crate::harness::search::files;
 use crate::oracle::Verdict;
 use crate::report::table::{render, table};
+use crate::scenario::{Span, planted};
 use crate::search::planted::{Example, Request, Row, score};
 use crate::search::variants::Effort;
-use crate::sim::scenario::{Span, planted};
 
 const EXAMPLES: &str = "\
 Enables one planted bug at a time, runs the built-in storms until --times of them fail, and shrinks the smallest failure. A failure counts only if the same seed passes without the bug. This measures how well a hunt detects bugs. The exit code is 0 if every bug was found, otherwise 13.

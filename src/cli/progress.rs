@@ -4,10 +4,10 @@
 
 use super::os;
 use crate::base::SimTime;
+use crate::outcome::progress::{FaultNews, HostState, ProcessState, Progress};
+use crate::outcome::{Failover, Phase};
 use crate::report::run::failover_line;
-use crate::sim::outcome::{Failover, Phase};
-use crate::sim::progress::{FaultNews, HostState, ProcessState, Progress};
-use crate::sim::scenario::Step;
+use crate::scenario::Step;
 
 /// A [`Progress`] that writes lines to standard error.
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use stormglass_serve::{Result, process};
 
 use super::{BAD_INPUT, os, scenario};
 use crate::assess::Manifests;
-use crate::sim::cluster::quota;
+use crate::deployment::cluster::quota;
 use crate::stack::ufs::redact::Redactor;
 use crate::stack::ufs::writable;
 use crate::stack::wire::MountInfo;

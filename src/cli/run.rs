@@ -17,19 +17,20 @@ use crate::base::Seed;
 use crate::base::planted::Bugs;
 use crate::harness::search::files;
 use crate::harness::variation::Branch;
-use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
+use crate::outcome::Outcome;
+use crate::outcome::progress::{self, Progress, Silent};
+use crate::outcome::totals::Totals;
 use crate::report::brief::brief;
 use crate::report::page::{self, Film};
 use crate::report::{ci, run as report};
+use crate::runner::{self, Options};
+use crate::scenario::Scenario;
 use crate::search::children::{self, Trial};
 use crate::search::failures::Failures;
 use crate::search::moved::saved_as;
 use crate::search::results::FailOn;
-use crate::sim::outcome::Outcome;
-use crate::sim::progress::{self, Progress, Silent};
-use crate::sim::scenario::Scenario;
-use crate::sim::{self, Options, storm};
+use crate::storm;
 use crate::trace::perfetto::perfetto;
 use crate::trace::written::Both;
 use crate::world::engine::EngineKind;
@@ -166,7 +167,7 @@ pub fn run(args: &Args) -> u8 {
 /// As [`available`], where the engine may also be the live one.
 pub fn can_run(engine: EngineKind, scenario: &Scenario) -> bool {
     match engine {
-        EngineKind::Live => os::or_error(sim::live::refusal(scenario).map_or(Ok(()), Err)).is_some(),
+        EngineKind::Live => os::or_error(runner::live::refusal(scenario).map_or(Ok(()), Err)).is_some(),
         simulator => available(simulator),
     }
 }
@@ -206,13 +207,13 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
     let options = Options { seed, engine: args.engine, trace };
     let outcome = if args.engine == EngineKind::Live {
         let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
-        let Some(outcome) = os::or_error(sim::live::run(scenario, seed, &mut *progress)) else { return BAD_INPUT };
+        let Some(outcome) = os::or_error(runner::live::run(scenario, seed, &mut *progress)) else { return BAD_INPUT };
         FailOn::apply(args.fail_on, outcome)
     } else {
         let mut progress = watcher(scenario, seed, args);
         let mut film = film.clone().map_or_else(|| Box::new(Silent) as Box<dyn Progress>, |film| Box::new(film));
         let trial = Trial { scenario, engine: args.engine, seed };
-        let told = guarded(&trial, || sim::run(scenario, options, &mut progress::Both(&mut *progress, &mut *film)));
+        let told = guarded(&trial, || runner::run(scenario, options, &mut progress::Both(&mut *progress, &mut *film)));
         FailOn::apply(args.fail_on, Outcome { plant: args.plant.map(|bug| bug.to_string()), ..told })
     };
     if let (Some(path), Some(film)) = (&args.report, film)
@@ -267,7 +268,7 @@ fn for_hunt(scenario: &Scenario, variation: &[Branch], args: &Args) -> u8 {
     let (trial, mut feedback) = (Trial { scenario, engine: args.engine, seed: args.seed.unwrap_or_default() }, None);
     let outcome = guarded(&trial, || {
         let (outcome, own) =
-            sim::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace: None }, variation);
+            runner::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace: None }, variation);
         feedback = Some(own);
         Outcome { plant: args.plant.map(|bug| bug.to_string()), ..outcome }
     });

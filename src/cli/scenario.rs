@@ -1,9 +1,9 @@
 //! Finding and loading the scenario that a command names.
 
 use super::os;
+use crate::scenario::{LoadError, Scenario, load, planted};
 use crate::search::source;
 pub use crate::search::source::{FOLDER, is_manifest};
-use crate::sim::scenario::{LoadError, Scenario, load, planted};
 
 /// Folders in it that are looked through too.
 const FOLDERS: [&str; 5] = ["storms", "regress", "hazards", "planted", "transcripts"];

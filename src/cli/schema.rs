@@ -2,7 +2,7 @@
 
 use super::{BAD_INPUT, os};
 use crate::kube::kind::fields;
-use crate::sim::scenario::schema::schema;
+use crate::scenario::schema::schema;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use super::search::Search;
 use super::{BAD_INPUT, os, run};
 use crate::harness::search::failures::shrunk;
+use crate::scenario::Span;
 use crate::search::failures::report_shrunk;
 use crate::search::variants::{Effort, Shrunk, plan_of};
-use crate::sim::scenario::Span;
 
 const EXAMPLES: &str = "\
 Removes steps, hosts, clients and parameters, and rounds durations, as long as the failure keeps its signature and cause. The result is a plain scenario, written next to the input with `-small` in its name and updated after each reduction. Repeat the command to continue from that file.

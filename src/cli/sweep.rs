@@ -8,14 +8,14 @@ use serde::Serialize;
 use super::os::{self, Surroundings};
 use super::run::{Args, Format, bar};
 use crate::base::Seed;
-use crate::hunt::signature::signature;
-use crate::hunt::totals::Totals;
+use crate::outcome::Outcome;
+use crate::outcome::signature::signature;
+use crate::outcome::totals::Totals;
 use crate::report::{ci, run as report, sweep};
+use crate::scenario::Scenario;
 use crate::search::children::{self, Trial};
 use crate::search::failures::Failures;
 use crate::search::results::FailOn;
-use crate::sim::outcome::Outcome;
-use crate::sim::scenario::Scenario;
 
 /// An outcome as one line of JSON, with the command that shows it again.
 #[derive(Serialize)]

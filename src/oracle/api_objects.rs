@@ -8,11 +8,10 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::base::SimTime;
-use crate::kube::store::{Object, Selection};
+use crate::kube::store::{Object, Selection, Store};
 use crate::oracle::Violation;
 use crate::oracle::judge::Finding;
 use crate::oracle::observer::Observer;
-use crate::sim::cluster::Cluster;
 
 enum Rule {
     /// Once it has a value, it keeps it.
@@ -89,25 +88,22 @@ pub(crate) struct ApiObjects {
 }
 
 impl Observer for ApiObjects {
-    fn observe(&mut self, cluster: &Cluster, at: SimTime, finding: &mut Finding) {
-        let Some(kubernetes) = &cluster.kubernetes else { return };
-        kubernetes.server.look(|store| {
-            if std::mem::replace(&mut self.revision, store.decisive_revision()) == self.revision {
-                return;
-            }
-            let everything = Selection::default();
-            for (id, kind) in store.kinds().iter().filter(|(_, kind)| !matches!(&*kind.kind, "Event" | "Lease")) {
-                for now in store.list(id, &everything) {
-                    if self.seen.get(now.uid()).is_some_and(|(before, _)| Arc::ptr_eq(before, now)) {
-                        continue;
-                    }
-                    let json = now.to_value();
-                    let before = self.seen.get(now.uid()).map_or(&json, |(_, before)| before);
-                    check(&kind.kind, &now.key.name, [before, &json], at, finding);
-                    self.seen.insert(now.uid().into(), (now.clone(), json));
+    fn observe(&mut self, store: &Store, at: SimTime, finding: &mut Finding) {
+        if std::mem::replace(&mut self.revision, store.decisive_revision()) == self.revision {
+            return;
+        }
+        let everything = Selection::default();
+        for (id, kind) in store.kinds().iter().filter(|(_, kind)| !matches!(&*kind.kind, "Event" | "Lease")) {
+            for now in store.list(id, &everything) {
+                if self.seen.get(now.uid()).is_some_and(|(before, _)| Arc::ptr_eq(before, now)) {
+                    continue;
                 }
+                let json = now.to_value();
+                let before = self.seen.get(now.uid()).map_or(&json, |(_, before)| before);
+                check(&kind.kind, &now.key.name, [before, &json], at, finding);
+                self.seen.insert(now.uid().into(), (now.clone(), json));
             }
-        });
+        }
     }
 }
 

@@ -3,8 +3,6 @@
 //!
 //! Bounds count from the heal, or from the end of a time beyond the fault budget. What the run did not live to see is noted.
 
-pub(crate) mod observer;
-
 use super::FinalTree;
 use super::cluster::Aim;
 use super::coverage::Reason;

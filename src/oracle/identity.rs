@@ -6,8 +6,6 @@
 //! the old process may then run on. The fence must hold all the same: what reaches a disk comes from one node, and nobody
 //! takes a disk from under a writer but by upstream's own rules for a forced detach.
 
-pub(crate) mod observer;
-
 use std::collections::BTreeMap;
 
 use super::cluster::{DiskUse, PodProcess};

@@ -1,13 +1,13 @@
-//! The hook for an oracle that watches a run and checks as it goes. It is one file, with a line in `registry`.
+//! The hook for an oracle that watches the API objects of a run and checks as it goes. It is one file, with a line in `registry`.
 
 use super::judge::Finding;
 use super::registry::REGISTRY;
 use crate::base::SimTime;
-use crate::sim::cluster::Cluster;
+use crate::kube::store::Store;
 
 pub(crate) trait Observer {
     /// Called after every slice of simulated time, so it should return at once if nothing changed. It must change nothing.
-    fn observe(&mut self, cluster: &Cluster, now: SimTime, finding: &mut Finding);
+    fn observe(&mut self, store: &Store, now: SimTime, finding: &mut Finding);
 }
 
 /// The registry's observers in one run, each with its oracle's id and what it has found.
@@ -25,8 +25,8 @@ impl Default for Registered {
 }
 
 impl Registered {
-    pub fn observe(&mut self, cluster: &Cluster, now: SimTime) {
-        self.0.iter_mut().for_each(|(_, observer, finding)| observer.observe(cluster, now, finding));
+    pub fn observe(&mut self, store: &Store, now: SimTime) {
+        self.0.iter_mut().for_each(|(_, observer, finding)| observer.observe(store, now, finding));
     }
 
     pub fn take_findings(&mut self) -> Vec<(&'static str, Finding)> {

@@ -5,8 +5,6 @@
 //! scores, spreading and preferences are no promises. What has changed just before the choice is left out: a scheduler
 //! decides on a cache.
 
-pub(crate) mod observer;
-
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Taint, Toleration};

@@ -8,8 +8,6 @@
 //! under the same name is a second cluster (Fluid issue 3283). Masters whose journals go with their pods can lose them all
 //! together and form a new cluster: that is no second one, but what the first had committed is lost, and is said to be.
 
-pub(crate) mod observer;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cluster::JournalSeen;

@@ -5,8 +5,6 @@
 //! may show any earlier truth. While whoever writes the row cannot know better (upstream asks master 0 and nobody else), the
 //! row freezes: that is noted, and judged again an interval after the end of the blindness.
 
-pub(crate) mod observer;
-
 use std::collections::BTreeMap;
 
 use super::cluster::{Cell, RowSeen, Share};

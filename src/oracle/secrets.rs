@@ -5,8 +5,6 @@
 //! escapes, a URL's percent signs, base64 at any offset (a `data` map, a `Basic` header), hexadecimal, a list of numbers (how
 //! Rust prints bytes). Values shorter than six bytes are not looked for: they would be found everywhere.
 
-pub(crate) mod observer;
-
 use std::fmt::Write as _;
 
 use super::cluster::{Exposure, SecretSearch};
@@ -55,7 +53,7 @@ struct Needle {
 #[derive(Default)]
 pub struct Needles {
     needles: Vec<Needle>,
-    secrets: u64,
+    pub(crate) secrets: u64,
 }
 
 impl Needles {

@@ -9,8 +9,8 @@ use crate::assess::{Assessment, Row};
 use crate::base::visible_line;
 use crate::harness::report::junit::markup;
 use crate::oracle::LossKind;
-use crate::sim::outage::Spread;
-use crate::sim::outcome::Table;
+use crate::outcome::Table;
+use crate::outcome::outage::Spread;
 
 /// What `+` after a time means.
 pub(super) const LOWER_BOUND: &str = "+ a client had not recovered when the run ended; the time is a lower bound";

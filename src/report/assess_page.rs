@@ -7,7 +7,7 @@ use super::assess::{
 };
 use crate::assess::Assessment;
 use crate::harness::report::junit::markup;
-use crate::sim::outage::Access;
+use crate::outcome::outage::Access;
 
 /// What every such page begins with.
 pub const HEAD: &str = "<!doctype html>\n<!-- written by stormglass assess -->\n";

@@ -7,7 +7,7 @@ use super::coverage::reasons;
 use super::run::{ending, failover_line};
 use crate::base::visible_line;
 use crate::oracle::coverage::Skipped;
-use crate::sim::outcome::Outcome;
+use crate::outcome::Outcome;
 
 /// So many failovers and notes are shown.
 const LISTED: usize = 3;

@@ -7,9 +7,9 @@ use super::Paint;
 use super::table::{render, table};
 use crate::base::thresholds::Threshold;
 use crate::harness::report::hunt::{Learning, Report, Section};
-use crate::hunt::campaign::Campaign;
-use crate::hunt::totals::Totals;
-use crate::sim::outcome::{Table, crossing};
+use crate::outcome::campaign::Campaign;
+use crate::outcome::totals::Totals;
+use crate::outcome::{Table, crossing};
 
 /// From so many storms on it is worth a word what none of them reached.
 const MANY: u64 = 100;
@@ -24,7 +24,7 @@ fn missed(campaign: &Campaign) -> Vec<String> {
         .iter()
         .copied()
         .map(crossing)
-        .chain(crate::sim::scenario::features::all())
+        .chain(crate::scenario::features::all())
         .filter(|name| !campaign.reached.contains_key(name));
     campaign.missed().into_iter().map(str::to_owned).chain(others).collect()
 }

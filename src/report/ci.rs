@@ -8,9 +8,9 @@ use std::fmt::Write;
 use super::campaign::never_reached;
 use crate::base::visible_line;
 use crate::harness::report::junit::{self, markup};
-use crate::hunt::campaign::Campaign;
-use crate::hunt::totals::Totals;
-use crate::sim::outcome::{Outcome, shell_word};
+use crate::outcome::campaign::Campaign;
+use crate::outcome::totals::Totals;
+use crate::outcome::{Outcome, shell_word};
 
 /// Failures that are told whole in Markdown: GitHub shows a MiB.
 const WHOLE: usize = 50;
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
     use crate::base::Seed;
     use crate::oracle::{Verdict, Violation};
-    use crate::sim::outcome::tests::sample;
+    use crate::outcome::tests::sample;
 
     fn cases() -> Vec<Case> {
         let what = "]]></failure><b>\u{1b}[2J\n\n</details>".to_owned();
@@ -223,7 +223,7 @@ mod tests {
 
     #[test]
     fn a_hunt_that_proves_nothing_has_failed() {
-        let blind = Campaign { runs: 9, canaries: (crate::hunt::canary::MOST, 0), ..Campaign::default() };
+        let blind = Campaign { runs: 9, canaries: (crate::outcome::campaign::MOST_CANARIES, 0), ..Campaign::default() };
         let (faults, chances) = ([("kill".to_owned(), (300, 0))].into(), [("kill".to_owned(), 90)].into());
         let inert = Campaign { runs: 90, faults, chances, ..Campaign::default() };
         for (campaign, fails) in [(blind, true), (inert, true), (Campaign { runs: 9, ..Campaign::default() }, false)] {

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::table::{render, table};
-use crate::hunt::totals::{Facts, Sum, Totals};
 use crate::oracle::coverage::{LossKind, Reason, Skipped};
 use crate::oracle::judge::ORACLES;
-use crate::sim::outcome::Table;
+use crate::outcome::Table;
+use crate::outcome::totals::{Facts, Sum, Totals};
 
 /// Such as `3 blocked, 1 not-due`.
 pub(super) fn reasons(skipped: &Skipped) -> String {

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::Paint;
 use super::table::{render, table};
-use crate::hunt::compare::{Comparison, Distribution, Opinion};
+use crate::outcome::compare::{Comparison, Distribution, Opinion};
 use crate::world::engine::{Capability, EngineKind, Support, capability};
 
 /// Columns of the plot of failover times.
@@ -119,8 +119,8 @@ fn plot(times: &[Distribution]) -> String {
 mod tests {
     use super::*;
     use crate::base::Seed;
-    use crate::hunt::compare::{distributions, tests::opinion};
     use crate::oracle::Verdict;
+    use crate::outcome::compare::{distributions, tests::opinion};
 
     const G: EngineKind = EngineKind::Glass;
     const T: EngineKind = EngineKind::Turmoil;

@@ -9,8 +9,8 @@ use std::path::{Component, Path};
 use super::Paint;
 use super::run::report;
 use crate::base::{visible, visible_line};
-use crate::sim::outcome::{Outcome, Stuck, shell_word};
-use crate::sim::scenario::{Scenario, Spec};
+use crate::outcome::{Outcome, Stuck, shell_word};
+use crate::scenario::{Scenario, Spec};
 
 /// One file: its path in the folder, and what it holds.
 pub type File = (String, String);

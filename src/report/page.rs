@@ -7,9 +7,9 @@ pub use crate::harness::report::page::is_page;
 use crate::harness::report::page::{self, Summary, Violation};
 use crate::harness::report::timeline::Timeline;
 use crate::oracle::history::Asker;
-use crate::sim::outcome::{Outcome, Phase, Screen, Stuck};
-use crate::sim::progress::{FaultNews, HostState, Progress};
-use crate::sim::scenario::Step;
+use crate::outcome::progress::{FaultNews, HostState, Progress};
+use crate::outcome::{Outcome, Phase, Screen, Stuck};
+use crate::scenario::Step;
 
 /// Losses that are listed.
 const LOSSES: usize = 10;
@@ -98,7 +98,7 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::outcome::tests::sample;
+    use crate::outcome::tests::sample;
 
     /// The data of a page.
     fn data(page: &str) -> serde_json::Value {

@@ -9,8 +9,8 @@ use super::Paint;
 use super::table::{render, table};
 use crate::base::{SimTime, visible, visible_line};
 use crate::oracle::{FaultEffect, OracleReport, Verdict};
-use crate::sim::outcome::{Failover, Outcome, PhaseTime, Stuck};
-use crate::sim::scenario::ExpectedVerdict;
+use crate::outcome::{Failover, Outcome, PhaseTime, Stuck};
+use crate::scenario::ExpectedVerdict;
 use crate::world::engine::EngineKind;
 
 /// The whole report. `program` is how this program was called, for the command that shows a run again.
@@ -251,8 +251,8 @@ mod tests {
 
     use super::*;
     use crate::oracle::Violation;
+    use crate::outcome::tests::sample;
     use crate::report::sweep;
-    use crate::sim::outcome::tests::sample;
 
     #[test]
     fn the_last_line_is_the_trace_hash_and_a_failure_says_how_to_see_it_again() {

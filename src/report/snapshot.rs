@@ -6,7 +6,7 @@
 use std::fmt::Write;
 
 use crate::oracle::Violation;
-use crate::sim::outcome::Outcome;
+use crate::outcome::Outcome;
 
 /// Outcomes of one scenario, one paragraph per seed, in the order given.
 pub fn snapshot(outcomes: &[Outcome]) -> String {
@@ -56,7 +56,7 @@ fn one(outcome: &Outcome) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::outcome::tests::sample;
+    use crate::outcome::tests::sample;
 
     #[test]
     fn a_snapshot_is_short_and_leaves_moving_counts_out() {

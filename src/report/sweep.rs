@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use super::Paint;
 use super::table::{render, table};
-use crate::hunt::totals::Totals;
 use crate::oracle::Verdict;
-use crate::sim::outage::{Access, Outage, Spread};
-use crate::sim::outcome::Outcome;
+use crate::outcome::Outcome;
+use crate::outcome::outage::{Access, Outage, Spread};
+use crate::outcome::totals::Totals;
 
 /// Failing seeds that are listed one by one.
 const LISTED: usize = 20;
@@ -97,8 +97,8 @@ pub fn exit_code(outcomes: &[Outcome]) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::outcome::tests::sample;
-    use crate::sim::scenario::ExpectedVerdict;
+    use crate::outcome::tests::sample;
+    use crate::scenario::ExpectedVerdict;
 
     fn with(verdict: Verdict) -> Outcome {
         Outcome { verdict, ..sample() }

@@ -5,7 +5,7 @@
 use std::fmt::Write;
 
 use crate::base::visible_line;
-use crate::sim::outcome::Table;
+use crate::outcome::Table;
 
 /// The table with its header, two spaces between columns, each line indented by `indent` spaces and ended with a line
 /// feed. A row that is too short is filled up.

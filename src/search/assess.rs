@@ -11,9 +11,9 @@ use super::program;
 use crate::assess::{Assessment, Configuration, Failure, Limits, Row, Setup};
 use crate::base::Seed;
 use crate::harness::search::{child, files};
-use crate::sim::outcome::{Outcome, Phase};
-use crate::sim::scenario::Scenario;
-use crate::sim::storm;
+use crate::outcome::{Outcome, Phase};
+use crate::scenario::Scenario;
+use crate::storm;
 use crate::world::engine::EngineKind;
 
 /// The first line of the scenarios that it writes, and may replace.

@@ -13,8 +13,8 @@ use crate::harness::search::files;
 use crate::harness::search::probe::Feedback;
 use crate::harness::variation::Branch;
 use crate::oracle::{Verdict, Violation};
-use crate::sim::outcome::Outcome;
-use crate::sim::scenario::Scenario;
+use crate::outcome::Outcome;
+use crate::scenario::Scenario;
 use crate::world::engine::EngineKind;
 
 /// Exit code, whatever the verdict, when output that was asked for could not be written.
@@ -142,7 +142,7 @@ mod tests {
     use std::process::ExitStatus;
 
     use super::*;
-    use crate::sim::scenario::load;
+    use crate::scenario::load;
 
     fn ended(out: &str, status: Result<i32, Killed>) -> Outcome {
         let scenario = load("scenarios/goosefs-leader-crash.yaml", &crate::search::source::read).expect("a scenario");

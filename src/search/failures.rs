@@ -11,11 +11,11 @@ use crate::base::planted::Bugs;
 use crate::harness::search::failures::{self, REPORT, Seen, Store};
 use crate::harness::search::files;
 use crate::harness::variation::Branch;
-use crate::hunt::signature::variant;
+use crate::outcome::Outcome;
+use crate::outcome::signature::variant;
 use crate::report::failure;
-use crate::sim::outcome::Outcome;
-use crate::sim::scenario::{ExpectedVerdict, Scenario, load};
-use crate::sim::storm;
+use crate::scenario::{ExpectedVerdict, Scenario, load};
+use crate::storm;
 use crate::world::engine::EngineKind;
 
 /// A folder of failures.

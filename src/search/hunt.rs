@@ -19,12 +19,12 @@ use crate::harness::search::probe::Feedback;
 use crate::harness::search::shard::Shard;
 use crate::harness::search::{child, files};
 use crate::harness::variation::Branch;
-use crate::hunt::campaign::Record;
-use crate::hunt::canary;
-use crate::hunt::totals::Sum;
-use crate::sim::outcome::Outcome;
-use crate::sim::scenario::Scenario;
-use crate::sim::storm;
+use crate::outcome::Outcome;
+use crate::outcome::campaign::Record;
+use crate::outcome::totals::Sum;
+use crate::scenario::Scenario;
+use crate::search::canary;
+use crate::storm;
 use crate::trace::{Digest, Rolling};
 use crate::world::engine::EngineKind;
 

@@ -5,6 +5,8 @@
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the search runs outside of the simulation")]
 
 pub mod assess;
+pub mod canary;
+pub mod check;
 pub mod children;
 pub mod failures;
 pub mod hunt;
@@ -12,6 +14,7 @@ pub mod merge;
 pub mod moved;
 pub mod planted;
 pub mod results;
+pub mod shrink;
 pub mod source;
 pub mod variants;
 

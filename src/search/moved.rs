@@ -3,7 +3,7 @@
 use std::path::{Component, Path, PathBuf};
 
 use crate::harness::search::files::absolute;
-use crate::sim::scenario::Spec;
+use crate::scenario::Spec;
 
 /// The spec for a file in the folder `to`, with the files that it names found from there. Both folders are absolute.
 pub fn moved(spec: &Spec, from: &Path, to: &Path) -> Spec {

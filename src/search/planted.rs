@@ -14,9 +14,9 @@ use super::variants::{Effort, Shrunk, Variants};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
 use crate::harness::search::{child, failures};
-use crate::hunt::signature::signature;
 use crate::oracle::Verdict;
-use crate::sim::scenario::{Scenario, load};
+use crate::outcome::signature::signature;
+use crate::scenario::{Scenario, load};
 
 /// What became of one bug.
 #[derive(Debug, Serialize)]

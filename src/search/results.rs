@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::harness::report::hunt::Learning;
 use crate::harness::search::guide::Novelty;
 use crate::harness::variation::Branch;
-use crate::hunt::campaign::{Campaign, Record};
-use crate::hunt::totals::{Sum, Totals};
 use crate::oracle::Verdict;
-use crate::sim::outcome::Outcome;
-use crate::sim::scenario::ExpectedVerdict;
+use crate::outcome::Outcome;
+use crate::outcome::campaign::{Campaign, Record};
+use crate::outcome::totals::{Sum, Totals};
+use crate::scenario::ExpectedVerdict;
 
 /// A verdict that `by_budget` accepts, and that the user does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use include_dir::Dir;
 
 use crate::harness::search::files::exists;
-use crate::sim::scenario::yaml;
+use crate::scenario::yaml;
 
 /// Bytes of a file that are read: one more than are accepted, so that longer files are noticed.
 const MAX_READ: u64 = yaml::MAX_BYTES as u64 + 1;

@@ -16,11 +16,11 @@ use super::source;
 use crate::base::Seed;
 use crate::harness::search::shrink::{Pass, length};
 use crate::harness::search::{System, Trials, failures, files};
-use crate::hunt::shrink::PASSES;
-use crate::hunt::signature::{cause, signature};
-use crate::sim::outcome::Outcome;
-use crate::sim::scenario::{Scenario, load, text};
-use crate::sim::storm;
+use crate::outcome::Outcome;
+use crate::outcome::signature::{cause, signature};
+use crate::scenario::{Scenario, load, text};
+use crate::search::shrink::PASSES;
+use crate::storm;
 use crate::world::engine::EngineKind;
 
 /// A plan, and the variants of it.

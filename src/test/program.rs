@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::harness::search::child::{self, Surroundings};
 use crate::oracle::Verdict;
-use crate::sim::outcome::Outcome;
+use crate::outcome::Outcome;
 
 const AS_PROGRAM: &str = "STORMGLASS_AS_PROGRAM";
 

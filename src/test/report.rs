@@ -5,10 +5,10 @@ use std::fmt::{self, Write};
 use std::path::Path;
 
 use crate::base::visible;
-use crate::hunt::signature::signature;
+use crate::outcome::signature::signature;
+use crate::outcome::{Outcome, shell_word};
 use crate::report::Paint;
 use crate::report::run::ending;
-use crate::sim::outcome::{Outcome, shell_word};
 
 const PROGRAM: &str = "stormglass";
 

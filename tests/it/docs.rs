@@ -14,7 +14,9 @@ fn pages() -> Vec<(String, String)> {
     let docs = std::fs::read_dir("docs").unwrap().map(|entry| entry.unwrap().path());
     let mut paths: Vec<_> = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect();
     paths.extend(["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "scenarios/keys.md"].map(Into::into));
-    paths.extend(["scenarios/planted", "src/oracle", "examples/published"].map(|folder| Path::new(folder).join("README.md")));
+    paths.extend(
+        ["scenarios/planted", "src/oracle", "examples/published"].map(|folder| Path::new(folder).join("README.md")),
+    );
     paths.sort();
     let page = |path: &std::path::PathBuf| (path.display().to_string(), std::fs::read_to_string(path).unwrap());
     paths.iter().map(page).collect()

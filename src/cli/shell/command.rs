@@ -7,10 +7,11 @@ use crate::base::Seed;
 use crate::cli::progress::Lines;
 use crate::cli::run::{available, guarded, trace_file};
 use crate::cli::{BAD_INPUT, os, scenario};
+use crate::outcome::progress::{Progress, Silent};
 use crate::report::run as report;
+use crate::runner::{self, Options};
 use crate::search::children::Trial;
-use crate::sim::progress::{Progress, Silent};
-use crate::sim::{self, Options, storm};
+use crate::storm;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
@@ -63,7 +64,7 @@ pub fn run(args: &Args) -> u8 {
     let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
     let mut session = Session::new(&scenario, !args.quiet);
     let trial = Trial { scenario: &scenario, engine: args.engine, seed };
-    let mut outcome = guarded(&trial, || sim::run_interactively(&scenario, options, &mut *progress, &mut session));
+    let mut outcome = guarded(&trial, || runner::run_interactively(&scenario, options, &mut *progress, &mut session));
     // They were shown when they were typed.
     outcome.screens.clear();
     // The scenario's own steps would not show this run again.

@@ -1,8 +1,8 @@
 //! What a begun line may become: the prompt's words, faults and whom they hit, and conditions.
 
 use super::line::Line;
-use crate::sim::scenario::command::START;
-use crate::sim::scenario::{Fault, Target};
+use crate::scenario::command::START;
+use crate::scenario::{Fault, Target};
 use crate::stack::client::command::OperatorCommand;
 
 /// Conditions that `until` and `expect` know.
@@ -29,8 +29,8 @@ pub fn complete(begun: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::scenario::yaml::Document;
-    use crate::sim::scenario::{Expect, Step};
+    use crate::scenario::yaml::Document;
+    use crate::scenario::{Expect, Step};
 
     #[test]
     fn words_faults_targets_and_conditions_are_completed() {

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use crate::sim::prompt::{Answer, Ask};
-use crate::sim::scenario::command::MAY_FAIL;
-use crate::sim::scenario::yaml::Document;
-use crate::sim::scenario::{Span, Spec, Step};
-use crate::sim::shell::INTERRUPTED;
-use crate::sim::story::SLICE;
+use crate::runner::SLICE;
+use crate::runner::prompt::{Answer, Ask};
+use crate::scenario::command::MAY_FAIL;
+use crate::scenario::yaml::Document;
+use crate::scenario::{Span, Spec, Step};
+use crate::shell::INTERRUPTED;
 
 /// The scenario cannot be written, or not be read again as it was: why.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,7 +89,7 @@ impl History {
     /// # Errors
     /// When it would not be read again as it was.
     pub fn scenario(&self, base: &Spec, name: &str) -> Result<String, SaveError> {
-        self.written(base, name, crate::sim::storm::text)
+        self.written(base, name, crate::storm::text)
     }
 
     /// As [`Self::scenario`], with the function that writes a spec.
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
     use crate::base::SimTime;
     use crate::cli::shell::Line;
-    use crate::sim::outcome::Screen;
+    use crate::outcome::Screen;
 
     const BASE: &str = include_str!("../../../scenarios/goosefs-leader-crash.yaml");
 

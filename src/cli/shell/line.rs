@@ -5,9 +5,9 @@
 //! is a command as a `run` step types it.
 
 use crate::kube::kubectl;
-use crate::sim::scenario::diagnostic::closest;
-use crate::sim::scenario::yaml::Document;
-use crate::sim::scenario::{CommandLine, Expect, Fault, Run, Span, Step};
+use crate::scenario::diagnostic::closest;
+use crate::scenario::yaml::Document;
+use crate::scenario::{CommandLine, Expect, Fault, Run, Span, Step};
 
 /// Shown by `help`.
 pub const HELP: &str = "\
@@ -199,7 +199,7 @@ fn command(word: &str, text: &str) -> Result<Line, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::scenario::{LeaderExpect, ServiceExpect};
+    use crate::scenario::{LeaderExpect, ServiceExpect};
     use proptest::prelude::*;
 
     #[test]

@@ -11,7 +11,7 @@ const TOO_LONG: usize = 600;
 const MAIN: usize = 60;
 
 /// The layers with their ranks: a module imports from lower ranks only, so equals do not see each other.
-const LAYERS: [(&str, usize); 20] = [
+const LAYERS: &[(&str, usize)] = &[
     ("base", 0),
     ("trace", 1),
     ("rt", 2),
@@ -23,15 +23,24 @@ const LAYERS: [(&str, usize); 20] = [
     ("history", 4),
     ("harness", 5),
     ("oracle", 6),
-    ("sim", 7),
-    ("seeds", 8),
-    ("hunt", 8),
-    ("assess", 8),
-    ("report", 9),
-    ("search", 10),
-    ("cli", 11),
-    ("test", 12),
-    ("main", 13),
+    ("shell", 6),
+    ("scenario", 7),
+    ("storm", 8),
+    ("outcome", 8),
+    ("workload", 9),
+    ("deployment", 10),
+    ("faults", 11),
+    ("runner", 12),
+    ("assess", 13),
+    ("report", 14),
+    ("search", 15),
+    ("cli", 16),
+    // In the main package, these two only keep released paths. In the lab, `sim` is `Sim`.
+    ("sim", 17),
+    ("hunt", 17),
+    ("seeds", 18),
+    ("test", 18),
+    ("main", 19),
 ];
 
 /// The lab's macros, which are at its root.
@@ -72,10 +81,10 @@ const DOORS: [(&str, &[&str]); 11] = [
             "src/kube/client/",
             "src/kube/kubelet/server.rs",
             "src/serve/status.rs",
-            "src/sim/kubernetes/machine/http.rs",
+            "src/deployment/kubernetes/machine/http.rs",
         ],
     ),
-    ("tracing_subscriber::", &["src/lab/rt/log.rs", "src/serve/process.rs", "src/sim/mod.rs"]),
+    ("tracing_subscriber::", &["src/lab/rt/log.rs", "src/serve/process.rs", "src/runner/start.rs"]),
     ("rand_xoshiro::", &["src/lab/base/seed.rs"]),
     ("clap::", &["src/cli/", "src/kube/kubectl/", "src/serve/"]),
     ("indicatif::", &["src/cli/"]),
@@ -107,10 +116,6 @@ fn layer(path: &str) -> Option<(&str, usize)> {
     }
     let inside = path.strip_prefix(LAB).or_else(|| path.strip_prefix("src/"))?.strip_suffix(".rs")?;
     let names: Vec<&str> = inside.split('/').filter(|name| *name != "mod").collect();
-    // An observer sits beside its oracle, and reads the simulated cluster.
-    if names.first() == Some(&"oracle") && names.contains(&"observer") {
-        return Some(("sim", names.len()));
-    }
     names.first().filter(|_| names.last() != Some(&"lib")).map(|name| (*name, names.len()))
 }
 
@@ -146,9 +151,6 @@ pub fn imports(source: &Source) -> Vec<Finding> {
     let Some(own_rank) = rank(own) else {
         return vec![finding(source, 0, format!("`{own}` is no layer of the design: move it into one"))];
     };
-    // So does an oracle that is its own observer.
-    let observes = own == "oracle" && source.code.contains("impl Observer for");
-    let (own, own_rank) = if observes { ("sim", own_rank + 1) } else { (own, own_rank) };
     let mut found = Vec::new();
     let root = if own == "main" { "stormglass::" } else { "crate::" };
     for at in source.find(root) {
@@ -171,7 +173,7 @@ pub fn imports(source: &Source) -> Vec<Finding> {
 fn remedy(own: &str, name: &str) -> String {
     let sealed = ["stack", "kube", "world"];
     if sealed.contains(&own) && sealed.contains(&name) {
-        return "move what both need to a lower layer, or join them in sim; a test that needs both belongs in tests/it"
+        return "move what both need to a lower layer, or join them in deployment; a test that needs both belongs in tests/it"
             .into();
     }
     "a layer imports only from its left; move the shared piece down".into()
@@ -284,8 +286,8 @@ mod tests {
     #[test]
     fn imports_from_the_right_are_found() {
         let rows: [(&str, &str, &[usize]); 20] = [
-            ("src/oracle/rows/observer/sets.rs", "use crate::sim::cluster::Cluster;", &[]),
-            ("src/oracle/rows.rs", "use crate::sim::cluster::Cluster;", &[1]),
+            ("src/scenario/load.rs", "use crate::storm::plan;", &[1]),
+            ("src/oracle/rows.rs", "use crate::deployment::cluster::Cluster;", &[1]),
             ("src/rt/time.rs", "use crate::base::SimTime;\nuse crate::trace::Event;", &[]),
             ("src/lab/rt/time.rs", "use crate::rt::task;", &[]),
             ("src/base/ids.rs", "\nuse crate::trace::Event;", &[2]),
@@ -312,7 +314,7 @@ mod tests {
 
     #[test]
     fn layers_know_each_other_as_the_design_says() {
-        let order = ["base", "trace", "rt", "stack", "kube", "world", "oracle", "sim", "hunt", "report", "cli"];
+        let order = ["base", "trace", "rt", "stack", "kube", "world", "oracle", "scenario", "runner", "report", "cli"];
         for (left, a) in order.iter().enumerate() {
             for (right, b) in order.iter().enumerate() {
                 let peers = (3..6).contains(&left) && (3..6).contains(&right);

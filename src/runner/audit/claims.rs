@@ -1,0 +1,146 @@
+//! Compares a reported success with its effect at once, before later work can make up for it.
+
+use std::ops::RangeInclusive;
+
+use crate::base::SimTime;
+use crate::oracle::Reason;
+use crate::oracle::deadlines::{RESPONSE, SHORT};
+use crate::oracle::fault_ledger::{Entry, Layer};
+use crate::runner::Runner;
+use crate::scenario::target::Role;
+use crate::scenario::{CommandLine, Parameters};
+use crate::stack::observe::Role as Raft;
+
+/// The most audits for write-through files in one run. Each replays the journals.
+const AUDITS: u64 = 4;
+
+#[derive(Clone, Copy)]
+enum Effect {
+    Leads(usize),
+    Removed(usize),
+    /// A snapshot covers this index.
+    Checkpoint(u64),
+}
+
+struct Claim {
+    command: &'static str,
+    effect: Effect,
+    began: SimTime,
+    /// When the command reported success.
+    reported: Option<SimTime>,
+    seen: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Claims {
+    all: Vec<Claim>,
+    /// When a command began to move the leadership.
+    elections: Vec<SimTime>,
+    slow_closes: u64,
+    audits: u64,
+}
+
+impl Runner<'_> {
+    /// Starts to watch for the effect of an operator's command.
+    pub(in crate::runner) fn expect_effect(&mut self, command: &CommandLine) {
+        let text = command.to_string();
+        self.auditor.claims.elections.extend(text.contains("quorum elect").then_some(self.lab.now()));
+        // The status of a longer line may be another command's.
+        if !text.contains(" fsadmin journal ")
+            || text.contains(['|', ';', '&', '!', '$', '\n'])
+            || self.objects("datasets").len() > 1
+        {
+            return;
+        }
+        let named = self.cluster.of(Role::Master).find(|master| {
+            let address = format!("{}:", self.cluster.members[*master].plan.name);
+            text.split([' ', '=']).any(|word| word.starts_with(&address))
+        });
+        let (command, effect) = match (named, self.auditor.committed) {
+            (Some(master), _) if text.contains("quorum elect") => ("quorum elect", Effect::Leads(master)),
+            (Some(master), _) if text.contains("quorum remove") => ("quorum remove", Effect::Removed(master)),
+            (_, Some(committed)) if text.ends_with("journal checkpoint") => {
+                ("journal checkpoint", Effect::Checkpoint(committed.entry.index))
+            }
+            _ => return,
+        };
+        self.auditor.claims.all.push(Claim {
+            command,
+            effect,
+            began: self.now(),
+            reported: None,
+            seen: self.shows(effect),
+        });
+    }
+
+    /// When clients may time out without a fault: on slow disks until the calm, and while a new leader waits for its workers.
+    pub(super) fn slowed(&self) -> Vec<RangeInclusive<SimTime>> {
+        let slow = self.scenario.spec.parameters.disk.sync.max.0 > Parameters::default().disk.sync.max.0;
+        let disks = slow.then(|| SimTime::ZERO..=self.healed.unwrap_or(SimTime::NEVER));
+        self.auditor.claims.elections.iter().map(|began| *began..=*began + RESPONSE).chain(disks).collect()
+    }
+
+    pub(in crate::runner) fn command_ended(&mut self, status: u8) {
+        let (reported, all) = (Some(self.now()), &mut self.auditor.claims.all);
+        let claim = all.pop_if(|claim| claim.reported.is_none()).filter(|_| status == 0);
+        all.extend(claim.map(|claim| Claim { reported, ..claim }));
+    }
+
+    fn shows(&self, effect: Effect) -> bool {
+        let mut masters = self.cluster.members[self.cluster.of(Role::Master)].iter().map(|member| &member.observer);
+        match effect {
+            Effect::Leads(master) => self.cluster.members[master].observer.look(|facts| facts.role == Raft::Leader),
+            Effect::Removed(master) => self.cluster.voters.iter().all(|set| !set.contains(&master)),
+            Effect::Checkpoint(index) => {
+                masters.any(|master| master.look(|facts| facts.snapshot.is_some_and(|at| at.index >= index)))
+            }
+        }
+    }
+
+    pub(super) fn follow_claims(&mut self) {
+        let mut all = std::mem::take(&mut self.auditor.claims.all);
+        for claim in
+            all.iter_mut().filter(|claim| !claim.seen && claim.reported.is_none_or(|at| self.now() <= at + SHORT))
+        {
+            claim.seen = self.shows(claim.effect);
+        }
+        let (own, closes) = (&mut self.auditor.claims, self.workload.recorder().slow_closes());
+        own.all = all;
+        // A close that had to wait took an error path. S2 checks that its file is in the under-store now.
+        let waits = |mount| self.scenario.options_of(mount).write_type().waits();
+        if std::mem::replace(&mut own.slow_closes, closes) < closes
+            && own.audits < AUDITS
+            && self.scenario.dataset.spec.mounts.iter().any(waits)
+        {
+            own.audits += 1;
+            self.audit();
+        }
+    }
+
+    /// For S14: each command that reported success, and what is wrong with it.
+    pub(in crate::runner) fn judged_claims(&mut self, lives: &[SimTime]) -> Vec<(String, Option<String>)> {
+        let mut judged = Vec::new();
+        for Claim { command, began, reported, seen, .. } in std::mem::take(&mut self.auditor.claims.all) {
+            let (Some(at), ledger) = (reported, &self.faults.ledger) else { continue };
+            // A master that is stopped right then does not show what it did.
+            let masters = &self.cluster.members[self.cluster.of(Role::Master)];
+            let stops = |entry: &Entry| {
+                entry.from >= began
+                    && matches!(entry.layer(), Some(Layer::Process | Layer::Power | Layer::Scheduling))
+                    && masters.iter().any(|master| entry.hits(&master.plan.name, master.host))
+            };
+            if !seen
+                && (ledger.during(began, at + SHORT).any(stops)
+                    || lives.iter().any(|life| (began..=at + SHORT).contains(life)))
+            {
+                self.auditor.skip("S14", Reason::Blocked);
+            } else {
+                judged.push((
+                    "operator".into(),
+                    (!seen).then(|| format!("`{command}` succeeded without its effect at {at:.3} s")),
+                ));
+            }
+        }
+        judged
+    }
+}

@@ -1,0 +1,112 @@
+//! The times before the heal in which the liveness bounds apply: a quorum is untouched, and the faults on the others stay the same.
+
+use crate::base::SimTime;
+use crate::deployment::cluster::Life;
+use crate::oracle::evidence::Window;
+use crate::oracle::fault_ledger::Layer;
+use crate::outcome::Phase;
+use crate::runner::Runner;
+use crate::scenario::target::Role;
+
+/// What a window stands on. A change starts the next one, since it may cost another election.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Conditions {
+    untouched: usize,
+    starts: u32,
+    /// How many faults are on the quorum's members, and when the last began.
+    faults: (usize, SimTime),
+}
+
+#[derive(Default)]
+pub(super) struct Tolerance {
+    conditions: Option<Conditions>,
+    /// When the window began, or a master last led in it.
+    led: SimTime,
+    calm: bool,
+}
+
+impl Runner<'_> {
+    /// Call after the leader was looked at.
+    pub(in crate::runner) fn follow_tolerance(&mut self) {
+        let (now, conditions) = (self.now(), self.conditions());
+        let instant = Window { from: now, until: now };
+        let same = std::mem::replace(&mut self.auditor.tolerance.conditions, conditions) == conditions;
+        if conditions.is_none() {
+            return;
+        }
+        let (leads, calm) = (self.led(), self.is_calm());
+        let masters = self.auditor.evidence.masters.len() as u32;
+        // A client may wait for each master in turn before it finds the new leader.
+        let bound = self.bounds().leader + self.scenario.spec.parameters.client.request_timeout.0 * masters.div_ceil(2);
+        let (own, evidence) = (&mut self.auditor.tolerance, &mut self.auditor.evidence);
+        if leads || !same {
+            own.led = now;
+        }
+        match evidence.tolerated.last_mut().filter(|_| same) {
+            None => evidence.tolerated.push((instant, instant)),
+            Some((window, longest)) => {
+                window.until = now;
+                if now.since(own.led) > longest.length() {
+                    *longest = Window { from: own.led, until: now };
+                }
+            }
+        }
+        let was_calm = std::mem::replace(&mut own.calm, calm) && same;
+        evidence.calm.1 = bound;
+        match evidence.calm.0.last_mut() {
+            _ if !calm => {}
+            Some(window) if was_calm => window.until = now,
+            _ => evidence.calm.0.push(instant),
+        }
+    }
+
+    /// Whether all that the faults do is keep masters or workers from running.
+    fn is_calm(&self) -> bool {
+        let servers = || {
+            self.cluster.of(Role::Master).chain(self.cluster.of(Role::Worker)).map(|index| &self.cluster.members[index])
+        };
+        self.faults.active().all(|entry| {
+            matches!(entry.layer(), Some(Layer::Process | Layer::Scheduling | Layer::Power))
+                && servers().any(|member| entry.hits(&member.plan.name, member.host))
+        })
+    }
+
+    fn conditions(&self) -> Option<Conditions> {
+        if !matches!(self.phase, Some((Phase::Safety, _))) || self.core.is_out() || self.auditor.committed.is_none() {
+            return None;
+        }
+        let shared = self.cluster.programs().journal_host().is_some();
+        let mut conditions = Conditions { untouched: 0, starts: 0, faults: (0, SimTime::ZERO) };
+        for role in if shared { &[Role::Master, Role::ZooKeeper, Role::UnderStore][..] } else { &[Role::Master] } {
+            let mut untouched = Vec::new();
+            for index in self.cluster.of(*role) {
+                let member = &self.cluster.members[index];
+                let before = conditions.faults.0;
+                for entry in self.faults.active().filter(|entry| entry.hits(&member.plan.name, member.host)) {
+                    conditions.faults = (conditions.faults.0 + 1, conditions.faults.1.max(entry.from));
+                }
+                let votes = shared || !self.core.waits_for_journal(&self.cluster, &self.faults, index);
+                let named =
+                    self.cluster.kubernetes.as_ref().is_none_or(|kubernetes| kubernetes.finds(&member.plan.name));
+                untouched.extend(
+                    (conditions.faults.0 == before && member.life == Life::Up && votes && named).then_some(index),
+                );
+                conditions.starts += member.incarnation;
+            }
+            let all = self.cluster.of(*role).len();
+            let majority =
+                |set: &Vec<usize>| set.iter().filter(|voter| untouched.contains(voter)).count() * 2 > set.len();
+            let enough = match role {
+                Role::Master if shared => !untouched.is_empty(),
+                Role::Master => self.cluster.voters.iter().all(majority),
+                Role::UnderStore => untouched.len() == all,
+                _ => untouched.len() * 2 > all,
+            };
+            if !enough {
+                return None;
+            }
+            conditions.untouched += untouched.len();
+        }
+        Some(conditions)
+    }
+}

@@ -1,0 +1,29 @@
+//! `snapshot_volumes`: the cloud takes a snapshot of disks, as a crash leaves them.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::kind::{Syntax, hits};
+use crate::scenario::Targets;
+
+/// Volumes and a snapshot of them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct VolumeImage {
+    /// Members whose current or last pod's volumes are used.
+    pub target: Targets,
+    /// Snapshot name. A later snapshot with the same name replaces it.
+    pub name: String,
+}
+
+hits!(VolumeImage: target);
+
+/// The registry entry of this fault.
+pub struct Kind;
+
+impl Syntax for Kind {
+    type Fields = VolumeImage;
+
+    const NAME: &'static str = "snapshot_volumes";
+    const NEEDS_KUBERNETES: bool = true;
+}

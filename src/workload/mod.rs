@@ -1,0 +1,39 @@
+//! What the clients do during a run, and what they saw.
+//!
+//! | file | what |
+//! |---|---|
+//! | `record` | [`Recorder`]: the history, told by the clients' audit hooks |
+//! | `programs/` | [`Program`]: what clients do, a program a file |
+//! | `plan` | which operation of the mix next; pure |
+//! | `user` | the calls that programs make on a mount |
+//! | `client` | [`run`]: one client |
+//! | `operator` | [`Operator`]: who types the cache's commands |
+//! | `check` | reads, compared with what the bytes must be |
+//! | `probe` | [`probe`](probe::probe): one client that asks whether a change goes through |
+//! | `scan` | [`scan`](scan::scan): the whole tree, after everything settled |
+//!
+//! Rule: nothing here decides whether an answer is right; it only writes down what was asked, what was answered, and which
+//! content the bytes of a read are.
+
+pub mod check;
+pub mod client;
+pub(crate) mod keys;
+mod operator;
+pub(crate) mod outside;
+pub mod plan;
+pub mod probe;
+pub(crate) mod redirects;
+pub mod programs;
+pub mod record;
+pub(crate) mod rereads;
+pub mod scan;
+mod user;
+
+pub use check::{CheckedFile, OpenFile};
+pub(crate) use client::run_with;
+pub use client::{Load, run};
+pub use operator::Operator;
+pub use plan::LoadSpec;
+pub use programs::{Program, made_of};
+pub use record::{Clock, Recorder};
+pub use scan::ScanError;
