@@ -10,6 +10,8 @@ Examples:
   stormglass list
   stormglass list my/scenarios";
 
+const MINOR: [&str; 4] = ["hazards", "planted", "regress", "transcripts"];
+
 /// List scenarios and their descriptions.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
@@ -28,6 +30,10 @@ pub fn run(args: &Args) -> u8 {
             return BAD_INPUT;
         }
     };
+    // A terminal gets the scenarios to start from; the others are mostly regression tests.
+    let is_minor = |path: &String| MINOR.iter().any(|folder| path.starts_with(&format!("{FOLDER}/{folder}/")));
+    let (minor, files): (Vec<_>, Vec<_>) =
+        files.into_iter().partition(|path| args.folder == FOLDER && os::out_is_terminal() && is_minor(path));
     let paint = os::out_paint();
     let mut broken = 0;
     for path in &files {
@@ -40,6 +46,10 @@ pub fn run(args: &Args) -> u8 {
                 os::painted(&format!("{}\n    {why}\n", paint.strong(&visible(path))));
             }
         }
+    }
+    if !minor.is_empty() {
+        let folders = MINOR.join(", ");
+        os::painted(&format!("\n{} more are in {folders}; see `stormglass list {FOLDER}/regress`\n", minor.len()));
     }
     if broken == 0 { 0 } else { BAD_INPUT }
 }

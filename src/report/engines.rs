@@ -20,7 +20,7 @@ pub fn capabilities() -> String {
         std::iter::once(what.to_string()).chain(cells).collect()
     };
     let rows = Capability::ALL.into_iter().map(row).collect();
-    let columns: Vec<&str> = std::iter::once("CAN IT").chain(EngineKind::ALL.map(EngineKind::name)).collect();
+    let columns: Vec<&str> = std::iter::once("CAPABILITY").chain(EngineKind::ALL.map(EngineKind::name)).collect();
     let mut out = render(&table("engines", &columns, rows), 0);
     for kind in EngineKind::ALL {
         let _ = writeln!(out, "\n{kind}");

@@ -96,7 +96,7 @@ impl Capability {
             Self::BlackHoledConnect => "black-holed connect",
             Self::Handshake => "handshake takes a round trip",
             Self::HalfClose => "half close",
-            Self::Reset => "a killed process's peers are told",
+            Self::Reset => "a kill closes connections",
             Self::SilentPowerLoss => "silent power loss",
             Self::Retransmission => "retransmission",
             Self::Backpressure => "backpressure",
@@ -116,7 +116,7 @@ impl Capability {
             Self::Freeze => "frozen process",
             Self::NewAddress => "a new address after a restart",
             Self::NameService => "name service",
-            Self::Idle => "a dead world is noticed",
+            Self::Idle => "deadlock detection",
         }
     }
 }

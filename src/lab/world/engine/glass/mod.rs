@@ -53,7 +53,7 @@ pub const CAPABILITIES: &[Row] = &[
     yes(C::Freeze, "the kernel goes on acknowledging until its buffers are full"),
     yes(C::NewAddress, ""),
     yes(C::NameService, "latency, a dead resolver, names that change"),
-    yes(C::Idle, "a world in which nothing will ever happen is seen at once"),
+    yes(C::Idle, "at once, when no event is left"),
 ];
 
 /// A world run by the glass engine.
