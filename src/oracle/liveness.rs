@@ -10,6 +10,7 @@ use super::observation::Role;
 use super::record::{Core, RunRecord};
 use super::tally::{Tally, alone};
 use super::violation::Violation;
+use super::violation::findings::WITHOUT_A_CAUSE;
 use crate::base::SimTime;
 
 /// Since when the system has all it needs, or why it never had.
@@ -139,7 +140,7 @@ pub(super) fn tally_exits(run: Run<'_>) -> Tally {
         // With the time of the first, a crash loop is one violation with a count.
         let first =
             || run.evidence.exits.iter().find(|other| !other.explained && other.what == exit.what).unwrap_or(exit).at;
-        let message = || format!("{} without a cause at {:.3} s: no fault or command explains it", exit.what, first());
+        let message = || format!("{}{WITHOUT_A_CAUSE}{:.3} s: no fault or command explains it", exit.what, first());
         tally.check((!exit.explained).then(|| Violation::Crashed { message: message() }));
     }
     tally

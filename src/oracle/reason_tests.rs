@@ -112,7 +112,7 @@ impl Case {
     #[track_caller]
     fn caught(self, name: &str) {
         let (judgement, _) = assess(Run::new(&self.record, &self.evidence));
-        let first = judgement.violations.first().map(|found| (found.name(), found.verdict()));
+        let first = judgement.violations.first().map(|found| (found.finding(), found.verdict()));
         assert_eq!(first, Some((name, judgement.verdict)), "{:?}", judgement.violations);
     }
 }
@@ -415,7 +415,7 @@ fn step_missed_explains_no_exit() {
     missed.clone().with(|case| case.record.by_budget = false).caught("FaultWithoutEffect");
     missed
         .with(|case| case.evidence.exits.push(Exit { what: "m exited".into(), at: at(5_000), explained: false }))
-        .caught("Crashed");
+        .caught("UnexplainedExit");
 }
 
 #[test]

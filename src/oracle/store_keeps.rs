@@ -10,6 +10,7 @@ use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};
 use super::model::within;
 use super::tally::Tally;
+use super::violation::findings::STORE;
 use super::{Call, Core, Operation, Reason, Violation};
 use crate::base::SimTime;
 use crate::stack::master::state::PERSISTENCE_DIR;
@@ -93,9 +94,6 @@ fn takes(op: &Operation, path: &str) -> bool {
 fn broken(what: &str, seen: String) -> Violation {
     Violation::ProgramBroken { program: format!("{STORE}{what}"), seen }
 }
-
-/// How the names of the findings begin.
-pub(crate) const STORE: &str = "under-store ";
 
 impl<'a> Store<'a> {
     fn replay(&mut self) {

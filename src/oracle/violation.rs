@@ -3,6 +3,7 @@
 //! A violation is neither an error nor a panic: the system under test did wrong, or the run proves nothing.
 
 mod explain;
+pub(crate) mod findings;
 mod moment;
 
 use std::fmt;
@@ -239,10 +240,10 @@ impl Violation {
     /// Whether a scenario that declares `name` means this violation. `GoalNotReached` once meant these others too.
     pub fn is_called(&self, name: &str) -> bool {
         let once = matches!(self, Self::ExpectNotMet { .. } | Self::NotRecovered { .. });
-        name == self.name() || once && name == "GoalNotReached"
+        name == self.name() || name == self.finding() || once && name == "GoalNotReached"
     }
 
-    /// What would be mended once: violations that agree in it are told once, and counted.
+    /// Key for deduplication: violations that agree in it are reported once, with a count.
     pub fn cause(&self) -> (&'static str, &str) {
         let whose: &str = match self {
             Self::SplitCluster { group: whose, .. }
@@ -299,7 +300,7 @@ impl Violation {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: ", self.name())?;
+        write!(f, "{}: ", self.finding())?;
         match self.verdict() {
             Verdict::Safety => self.explain_safety(f),
             _ => self.explain_rest(f),

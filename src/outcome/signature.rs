@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::harness::search::failures::{self, dashed};
 use crate::oracle::Violation;
-use crate::oracle::store_keeps::STORE;
+use crate::oracle::violation::findings::{FINAL_CHECK, STORE};
 use crate::outcome::{Outcome, Stuck};
 
 /// Fields of a violation that tell one cause from another, beside its name.
@@ -49,7 +49,7 @@ fn of(violation: &Violation) -> String {
         return format!("crashed-at-{}", dashed(place));
     }
     let telling = TELLING.iter().filter_map(|field| fields.get(field).and_then(Value::as_str)).map(role);
-    let name = violation.name().chars().fold(String::new(), |mut name, letter| {
+    let name = violation.finding().chars().fold(String::new(), |mut name, letter| {
         if letter.is_ascii_uppercase() && !name.is_empty() {
             name.push('-');
         }
@@ -64,20 +64,20 @@ fn of(violation: &Violation) -> String {
 /// Which check of an oracle failed, where one violation stands for several.
 fn detail(violation: &Violation) -> Option<String> {
     Some(match violation {
-        Violation::NotRecovered { wanted, .. } => match wanted.strip_prefix("the final check ") {
-            Some(script) => format!("the-final-check-{}", dashed(script)),
+        Violation::NotRecovered { wanted, .. } => match wanted.strip_prefix(FINAL_CHECK) {
+            Some(script) => dashed(script),
             None => role(wanted),
         },
         Violation::NotConverged { seen, .. } => role(seen),
-        Violation::ProgramBroken { program, .. } if program == "edits" || program.starts_with(STORE) => {
-            program.replace(' ', "-")
-        }
+        Violation::ProgramBroken { program, .. } if program.starts_with(STORE) => return None,
+        Violation::ProgramBroken { program, .. } if program == "edits" => program.clone(),
         Violation::ProgramBroken { program, seen } if program == "clients" => {
             // The workload does not tell causes apart, and the last call does.
             let (error, last) = seen.split_once(" for client ")?;
             let call = last.split('`').nth(3).and_then(|call| call.split(' ').next()).unwrap_or("nothing");
-            dashed(&format!("{program} {error} after {call}"))
+            dashed(&format!("{error} after {call}"))
         }
+        Violation::ProgramBroken { seen, .. } if violation.finding() != violation.name() => role(seen),
         Violation::ProgramBroken { program, seen } => role(&format!("{program} {seen}")),
         Violation::LostAckedBytes { error, .. } | Violation::CompleteWithoutBytes { error, .. } => {
             role(error.split_once(" s ").map_or("unreadable", |(_, why)| why))

@@ -47,7 +47,10 @@ impl Case {
             .chain(outcome.coverage.losses.iter().map(ToString::to_string))
             .collect();
         let failure = || Failure {
-            kind: outcome.violations.first().map_or_else(|| outcome.verdict.to_string(), |first| first.name().into()),
+            kind: outcome
+                .violations
+                .first()
+                .map_or_else(|| outcome.verdict.to_string(), |first| first.finding().into()),
             text: if found.is_empty() { "not as the scenario declares".into() } else { found.join("\n") },
             again: outcome.reproduce(program),
         };

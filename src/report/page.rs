@@ -74,7 +74,7 @@ impl Progress for Film {
 pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
     let violations = outcome.violations.iter().enumerate().map(|(index, found)| {
         let at = outcome.violation_times.get(index).copied().or_else(|| found.shown_at());
-        Violation::new(at, found.name(), &found.to_string())
+        Violation::new(at, found.finding(), &found.to_string())
     });
     let losses = outcome.coverage.losses.iter().take(LOSSES);
     let losses = losses.map(|loss| Violation::new(Some(loss.at), "DataLoss", &format!("DataLoss: {loss}")));

@@ -30,7 +30,7 @@ pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
     let bad: Vec<&Outcome> = outcomes.iter().filter(|o| !o.as_declared()).collect();
     if !bad.is_empty() {
         let row = |outcome: &&Outcome| {
-            let first = outcome.violations.first().map_or("none found", |v| v.name());
+            let first = outcome.violations.first().map_or("none found", |v| v.finding());
             vec![outcome.seed.to_string(), outcome.verdict.to_string(), first.into(), outcome.reproduce(program)]
         };
         let rows = bad.iter().take(LISTED).map(row).collect();

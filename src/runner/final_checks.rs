@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::shell::Files;
 use super::{End, Runner};
+use crate::oracle::violation::findings::FINAL_CHECK;
 use crate::oracle::{Due, Reason};
 use crate::scenario::Run;
 use crate::scenario::diagnostic::Diagnostic;
@@ -50,7 +51,7 @@ impl<'a> Runner<'a> {
                 }
             }
             let failed = wrong.is_some();
-            let wanted = format!("the final check {} passes", script.name);
+            let wanted = format!("{FINAL_CHECK}{} passes", script.name);
             self.due.push(Due { step: None, wanted, instead: wrong, since, at: self.now(), needs_core: false });
             if failed {
                 break;

@@ -428,10 +428,12 @@ fn verdict(found: &mut Problems, spec: &Spec) {
         ExpectedVerdict::Violation(names) => names,
         _ => &[],
     };
-    for (i, name) in declared.iter().enumerate().filter(|(_, name)| !Violation::NAMES.contains(&name.as_str())) {
-        let help = match closest(name, Violation::NAMES.iter().copied()) {
+    for (i, name) in
+        declared.iter().enumerate().filter(|(_, name)| !Violation::declarable().any(|known| known == *name))
+    {
+        let help = match closest(name, Violation::declarable()) {
             Some(known) => format!("did you mean `{known}`?"),
-            None => format!("write one of {}", Violation::NAMES.join(", ")),
+            None => format!("write one of {}", Violation::declarable().collect::<Vec<_>>().join(", ")),
         };
         found.add(format!("verdict.violation.{i}"), format!("no violation is called `{name}`"), help);
     }

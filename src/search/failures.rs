@@ -59,7 +59,8 @@ impl Failures {
         plan.pin_seed(seed);
         // A file with a planted bug loads only if it expects a violation.
         if plant.is_some() && !matches!(plan.spec.verdict, ExpectedVerdict::ByBudget | ExpectedVerdict::Violation(_)) {
-            let first = outcome.violations.first().map(|found| ExpectedVerdict::Violation(vec![found.name().into()]));
+            let first =
+                outcome.violations.first().map(|found| ExpectedVerdict::Violation(vec![found.finding().into()]));
             plan.spec.verdict = first.unwrap_or(ExpectedVerdict::ByBudget);
         }
         let seen = Seen {

@@ -69,7 +69,7 @@ impl fmt::Display for Report {
             writeln!(f, "{}", visible(&runs[0].scenario))?;
             let mut counts = BTreeMap::<String, usize>::new();
             for run in runs {
-                let violations = run.violations.iter().map(|violation| violation.name());
+                let violations = run.violations.iter().map(|violation| violation.finding());
                 let mut names: Vec<&str> = violations.collect();
                 names.sort_unstable();
                 names.dedup();

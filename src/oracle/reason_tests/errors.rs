@@ -32,7 +32,7 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     };
     let blocked = |case: Case| case.excused("S14", Reason::Blocked, Verdict::Pass);
     blocked(failed(Errno::EIO, 1).fault(199_000, service(1)));
-    failed(Errno::EIO, 1).fault(199_000, service(2)).caught("ProgramBroken");
+    failed(Errno::EIO, 1).fault(199_000, service(2)).caught("UnexplainedClientError");
     let unmounted = |path: &str, ms| {
         let mut case = failed(Errno::EIO, 1);
         let import = Import { at: at(ms), index: 3, path: path.into(), kind: ImportKind::Unmount };
@@ -98,28 +98,28 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     );
     let disk = |member: &str| Effect::Blocked { layer: Layer::Disk, member: member.into(), host: HostId(3) };
     blocked(failed(Errno::EIO, 1).fault(199_000, disk("worker")));
-    failed(Errno::EIO, 1).fault(199_000, disk("m")).caught("ProgramBroken");
+    failed(Errno::EIO, 1).fault(199_000, disk("m")).caught("UnexplainedClientError");
     blocked(failed(Errno::EIO, 1).fault(199_000, Effect::ObjectReplaced("s3://b/f".into())));
-    failed(Errno::EIO, 1).fault(199_000, Effect::ObjectReplaced("s3://b/g".into())).caught("ProgramBroken");
+    failed(Errno::EIO, 1).fault(199_000, Effect::ObjectReplaced("s3://b/g".into())).caught("UnexplainedClientError");
     // The object was replaced long before. Only a read of its old inode may fail for that.
     let read = |inode| {
         let read = |history: &mut History| _ = history.read("/f", inode).span(200_000, 200_001);
         failed(Errno::EIO, 1).asked(read).fault(100_000, Effect::ObjectReplaced("s3://b/f".into()))
     };
     blocked(read(FILE.0 - 1));
-    read(FILE.0).caught("ProgramBroken");
+    read(FILE.0).caught("UnexplainedClientError");
     blocked(failed(Errno::EIO, 10_000).fault(199_000, cut()));
-    failed(Errno::EIO, 1).fault(199_000, cut()).caught("ProgramBroken");
+    failed(Errno::EIO, 1).fault(199_000, cut()).caught("UnexplainedClientError");
     let slow = |case: &mut Case| case.evidence.client_errors.as_mut().unwrap().slowed.push(at(0)..=at(200_000));
     blocked(failed(Errno::EIO, 10_000).with(slow));
-    failed(Errno::EIO, 1).with(slow).caught("ProgramBroken");
-    failed(Errno::EIO, 10_000).caught("ProgramBroken");
+    failed(Errno::EIO, 1).with(slow).caught("UnexplainedClientError");
+    failed(Errno::EIO, 10_000).caught("UnexplainedClientError");
     let leaderless = |case: &mut Case| case.record.masters[0].at = at(300_000);
     failed(Errno::EIO, 10_000).with(leaderless).caught("NoLeader");
-    failed(Errno::EIO, 1).with(leaderless).caught("ProgramBroken");
+    failed(Errno::EIO, 1).with(leaderless).caught("UnexplainedClientError");
     blocked(failed(Errno::EIO, 1).asked(given_up(190_000)));
-    failed(Errno::EIO, 1).asked(given_up(20_000)).caught("ProgramBroken");
-    failed(Errno::ENOSPC, 1).caught("ProgramBroken");
+    failed(Errno::EIO, 1).asked(given_up(20_000)).caught("UnexplainedClientError");
+    failed(Errno::ENOSPC, 1).caught("UnexplainedClientError");
     // The cache is small, and two files fill half of it.
     let small = || {
         let create = |history: &mut History| _ = history.create("/d/g").span(40, 50).acked(3);

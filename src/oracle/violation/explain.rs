@@ -83,9 +83,7 @@ impl Violation {
                 "{worker} dropped block {} of {path}, which no other worker and no under-store has (seen at {at:.3} s)",
                 block.sequence()
             ),
-            Self::ProgramBroken { program, seen } if program.starts_with(crate::oracle::store_keeps::STORE) => {
-                write!(f, "the under-store is wrong: {seen}")
-            }
+            Self::ProgramBroken { seen, .. } if self.finding() != self.name() => f.write_str(seen),
             Self::ProgramBroken { program, seen } => write!(f, "workload `{program}` violated its invariant: {seen}"),
             Self::StoredFileUnseen { path } => write!(f, "an under-store has {path}, and the cache does not show it"),
             Self::CorruptionServed { worker, block, times, at } => write!(

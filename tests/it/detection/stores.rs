@@ -10,8 +10,8 @@ const WRITES: &str = "programs: [writes]";
 
 /// A bug, a part of its signature, the store, the workload and the steps.
 const CASES: [(&str, &str, &str, &str, &str); 15] = [
-    ("rotation-deletes-object", "under-store-dropped", BUCKET, EDITS, "[{wait: 8s}]"),
-    ("rename-compares-names", "under-store-destroyed", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("rotation-deletes-object", "object-dropped", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("rename-compares-names", "foreign-object-destroyed", BUCKET, EDITS, "[{wait: 8s}]"),
     ("published-by-path", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
     ("spool-not-revalidated", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
     ("own-change-unseen", "program-broken", BUCKET, EDITS, "[{wait: 8s}]"),
@@ -26,7 +26,7 @@ const CASES: [(&str, &str, &str, &str, &str); 15] = [
     ("stored-name-unsynced", "lost-acked-bytes", DIRECTORY, WRITES, "[{wait: 5s}, {power_loss: masters}]"),
     (
         "intent-forgotten",
-        "under-store-surplus",
+        "object-left-behind",
         BUCKET,
         EDITS,
         "
@@ -38,7 +38,7 @@ const CASES: [(&str, &str, &str, &str, &str); 15] = [
     ),
     (
         "landing-forgotten",
-        "under-store-surplus",
+        "object-left-behind",
         BUCKET,
         "programs: []",
         "
@@ -51,7 +51,7 @@ const CASES: [(&str, &str, &str, &str, &str); 15] = [
     ),
     (
         "temporaries-stay",
-        "under-store-temporary",
+        "temporary-object-left",
         BUCKET,
         "programs: [writes], operations: 3",
         "
@@ -63,14 +63,14 @@ const CASES: [(&str, &str, &str, &str, &str); 15] = [
     ),
     (
         "busy-file-starves",
-        "under-store-late",
+        "upload-late",
         BUCKET,
         "programs: [edits], paths: 2, think_time: {min: 3s, max: 4s}",
         "[{wait: 5s}, {store_fails: {target: under_stores, answers: slow, for: 140s}}, {wait: 140s}]",
     ),
     (
         "unmount-drops-files",
-        "under-store-unmounted",
+        "unmount-dropped-file",
         BUCKET,
         WRITES,
         "
