@@ -42,11 +42,13 @@ pub(crate) struct StoreLog {
 }
 
 #[derive(Clone, Copy)]
-struct Object {
+struct Object<'a> {
     content: u64,
     since: SimTime,
     /// When it was stored under its first name.
     born: SimTime,
+    /// Its path when the last cluster began, if it is that old.
+    inherited: Option<&'a str>,
     /// Whether another program wrote it.
     theirs: bool,
 }
@@ -56,7 +58,7 @@ struct Store<'a> {
     log: &'a StoreLog,
     /// The deletes and renames that were not refused, in order of invocation.
     removals: Vec<&'a Operation>,
-    objects: BTreeMap<&'a str, Object>,
+    objects: BTreeMap<&'a str, Object<'a>>,
     /// When the cache last put an object at each path.
     last_stored: BTreeMap<&'a str, SimTime>,
     tally: Tally,
@@ -102,8 +104,12 @@ impl<'a> Store<'a> {
             theirs.extend(object.filter(|_| *by == Author::Outside));
             let old = match *object {
                 Some(content) => {
-                    let born = self.original(path, content, *at).map_or(*at, |original| original.born);
-                    self.objects.insert(path, Object { content, since: *at, born, theirs: theirs.contains(&content) })
+                    let original = self.original(path, content, *at);
+                    let born = original.map_or(*at, |original| original.born);
+                    let is_older = self.run.lives.last().is_some_and(|life| life >= at);
+                    let inherited = if is_older { Some(&**path) } else { original.and_then(|it| it.inherited) };
+                    let theirs = theirs.contains(&content);
+                    self.objects.insert(path, Object { content, since: *at, born, inherited, theirs })
                 }
                 None => self.objects.remove(path.as_str()),
             };
@@ -135,7 +141,7 @@ impl<'a> Store<'a> {
     }
 
     /// The object that a rename is copying to `path`.
-    fn original(&self, path: &str, content: u64, at: SimTime) -> Option<Object> {
+    fn original(&self, path: &str, content: u64, at: SimTime) -> Option<Object<'a>> {
         self.removals_until(at).find_map(|op| {
             let Call::Rename { from, to } = &op.call else { return None };
             let running = within(path, to) && (op.answer().is_none() || op.returned() >= Some(at));
@@ -145,7 +151,7 @@ impl<'a> Store<'a> {
     }
 
     /// A delete that got no answer is finished by a later leader, which must spare what was written since.
-    fn is_deleted(&self, path: &str, object: Object, at: SimTime) -> bool {
+    fn is_deleted(&self, path: &str, object: Object<'_>, at: SimTime) -> bool {
         self.removals_until(at).filter(|op| matches!(op.call, Call::Delete { .. }) && takes(op, path)).any(|op| match (
             op.returned(),
             op.answer(),
@@ -157,7 +163,7 @@ impl<'a> Store<'a> {
     }
 
     /// Whether the new name of a rename has its copy, or the rename is undone while the old name still has the original.
-    fn has_moved(&self, path: &str, object: Object, at: SimTime) -> bool {
+    fn has_moved(&self, path: &str, object: Object<'_>, at: SimTime) -> bool {
         self.removals_until(at).any(|op| {
             let Call::Rename { from, to } = &op.call else { return false };
             // Another program may have replaced the original since.
@@ -187,7 +193,7 @@ impl<'a> Store<'a> {
 
     /// Why an object may have been removed unasked. A late request cannot be told from a new object with the same content, and a frozen
     /// master's `unlink` has no condition.
-    fn why_removed(&self, path: &str, object: Object, at: SimTime) -> Option<Reason> {
+    fn why_removed(&self, path: &str, object: Object<'_>, at: SimTime) -> Option<Reason> {
         // The client's request may have been held up, and then deletes a later file. S2 checks that the file goes with its object.
         let held_up = |op: &Operation| {
             let faults = |ended| self.run.ledger().during(op.invoked, ended).next().is_some();
@@ -208,7 +214,12 @@ impl<'a> Store<'a> {
         }
         let files: BTreeSet<&str> =
             tree.entries.iter().filter(|(_, seen)| !seen.dir).map(|(path, _)| &**path).collect();
-        for (path, object) in std::mem::take(&mut self.objects).into_iter().filter(|(_, object)| !object.theirs) {
+        let objects = std::mem::take(&mut self.objects);
+        for (&path, &object) in objects.iter().filter(|(_, object)| !object.theirs) {
+            // A rename that leaves its source behind has made a copy, and the copy inherits nothing.
+            let shares = |(other, it): (&&str, &Object<'_>)| *other != path && it.inherited == object.inherited;
+            let inherited = object.inherited.filter(|name| *name == path || !objects.iter().any(shares));
+            let object = Object { inherited, ..object };
             if files.contains(path) {
                 self.tally.check(None);
             } else if let Some(reason) = self.why_left(path, object) {
@@ -222,15 +233,16 @@ impl<'a> Store<'a> {
         }
     }
 
-    fn why_left(&self, path: &str, object: Object) -> Option<Reason> {
+    fn why_left(&self, path: &str, object: Object<'_>) -> Option<Reason> {
         let (run, ended) = (self.run, self.run.ended);
-        // A restored journal can lack a stored file, which then moves with its directory. A new cluster lists those that it does not hide, and has temporaries of its own.
+        // A restored journal can lack a stored file, and a new cluster can hide one. Either moves with its directory.
+        // A new cluster has temporaries of its own.
         let restored =
             run.imports().any(|import| import.at >= object.born && matches!(import.kind, ImportKind::Restore { .. }));
         let unmounted =
             run.imports().any(|import| import.at >= object.since && matches!(import.kind, ImportKind::Unmount));
         let new_cluster = run.lives.last().copied().filter(|life| *life >= object.since);
-        let hidden = new_cluster.is_some_and(|begun| self.is_hidden(path, begun));
+        let hidden = object.inherited.zip(run.lives.last()).is_some_and(|(name, begun)| self.is_hidden(name, *begun));
         if restored || hidden || is_temporary(path) && (unmounted || new_cluster.is_some()) {
             return Some(Reason::OlderState);
         }

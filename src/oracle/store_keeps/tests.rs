@@ -169,6 +169,11 @@ fn an_object_of_no_file_needs_a_cause() {
         let case = store(&[]).put(10, "/m/d/f", 1).put(55, "/m/e/f", content).removed(56, "/m/d/f");
         case.asked(|asked| _ = asked.rename("/m/d", "/m/e").span(50, 60).acked(1))
     };
+    let moved_later = |taken, content| {
+        let case = store(&[]).put(10, "/m/d/f", 1).put(75, "/m/e/f", content).removed(76, "/m/d/f");
+        let case = case.asked(|asked| _ = asked.mkdir(taken).span(45, 46).acked(1));
+        case.asked(|asked| _ = asked.rename("/m/d", "/m/e").span(70, 80).acked(2))
+    };
     let temporary = || store(&[]).put(10, TEMPORARY, 1);
     let new_cluster = |case: Case| {
         case.with(|case| case.lives.push(at(40)))
@@ -198,6 +203,13 @@ fn an_object_of_no_file_needs_a_cause() {
         (new_cluster(made_dir("/m")), "surplus"),
         (new_cluster(renamed("/m/g", "/m/f")), "OlderState"),
         (new_cluster(renamed("/m/g", "/m/h")), "surplus"),
+        (new_cluster(moved_later("/m/d/f", 1)), "OlderState"),
+        (new_cluster(moved_later("/m/d/f", 2)), "dropped surplus"),
+        (
+            new_cluster(moved_later("/m/d/f", 1).with(|case| _ = case.evidence.stores[0].changes.pop())),
+            "surplus OlderState",
+        ),
+        (new_cluster(moved_later("/m/e/f", 1)), "surplus"),
         (temporary(), "temporary"),
         (store(&[]).put(10, "/m/.stormglass-new.1", 1), "temporary"),
         (
