@@ -230,7 +230,7 @@ impl Service {
             return Ok(self.version(top).await?.map(|object| (String::new(), object)).into_iter().collect());
         }
         let list = |url: String| async move {
-            match self.ufs.list(&url).await {
+            match self.ufs.list_with_hidden(&url).await {
                 Err(UfsError::NotFound(_)) => Ok((url, Vec::new())),
                 listed => listed.map(|entries| (url, entries)),
             }

@@ -79,6 +79,12 @@ pub trait UnderStore: Send + Sync {
         Box::pin(async move { Ok(self.list(dir).await?.into_iter().map(|entry| (entry, None)).collect()) })
     }
 
+    /// As [`Self::list`], and also the objects of a bucket that a directory of the same name hides.
+    #[doc(hidden)]
+    fn list_with_hidden<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
+        self.list(dir)
+    }
+
     /// Whether the directory can be listed, without listing all of it.
     fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move { self.list(dir).await.map(drop) })

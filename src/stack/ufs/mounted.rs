@@ -90,6 +90,10 @@ impl UnderStore for Mounted {
         Box::pin(self.call(dir, move || self.store.list_dated(dir)))
     }
 
+    fn list_with_hidden<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
+        Box::pin(self.call(dir, move || self.store.list_with_hidden(dir)))
+    }
+
     fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(self.call(dir, move || self.store.probe(dir)))
     }

@@ -125,6 +125,14 @@ impl ObjectStore {
     }
 
     async fn list_all(&self, url: &str) -> UfsResult<Vec<Dated>> {
+        let mut entries = self.list_keys(url).await?;
+        // A directory hides an object of its name.
+        entries.dedup_by(|(later, _), (first, _)| later.name == first.name);
+        Ok(entries)
+    }
+
+    /// By name, and a directory before an object of the same name.
+    async fn list_keys(&self, url: &str) -> UfsResult<Vec<Dated>> {
         let dir = url.parse::<BucketUrl>()?.into_dir();
         let entry = |entry: opendal::Entry| {
             let rest = entry.path().strip_prefix(&dir.key)?;
@@ -144,9 +152,8 @@ impl ObjectStore {
             let checked: Vec<_> = stream::iter(entries).map(existing).buffered(REQUESTS_AT_ONCE).try_collect().await?;
             entries = checked.into_iter().flatten().collect();
         }
-        // A directory hides an object of its name.
         entries.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name).then(b.dir.cmp(&a.dir)));
-        entries.dedup_by(|(later, _), (first, _)| later.name == first.name);
+        entries.dedup_by(|(later, _), (first, _)| (&later.name, later.dir) == (&first.name, first.dir));
         Ok(entries)
     }
 
@@ -304,6 +311,10 @@ impl UnderStore for ObjectStore {
 
     fn list_dated<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<Dated>> {
         Box::pin(self.list_all(dir))
+    }
+
+    fn list_with_hidden<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<UfsEntry>> {
+        Box::pin(async move { Ok(self.list_keys(dir).await?.into_iter().map(|(entry, _)| entry).collect()) })
     }
 
     fn probe<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {

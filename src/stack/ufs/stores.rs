@@ -67,6 +67,7 @@ macro_rules! forward_to_store {
         forward_to_store! { $of:
             list(url) -> Vec<UfsEntry>;
             list_dated(url) -> Vec<Dated>;
+            list_with_hidden(url) -> Vec<UfsEntry>;
             probe(url) -> ();
             stat(url) -> UfsEntry;
             create(url) -> Box<dyn UfsWriter>;
