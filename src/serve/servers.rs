@@ -116,7 +116,8 @@ impl ServeMaster {
             dir.claim()?;
             std::future::pending().await
         };
-        let serving = Master::new(master, Arc::new(AllStores::default()), observer.clone()).run(stop.asked());
+        let serving =
+            Master::new(master, Arc::new(AllStores::default()), observer.clone()).run_boxed(Box::pin(stop.asked()));
         match select2(recovered, serving).await {
             Either::Left(unclaimed) => unclaimed,
             Either::Right(ended) => {

@@ -309,7 +309,7 @@ async fn master(config: MasterConfig, web: WebOptions, observer: Arc<Observer>) 
         }
     };
     let master = Master::new(config, server_stores(web), observer);
-    if let Err(error) = master.run(stop).await {
+    if let Err(error) = master.run_boxed(Box::pin(stop)).await {
         tracing::error!(%error, "the master ends");
     }
 }

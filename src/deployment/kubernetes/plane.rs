@@ -10,11 +10,10 @@ use crate::kube::apiserver::ApiServer;
 use crate::kube::client::{Client, Informers};
 use crate::kube::controllers::endpoints::dns::{self, DnsConfig};
 use crate::kube::controllers::endpoints::records::DnsSink;
-use crate::kube::controllers::garbage_collector::kinds::Objects;
-use crate::kube::controllers::manager::{self, ControllerManagerConfig};
+use crate::kube::controllers::manager::ControllerManagerConfig;
 use crate::kube::controllers::node_lifecycle::NodeLifecycleConfig;
 use crate::kube::csi::disk::DISK_DRIVER;
-use crate::kube::fluid::api::{AlluxioRuntime, Dataset, GooseFsRuntime, JindoRuntime};
+use crate::kube::fluid::controller::controller_manager;
 use crate::kube::release::Release;
 use crate::kube::scheduler::{self, SchedulerConfig};
 use crate::kube::volume::attach_detach::{self, AttachDetachConfig};
@@ -108,16 +107,9 @@ async fn controllers(client: Client, release: Release) {
     scope.spawn("attachdetach-controller", async move {
         match attach_detach::run(own, AttachDetachConfig::default()).await {}
     });
-    let watched = |informers: &Informers, objects: Objects| {
-        objects
-            .with("Dataset", true, &informers.of::<Dataset>())
-            .with("AlluxioRuntime", true, &informers.of::<AlluxioRuntime>())
-            .with("GooseFSRuntime", true, &informers.of::<GooseFsRuntime>())
-            .with("JindoRuntime", true, &informers.of::<JindoRuntime>())
-    };
     let config = ControllerManagerConfig {
         node_lifecycle: NodeLifecycleConfig::of(release),
         ..ControllerManagerConfig::default()
     };
-    match manager::run(informers, config, watched).await {}
+    match controller_manager(informers, config).await {}
 }

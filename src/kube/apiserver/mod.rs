@@ -30,6 +30,7 @@ use super::kind::{KindId, Kinds};
 use super::store::failure::{bad_request, storage_failed, timed_out};
 use super::store::{Change, Refusal, Selection, Store, StoreConfig};
 use super::trouble::Troubles;
+use crate::base::boxed::boxed_call;
 use crate::base::{Seed, lock};
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
@@ -143,6 +144,11 @@ impl ApiServer {
     /// # Errors
     /// Those of binding and accepting.
     pub async fn run(self: Arc<Self>, addr: SocketAddr) -> io::Result<()> {
+        let server = self;
+        boxed_call!(ApiServer::listen, (server: Arc<ApiServer>, addr: SocketAddr) -> io::Result<()>).await
+    }
+
+    async fn listen(self: Arc<Self>, addr: SocketAddr) -> io::Result<()> {
         lock(&self.state).hub.clear();
         let listener = TcpListener::bind(addr).await?;
         let connections = Scope::new();

@@ -6,13 +6,17 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use super::api::{DataBackup, DataLoad};
+use super::api::{AlluxioRuntime, DataBackup, DataLoad, Dataset, GooseFsRuntime, JindoRuntime};
 use super::dataset::{self, DatasetConfig};
+use super::flavor::Flavor;
 use super::install::NAMESPACE;
 use super::operation::{self, OperationConfig};
 use super::probe::CacheProbe;
 use super::runtime::{self, RoundError, RuntimeConfig, RuntimeKind};
-use crate::kube::client::{Client, Election, ElectionConfig, LostLease};
+use crate::base::boxed::{Boxed, boxed_call};
+use crate::kube::client::{Client, Election, ElectionConfig, Informers, LostLease};
+use crate::kube::controllers::garbage_collector::kinds::Objects;
+use crate::kube::controllers::manager::{self, ControllerManagerConfig};
 use crate::rt::task::Scope;
 
 /// Lease of `dataset-controller`.
@@ -45,6 +49,16 @@ pub async fn dataset(
     datasets: DatasetConfig,
     operations: OperationConfig,
 ) -> Result<Infallible, Ended> {
+    boxed_call!(lead_datasets, (client: Client, identity: &'a str, probe: Arc<dyn CacheProbe>, datasets: DatasetConfig, operations: OperationConfig) -> Result<Infallible, Ended>).await
+}
+
+async fn lead_datasets(
+    client: Client,
+    identity: &str,
+    probe: Arc<dyn CacheProbe>,
+    datasets: DatasetConfig,
+    operations: OperationConfig,
+) -> Result<Infallible, Ended> {
     let election = Election::new(&client, NAMESPACE, DATASET_LEASE, identity, ElectionConfig::default());
     let work = async || {
         let scope = Scope::new();
@@ -69,4 +83,35 @@ pub async fn runtime<K: RuntimeKind>(
 ) -> Result<Infallible, Ended> {
     let election = Election::new(&client, NAMESPACE, &runtime_lease::<K>(), identity, ElectionConfig::default());
     Ok(election.lead(|| runtime::run::<K>(client, probe, config)).await??)
+}
+
+/// [`runtime()`] for the kind of a flavor, compiled in this package.
+#[doc(hidden)]
+#[inline(never)]
+pub fn runtime_of(
+    flavor: Flavor,
+    client: Client,
+    identity: &str,
+    probe: Arc<dyn CacheProbe>,
+    config: RuntimeConfig,
+) -> Boxed<'_, Result<Infallible, Ended>> {
+    match flavor {
+        Flavor::Alluxio => Box::pin(runtime::<AlluxioRuntime>(client, identity, probe, config)),
+        Flavor::GooseFs => Box::pin(runtime::<GooseFsRuntime>(client, identity, probe, config)),
+        Flavor::Jindo => Box::pin(runtime::<JindoRuntime>(client, identity, probe, config)),
+    }
+}
+
+/// Kubernetes' controller manager, whose garbage collector also watches Fluid's kinds.
+#[doc(hidden)]
+#[inline(never)]
+pub fn controller_manager(informers: Informers, config: ControllerManagerConfig) -> Boxed<'static, Infallible> {
+    let watched = |informers: &Informers, objects: Objects| {
+        objects
+            .with("Dataset", true, &informers.of::<Dataset>())
+            .with("AlluxioRuntime", true, &informers.of::<AlluxioRuntime>())
+            .with("GooseFSRuntime", true, &informers.of::<GooseFsRuntime>())
+            .with("JindoRuntime", true, &informers.of::<JindoRuntime>())
+    };
+    Box::pin(manager::run(informers, config, watched))
 }

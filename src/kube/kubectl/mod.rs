@@ -26,6 +26,7 @@ use clap::Parser;
 use super::client::{ApiError, Client};
 use super::kind::Kinds;
 use super::release::Release;
+use crate::base::boxed::boxed_call;
 use args::{Command, Verb};
 
 pub use get::ageless;
@@ -152,6 +153,11 @@ impl Kubectl {
     /// # Errors
     /// As kubectl would print them; what was printed before stays.
     pub async fn run(&self, words: &[String], files: Files<'_>, print: Print<'_>) -> Result<(), KubectlError> {
+        let kubectl = self;
+        boxed_call!(Kubectl::run_words, (kubectl: &'a Kubectl, words: &'a [String], files: Files<'a>, print: Print<'a>) -> Result<(), KubectlError>).await
+    }
+
+    async fn run_words(&self, words: &[String], files: Files<'_>, print: Print<'_>) -> Result<(), KubectlError> {
         let command = parse(words)?;
         let namespace = command.namespace.as_deref().unwrap_or("default");
         if let (Some(asked), Verb::Create(file) | Verb::Apply(file)) = (&command.namespace, &command.verb) {

@@ -19,6 +19,7 @@ use super::pod_status::PodStatuses;
 use super::server;
 use super::volumes::manager::VolumeManager;
 use super::worker::{Shared, Worker, moment, reference};
+use crate::base::boxed::boxed_call;
 use crate::base::lock;
 use crate::kube::client::{Client, EventRecorder, EventType, Informer, InformerEvent};
 use crate::kube::csi::driver::CsiDrivers;
@@ -56,6 +57,10 @@ struct Kubelet {
 
 /// Runs a kubelet until its process ends.
 pub async fn run(client: Client, config: KubeletConfig, machine: Machine) -> Infallible {
+    boxed_call!(run_kubelet, (client: Client, config: KubeletConfig, machine: Machine) -> Infallible).await
+}
+
+async fn run_kubelet(client: Client, config: KubeletConfig, machine: Machine) -> Infallible {
     let config = Arc::new(config);
     let events = EventRecorder::new(&client, "kubelet", &config.node.name);
     let volumes = VolumeManager::new(client.clone(), &config, machine.host.clone(), machine.drivers.clone());

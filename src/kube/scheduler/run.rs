@@ -23,6 +23,7 @@ use super::pod::{Key, PodInfo, key_of};
 use super::preempt::{Preemption, overruled, preempt};
 use super::queue::Queue;
 use super::snapshot::AssumedClaim;
+use crate::base::boxed::boxed_call;
 use crate::base::{SimTime, Stream};
 use crate::kube::client::{Client, EventRecorder, EventType, Informer, InformerEvent, Patch};
 use crate::kube::clock::time_now;
@@ -50,6 +51,10 @@ enum Heard {
 
 /// Schedules for ever.
 pub async fn run(client: Client, config: SchedulerConfig) -> Infallible {
+    boxed_call!(run_scheduler, (client: Client, config: SchedulerConfig) -> Infallible).await
+}
+
+async fn run_scheduler(client: Client, config: SchedulerConfig) -> Infallible {
     let (sender, mut heard) = mpsc::unbounded_channel();
     let scope = Scope::new();
     let claims = Informer::<PersistentVolumeClaim>::all(&client);

@@ -14,6 +14,7 @@ use super::binder::{Known, Notice, Step, sync_claim, sync_volume};
 use super::matching::claim_ref;
 use super::wake::{Wake, by_key, by_name};
 use crate::base::SimTime;
+use crate::base::boxed::boxed_call;
 use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informers};
 use crate::rt::time::Instant;
 
@@ -22,6 +23,10 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// Binds claims to volumes for ever.
 pub async fn run(informers: Informers) -> Infallible {
+    boxed_call!(run_controller, (informers: Informers) -> Infallible).await
+}
+
+async fn run_controller(informers: Informers) -> Infallible {
     let client = informers.client().clone();
     let (claims, volumes) = (informers.of::<PersistentVolumeClaim>(), informers.of::<PersistentVolume>());
     let classes = informers.of::<StorageClass>();

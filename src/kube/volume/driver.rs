@@ -18,6 +18,7 @@ use super::matching::{SELECTED_NODE, ZONE, class_of, requested};
 use super::provision::{NoZone, to_delete, volume, volume_name_for, wanted, zone};
 use super::wake::{Wake, by_key, by_name};
 use crate::base::SimTime;
+use crate::base::boxed::boxed_call;
 use crate::base::planted::{Bug, planted};
 use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch};
 use crate::kube::clock::time_now;
@@ -132,6 +133,10 @@ impl Caches {
 
 /// Serves the driver's volumes for ever.
 pub async fn run(client: Client, cloud: Arc<dyn DiskCloud>, config: DriverConfig) -> Infallible {
+    boxed_call!(run_controller, (client: Client, cloud: Arc<dyn DiskCloud>, config: DriverConfig) -> Infallible).await
+}
+
+async fn run_controller(client: Client, cloud: Arc<dyn DiskCloud>, config: DriverConfig) -> Infallible {
     let caches = Arc::new(Caches {
         claims: Informer::all(&client),
         volumes: Informer::all(&client),

@@ -24,6 +24,7 @@ use super::service::{Service, wall_ms};
 use super::shared;
 use super::state::Command;
 use super::term::Term;
+use crate::base::boxed::Boxed;
 use crate::base::lock;
 use crate::rt::chance;
 use crate::rt::net::TcpListener;
@@ -85,6 +86,13 @@ impl Master {
     /// `ufs` lists under-stores; `observer` is kept up to date.
     pub fn new(config: MasterConfig, ufs: Arc<dyn UnderStore>, observer: Arc<Observer>) -> Self {
         Self { config, ufs, observer }
+    }
+
+    /// [`Self::run`], compiled in this package.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn run_boxed(self, stop: Boxed<'_, ()>) -> Boxed<'_, Result<(), MasterError>> {
+        Box::pin(self.run(stop))
     }
 
     /// Runs until `stop` is ready ([`crate::rt::signal::terminated`], usually) and then hands over, or until it cannot go

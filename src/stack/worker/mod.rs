@@ -34,6 +34,7 @@ use super::ufs::{Mounted, Stores, UnderStore};
 use super::wire::rpc::{self, Context, WorkerCalls};
 use super::wire::worker::{UfsBlock, WorkerAnswer, WorkerCall, WorkerReply};
 use super::wire::{BlockId, FsError, FsResult};
+use crate::base::boxed::boxed_call;
 use crate::rt::net::TcpListener;
 use crate::rt::task::Scope;
 use crate::rt::time::timeout_at;
@@ -85,6 +86,14 @@ impl Worker {
     /// # Errors
     /// [`WorkerError`].
     pub async fn run_observed(
+        config: WorkerConfig,
+        ufs: Arc<dyn UnderStore>,
+        facts: Arc<Mutex<WorkerFacts>>,
+    ) -> Result<(), WorkerError> {
+        boxed_call!(Worker::run_worker, (config: WorkerConfig, ufs: Arc<dyn UnderStore>, facts: Arc<Mutex<WorkerFacts>>) -> Result<(), WorkerError>).await
+    }
+
+    async fn run_worker(
         config: WorkerConfig,
         ufs: Arc<dyn UnderStore>,
         facts: Arc<Mutex<WorkerFacts>>,

@@ -256,7 +256,7 @@ async fn master(
     };
     launch.log.write(&format!("{} master starts on {}\n", flavor.word(), bind.0));
     let master = Master::new(config, server_stores(web_options()), observer);
-    master.run(stop).await.map_err(|error| error.to_string())
+    master.run_boxed(Box::pin(stop)).await.map_err(|error| error.to_string())
 }
 
 fn java_levels(properties: &Properties) -> Result<Vec<(Level, Vec<String>)>, String> {

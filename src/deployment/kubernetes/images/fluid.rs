@@ -12,7 +12,6 @@ use crate::deployment::kubernetes::probe::ExecProbe;
 use crate::deployment::kubernetes::tool::ClientTool;
 use crate::kube::client::Client;
 use crate::kube::csi::fluid::{FluidPlugin, FluidPluginConfig};
-use crate::kube::fluid::api::{AlluxioRuntime, GooseFsRuntime, JindoRuntime};
 use crate::kube::fluid::controller::{self, Ended};
 use crate::kube::fluid::dataset::DatasetConfig;
 use crate::kube::fluid::flavor::Flavor;
@@ -73,15 +72,7 @@ async fn work(images: Arc<Images>, kind: Kind, launch: Launch) -> Option<Ended> 
         Kind::DatasetController => {
             controller::dataset(client, &pod, probe, DatasetConfig::default(), setup.operations).await
         }
-        Kind::RuntimeController(Flavor::Alluxio) => {
-            controller::runtime::<AlluxioRuntime>(client, &pod, probe, setup.runtime).await
-        }
-        Kind::RuntimeController(Flavor::GooseFs) => {
-            controller::runtime::<GooseFsRuntime>(client, &pod, probe, setup.runtime).await
-        }
-        Kind::RuntimeController(Flavor::Jindo) => {
-            controller::runtime::<JindoRuntime>(client, &pod, probe, setup.runtime).await
-        }
+        Kind::RuntimeController(flavor) => controller::runtime_of(flavor, client, &pod, probe, setup.runtime).await,
         _ => return None,
     };
     ended.err()

@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use super::records::{DnsSink, Records, publish, records};
+use crate::base::boxed::boxed_call;
 use crate::kube::client::{Client, Informer};
 use crate::rt::time::{Duration, sleep};
 
@@ -29,6 +30,10 @@ impl Default for DnsConfig {
 
 /// Runs the DNS server.
 pub async fn run(client: Client, config: DnsConfig, sink: Arc<dyn DnsSink>) -> Infallible {
+    boxed_call!(publish_records, (client: Client, config: DnsConfig, sink: Arc<dyn DnsSink>) -> Infallible).await
+}
+
+async fn publish_records(client: Client, config: DnsConfig, sink: Arc<dyn DnsSink>) -> Infallible {
     let slices = Informer::all(&client);
     let mut changes = slices.changes();
     slices.synced().await;

@@ -13,12 +13,17 @@ use super::AttachDetachConfig;
 use super::plan::{Action, AttachDetach};
 use super::view::{View, pod_is_done};
 use crate::base::SimTime;
+use crate::base::boxed::boxed_call;
 use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informers, Patch};
 use crate::kube::volume::wake::{Wake, by_key, by_name};
 use crate::rt::time::Instant;
 
 /// Attaches and detaches for ever.
 pub async fn run(informers: Informers, config: AttachDetachConfig) -> Infallible {
+    boxed_call!(run_controller, (informers: Informers, config: AttachDetachConfig) -> Infallible).await
+}
+
+async fn run_controller(informers: Informers, config: AttachDetachConfig) -> Infallible {
     let client = informers.client().clone();
     let (pods, nodes) = (informers.of::<Pod>(), informers.of::<Node>());
     let (claims, volumes) = (informers.of::<PersistentVolumeClaim>(), informers.of::<PersistentVolume>());

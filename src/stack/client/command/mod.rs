@@ -30,6 +30,7 @@ use std::sync::Arc;
 use self::args::Args;
 use self::session::Session;
 use super::core::FileSystemClient;
+use crate::base::boxed::boxed_call;
 use crate::base::visible_line;
 use crate::stack::master::screen::Flavour;
 use crate::stack::wire::FsResult;
@@ -256,6 +257,11 @@ impl OperatorCommand {
     }
 
     async fn run_in(self, client: &Arc<FileSystemClient>, locate: Locate) -> Printed {
+        let command = self;
+        boxed_call!(OperatorCommand::execute, (command: OperatorCommand, client: &'a Arc<FileSystemClient>, locate: Locate) -> Printed).await
+    }
+
+    async fn execute(self, client: &Arc<FileSystemClient>, locate: Locate) -> Printed {
         let mut session = Session::new(client, self.flavour, self.args, locate);
         if let Err(error) = (self.row.run)(&mut session).await {
             session.fail(&error);
