@@ -9,8 +9,9 @@ impl Guest {
     /// As [`Self::server`], with a closure.
     #[deprecated(note = "unsound if a shared value points into a static; use `server`")]
     pub fn host<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: impl Fn() -> T + Send + 'static) {
+        let guest = Self { isolated: size_of_val(&main) == 0, ..self.clone() };
         // Never dropped: its destructor would run in whichever process ends last.
-        let (kernel, guest, main) = (crate::kernel(sim), self.clone(), &*Box::leak(Box::new(main)));
+        let (kernel, main) = (crate::kernel(sim), &*Box::leak(Box::new(main)));
         sim.host(name, move || crate::succeeds(guest.start(kernel.clone(), main)));
     }
 

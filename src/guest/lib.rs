@@ -121,6 +121,8 @@ pub struct Guest {
     strace: bool,
     #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
     may_panic: bool,
+    #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
+    isolated: bool,
 }
 
 /// It leaves out the environment and the files, which may hold secrets.
@@ -172,6 +174,7 @@ impl Guest {
             allowed,
             strace,
             may_panic: false,
+            isolated: false,
         }
     }
 
@@ -233,16 +236,23 @@ impl Guest {
         self
     }
 
+    /// Says that its `main` shares no value with the test, so that its memory can go when it ends.
+    #[doc(hidden)]
+    pub const fn isolated(mut self) -> Self {
+        self.isolated = true;
+        self
+    }
+
     /// Adds a host that runs `main`, and runs it again with fresh statics after each restart. A panic in any thread, or an exit code other
     /// than 0, fails the test unless the host [may crash](Sim::may_crash).
     pub fn server<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
-        let (kernel, guest) = (kernel(sim), self.clone());
+        let (kernel, guest) = (kernel(sim), self.clone().isolated());
         sim.host(name, move || succeeds(guest.start(kernel.clone(), main)));
     }
 
     /// Runs `main` once in the background on the host `name`, which is added if needed. The test waits for it, and fails if it fails.
     pub fn background<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
-        sim.client(name, succeeds(self.start(kernel(sim), main)));
+        sim.client(name, succeeds(self.clone().isolated().start(kernel(sim), main)));
     }
 
     /// Runs `function` as a process on the host `name`, beside its program, and returns its output.

@@ -66,12 +66,12 @@ impl<'s> Cluster<'s> {
 
     /// Registers `main` as an image. A name without a tag stands for all its tags.
     pub fn register<T: Termination + 'static>(&self, image: &str, main: fn() -> T) {
-        self.add_image(image, Guest::new(), main);
+        self.register_with(image, Guest::new(), main);
     }
 
     /// As [`Self::register`], with the files, environment and limits of `guest`. The pod's spec adds to them.
     pub fn register_with<T: Termination + 'static>(&self, image: &str, guest: Guest, main: fn() -> T) {
-        self.add_image(image, guest, main);
+        self.add_image(image, guest.isolated(), main);
     }
 
     /// As [`Self::register`], with a closure.

@@ -1,16 +1,18 @@
 //! `malloc` for guests: one heap for all processes, apart from the world's.
 //!
-//! Its addresses depend only on what guests did, it takes no lock, and it makes no system call. The memory of a killed process is not
-//! reclaimed, because the test may hold values from it. An allocation is also where a thread is preempted.
+//! Its addresses depend only on what guests did, it takes no lock, and it makes no system call. An allocation is also where a thread is preempted.
+//!
+//! The large blocks of an ended process give their pages back, unless the test may hold values from it. Its small blocks stay: glibc's
+//! statics, which all processes share, may point to some.
 
 use std::arch::naked_asm;
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};
 use std::io;
-use std::ptr::null_mut;
+use std::ptr::{null, null_mut};
 
 use super::symbols::next;
-use super::{CPU, Cpu, Fatal, Request, guest};
+use super::{CPU, Cpu, Fatal, Image, Request, guest};
 
 /// Where the heap is asked to be, and its size. Pages count only once they are touched.
 const PLACE: usize = 0x1000_0000_0000;
@@ -67,6 +69,14 @@ const fn class_of(size: usize) -> usize {
     (shift - 4) * 4 + ((size - 1) >> shift) - 3
 }
 
+/// On the page before each large allocation.
+struct Large {
+    next: *const Large,
+    class: usize,
+    /// The image of the process that has it; null while it is free.
+    owner: Cell<*const Image>,
+}
+
 pub(super) struct Heap {
     start: Cell<usize>,
     used: Cell<usize>,
@@ -74,11 +84,19 @@ pub(super) struct Heap {
     pub uses: Cell<u32>,
     /// By class: the first free allocation, whose first word is the next one.
     free: [Cell<usize>; CLASSES],
+    /// The latest large allocation, which leads to all others.
+    large: Cell<*const Large>,
 }
 
 impl Heap {
     pub const fn new() -> Self {
-        Self { start: Cell::new(0), used: Cell::new(0), uses: Cell::new(0), free: [const { Cell::new(0) }; CLASSES] }
+        Self {
+            start: Cell::new(0),
+            used: Cell::new(0),
+            uses: Cell::new(0),
+            free: [const { Cell::new(0) }; CLASSES],
+            large: Cell::new(null()),
+        }
     }
 
     pub fn reserve(&self) -> io::Result<()> {
@@ -118,7 +136,8 @@ impl Heap {
         let (whole, mut at) = (size_of_class(class), self.free[class].get());
         let dirty = at != 0 && whole < LARGE;
         if at == 0 {
-            let offset = self.used.get().next_multiple_of(if whole < LARGE { HEADER } else { PAGE });
+            let used = self.used.get();
+            let offset = if whole < LARGE { used.next_multiple_of(HEADER) } else { used.next_multiple_of(PAGE) + PAGE };
             if offset + whole > SIZE {
                 // A request beyond a real machine's memory fails as it would there.
                 guest().filter(|_| whole < SIZE / 8).inspect(|cpu| cpu.fail(Fatal::Heap));
@@ -126,6 +145,11 @@ impl Heap {
             }
             self.used.set(offset + whole);
             at = self.start.get() + offset;
+            if whole >= LARGE {
+                let large = (at - PAGE) as *mut Large;
+                // SAFETY: that page was set aside just now.
+                unsafe { large.write(Large { next: self.large.replace(large), class, owner: Cell::new(null()) }) };
+            }
         } else {
             // SAFETY: `release` wrote this word, and the allocation is unused since.
             self.free[class].set(unsafe { *(at as *const usize) });
@@ -133,12 +157,38 @@ impl Heap {
         let block = (at + HEADER).next_multiple_of(align);
         // SAFETY: the header and `size` bytes lie within the allocation, which is `align` larger than `size`.
         unsafe {
+            if whole >= LARGE {
+                Self::large(at).owner.set(Image::current().map_or(null(), std::ptr::from_ref));
+            }
             *((block - HEADER) as *mut [usize; 2]) = [class, block - at];
             if zeroed && dirty {
                 (block as *mut u8).write_bytes(0, size);
             }
         }
         block as *mut c_void
+    }
+
+    /// # Safety
+    /// A large allocation starts at `at`.
+    const unsafe fn large(at: usize) -> &'static Large {
+        // SAFETY: `allocate` wrote it, and nothing overwrites it.
+        unsafe { &*((at - PAGE) as *const Large) }
+    }
+
+    /// Forgets what an ended process has, and with `discard` empties its large blocks. Their addresses are not used again, so a stale
+    /// pointer reaches nobody else's data.
+    pub fn disown(&self, owner: &Image, discard: bool) {
+        // SAFETY: the list holds only what `allocate` wrote.
+        let all = std::iter::successors(unsafe { self.large.get().as_ref() }, |large| unsafe { large.next.as_ref() });
+        for large in all.filter(|large| std::ptr::eq(large.owner.get(), owner)) {
+            large.owner.set(null());
+            if discard {
+                // The first page has the header, which `free` needs.
+                let (from, len) = (std::ptr::from_ref(large) as usize + 2 * PAGE, size_of_class(large.class) - PAGE);
+                // SAFETY: whole pages of one allocation, whose process never runs again and has shared nothing.
+                unsafe { super::trap::raw(libc::SYS_madvise, [from, len, libc::MADV_DONTNEED as usize, 0, 0, 0]) };
+            }
+        }
     }
 
     /// The block's class, and the start of its allocation.
@@ -159,6 +209,7 @@ impl Heap {
         unsafe {
             let (class, at) = Self::header(block);
             if size_of_class(class) >= LARGE {
+                Self::large(at).owner.set(null());
                 let selector = cpu.selector.as_ptr().replace(0);
                 super::trap::raw(libc::SYS_madvise, [at, size_of_class(class), libc::MADV_DONTNEED as usize, 0, 0, 0]);
                 cpu.selector.as_ptr().write_volatile(selector);

@@ -65,7 +65,7 @@ pub async fn run(kernel: Rc<Kernel>, settings: Guest, main: Box<dyn FnOnce() -> 
         lines: Lines::default(),
         exit: Cell::new(None),
         ended: WaitQueue::default(),
-        image: Image::new(),
+        image: Image::new(settings.isolated),
         settings,
         kernel,
     }));

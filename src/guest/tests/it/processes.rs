@@ -153,13 +153,38 @@ fn guests_record_a_history_with_its_times() {
     });
 }
 
+/// In KiB.
+fn resident() -> u32 {
+    let pages = std::fs::read_to_string("/proc/self/statm").unwrap();
+    pages.split(' ').nth(1).unwrap().parse::<u32>().unwrap() * 4
+}
+
+#[test]
+fn large_blocks_of_a_killed_process_go_unless_the_test_may_share_them() {
+    seeds(0..1).run(|sim| {
+        let shared = Arc::new(std::sync::Mutex::new(Vec::new()));
+        let kept = shared.clone();
+        guest::host(sim, "sharing", move || {
+            kept.lock().unwrap().push(vec![7u8; 1 << 20]);
+            std::thread::park();
+        });
+        guest::server(sim, "db", || drop((std::hint::black_box(vec![1u8; 8 << 20]), std::thread::park())));
+        let before = resident();
+        for _ in 0..10 {
+            sim.run_for(SEC);
+            sim.kill("db").end();
+        }
+        sim.kill("sharing").end();
+        sim.run_for(SEC);
+        let grown = resident() - before;
+        assert!(grown < 40 << 10, "{grown} KiB");
+        assert!(shared.lock().unwrap()[0].iter().all(|byte| *byte == 7));
+    });
+}
+
 /// More restarts than glibc has keys of thread-local storage. `STORMGLASS_WIDE` asks for 10,000.
 #[test]
 fn restarts_take_at_most_200_kb_each() {
-    let resident = || {
-        let pages = std::fs::read_to_string("/proc/self/statm").unwrap();
-        pages.split(' ').nth(1).unwrap().parse::<u32>().unwrap() * 4
-    };
     seeds(1..2).run(|sim| {
         let (restarts, starts) =
             (if std::env::var("STORMGLASS_WIDE").is_ok() { 10_000 } else { 1100 }, Arc::new(AtomicU32::new(0)));
