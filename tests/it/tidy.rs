@@ -154,8 +154,8 @@ fn every_scenario_has_its_snapshot() {
 
 #[test]
 fn every_violation_is_shown_to_bite() {
-    let planted =
-        walk("scenarios/planted").iter().map(|path| std::fs::read_to_string(path).unwrap()).collect::<String>();
+    let scenarios = walk("scenarios/planted").into_iter().filter(|path| path.ends_with(".yaml"));
+    let planted = scenarios.map(|path| std::fs::read_to_string(path).unwrap()).collect::<String>();
     none(&pairs::violations(&sources(), &planted));
 }
 
