@@ -81,7 +81,18 @@ mod tests {
         let crashed = |message: &str| Violation::Crashed { message: message.into() };
         let (seen, at) = (String::new(), SimTime::ZERO);
         let due = |wanted: &str| Violation::NotRecovered { wanted: wanted.into(), seen: seen.clone(), since: at, at };
+        let impossible = |column: &str| Violation::RowImpossible {
+            object: "pod a".into(),
+            column: column.into(),
+            shown: seen.clone(),
+            why: seen.clone(),
+            at,
+        };
         for (violation, name) in [
+            (impossible("spec.nodeName"), "InvalidApiObject"),
+            (impossible("ufsTotal"), "RowImpossible"),
+            (program("operator"), "SuccessWithoutEffect"),
+            (program("revalidation"), "InodeChanged"),
             (program("ring"), "ProgramBroken"),
             (program("clients"), "UnexplainedClientError"),
             (program("under-store late"), "UploadLate"),

@@ -1,4 +1,4 @@
-//! `thaw`: frozen processes go on; nothing else is mended.
+//! `thaw`: resumes frozen processes, and ends no other fault.
 
 use super::kind::Syntax;
 use crate::scenario::Targets;

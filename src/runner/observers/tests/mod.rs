@@ -1,4 +1,4 @@
-//! Whole scenarios in which a cache begins anew, is mounted elsewhere or falls silent: who cries wolf, and who is right.
+//! Whole scenarios in which a cache re-bootstraps, is mounted elsewhere or stops answering: real findings, and no false ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
