@@ -1,35 +1,34 @@
-//! Faults of a run: injected by step, taken back by time, by `heal`, or at the end; each with the proof that it acted.
+//! The faults of a scenario's run. The harness's [`Injector`] keeps them, and its registry has the kinds that any system can suffer.
+//! Here are the cache's targets, and the kinds that need its blocks, its under-stores or its Kubernetes.
 //!
-//! They act on hosts, links, disks and clocks; never on the memory of the stack.
+//! Faults act on hosts, links, disks and clocks; never on the memory of the stack.
 
-mod blocking;
-mod doors;
 mod images;
-mod inject;
+mod kubernetes;
 mod needs;
-mod part;
+mod site;
+mod storage;
 mod strike;
 mod waiting;
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 pub use needs::{lacking, left_out};
-pub use part::{Begun, Site};
-pub use strike::{Strike, Way};
+pub use site::Site;
+pub use strike::Strike;
 
-use self::doors::Doors;
 use self::images::VolumeImages;
-use self::part::{Active, EndedBy, Part};
-use crate::base::{HostId, SimTime, Stream, always};
+use crate::base::{HostId, SimTime, Stream};
 use crate::deployment::cluster::{Cluster, Life};
-use crate::harness::layers::Layers;
-use crate::oracle::fault_ledger::FaultLedger;
+use crate::harness::inject::{self, Injector, Lasts, Ledgered, Part, Stacked};
+pub use crate::harness::inject::{Begun, Way};
+use crate::oracle::fault_ledger::{Entry, FaultLedger};
 use crate::oracle::{Damage, FaultEffect};
-use crate::scenario::Fault;
-use crate::scenario::Role;
+use crate::scenario::fault::StoreFailure;
+use crate::scenario::{Direction, Fault, Odds, Role};
 use crate::stack::wire::InodeId;
 use crate::world::disk::DiskId;
 use crate::world::lab::Lab;
@@ -45,130 +44,166 @@ pub struct Aim<'a> {
 /// What was injected and what is still to be taken back.
 #[derive(Default)]
 pub struct Faults {
-    all: Vec<Active>,
+    pub(crate) injector: Injector,
     /// Whom the last fault hit.
     pub victim: Vec<usize>,
-    /// The cuts and holds that keep a member from others, by their faults' numbers.
-    cuts: BTreeMap<usize, Vec<usize>>,
-    /// Those that are on a direction.
-    closed: BTreeMap<(HostId, HostId), Vec<usize>>,
-    layers: Layers,
     /// The partitions of masters without a `for`, by number.
     endless: Vec<usize>,
-    doors: Doors,
+    /// How under-stores answer, by member.
+    stores: Stacked<usize, (StoreFailure, Odds)>,
     images: VolumeImages,
     /// What the faults and the scenario's commands destroyed or blocked.
     pub(crate) ledger: FaultLedger,
-    blocking: Vec<blocking::Blocking>,
-    waiting: Vec<waiting::Waiting>,
     /// Copies of blocks that media destroyed so far.
     pub damage: Vec<Damage>,
     /// Files with blocks whose bits have rotted: nobody knows before they are read.
     pub rotten: BTreeSet<InodeId>,
 }
 
+/// Injects a fault into a simulated or a live cluster. `own` begins a `restart`, and the kinds that the registry does not have.
+pub(crate) fn inject<S: Ledgered>(
+    subject: &mut S,
+    fault: &Fault,
+    aim: &inject::Aim,
+    own: impl FnOnce(&mut S, usize) -> Begun,
+) {
+    let injector = subject.injector().clone();
+    match (fault, fault.action()) {
+        (Fault::Thaw(_), _) => drop(injector.thaw(subject, &aim.members)),
+        (Fault::Heal(_), _) => drop(injector.heal(subject, &aim.members)),
+        (Fault::Restart(_), _) => drop(own(subject, injector.count())),
+        (_, Some(action)) => {
+            injector.inject(subject, aim, |subject, number| action.begin(&mut inject::Strike { subject, number, aim }));
+        }
+        (_, None) => _ = injector.inject(subject, aim, own),
+    }
+}
+
+fn begin_own(fault: &Fault, strike: &mut Strike<'_>) -> Begun {
+    match fault {
+        Fault::Restart(restart) => {
+            let Site { lab, cluster, .. } = &mut strike.site;
+            for &member in strike.members {
+                if restart.new_address {
+                    cluster.readdress(lab, member);
+                }
+                cluster.start(lab, member);
+            }
+            Begun::default()
+        }
+        Fault::StoreFails(fields) => storage::store_fails(fields, strike),
+        Fault::Overwrite(fields) => storage::overwrite(fields, strike),
+        Fault::BitRot(fields) => storage::bit_rot(fields, strike),
+        Fault::OutOfMemory(_) => Begun::at_once("processes killed", strike.count(Cluster::out_of_memory)),
+        Fault::DeletePod(fields) => kubernetes::delete_pod(fields, strike),
+        Fault::Drain(fields) => kubernetes::drain(fields, strike),
+        Fault::Taint(fields) => kubernetes::taint(fields, strike),
+        Fault::SnapshotVolumes(fields) => kubernetes::snapshot_volumes(fields, strike),
+        Fault::RestoreVolumes(fields) => kubernetes::restore_volumes(fields, strike),
+        Fault::ApiFails(fields) => kubernetes::api_fails(fields, strike),
+        Fault::AttachFails(fields) => kubernetes::attach_fails(fields, strike),
+        _ => unreachable!("the registry has `{}`", fault.name()),
+    }
+}
+
 impl Faults {
     /// Injects a fault, or for a remedy takes faults back. Gives the members it was aimed at.
     pub fn inject(&mut self, lab: &Lab, cluster: &mut Cluster, fault: &Fault, aim: Aim<'_>) -> Vec<usize> {
         let Aim { leader, chance } = aim;
-        let members = cluster.resolve(fault.target(), leader, &self.victim, chance);
-        let number = self.all.len();
-        self.block(cluster, fault, &members, lab.now());
-        let site = Site { lab, cluster, faults: self };
-        let mut begun = inject::begin(fault, &mut Strike { site, number, members: &members, leader, chance });
-        if fault.is_remedy() {
-            return members;
-        }
-        let end = fault.lasting().map(|span| lab.now() + span.0);
-        let masters = cluster.of(Role::Master);
-        if matches!(fault, Fault::Partition(_))
-            && end.is_none()
+        let aim = self.aim(cluster, fault, leader, chance);
+        inject(&mut Site { lab, cluster, faults: self }, fault, &aim, |site, number| {
+            let site = Site { lab, cluster: site.cluster, faults: site.faults };
+            begin_own(fault, &mut Strike { site, number, members: &aim.members, leader, chance })
+        });
+        aim.members
+    }
+
+    /// Resolves the targets of the next fault.
+    pub(crate) fn aim(
+        &mut self,
+        cluster: &Cluster,
+        fault: &Fault,
+        leader: Option<usize>,
+        chance: &mut Stream,
+    ) -> inject::Aim {
+        let mut resolve = |targets: &_| cluster.resolve(targets, leader, &self.victim, chance);
+        let members = resolve(fault.target());
+        let (peers, direction) =
+            fault.link().map_or((Vec::new(), Direction::Both), |(to, direction)| (resolve(&to), direction));
+        let (lasts, masters) =
+            (fault.lasting().map_or(Lasts::UntilHealed, |span| Lasts::For(span.0)), cluster.of(Role::Master));
+        if matches!((fault, lasts), (Fault::Partition(_), Lasts::UntilHealed))
             && masters.len() > 1
             && members.iter().all(|member| masters.contains(member))
         {
-            self.endless.push(number);
+            self.endless.push(self.count());
         }
-        for part in &mut begun.parts {
-            part.until = part.until.or(end);
+        if !fault.is_remedy() {
+            self.victim.clone_from(&members);
         }
-        self.all.push(Active {
-            fault: fault.to_string(),
-            hosts: cluster.names(&members),
-            at: lab.now(),
-            refuses_writes: fault.refuses_writes(),
-            begun,
-            skipped: None,
-        });
-        self.victim.clone_from(&members);
-        members
+        inject::Aim { text: fault.to_string(), blocks: fault.blocks(), members, peers, direction, lasts }
     }
 
     /// How many faults there were: the number of the next.
     pub(crate) fn count(&self) -> usize {
-        self.all.len()
-    }
-
-    /// Makes what is left of a fault due now.
-    pub(crate) fn end(&mut self, number: usize, now: SimTime) {
-        self.all[number].begun.parts.iter_mut().for_each(|part| part.until = Some(now));
+        self.injector.count()
     }
 
     /// Adds to a fault something that is undone at `until`, or by a heal.
     pub(crate) fn undo_with(
-        &mut self,
+        &self,
         number: usize,
         member: usize,
         until: Option<SimTime>,
         undo: impl FnOnce(&mut Site<'_>) + 'static,
     ) {
-        let mut part = Part::new(member, |site| {
-            undo(site);
-            0
-        });
+        let mut part = site::part(member, undo);
         part.until = until;
-        self.all[number].begun.parts.push(part);
-    }
-
-    fn parts(&self) -> impl Iterator<Item = &Part> {
-        self.all.iter().flat_map(|active| &active.begun.parts)
+        self.injector.extend(number, vec![part]);
     }
 
     /// When the next part of a fault is due to be taken back.
     pub fn next_due(&self) -> Option<SimTime> {
-        self.parts().filter_map(|part| part.until).min()
+        self.injector.next_due()
+    }
+
+    fn at<R>(&mut self, lab: &Lab, cluster: &mut Cluster, act: impl FnOnce(&Injector, &mut Site<'_>) -> R) -> R {
+        act(&self.injector.clone(), &mut Site { lab, cluster, faults: self })
     }
 
     /// Takes back what is due. Gives the texts of the faults and the members, for progress.
     pub fn expire(&mut self, lab: &Lab, cluster: &mut Cluster, now: SimTime) -> Vec<(String, Vec<String>)> {
-        self.unblock(cluster, now, false);
-        self.take_back(lab, cluster, |part| part.until.is_some_and(|at| at <= now))
+        self.at(lab, cluster, |injector, site| {
+            injector.unblock(site, now, false);
+            injector.expire(site, now)
+        })
     }
 
     /// Takes back what concerns `members`: cuts, disk faults, pauses. Stopped programs stay stopped.
     pub fn heal(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<(String, Vec<String>)> {
-        self.take_back(lab, cluster, |part| part.ended_by != EndedBy::Nobody && members.contains(&part.member))
+        self.at(lab, cluster, |injector, site| injector.heal(site, members))
     }
 
     /// Lets frozen `members` go on, and mends nothing else.
     pub fn thaw(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<(String, Vec<String>)> {
-        self.take_back(lab, cluster, |part| part.ended_by == EndedBy::Thaw && members.contains(&part.member))
+        self.at(lab, cluster, |injector, site| injector.thaw(site, members))
     }
 
     /// Takes everything back, and starts whatever does not run.
     pub fn heal_all(&mut self, lab: &Lab, cluster: &mut Cluster) {
-        self.take_back(lab, cluster, |_| true);
-        self.unblock(cluster, lab.now(), true);
+        self.at(lab, cluster, |injector, site| {
+            injector.end_parts(site, |_, _| true);
+            injector.unblock(site, lab.now(), true);
+        });
         Self::start_all(lab, cluster);
     }
 
     /// As [`Self::heal_all`], but partitions of masters without a `for` stay. Returns whether there is one.
     pub(crate) fn heal_all_but_partitions(&mut self, lab: &Lab, cluster: &mut Cluster) -> bool {
-        let kept: Vec<_> =
-            self.endless.iter().map(|&number| (number, std::mem::take(&mut self.all[number].begun.parts))).collect();
-        self.take_back(lab, cluster, |_| true);
-        kept.into_iter().for_each(|(number, parts)| self.all[number].begun.parts = parts);
+        let kept = self.endless.clone();
+        self.at(lab, cluster, |injector, site| injector.end_parts(site, |number, _| !kept.contains(&number)));
         Self::start_all(lab, cluster);
-        self.parts().next().is_some()
+        !self.none()
     }
 
     fn start_all(lab: &Lab, cluster: &mut Cluster) {
@@ -180,109 +215,65 @@ impl Faults {
         }
     }
 
+    /// The ledger entries that block a member now.
+    pub(crate) fn active(&self) -> impl Iterator<Item = &Entry> {
+        self.injector.open_entries().into_iter().map(|entry| &self.ledger.entries[entry])
+    }
+
     /// Whether a cut keeps the member from others.
     pub fn cut_off(&self, member: usize) -> bool {
-        self.any_began(self.cuts.get(&member).into_iter().flatten().copied())
+        self.injector.cut_off(member)
     }
 
     /// Whether any member was ever cut off.
     pub fn cut_anyone(&self) -> bool {
-        !self.cuts.is_empty()
+        self.injector.cut_anyone()
     }
 
     /// Whether all links are open and nothing is left to be taken back: everybody talks, and no disk refuses.
     pub fn none(&self) -> bool {
-        self.closed.is_empty() && self.parts().next().is_none()
+        self.injector.is_idle()
     }
 
     /// Whether two hosts hear each other, as far as cuts and holds go.
     pub fn talk(&self, a: HostId, b: HostId) -> bool {
-        !self.any_began([(a, b), (b, a)].iter().filter_map(|way| self.closed.get(way)).flatten().copied())
+        self.injector.talk(a, b)
     }
 
     /// Whether an under-store, a member, answers badly.
     pub fn spoils(&self, member: usize) -> bool {
-        self.any_began(self.doors.spoiling(member))
+        self.injector.any_began(self.stores.faults(&member))
     }
 
     /// Whether there is a fault on a disk.
     pub fn on_disk(&self, disk: DiskId) -> bool {
-        self.any_began(self.faults_on(disk))
+        self.injector.on_disk(disk)
     }
 
     /// Whether a disk takes no writes: it is full, stalled, or fails every write or sync.
     pub fn disk_refuses(&self, disk: DiskId) -> bool {
-        self.any_began(self.faults_on(disk).filter(|number| self.all[*number].refuses_writes))
-    }
-
-    fn faults_on(&self, disk: DiskId) -> impl Iterator<Item = usize> {
-        (0..self.all.len())
-            .filter(move |number| self.all[*number].begun.parts.iter().any(|part| part.disk == Some(disk)))
-    }
-
-    fn close(&mut self, way: Way, fault: usize) {
-        self.cuts.entry(way.member).or_default().push(fault);
-        self.closed.entry((way.from, way.to)).or_default().push(fault);
-    }
-
-    fn open(&mut self, way: Way, fault: usize) {
-        let remove = |faults: &mut Vec<usize>| {
-            let place = faults.iter().position(|own| *own == fault);
-            always!(place.is_some(), "a way is opened that nobody closed");
-            faults.drain(place.map_or(0..0, |place| place..place + 1));
-            faults.is_empty()
-        };
-        remove(self.cuts.entry(way.member).or_default());
-        if remove(self.closed.entry((way.from, way.to)).or_default()) {
-            self.closed.remove(&(way.from, way.to));
-        }
-    }
-
-    fn take_back(
-        &mut self,
-        lab: &Lab,
-        cluster: &mut Cluster,
-        due: impl Fn(&Part) -> bool,
-    ) -> Vec<(String, Vec<String>)> {
-        let mut ended = Vec::new();
-        for number in 0..self.all.len() {
-            // After nearly every slice of time nothing is.
-            if !self.all[number].begun.parts.iter().any(&due) {
-                continue;
-            }
-            let parts = std::mem::take(&mut self.all[number].begun.parts);
-            let (now, later): (Vec<_>, Vec<_>) = parts.into_iter().partition(&due);
-            self.all[number].begun.parts = later;
-            let mut site = Site { lab, cluster, faults: self };
-            let effects: u64 = now.into_iter().map(|part| part.end(&mut site)).sum();
-            let active = &mut self.all[number];
-            active.begun.effects += effects;
-            ended.push((active.fault.clone(), active.hosts.clone()));
-        }
-        ended
+        self.injector.disk_refuses(disk)
     }
 
     /// Notes a fault that the engine cannot express.
     pub fn skip(&mut self, fault: &Fault, at: SimTime, why: String) {
-        self.all.push(Active {
-            fault: fault.to_string(),
-            hosts: Vec::new(),
-            at,
-            refuses_writes: false,
-            begun: Begun::default(),
-            skipped: Some(why),
-        });
+        self.injector.skip(fault.to_string(), at, why);
     }
 
     /// What became of each fault so far.
     pub fn effects(&self, lab: &Lab) -> Vec<FaultEffect> {
-        let told = |active: &Active| FaultEffect {
-            fault: active.fault.clone(),
-            at: active.at,
-            counted: active.begun.counted.into(),
-            effects: active.begun.effects + active.begun.parts.iter().map(|part| part.effects(lab)).sum::<u64>(),
-            skipped: active.skipped.clone(),
+        self.effects_in(Some(lab))
+    }
+
+    /// As [`Self::effects`], also for a live run.
+    pub(crate) fn effects_in(&self, lab: Option<&Lab>) -> Vec<FaultEffect> {
+        let effect = |inject::Summary { text, at, counted, effects, skipped }| FaultEffect {
+            fault: text,
+            at,
+            counted: counted.into(),
+            effects,
+            skipped,
         };
-        self.all.iter().map(told).collect()
+        self.injector.summaries(lab).into_iter().map(effect).collect()
     }
 }

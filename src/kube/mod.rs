@@ -41,6 +41,8 @@ pub mod csi;
 
 pub mod kubelet;
 
+pub mod machine;
+
 pub mod fluid;
 
 pub mod controllers;

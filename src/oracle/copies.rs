@@ -286,7 +286,7 @@ pub(super) fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTim
         let returned = op.returned().unwrap_or(SimTime::NEVER);
         let ended = if disturbed_later(run, op) { at_work_until(op) } else { returned };
         // The master's request to the under-store outlives the operation on a held link, or in a store that is slow.
-        let lands = run.ledger().during(op.invoked, ended).filter_map(|entry| match entry.layer()? {
+        let lands = run.ledger().during(op.invoked, ended).filter_map(|entry| match entry.effect.layer()? {
             Layer::Network => Some(entry.until),
             Layer::Service => Some(entry.until.min(run.ended) + SLOW_STORE),
             _ => None,

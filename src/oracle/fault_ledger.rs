@@ -3,60 +3,35 @@
 //! Only the harness writes it. Only an entry here excuses a loss or a delay, and only for its data and its time.
 
 use std::collections::BTreeSet;
+use std::ops::{Deref, DerefMut};
 
 use crate::base::{HostId, SimTime};
+use crate::harness::inject::ledger::{self, Blocked, Ledger};
+pub(crate) use crate::harness::inject::ledger::{Cause, Layer};
 use crate::stack::wire::BlockId;
 
-/// All entries of a run, in the order in which they were made.
+/// The harness's ledger, with the cache's effects.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct FaultLedger {
-    pub entries: Vec<Entry>,
-}
+pub(crate) struct FaultLedger(Ledger<Effect>);
 
-/// The step that an entry traces to.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Cause {
-    /// The fault or the command, as the scenario has it.
-    pub step: String,
-    /// Whether the step asks to discard the cache's data. Discarded data is not lost data.
-    pub discards: bool,
-}
+pub(crate) type Entry = ledger::Entry<Effect>;
 
-impl Cause {
-    pub fn fault(step: impl ToString) -> Self {
-        Self { step: step.to_string(), discards: false }
+impl Deref for FaultLedger {
+    type Target = Ledger<Effect>;
+
+    fn deref(&self) -> &Ledger<Effect> {
+        &self.0
     }
 }
 
-/// One effect of one step.
-#[derive(Debug, Clone)]
-pub(crate) struct Entry {
-    pub cause: Cause,
-    pub effect: Effect,
-    pub from: SimTime,
-    /// [`SimTime::NEVER`] while it lasts.
-    pub until: SimTime,
-}
-
-/// What a fault blocks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Layer {
-    /// The process is ended.
-    Process,
-    /// The process is paused.
-    Scheduling,
-    Power,
-    /// The host's links or its resolver.
-    Network,
-    Disk,
-    /// An under-store, the API server or the cloud answers badly.
-    Service,
-    /// The node repels pods.
-    Placement,
+impl DerefMut for FaultLedger {
+    fn deref_mut(&mut self) -> &mut Ledger<Effect> {
+        &mut self.0
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub enum Effect {
     /// A member is blocked.
     Blocked {
         layer: Layer,
@@ -84,44 +59,29 @@ pub(crate) enum Effect {
     ObjectReplaced(String),
 }
 
-impl Entry {
+impl From<Blocked> for Effect {
+    fn from(Blocked { layer, member, host }: Blocked) -> Self {
+        Self::Blocked { layer, member, host }
+    }
+}
+
+impl Effect {
     /// The layer that it blocks, if any.
     pub const fn layer(&self) -> Option<Layer> {
-        if let Effect::Blocked { layer, .. } = self.effect { Some(layer) } else { None }
+        if let Self::Blocked { layer, .. } = self { Some(*layer) } else { None }
     }
 
     /// Whether it is aimed at this member, or at something of its host that the member needs.
     pub fn hits(&self, name: &str, on: HostId) -> bool {
-        match &self.effect {
-            Effect::Blocked { layer: Layer::Power | Layer::Network | Layer::Disk, host, .. } => *host == on,
-            Effect::Blocked { member, .. } | Effect::PodRemoved(member) => member == name,
+        match self {
+            Self::Blocked { layer: Layer::Power | Layer::Network | Layer::Disk, host, .. } => *host == on,
+            Self::Blocked { member, .. } | Self::PodRemoved(member) => member == name,
             _ => false,
         }
     }
 }
 
 impl FaultLedger {
-    /// Adds an effect without duration.
-    pub fn add(&mut self, cause: &Cause, effect: Effect, at: SimTime) {
-        self.entries.push(Entry { cause: cause.clone(), effect, from: at, until: at });
-    }
-
-    /// Adds an effect that lasts until its `until` is set. Returns its position.
-    pub fn open(&mut self, cause: &Cause, effect: Effect, from: SimTime) -> usize {
-        self.entries.push(Entry { cause: cause.clone(), effect, from, until: SimTime::NEVER });
-        self.entries.len() - 1
-    }
-
-    /// The entries that overlap this time, the latest first.
-    pub fn during(&self, from: SimTime, until: SimTime) -> impl Iterator<Item = &Entry> {
-        self.entries.iter().rev().filter(move |entry| entry.from <= until && from <= entry.until)
-    }
-
-    /// The latest entry with this effect in this time.
-    pub fn find(&self, effect: &Effect, from: SimTime, until: SimTime) -> Option<&Entry> {
-        self.during(from, until).find(|entry| entry.effect == *effect)
-    }
-
     /// The latest entry that blocked or removed a component in this time.
     pub fn blocked(&self, from: SimTime, until: SimTime) -> Option<&Entry> {
         self.during(from, until)

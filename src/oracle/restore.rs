@@ -66,7 +66,7 @@ fn rollback_unwitnessed(run: Run<'_>, now: SimTime) -> bool {
                     silent.len() == workers.len()
                 } else if masters.contains(member) {
                     // The restore itself needs the master to end.
-                    fault.from < rollback.from || fault.layer() == Some(Layer::Scheduling)
+                    fault.from < rollback.from || fault.effect.layer() == Some(Layer::Scheduling)
                 } else {
                     !bystanders.contains(member)
                 }

@@ -258,7 +258,7 @@ impl<'a> Store<'a> {
         }
         // A request can be held up on its way, or with the master that is about to send it.
         let delays = |(position, entry): (usize, &Entry)| {
-            (matches!(entry.layer(), Some(Layer::Network | Layer::Scheduling | Layer::Disk))
+            (matches!(entry.effect.layer(), Some(Layer::Network | Layer::Scheduling | Layer::Disk))
                 || self.log.slow.contains(&position))
                 && entry.from <= object.since
                 && object.since <= entry.until.min(ended) + REACTION
@@ -356,7 +356,8 @@ impl<'a> Store<'a> {
             run.imports().filter(|import| matches!(import.kind, ImportKind::Unmount)).map(|import| import.at);
         if let Some(at) = unmounted.find(unmounts) {
             // A file whose worker is lost does not hold it up.
-            let loses = |entry: &Entry| entry.layer() != Some(Layer::Service) && entry.effect != Effect::Reconfigured;
+            let loses =
+                |entry: &Entry| entry.effect.layer() != Some(Layer::Service) && entry.effect != Effect::Reconfigured;
             return match run.ledger().during(from, at).any(loses) {
                 true => Ok(Reason::Blocked),
                 false => Err(("unmounted", format!("the unmount at {at:.3} s dropped it before its upload"))),

@@ -11,7 +11,7 @@ use stormglass_guest::lab::harness::link::Direction;
 use stormglass_guest::lab::harness::value::Span;
 use stormglass_guest::lab::rt::chan::oneshot;
 use stormglass_guest::lab::rt::select2;
-use stormglass_guest::lab::sim::{Fault, mistake};
+use stormglass_guest::lab::sim::{Fault, PodStorm, mistake};
 
 use crate::Cluster;
 use crate::machines::{Machines, host_of};
@@ -74,27 +74,55 @@ const fn pods_of(step: &mut Step) -> [Option<&mut String>; 2] {
         Step::DeletePod { target }
         | Step::Kill { target, .. }
         | Step::Freeze { target, .. }
+        | Step::DiskStall { target, .. }
         | Step::RestoreVolumes { target, .. } => [Some(target), None],
+        Step::Degrade { from, to, .. } | Step::ResetConnections { from, to } => [Some(from), Some(to)],
         Step::Partition { from, to, .. } => [Some(from), to.as_mut()],
         _ => [None, None],
     }
 }
 
 impl<'s> Cluster<'s> {
-    /// Starts a storm of all kinds but restores, on the nodes and the pods. All faults end within `lasts`; pods may
-    /// still move then. This call does not advance time.
+    /// Starts a storm on the nodes and the pods. All faults end within `lasts`; pods may still move then. This call does not advance time.
+    ///
+    /// It draws the kinds of [`Kind`] but restores, and `clock_jump`, `disk_error`, `disk_full`, `disk_stall`, `reset_connections` and
+    /// `terminate`. A container may exit or panic with the error of such a disk fault.
+    pub fn full_storm(&self, lasts: Duration) {
+        self.full_storm_without(&[], lasts);
+    }
+
+    /// As [`Self::full_storm`], without the kinds of these names, such as `"drain"` or `"clock_jump"`.
+    pub fn full_storm_without(&self, names: &[&str], lasts: Duration) {
+        self.start_storm(
+            &Sim::kinds_without(&KINDS.map(|(_, name)| name), &[names, &["restore_volumes"]].concat()),
+            lasts,
+        );
+    }
+
+    /// As [`Self::full_storm`], with the kinds of these names only. It also knows `"restore_volumes"`, `"degrade"`, and the kinds that
+    /// only [`Sim::storm_named`] draws.
+    pub fn storm_named(&self, names: &[&str], lasts: Duration) {
+        self.start_storm(&Sim::kinds_named(&KINDS.map(|(_, name)| name), names), lasts);
+    }
+
+    /// As [`Self::full_storm`], with the kinds of [`Kind`] only.
     pub fn storm(&self, lasts: Duration) {
         self.storm_of(&KINDS.map(|(kind, _)| kind)[..KINDS.len() - 1], lasts);
     }
 
     /// A storm of these kinds only. Each seed uses a random subset of them.
     pub fn storm_of(&self, kinds: &[Kind], lasts: Duration) {
+        let names: Vec<&str> = KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).map(|(_, name)| *name).collect();
+        self.start_storm(&names, lasts);
+    }
+
+    fn start_storm(&self, kinds: &[&'static str], lasts: Duration) {
         let pods = names(&self.plane, "pods");
         let sets: Vec<String> = ["statefulset", "deployment"]
             .iter()
             .flat_map(|kind| names(&self.plane, kind).into_iter().map(move |name| format!("{kind}/{name}")))
             .collect();
-        let nodes: Vec<String> = self.machines.borrow().nodes.iter().map(|(node, _)| node.name.clone()).collect();
+        let nodes: Vec<String> = self.machines.borrow().nodes.iter().map(|(node, _)| node.base.name.clone()).collect();
         if pods.is_empty() {
             mistake("a storm needs pods: apply a manifest and wait for it, as with `kubectl(\"rollout status ...\")`");
         }
@@ -115,23 +143,21 @@ impl<'s> Cluster<'s> {
                 Kind::RestoreVolumes => Step::RestoreVolumes { target, lasting },
             })
         };
-        let kinds: Vec<&str> = KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).map(|(_, name)| *name).collect();
-        let (own, drawn) = (self.plane.clone(), pods.clone());
-        let aim = move |_: &Sim, step: &mut Step, rng: &mut Stream| {
-            let mut now = names(&own, "pods");
-            // A Deployment's pods get new names. One that is only being replaced keeps its faults.
-            if now.iter().any(|pod| !drawn.contains(pod)) {
-                for pod in pods_of(step).into_iter().flatten() {
-                    if !now.is_empty() {
-                        *pod = now.swap_remove(rng.below(now.len() as u64) as usize);
-                    }
-                }
-            }
-        };
         let (plane, machines) = (self.plane.clone(), self.machines.clone());
         let inject =
             move |sim: &Sim, step| Cluster { sim, plane: plane.clone(), machines: machines.clone() }.inject(step);
-        self.sim.storm_aimed_by(&kinds, lasts, DENSITY, draw, aim, Rc::new(inject));
+        let (own, nodes, injector) = (self.plane.clone(), nodes.clone(), Rc::new(inject));
+        let pods = Rc::new(move || names(&own, "pods"));
+        self.sim.storm_on_pods(PodStorm {
+            kinds,
+            lasts,
+            density: DENSITY,
+            draw: &draw,
+            pods_of,
+            nodes,
+            pods,
+            injector,
+        });
     }
 
     /// Gives back the steps that the lab injects itself.
@@ -181,7 +207,7 @@ impl<'s> Cluster<'s> {
 
     /// Runs `begin`, then `during` for as long as the fault lasts, and then `end`.
     fn on_node(&self, kind: &'static str, node: &str, [begin, during, end]: [String; 3]) -> Fault<'s> {
-        if !self.machines.borrow().nodes.iter().any(|(known, _)| known.name == node) {
+        if !self.machines.borrow().nodes.iter().any(|(known, _)| known.base.name == node) {
             mistake(&format!("there is no node `{node}`; nodes are `node-1`, `node-2` and so on"));
         }
         let (plane, (ends, ended)): (Plane, _) = (self.plane.clone(), oneshot::channel::<()>());

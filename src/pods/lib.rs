@@ -15,7 +15,7 @@
 //!     cluster.register("example/kv", serve);
 //!     cluster.apply(MANIFEST);
 //!     cluster.kubectl("rollout status statefulset/kv")?;
-//!     cluster.storm(Duration::from_secs(120));
+//!     cluster.full_storm(Duration::from_secs(120));
 //!     sim.run_for(Duration::from_secs(120));
 //!     cluster.kubectl("rollout status statefulset/kv")?;
 //!     guest::call(sim, check, ());
@@ -30,8 +30,6 @@ mod machines;
 mod node;
 mod plane;
 mod restarts;
-mod runtime;
-mod volumes;
 
 use std::cell::RefCell;
 use std::pin::Pin;

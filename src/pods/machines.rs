@@ -68,7 +68,7 @@ impl Pod {
     }
 
     pub fn node_name(&self) -> &str {
-        &self.node.name
+        &self.node.base.name
     }
 
     pub fn kill(&self, sim: &Sim) {
@@ -83,7 +83,10 @@ impl Pod {
             if let Some(exit) =
                 exit.filter(|exit| !container.may_crash && ![Exit::Code(0), Exit::Signal(SIGTERM)].contains(exit))
             {
-                fail(&format!("`{}` ended at {:.3} with an error: {exit}", self.name, sim.lab().now()));
+                let what = format!("ended at {:.3} with an error: {exit}", sim.lab().now());
+                if !sim.excuses(container.client.process(), &what) {
+                    fail(&format!("`{}` {what}", self.name));
+                }
             }
             let code = match exit {
                 Some(Exit::Code(code)) => code.into(),
@@ -98,8 +101,10 @@ impl Pod {
 fn report(sim: &Sim, node: &Node, container: &ContainerId, code: i32) {
     let reason = if code == 0 { ExitReason::Completed } else { ExitReason::Error };
     let exit = runtime::Exit { code, reason, finished: sim.lab().world.wall(), message: String::new() };
-    node.with(|state| state.container(container).map(|record| record.exit.get_or_insert(exit).code));
-    node.changed.send_replace(());
+    if let Some(container) = node.base.state().container(container) {
+        container.record.exit.get_or_insert(exit);
+    }
+    node.base.bump();
 }
 
 /// The host name of a pod.
@@ -112,7 +117,8 @@ pub struct Machines {
     /// Each with how often it has lost power.
     pub nodes: Vec<(Node, u64)>,
     pub images: BTreeMap<String, Image>,
-    pub pods: BTreeMap<SandboxId, Pod>,
+    /// By the node's number and the sandbox.
+    pub pods: BTreeMap<(u8, SandboxId), Pod>,
     disks: BTreeMap<Volume, DiskId>,
 }
 
@@ -121,7 +127,7 @@ impl Machines {
         let add = |number: usize| {
             let node = Node::new(number as u8, plane.cloud.clone());
             let (own, world) = (node.clone(), sim.lab().world.clone());
-            sim.host(&node.name, move || {
+            sim.host(&node.base.name, move || {
                 let address = world
                     .as_glass()
                     .zip(world.host())
@@ -152,20 +158,16 @@ impl Machines {
             sim.lab().world.set_dns(&name, &addresses);
         }
         for index in 0..self.nodes.len() {
-            let (node, (losses, _)) = (self.nodes[index].0.clone(), sim.power_losses(&self.nodes[index].0.name));
+            let (node, (losses, _)) = (self.nodes[index].0.clone(), sim.power_losses(&self.nodes[index].0.base.name));
             if std::mem::replace(&mut self.nodes[index].1, losses) != losses {
                 self.lose_power(sim, &node);
             }
-            let orders = node.with(|state| std::mem::take(&mut state.orders));
-            if !orders.is_empty() {
-                orders.into_iter().for_each(|order| self.carry_out(sim, &node, order));
-                node.changed.send_replace(());
-            }
+            node.take_orders().into_iter().for_each(|order| self.carry_out(sim, &node, order));
         }
         for pod in self.pods.values_mut() {
             pod.settle(sim);
             // A disk that the cloud has detached by force is gone, and nothing is written to the directory below it.
-            let detached = |_: &String, (volume, _): &mut (Volume, DiskId)| matches!(volume, Volume::Claim(handle) if !pod.node.has_disk(handle));
+            let detached = |_: &String, (volume, _): &mut (Volume, DiskId)| matches!(volume, Volume::Claim(handle) if !pod.node.base.has_disk(handle));
             for (at, _) in pod.mounts.extract_if(.., detached) {
                 let disks = &sim.lab().disks;
                 let _ = disks.detach(pod.host, &at);
@@ -176,20 +178,21 @@ impl Machines {
 
     fn lose_power(&mut self, sim: &Sim, node: &Node) {
         let own =
-            self.pods.iter().filter(|(_, pod)| pod.node.number == node.number).map(|(id, pod)| (id.clone(), pod.host));
+            self.pods.iter().filter(|((on, _), _)| *on == node.base.number).map(|(id, pod)| (id.clone(), pod.host));
         for (id, host) in own.collect::<Vec<_>>() {
             sim.lab().power_loss(host);
             self.stop(sim, &id);
         }
-        let containers: Vec<ContainerId> = node.with(|state| {
-            (state.orders, state.mounts) = Default::default();
-            state.sandboxes.iter_mut().for_each(|status| status.ready = false);
-            state.sandboxes.iter().flat_map(|status| &status.containers).map(|container| container.id.clone()).collect()
-        });
+        drop(node.take_orders());
+        let containers: Vec<ContainerId> = {
+            let mut state = node.base.state();
+            state.lose_power();
+            state.containers.iter().map(|container| container.record.id.clone()).collect()
+        };
         containers.iter().for_each(|container| report(sim, node, container, 128 + SIGKILL));
     }
 
-    fn stop(&mut self, sim: &Sim, sandbox: &SandboxId) {
+    fn stop(&mut self, sim: &Sim, sandbox: &(u8, SandboxId)) {
         let Some(mut pod) = self.pods.remove(sandbox) else { return };
         pod.kill(sim);
         pod.settle(sim);
@@ -199,7 +202,8 @@ impl Machines {
 
     fn carry_out(&mut self, sim: &Sim, node: &Node, order: Order) {
         match order {
-            Order::Start(id, spec) => {
+            Order::Start(id, spec, started) => {
+                let _ = started.send(true);
                 if self.start_container(sim, node, id.clone(), &spec).is_none() {
                     report(sim, node, &id, 128);
                 }
@@ -211,15 +215,14 @@ impl Machines {
                     if signal == Signal::Term { world.terminate(process) } else { world.kill(process) }
                 }
             }
-            Order::Stop(sandbox) => self.stop(sim, &sandbox),
+            Order::Stop(sandbox) => self.stop(sim, &(node.base.number, sandbox)),
             Order::Refuse(what) => mistake(&format!("{what}, which is not simulated")),
         }
     }
 
     /// Gives a sandbox its host. The host of an earlier pod of that name is used again, with the new address.
     fn add_pod(&mut self, sim: &Sim, node: &Node, spec: &ContainerSpec) -> Option<()> {
-        let status =
-            node.with(|state| state.sandboxes.iter().find(|status| status.sandbox.id == spec.sandbox).cloned());
+        let status = node.base.state().sandboxes.iter().find(|status| status.sandbox.id == spec.sandbox).cloned();
         let IpAddr::V4(ip) = status.filter(|status| status.ready)?.sandbox.ip else { return None };
         let mut name = host_of(&spec.pod.namespace, &spec.pod.name);
         // After a forced deletion two pods of one name may run.
@@ -240,16 +243,19 @@ impl Machines {
             mounts: BTreeMap::new(),
             restarts: Restarts::default(),
         };
-        self.pods.insert(spec.sandbox.clone(), pod);
+        self.pods.insert((node.base.number, spec.sandbox.clone()), pod);
         Some(())
     }
 
     /// None if it cannot start now.
     fn start_container(&mut self, sim: &Sim, node: &Node, id: ContainerId, spec: &ContainerSpec) -> Option<()> {
-        if !self.pods.contains_key(&spec.sandbox) {
+        let sandbox = (node.base.number, spec.sandbox.clone());
+        if !self.pods.contains_key(&sandbox) {
             self.add_pod(sim, node, spec)?;
         }
-        let pod = self.pods.get_mut(&spec.sandbox).filter(|pod| !sim.is_kept_down(&pod.name))?;
+        // A runtime cannot unpack an image onto a disk that fails.
+        let pod =
+            self.pods.get_mut(&sandbox).filter(|pod| !sim.is_kept_down(&pod.name) && !sim.root_fails(&pod.name))?;
         let untagged = spec
             .image
             .split('@')
@@ -262,14 +268,14 @@ impl Machines {
         if pod.containers.is_empty() {
             let _ = sim.lab().disks.wipe(sim.machine(&pod.name).1);
         }
-        let hostname = node.with(|state| state.hostnames.get(&spec.sandbox).cloned())?;
+        let hostname = node.base.state().hostnames.get(&spec.sandbox).cloned()?;
         let mut guest = image.guest.clone().hostname(hostname).args(spec.command.iter().skip(1).chain(&spec.args));
         guest = spec.env.iter().fold(guest, |guest, variable| guest.env(&variable.name, &variable.value));
         guest = spec.working_dir.iter().fold(guest, |guest, directory| guest.current_dir(directory));
         for mount in &spec.mounts {
             make_directories(sim, pod.host, if mount.kind == MountKind::Files { "" } else { &mount.target });
             guest = if mount.kind == MountKind::Files {
-                with_files(guest, node, mount)
+                with_files(sim, guest, node, mount)
             } else {
                 pod.mount(sim, &mut self.disks, mount).map(|()| guest)?
             };
@@ -283,6 +289,7 @@ impl Machines {
             backend::search(&domain);
             process.await
         });
+        sim.container_starts(&pod.name, client.process(), pod.claims().collect());
         pod.containers.push(Container { id, client, may_crash: image.may_crash });
         Some(())
     }
@@ -295,26 +302,28 @@ fn make_directories(sim: &Sim, host: HostId, path: &str) {
 }
 
 /// Adds the files of a ConfigMap or a Secret.
-fn with_files(guest: Guest, node: &Node, mount: &ContainerMount) -> Guest {
-    node.with(|state| {
-        let own = state.files.iter().filter(|(path, _)| is_within(path, &mount.source));
-        own.fold(guest, |guest, (path, content)| {
-            guest.file(&format!("{}{}", mount.target, &path[mount.source.len()..]), content)
-        })
+fn with_files(sim: &Sim, guest: Guest, node: &Node, mount: &ContainerMount) -> Guest {
+    let files = sim.lab().disks.look(sim.machine(&node.base.name).1, |disk| {
+        let own = disk.walk().into_iter().filter(|(path, _)| is_within(path, &mount.source));
+        own.filter_map(|(path, content)| Some((path, content?.to_vec()))).collect::<Vec<_>>()
+    });
+    files.into_iter().flatten().fold(guest, |guest, (path, content)| {
+        guest.file(&format!("{}{}", mount.target, &path[mount.source.len()..]), &content)
     })
 }
 
 impl Pod {
     /// None if another pod still has the disk.
     fn mount(&mut self, sim: &Sim, known: &mut BTreeMap<Volume, DiskId>, mount: &ContainerMount) -> Option<()> {
-        let (place, disks) = (self.node.with(|state| state.mounts.resolve(&mount.source)).ok()?, &sim.lab().disks);
+        let (place, disks) = (self.node.base.state().table.resolve(&mount.source).ok()?, &sim.lab().disks);
         let refuse = |what: &str| -> ! {
             mistake(&format!("pod {} mounts `{}` {what}, which is not simulated", self.name, mount.volume))
         };
         let (volume, config) = match place.fs {
             FileSystem::Device(_) if place.path != "/" => refuse("with a `subPath`"),
             FileSystem::Device(handle) => {
-                let bytes = self.node.cloud.with(|disks, now| disks.disks(now).get(&handle).map(|disk| disk.bytes))?;
+                let bytes =
+                    self.node.base.cloud.with(|disks, now| disks.disks(now).get(&handle).map(|disk| disk.bytes))?;
                 (
                     Volume::Claim(handle),
                     DiskConfig { capacity: bytes.try_into().ok()?, timing: Timing::CLOUD, ..DiskConfig::default() },
@@ -322,7 +331,7 @@ impl Pod {
             }
             other => {
                 let config = DiskConfig { shared: true, volatile: other != FileSystem::Host, ..DiskConfig::default() };
-                (Volume::Local(self.node.number, other, place.path), config)
+                (Volume::Local(self.node.base.number, other, place.path), config)
             }
         };
         match self.mounts.get(&mount.target) {

@@ -1,90 +1,116 @@
-//! What a kubelet has asked of its node. The kubelet only writes this state; `machines` makes it true, between two slices of time.
+//! A node whose containers are guests. Its kubelet leaves orders, and `machines` carries them out between two slices of time.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 
 use stormglass_guest::lab::base::lock;
-use stormglass_guest::lab::rt::chan::watch;
-use stormglass_kube::kube::client::Client;
-use stormglass_kube::kube::csi::disk::{DISK_DRIVER, DiskDriver};
-use stormglass_kube::kube::csi::driver::CsiDrivers;
-use stormglass_kube::kube::csi::mount::MountTable;
+use stormglass_guest::lab::rt::chan::{oneshot, watch};
 use stormglass_kube::kube::kubelet::config::{KubeletConfig, NodeConfig};
-use stormglass_kube::kube::kubelet::run::{self, Machine};
-use stormglass_kube::kube::runtime::{ContainerId, ContainerSpec, Image, SandboxId, SandboxStatus, Signal};
+use stormglass_kube::kube::machine::{Base, Executor, Listed, Machine, MachineTimes, State};
+use stormglass_kube::kube::runtime::{
+    Answer, ContainerId, ContainerRecord, ContainerSpec, ExecOutput, PodId, RuntimeError, SandboxId, Signal,
+};
 use stormglass_kube::kube::volume::cloud::MemoryCloud;
 
 pub const ZONE: &str = "zone-a";
 
 /// What is left to do.
 pub enum Order {
-    Start(ContainerId, Box<ContainerSpec>),
+    Start(ContainerId, Box<ContainerSpec>, oneshot::Sender<bool>),
     Signal(ContainerId, Signal),
     Stop(SandboxId),
     /// The pod needs something that is not simulated.
     Refuse(String),
 }
 
-#[derive(Default)]
-pub struct State {
-    pub sandboxes: Vec<SandboxStatus>,
-    pub hostnames: BTreeMap<SandboxId, String>,
-    pub images: BTreeMap<String, Image>,
-    pub orders: Vec<Order>,
-    pub mounts: MountTable,
-    /// The node's own directories, and the files of ConfigMaps and Secrets.
-    pub directories: BTreeSet<String>,
-    pub files: BTreeMap<String, Vec<u8>>,
-    /// Numbers sandboxes and containers.
-    pub count: u32,
+pub struct Container {
+    pub record: ContainerRecord,
+    spec: ContainerSpec,
+}
+
+impl Listed for Container {
+    fn record(&self) -> &ContainerRecord {
+        &self.record
+    }
+
+    fn spec(&self) -> &ContainerSpec {
+        &self.spec
+    }
 }
 
 /// One node. Clones are the same one.
 #[derive(Clone)]
 pub struct Node {
-    pub name: String,
-    pub number: u8,
-    pub cloud: Arc<MemoryCloud>,
-    state: Arc<Mutex<State>>,
-    /// Tells the kubelet that orders were carried out, or a container has ended.
-    pub changed: watch::Sender<()>,
+    pub base: Arc<Base<Self>>,
+    orders: Arc<Mutex<Vec<Order>>>,
 }
 
 impl Node {
     pub fn new(number: u8, cloud: Arc<MemoryCloud>) -> Self {
         let name = format!("node-{number}");
         cloud.with(|disks, _| disks.add_machine(&name, ZONE));
-        Self { name, number, cloud, state: Arc::default(), changed: watch::channel(()).0 }
+        Self { base: Base::new(name, number, cloud, MachineTimes::default()), orders: Arc::default() }
     }
 
-    pub fn with<R>(&self, change: impl FnOnce(&mut State) -> R) -> R {
-        change(&mut lock(&self.state))
+    pub fn take_orders(&self) -> Vec<Order> {
+        std::mem::take(&mut *lock(&self.orders))
     }
 
-    /// Waits until `look` finds something.
-    pub async fn until<R>(&self, mut look: impl FnMut(&mut State) -> Option<R>) -> R {
-        let mut changes = self.changed.subscribe();
-        loop {
-            if let Some(found) = self.with(&mut look) {
-                return found;
-            }
-            let _ = changes.changed().await;
-        }
+    fn order(&self, order: Order) {
+        lock(&self.orders).push(order);
     }
 
-    /// Whether the cloud has attached the disk to this node.
-    pub fn has_disk(&self, handle: &str) -> bool {
-        self.cloud.with(|disks, now| {
-            disks.disks(now).get(handle).is_some_and(|disk| disk.attached.as_ref() == Some(&self.name))
-        })
+    fn refuse<T>(&self, what: String) -> Result<T, RuntimeError> {
+        self.order(Order::Refuse(what.clone()));
+        Err(RuntimeError::Unavailable(what))
     }
 
     pub async fn kubelet(self, ip: Ipv4Addr) {
-        let config = NodeConfig { zone: Some(ZONE.into()), ..NodeConfig::new(&self.name, ip.into()) };
-        let (node, drivers, (_never, shutdown)) = (Arc::new(self), CsiDrivers::default(), watch::channel(false));
-        drivers.register(Arc::new(DiskDriver::new(DISK_DRIVER, node.clone())));
-        let machine = Machine { runtime: node.clone(), host: node, drivers, shutdown };
-        match run::run(Client::new(crate::plane::API), KubeletConfig::new(config), machine).await {}
+        let config = NodeConfig { zone: Some(ZONE.into()), ..NodeConfig::new(&self.base.name, ip.into()) };
+        let (_never, shutdown) = watch::channel(false);
+        Machine(self).kubelet(KubeletConfig::new(config), shutdown).await;
+    }
+}
+
+impl Executor for Node {
+    type Container = Container;
+    type Own = ();
+
+    fn base(&self) -> &Base<Self> {
+        &self.base
+    }
+
+    fn host_address(&self, pod: &PodId) -> Result<IpAddr, RuntimeError> {
+        self.refuse(format!("pod {pod} has `hostNetwork`"))
+    }
+
+    fn launch(
+        &self,
+        _: &State<Self>,
+        record: ContainerRecord,
+        spec: ContainerSpec,
+        started: oneshot::Sender<bool>,
+    ) -> Result<Container, RuntimeError> {
+        self.order(Order::Start(record.id.clone(), Box::new(spec.clone()), started));
+        Ok(Container { record, spec })
+    }
+
+    fn signal(&self, container: &Container, signal: Signal) {
+        self.order(Order::Signal(container.record.id.clone(), signal));
+    }
+
+    fn exec(&self, _: ContainerId, command: Vec<String>) -> Answer<'_, ExecOutput> {
+        let program = command.into_iter().next().unwrap_or_default();
+        Box::pin(
+            async move { self.refuse(format!("a probe, a hook or `kubectl exec` runs `{program}` in a container")) },
+        )
+    }
+
+    fn log(_: &Container, _: Option<usize>) -> Result<String, RuntimeError> {
+        Err(RuntimeError::Unavailable("use `guest::output` with the pod's name".into()))
+    }
+
+    fn stopped(&self, sandbox: &SandboxId) {
+        self.order(Order::Stop(sandbox.clone()));
     }
 }

@@ -9,19 +9,17 @@ use stormglass_guest::Sim;
 use stormglass_guest::lab::base::{Seed, lock};
 use stormglass_guest::lab::rt::task::Scope;
 use stormglass_kube::kube::apiserver::{ApiServer, ApiServerConfig};
-use stormglass_kube::kube::client::{Client, Informers};
+use stormglass_kube::kube::client::Client;
 use stormglass_kube::kube::controllers::endpoints::{dns, records::DnsSink};
 use stormglass_kube::kube::controllers::manager;
 use stormglass_kube::kube::csi::disk::DISK_DRIVER;
 use stormglass_kube::kube::kind::Kinds;
 use stormglass_kube::kube::kubectl::Kubectl;
+use stormglass_kube::kube::machine::plane::{API, API_PORT, controller_manager, disk_controller};
 use stormglass_kube::kube::scheduler;
 use stormglass_kube::kube::store::{Object, Selection};
 use stormglass_kube::kube::volume::cloud::{CloudTimes, MemoryCloud};
-use stormglass_kube::kube::volume::driver::{self, DriverConfig};
-use stormglass_kube::kube::volume::{attach_detach, bind_loop};
 
-pub const API: &str = "apiserver:6443";
 /// The host on which `kubectl` runs.
 pub const USER: &str = "kubectl";
 
@@ -67,15 +65,12 @@ impl Plane {
 
     async fn run(self) -> std::io::Result<()> {
         let (tasks, client) = (Scope::new(), || Client::new(API));
-        let (informers, driver) =
-            (Informers::new(client()), DriverConfig { name: DISK_DRIVER.into(), ..DriverConfig::default() });
+        let controllers = |informers| manager::run(informers, Default::default(), |_, objects| objects);
         tasks.spawn("scheduler", scheduler::run(client(), Default::default()));
-        tasks.spawn("binder", bind_loop::run(informers.clone()));
-        tasks.spawn("attach-detach", attach_detach::run(informers.clone(), Default::default()));
-        tasks.spawn("controllers", manager::run(informers, Default::default(), |_, objects| objects));
-        tasks.spawn("disk-driver", driver::run(client(), self.cloud, driver));
+        tasks.spawn("controllers", controller_manager(client(), controllers));
+        tasks.spawn("disk-driver", disk_controller(client(), self.cloud));
         tasks.spawn("dns", dns::run(client(), Default::default(), self.records));
-        self.server.run((Ipv4Addr::UNSPECIFIED, 6443).into()).await
+        self.server.run((Ipv4Addr::UNSPECIFIED, API_PORT).into()).await
     }
 
     /// Gives what the command printed. Every file that it names has the content `file`.

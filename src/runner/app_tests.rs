@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::Runner;
+use super::Simulated;
 use crate::base::{Seed, lock};
 use crate::deployment::kubernetes::{Machine, Part};
 use crate::kube::runtime::{ContainerRuntime, ExecOutput};
@@ -56,7 +57,7 @@ spec:
     )
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     fn phase_of(&self, pod: &str) -> String {
         let object = self.object("pods", "default", pod);
         let phase = object.as_ref().and_then(|pod| pod.at("status.phase")).and_then(|phase| phase.as_str());
@@ -88,7 +89,7 @@ impl Runner<'_> {
         let kept = output.clone();
         let program = async move { *lock(&kept) = Some(machine.exec(id, command).await.unwrap()) };
         let user = self.cluster.kubernetes.as_ref().unwrap().user;
-        self.lab.world.start(user, "exec", Box::pin(program)).unwrap();
+        self.system.lab.world.start(user, "exec", Box::pin(program)).unwrap();
         assert!(self.wait_for(WITHIN, |_| lock(&output).is_some()).unwrap(), "exec does not end");
         lock(&output).take().unwrap()
     }
@@ -140,12 +141,12 @@ fn applications_read_the_dataset_until_its_fuse_dies() {
     assert_eq!((listed.code, listed.stdout.as_str()), (0, "CHANGES.md\nRELEASENOTES.md\n"), "{}", listed.stderr);
     let sizes = runner.exec("nginx", &["bash", "-c", "du -h /data/hbase/*"]);
     assert_eq!(sizes.stdout, "1.3M\t/data/hbase/CHANGES.md\n625K\t/data/hbase/RELEASENOTES.md\n", "{}", sizes.stderr);
-    let counters = runner.workload.recorder().counters();
+    let counters = runner.system.workload.recorder().counters();
     assert!(counters.get("read.acked").is_some_and(|reads| *reads >= 4), "{counters:?}");
     assert_eq!(counters.get("read.mismatch"), None, "{counters:?}");
 
     let fuse = runner.fuse_beside("nginx");
-    runner.lab.world.kill(fuse);
+    runner.system.lab.world.kill(fuse);
     runner.wait_for(Duration::from_millis(100), |_| false).unwrap();
     let broken = runner.exec("nginx", &["ls", "/data/hbase"]);
     let said = "ls: cannot access '/data/hbase': Transport endpoint is not connected\n";

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 
 use super::Runner;
+use super::Simulated;
 use crate::base::HostId;
 use crate::scenario::Parameters;
 use crate::world::engine::Clock;
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Gives disks and links their default latency, and all hosts one time.
     pub(super) fn calm(&self) {
-        let (world, disk) = (&self.lab.world, Parameters::default().disk);
-        self.lab.disks.limit_latency(disk.latency.max.0, disk.sync.max.0);
+        let (world, disk) = (&self.system.lab.world, Parameters::default().disk);
+        self.system.lab.disks.limit_latency(disk.latency.max.0, disk.sync.max.0);
         let hosts: BTreeSet<HostId> = self.cluster.members.iter().map(|member| member.host).collect();
         for &from in hosts.iter().filter(|_| !self.scenario.spec.links.is_empty()) {
             hosts.iter().for_each(|&to| world.set_link(from, to, None));

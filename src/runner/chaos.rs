@@ -7,6 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
 
 use super::Runner;
+use super::Simulated;
 use crate::base::Stream;
 use crate::kube::matching::selector::labels_match;
 use crate::kube::store::Object;
@@ -25,16 +26,19 @@ impl Experiments {
     }
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(super) fn follow_experiments(&mut self) {
-        let Some(mut seen) = self.experiments.0.take() else { return };
+        let Some(mut seen) = self.system.experiments.0.take() else { return };
         let paused =
             |object: &Arc<Object>| has(object.meta.annotations.as_ref(), "experiment.chaos-mesh.org/pause", "true");
         let wanted: Vec<_> =
             KINDS.iter().flat_map(|(_, plural)| self.objects(plural)).filter(|object| !paused(object)).collect();
         seen.retain(|uid, fault| {
             let stays = wanted.iter().any(|object| object.uid() == uid);
-            fault.iter().filter(|_| !stays).for_each(|number| self.faults.end(*number, self.lab.now()));
+            fault
+                .iter()
+                .filter(|_| !stays)
+                .for_each(|number| self.faults.injector.make_due(*number, self.system.lab.now()));
             stays
         });
         for object in &wanted {
@@ -47,7 +51,7 @@ impl Runner<'_> {
                 seen.insert(object.uid().to_owned(), begun.ok().flatten());
             }
         }
-        self.experiments.0 = Some(seen);
+        self.system.experiments.0 = Some(seen);
     }
 
     /// Gives the number of its fault; none if the seed chose no pod.
@@ -101,9 +105,14 @@ impl Runner<'_> {
         if let (Action::PodFailure, Some(kubernetes)) = (&experiment.action, &self.cluster.kubernetes) {
             for (member, pod) in chosen {
                 kubernetes.hold_pod(pod.uid(), true);
-                self.faults.undo_with(number, member, lasting.map(|span| self.lab.now() + span.0), move |site| {
-                    site.cluster.kubernetes.iter().for_each(|own| own.hold_pod(pod.uid(), false));
-                });
+                self.faults.undo_with(
+                    number,
+                    member,
+                    lasting.map(|span| self.system.lab.now() + span.0),
+                    move |site| {
+                        site.cluster.kubernetes.iter().for_each(|own| own.hold_pod(pod.uid(), false));
+                    },
+                );
             }
         }
         Ok(Some(number))

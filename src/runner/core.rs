@@ -230,7 +230,7 @@ impl CoreWatch {
             let on_a_master = |entry: &Entry| {
                 cluster.members[cluster.of(Role::Master)]
                     .iter()
-                    .any(|master| entry.hits(&master.plan.name, master.host))
+                    .any(|master| entry.effect.hits(&master.plan.name, master.host))
             };
             let deposed =
                 |named: &SimTime| cluster.leader().is_none() && faults.ledger.during(*named, now).any(on_a_master);
@@ -292,7 +292,7 @@ pub fn has_majority(cluster: &Cluster, faults: &Faults, leader: usize) -> bool {
 }
 
 /// How many hosts the one that hears most can count on, itself among them.
-pub(crate) fn most_heard(hosts: &[HostId], talk: impl Fn(HostId, HostId) -> bool) -> usize {
+fn most_heard(hosts: &[HostId], talk: impl Fn(HostId, HostId) -> bool) -> usize {
     let heard = |&one: &HostId| hosts.iter().filter(|&&other| other == one || talk(one, other)).count();
     hosts.iter().map(heard).max().unwrap_or(0)
 }

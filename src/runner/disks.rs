@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Runner;
+use super::Simulated;
 use crate::base::SimTime;
 use crate::deployment::cluster::{BlockFile, block_files, disk_changes, whole_blocks};
 use crate::oracle::history::{Answer, BytesSeen, Call};
@@ -81,7 +82,7 @@ impl DiskWatch {
     }
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Reads every worker's disk past the worker.
     pub(super) fn look_at_disks(&mut self) {
         let seen = |index: usize| {
@@ -97,24 +98,24 @@ impl Runner<'_> {
                 host: member.host,
                 name: member.plan.name.clone(),
                 storage: member.storage,
-                blocks: block_files(&self.lab, &self.cluster, index).into_iter().map(block).collect(),
+                blocks: block_files(&self.system.lab, &self.cluster, index).into_iter().map(block).collect(),
             }
         };
         let seen: Vec<_> = self.cluster.of(Role::Worker).map(seen).collect();
-        self.disks.seen.extend(seen);
+        self.system.disks.seen.extend(seen);
     }
 
     /// Looks which blocks there are, on disks that have changed.
     pub(super) fn follow_blocks(&mut self) {
         let now = self.now();
-        if self.disks.followed.is_some_and(|at| now.since(at) < EVERY) {
+        if self.system.disks.followed.is_some_and(|at| now.since(at) < EVERY) {
             return;
         }
-        self.disks.followed = Some(now);
+        self.system.disks.followed = Some(now);
         for index in self.cluster.of(Role::Worker) {
             let member = &self.cluster.members[index];
-            let (storage, changes) = (member.storage, disk_changes(&self.lab, &self.cluster, index));
-            let known = self.disks.there.get(&index);
+            let (storage, changes) = (member.storage, disk_changes(&self.system.lab, &self.cluster, index));
+            let known = self.system.disks.there.get(&index);
             // The first container of a pod that has just started has not said where its blocks are.
             if !member.running()
                 || member.store.is_empty()
@@ -122,8 +123,8 @@ impl Runner<'_> {
             {
                 continue;
             }
-            let blocks = whole_blocks(&self.lab, &self.cluster, index);
-            self.disks.note((index, &member.plan.name), Blocks { storage, changes, blocks }, now);
+            let blocks = whole_blocks(&self.system.lab, &self.cluster, index);
+            self.system.disks.note((index, &member.plan.name), Blocks { storage, changes, blocks }, now);
         }
     }
 
@@ -131,7 +132,7 @@ impl Runner<'_> {
     pub(super) fn wrong_reads(&self) -> Vec<WrongRead> {
         let block_size = self.scenario.spec.parameters.master.block_size.get().max(1);
         let mut wrong = Vec::new();
-        self.workload.recorder().look(|operations| {
+        self.system.workload.recorder().look(|operations| {
             for op in operations {
                 let (Call::Read { file, .. }, Some(Answer::Bytes(seen))) = (&op.call, op.answer()) else { continue };
                 if let (BytesSeen::Mismatch { offset, worker: Some(worker), .. }, Some(at)) = (seen, op.returned()) {

@@ -6,12 +6,10 @@
 use std::time::Duration;
 
 use super::core::has_majority;
-use super::{End, Runner};
-use crate::base::{ProcessId, SimTime};
-use crate::deployment::cluster::Life;
+use super::{End, Runner, System};
+use crate::base::SimTime;
 use crate::oracle::Due;
 use crate::oracle::history::PROBE;
-use crate::scenario::target::Role;
 use crate::scenario::{Expect, LeaderExpect, ServiceExpect};
 
 /// No service is no service only if nothing is acknowledged for as long as this, whatever the step gives.
@@ -36,11 +34,11 @@ enum Part {
     Output,
 }
 
-impl Runner<'_> {
+impl<S: System> Runner<'_, S> {
     pub(super) fn expect(&mut self, expect: &Expect) -> Result<(), End> {
         let since = Since { at: self.now(), term: self.watch.term_before() };
         let mut bound = expect.within.map_or(Duration::ZERO, |span| span.0);
-        let probe = expect.service.and_then(|_| self.probe());
+        let probe = expect.service.and_then(|_| S::probe(self));
         if expect.service == Some(ServiceExpect::Unavailable) {
             // Not that it was away for a moment: it stays away, while somebody asks.
             bound = bound.max(ASKED_FOR);
@@ -51,7 +49,7 @@ impl Runner<'_> {
         let unmet: Vec<Part> = if met { Vec::new() } else { self.unmet(expect, &since).collect() };
         let told: Vec<(String, String)> = unmet.iter().map(|part| self.describe_part(*part, expect, &since)).collect();
         if let Some(probe) = probe {
-            self.lab.world.kill(probe);
+            self.system.end_probe(probe);
         }
         let (wanted, instead): (Vec<String>, Vec<String>) = told.into_iter().unzip();
         self.due.push(Due {
@@ -63,14 +61,6 @@ impl Runner<'_> {
             needs_core: !unmet.is_empty() && unmet.iter().all(|part| part.needs_core()),
         });
         Ok(())
-    }
-
-    /// Starts a client that asks whether changes go through, on a host that is well.
-    pub(super) fn probe(&self) -> Option<ProcessId> {
-        let well = |i: &usize| self.cluster.members[*i].life == Life::Up && !self.faults.cut_off(*i);
-        let hosts = || self.cluster.of(Role::Fuse).chain(self.cluster.of(Role::Master));
-        let from = hosts().find(well).or_else(|| hosts().next())?;
-        self.workload.probe(&self.lab, &self.cluster, self.cluster.members[from].host)
     }
 
     /// How messages call the step that is done now.
@@ -113,7 +103,7 @@ impl Runner<'_> {
     }
 
     fn acked_since(&self, since: SimTime) -> bool {
-        self.workload.recorder().last_ack().is_some_and(|ack| ack > since)
+        self.system.recorder().last_ack().is_some_and(|ack| ack > since)
     }
 
     fn live_workers(&self) -> Option<usize> {
@@ -138,7 +128,7 @@ impl Runner<'_> {
             }
             Part::Service(ServiceExpect::Available) => ("a change acknowledged".into(), self.last_asked()),
             Part::Service(ServiceExpect::Unavailable) => {
-                let ack = self.workload.recorder().last_ack().unwrap_or_default();
+                let ack = self.system.recorder().last_ack().unwrap_or_default();
                 ("no change acknowledged".into(), format!("one was, at {ack:.3} s"))
             }
             Part::Workers(n) => {
@@ -166,7 +156,7 @@ impl Runner<'_> {
     /// What became of the last change that the step's own client asked for.
     fn last_asked(&self) -> String {
         let last =
-            self.workload.recorder().look(|all| all.iter().rfind(|op| op.client == PROBE).map(ToString::to_string));
+            self.system.recorder().look(|all| all.iter().rfind(|op| op.client == PROBE).map(ToString::to_string));
         last.unwrap_or_else(|| "no healthy host could send the request".into())
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Simulated;
 use super::shell::Files;
 use super::{End, Runner};
 use crate::oracle::violation::findings::FINAL_CHECK;
@@ -16,7 +17,7 @@ const EVENTUALLY: Duration = Duration::from_secs(400);
 /// The shortest time between two tries.
 const POLL: Duration = Duration::from_secs(1);
 
-impl<'a> Runner<'a> {
+impl<'a> Runner<'a, Simulated<'_>> {
     fn scripts(&self) -> Result<Vec<Script<'a>>, End> {
         let scenario = self.scenario;
         let mut all = Vec::new();
@@ -28,7 +29,7 @@ impl<'a> Runner<'a> {
 
     pub(super) fn skip_final_checks(&mut self, reason: Reason) {
         let count = self.scripts().map_or(0, |scripts| scripts.len());
-        (0..count).for_each(|_| self.auditor.skip("L3", reason));
+        (0..count).for_each(|_| self.system.auditor.skip("L3", reason));
         self.outcome
             .notes
             .extend((count > 0).then(|| format!("{count} final checks were not run: {}", reason.meaning())));

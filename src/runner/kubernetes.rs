@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::Simulated;
 use super::shell::{Files, UserShell};
 use super::{End, Runner};
 use crate::kube::csi::disk::DISK_DRIVER;
@@ -27,12 +28,12 @@ const BOUND_WITHIN: Duration = Duration::from_secs(600);
 /// A user does not wait longer for a command.
 const KUBECTL_WITHIN: Duration = Duration::from_secs(600);
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(super) fn boot_kubernetes(&mut self) -> Result<(), End> {
         let scenario = self.scenario;
         let Some(spec) = &scenario.spec.kubernetes else { return Ok(()) };
         if let Some(kubernetes) = &mut self.cluster.kubernetes {
-            kubernetes.start(&self.lab);
+            kubernetes.start(&self.system.lab);
         }
         let nodes = scenario.spec.nodes.len();
         let (nodes_within, bound_within) = (self.limit(NODES_WITHIN), self.limit(BOUND_WITHIN));
@@ -56,7 +57,7 @@ impl Runner<'_> {
             self.create(class_manifest(class))?;
         }
         if let Some(kubernetes) = &self.cluster.kubernetes {
-            self.observers.resources.begin(kubernetes);
+            self.system.observers.resources.begin(kubernetes);
         }
         if spec.by_hand {
             return Ok(());
@@ -147,16 +148,16 @@ impl Runner<'_> {
 
     /// Starts the clients that do not run. Without FUSE pods they follow the dataset: from when it is bound until it is deleted.
     pub(super) fn keep_clients_up(&mut self) {
-        if self.workload.over() || self.clients_use_fuse_pods() {
-            return self.workload.keep_up(&self.lab, &mut self.cluster);
+        if self.system.workload.over() || self.clients_use_fuse_pods() {
+            return self.system.workload.keep_up(&self.system.lab, &mut self.cluster);
         }
-        if self.now().since(self.told) < super::SHORT {
+        if self.now().since(self.system.told) < crate::oracle::deadlines::SHORT {
             return;
         }
         if self.cache_goes() {
-            self.workload.withdraw(&self.lab);
-        } else if self.workload.deployed() || self.is_bound() {
-            self.workload.deploy(&self.lab, &mut self.cluster);
+            self.system.workload.withdraw(&self.system.lab);
+        } else if self.system.workload.deployed() || self.is_bound() {
+            self.system.workload.deploy(&self.system.lab, &mut self.cluster);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::Simulated;
 use super::{End, Runner};
 use crate::base::{SimTime, Stream};
 use crate::oracle::{Goal, Reason};
@@ -47,15 +48,15 @@ impl Moments {
     }
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(super) fn await_moment(&mut self, moment: &Moment) -> Result<(), End> {
         let until = self.now() + moment.within.0;
-        self.moments.sought.push(Sought { moment: moment.clone(), until, chance: self.chance.clone() });
+        self.system.moments.sought.push(Sought { moment: moment.clone(), until, chance: self.chance.clone() });
         if moment.then.is_some() {
             return Ok(());
         }
         self.advance(until)?;
-        if self.moments.came() {
+        if self.system.moments.came() {
             self.take_moment();
         }
         Ok(())
@@ -71,21 +72,21 @@ impl Runner<'_> {
             let hosts = on.map(|on| on.into_iter().map(|member| self.cluster.members[member].host).collect());
             Awaited { says: sought.moment.says.clone(), hosts }
         };
-        let all: Vec<Awaited> = self.moments.sought.iter().map(awaited).collect();
-        if all != self.moments.asked {
-            self.moments.asked.clone_from(&all);
-            self.lab.world.look_out(all);
+        let all: Vec<Awaited> = self.system.moments.sought.iter().map(awaited).collect();
+        if all != self.system.moments.asked {
+            self.system.moments.asked.clone_from(&all);
+            self.system.lab.world.look_out(all);
         }
     }
 
     /// Has the fault strike whose moment has come, and gives up what did not come in time.
     pub(super) fn strike_now(&mut self) {
-        let (at, changes) = self.moments.tried;
-        if !self.moments.came() && (changes != self.cluster.changes() || at + RETRY <= self.now()) {
-            self.moments.tried = (self.now(), self.cluster.changes());
+        let (at, changes) = self.system.moments.tried;
+        if !self.system.moments.came() && (changes != self.cluster.changes() || at + RETRY <= self.now()) {
+            self.system.moments.tried = (self.now(), self.cluster.changes());
             self.strike_early(self.now());
         }
-        if self.moments.sought.is_empty() || self.moments.came() {
+        if self.system.moments.sought.is_empty() || self.system.moments.came() {
             return;
         }
         if let Some(Sought { moment, chance, .. }) = self.take_moment() {
@@ -98,21 +99,21 @@ impl Runner<'_> {
     pub(super) fn strike(&mut self, fault: &Fault, chance: Stream) {
         match self.scenario.spec.parameters.fault_wait {
             Some(wait) if self.is_early(fault, &chance) => {
-                self.moments.early.push((self.now() + wait.0, fault.clone(), chance));
+                self.system.moments.early.push((self.now() + wait.0, fault.clone(), chance));
             }
             _ => self.inject_with(fault, chance),
         }
     }
 
     fn is_early(&self, fault: &Fault, chance: &Stream) -> bool {
-        self.faults.is_early((&self.lab, &self.cluster), fault, self.watch.last_leader(), chance.clone())
+        self.faults.is_early((&self.system.lab, &self.cluster), fault, self.watch.last_leader(), chance.clone())
     }
 
     /// Injects the waiting faults that have a target now. One whose time is over `by` then is injected too, and counts as without effect.
     fn strike_early(&mut self, by: SimTime) {
-        for (until, fault, chance) in std::mem::take(&mut self.moments.early) {
+        for (until, fault, chance) in std::mem::take(&mut self.system.moments.early) {
             if until > by && self.is_early(&fault, &chance) {
-                self.moments.early.push((until, fault, chance));
+                self.system.moments.early.push((until, fault, chance));
             } else {
                 self.inject_with(&fault, chance);
             }
@@ -123,37 +124,39 @@ impl Runner<'_> {
         let (own, before) = (std::mem::replace(&mut self.chance, chance), self.faults.count());
         self.inject(fault);
         self.chance = own;
-        if let Some(wait) = self.scenario.spec.parameters.fault_wait.filter(|_| self.faults.count() > before) {
-            self.faults.await_effect(fault, wait.0);
+        let wait = self.scenario.spec.parameters.fault_wait.filter(|_| self.faults.count() > before);
+        if let Some((wait, lasting)) = wait.zip(fault.lasting()) {
+            self.faults.injector.await_effect(&mut self.faults.ledger, lasting.0, wait.0);
         }
     }
 
     /// The one that has come, which is not looked out for any more.
     fn take_moment(&mut self) -> Option<Sought> {
-        let at = self.moments.came.take()?;
-        self.moments.asked.clear();
-        self.lab.world.look_out(Vec::new());
-        Some(self.moments.sought.remove(at))
+        let at = self.system.moments.came.take()?;
+        self.system.moments.asked.clear();
+        self.system.lab.world.look_out(Vec::new());
+        Some(self.system.moments.sought.remove(at))
     }
 
     /// No fault strikes after the steps.
     pub(super) fn end_moments(&mut self) {
         self.strike_early(SimTime::NEVER);
         self.give_up_moments(SimTime::NEVER);
-        if self.moments.missed > 0 {
-            self.outcome.notes.push(format!("{} `moment` triggers never fired", self.moments.missed));
+        if self.system.moments.missed > 0 {
+            self.outcome.notes.push(format!("{} `moment` triggers never fired", self.system.moments.missed));
         }
     }
 
     /// Moments that had to come by then are told, as faults without effect are.
     fn give_up_moments(&mut self, by: SimTime) {
-        let (late, rest) = std::mem::take(&mut self.moments.sought).into_iter().partition(|sought| sought.until <= by);
-        self.moments.sought = rest;
+        let (late, rest) =
+            std::mem::take(&mut self.system.moments.sought).into_iter().partition(|sought| sought.until <= by);
+        self.system.moments.sought = rest;
         let late: Vec<Sought> = late;
         for Sought { moment, .. } in late {
             if self.scenario.spec.verdict == ExpectedVerdict::ByBudget {
-                self.moments.missed += 1;
-                self.auditor.skip("M2", Reason::StepMissed);
+                self.system.moments.missed += 1;
+                self.system.auditor.skip("M2", Reason::StepMissed);
             } else {
                 self.goals.push(Goal { name: format!("{moment} did not come"), reached: 0 });
             }

@@ -1,5 +1,6 @@
 //! What a cluster has not finished after the heal.
 
+use super::Simulated;
 use super::stuck::Wait;
 use super::{End, Runner};
 use crate::oracle::fault_ledger::Effect;
@@ -52,7 +53,7 @@ fn index(entry: Option<EntryId>) -> u64 {
     entry.map_or(0, |entry| entry.index)
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// The first of these conditions that does not hold, and what waits for what. A check that sends requests takes simulated time.
     pub(super) fn pending(&mut self, checks: &[Check]) -> Result<Option<(Check, Wait)>, End> {
         for &check in checks {
@@ -90,7 +91,7 @@ impl Runner<'_> {
         if let Some(wait) = self.behind(LAG, follows) {
             return Ok(Some(wait));
         }
-        let probe = self.workload.probe(&self.lab, &self.cluster, host);
+        let probe = self.system.workload.probe(&self.system.lab, &self.cluster, host);
         self.unanswered(probe)
     }
 
@@ -123,7 +124,7 @@ impl Runner<'_> {
     /// TCP delivers a request up to two minutes after its link is back, even if the client has given up. It must not change the tree
     /// under the final scan.
     fn undelivered(&self) -> Option<Wait> {
-        let world = &self.lab.world;
+        let world = &self.system.lab.world;
         let (from, to) = world.retransmitting().map(|(from, to)| (world.host_name(from), world.host_name(to)))?;
         Some(Wait::new(to.to_string(), "a retransmission", format!("{from} has undelivered bytes for {to}")))
     }

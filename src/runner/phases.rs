@@ -1,4 +1,4 @@
-//! The phases of a run.
+//! The phases of a simulated run.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use super::pending::Check;
 use super::recovery::WRITTEN_LIMIT;
 use super::stuck::Wait;
 use super::{End, Runner};
+use super::{Simulated, System};
 use crate::base::{ProcessId, SimTime};
 use crate::kube::fluid::api::Mount;
 use crate::oracle::deadlines::{REACTION, RESPONSE};
@@ -25,23 +26,8 @@ const SERVES_WITHIN: Duration = Duration::from_secs(60);
 /// As many of the load's changes acknowledged after the heal show that the cluster serves.
 const SERVED: u64 = 5;
 
-impl Runner<'_> {
-    /// Runs all phases.
-    pub(super) fn tell(&mut self) -> Result<(), End> {
-        if let Err(end) = self.boot() {
-            return Err(match self.prompt.take() {
-                Some(prompt) => self.look_around(prompt, end),
-                None => end,
-            });
-        }
-        self.enter(Phase::Safety);
-        self.workload.start();
-        self.keep_clients_up();
-        match self.prompt.take() {
-            Some(prompt) => self.prompted(prompt)?,
-            None => self.steps()?,
-        }
-        self.advance(self.now() + self.scenario.spec.workload.tail.0)?;
+impl Runner<'_, Simulated<'_>> {
+    pub(super) fn heal_and_recover(&mut self) -> Result<(), End> {
         self.heal()?;
         if !self.torn_down() {
             self.converge()?;
@@ -57,7 +43,7 @@ impl Runner<'_> {
     pub(super) fn boot(&mut self) -> Result<(), End> {
         self.enter(Phase::Boot);
         let mut jitter = self.seed.stream("boot", 0);
-        self.restarts = self.cluster.boot_order(&mut jitter);
+        self.system.restarts = self.cluster.boot_order(&mut jitter);
         self.look();
         if self.cluster.kubernetes.is_some() {
             return self.boot_kubernetes();
@@ -72,7 +58,7 @@ impl Runner<'_> {
             let leads = if self.watch.leader().is_some() { "a leader" } else { "no leader" };
             return Err(End::Stuck(format!("the cluster did not form within {within:?}: {leads}")));
         }
-        let mounted = self.workload.mount(&self.lab, &self.cluster, self.scenario);
+        let mounted = self.system.workload.mount(&self.system.lab, &self.cluster, self.scenario);
         self.wait_for(within, |_| mounted.is_done())?;
         let mounted = mounted.take().unwrap_or(Err("no answer".into()));
         mounted.map_err(|error| End::Stuck(format!("the dataset was not mounted: {error}")))
@@ -81,7 +67,7 @@ impl Runner<'_> {
     fn heal(&mut self) -> Result<(), End> {
         self.end_moments();
         if self.scenario.is_storm() {
-            let partitioned = self.faults.heal_all_but_partitions(&self.lab, &mut self.cluster);
+            let partitioned = self.faults.heal_all_but_partitions(&self.system.lab, &mut self.cluster);
             self.calm();
             if partitioned {
                 self.look();
@@ -89,11 +75,9 @@ impl Runner<'_> {
             }
         }
         self.enter(Phase::Heal);
-        self.faults.heal_all(&self.lab, &mut self.cluster);
-        self.restarts.clear();
-        self.healed = Some(self.now());
-        self.watch.look_afresh();
-        self.core.heals();
+        self.faults.heal_all(&self.system.lab, &mut self.cluster);
+        self.system.restarts.clear();
+        self.note_heal();
         self.look();
         Ok(())
     }
@@ -108,7 +92,11 @@ impl Runner<'_> {
         }
         let backoff = self.faults.ledger.backoff_end().since(self.now());
         self.wait_for(self.limit(WRITTEN_LIMIT) + backoff, |runner| {
-            runner.cluster.kubernetes.as_ref().is_none_or(|kubernetes| runner.observers.resources.back(kubernetes))
+            runner
+                .cluster
+                .kubernetes
+                .as_ref()
+                .is_none_or(|kubernetes| runner.system.observers.resources.back(kubernetes))
         })?;
         self.leave();
         Ok(())
@@ -120,7 +108,7 @@ impl Runner<'_> {
         let counted =
             self.watch.leader().and_then(|leader| self.cluster.facts(leader)).map_or(0, |facts| facts.live_workers);
         if counted > self.cluster.of(Role::Worker).count() {
-            self.auditor.skip("L3", Reason::NotDue);
+            self.system.auditor.skip("L3", Reason::NotDue);
         }
         Ok(())
     }
@@ -159,53 +147,59 @@ impl Runner<'_> {
         if self.measures_stalls() {
             // Lets each stall end with a call that is served.
             let failing = |runner: &mut Self| {
-                runner.workload.recorder().stalls.stalled(since, |name| name.starts_with("client-"))
+                runner.system.workload.recorder().stalls.stalled(since, |name| name.starts_with("client-"))
             };
             self.wait_for(SERVES_WITHIN, |runner| !failing(runner))?;
         }
         if !self.core.is_out() && programs.contains(&Program::Rewrites) {
             // Leaves the audit a file even if faults kept the clients away until now.
-            self.wait_for(SERVES_WITHIN, |runner| runner.workload.recorder().look(|all| leaves_a_file(all, since)))?;
+            self.wait_for(SERVES_WITHIN, |runner| {
+                runner.system.workload.recorder().look(|all| leaves_a_file(all, since))
+            })?;
         }
         Ok(())
     }
 
     pub(super) fn unserved(&mut self) -> Result<Option<Wait>, End> {
-        let (enough, writes) = (self.workload.recorder().acked() + SERVED, self.scenario.spec.workload.writes());
-        let served = |runner: &Self| runner.workload.recorder().acked() >= enough;
-        self.wait_for(SERVES_WITHIN, |runner| runner.workload.over() || !writes || served(runner))?;
+        let (enough, writes) = (self.system.workload.recorder().acked() + SERVED, self.scenario.spec.workload.writes());
+        let served = |runner: &Self| runner.system.workload.recorder().acked() >= enough;
+        self.wait_for(SERVES_WITHIN, |runner| runner.system.workload.over() || !writes || served(runner))?;
         // A load that is over, or thinks for long, says nothing about the service: a change of our own does.
-        if served(self) { Ok(None) } else { self.unanswered(self.probe()) }
+        if served(self) { Ok(None) } else { self.unanswered(Simulated::probe(self)) }
     }
 
     /// Waits for the answer to a change, and ends the probe that asks for one.
     pub(super) fn unanswered(&mut self, probe: Option<ProcessId>) -> Result<Option<Wait>, End> {
-        let (since, acked) = (self.now(), self.workload.recorder().acked());
+        let (since, acked) = (self.now(), self.system.workload.recorder().acked());
         // Below a read-only mount no change can succeed, but the refusal goes through the journal too.
         let root = format!("{}/", self.scenario.spec.workload.root);
         let below = |mount: &Mount| root.starts_with(&format!("{}/", mount.path().trim_end_matches('/')));
         let read_only = self.scenario.dataset.spec.mounts.iter().any(|mount| below(mount) && !is_writable(mount));
         let refusal = |op: &Operation| op.call.changes() && op.answer() == Some(&Answer::Refused(Refusal::ReadOnly));
         let refused = |runner: &Self| {
-            runner.workload.recorder().look(|all| all.iter().rev().take_while(|op| op.invoked >= since).any(refusal))
+            runner
+                .system
+                .workload
+                .recorder()
+                .look(|all| all.iter().rev().take_while(|op| op.invoked >= since).any(refusal))
         };
         let served = self.wait_for(SERVES_WITHIN, |runner| {
-            runner.workload.recorder().acked() > acked || read_only && refused(runner)
+            runner.system.workload.recorder().acked() > acked || read_only && refused(runner)
         })?;
         if served {
             // A change that it left behind could commit after the final scan, which counts as the last state.
-            self.wait_for(REACTION, |runner| !runner.workload.recorder().is_calling(PROBE))?;
+            self.wait_for(REACTION, |runner| !runner.system.workload.recorder().is_calling(PROBE))?;
         }
-        probe.into_iter().for_each(|probe| self.lab.world.kill(probe));
+        probe.into_iter().for_each(|probe| self.system.lab.world.kill(probe));
         Ok((!served).then(|| Wait::new("a client", "an answer", self.who_leads())))
     }
 
     fn settle(&mut self) -> Result<(), End> {
         self.enter(Phase::Settle);
-        self.workload.stop();
+        self.system.workload.stop();
         // L2 reports an operation that is still open then.
         self.wait_for(self.bounds().operation + RESPONSE, |runner| {
-            runner.workload.open() == 0 && runner.workload.running() == 0
+            runner.system.workload.open() == 0 && runner.system.workload.running() == 0
         })?;
         if self.scenario.is_storm() {
             self.recover(&[Check::Delivered])?;
@@ -216,7 +210,7 @@ impl Runner<'_> {
         let spec = &self.scenario.spec;
         let mut checks = vec![Check::Masters, Check::Equal, Check::Objects];
         // It was excused, and the quorum has come back since.
-        checks.extend((self.recovery.no_quorum && !self.core.is_out()).then_some(Check::Together));
+        checks.extend((self.system.recovery.no_quorum && !self.core.is_out()).then_some(Check::Together));
         if spec.verdict == ExpectedVerdict::ByBudget {
             checks.extend((self.scenario.is_storm() && spec.kubernetes.is_some()).then_some(Check::Status));
             // Masters that share a journal leave that to ZooKeeper.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::Simulated;
 use super::pending::Check;
 use super::{End, Runner, missing};
 use crate::base::points;
@@ -17,7 +18,7 @@ use crate::scenario::{ExpectedVerdict, Parameters, Scenario, features};
 use crate::stack::observe::Role as Raft;
 use crate::trace::{Digest, Rolling};
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Runs the scenario, judges it, and gives the outcome.
     pub fn run(mut self) -> Outcome {
         let end = self.tell().err();
@@ -27,7 +28,7 @@ impl Runner<'_> {
     /// Holds what was seen against every promise.
     pub(super) fn judged(mut self, end: Option<End>) -> Outcome {
         self.leave();
-        if self.disks.looked_at() != Some(self.now()) {
+        if self.system.disks.looked_at() != Some(self.now()) {
             self.look_at_disks();
         }
         let mut checks = end.is_none();
@@ -35,24 +36,24 @@ impl Runner<'_> {
             self.skip_final_checks(reason);
             checks = false;
         }
-        let (storm, status_fields) = (self.scenario.is_storm(), self.observers.exact_fields);
+        let (storm, status_fields) = (self.scenario.is_storm(), self.system.observers.exact_fields);
         let has_dataset = storm && self.cluster.kubernetes.is_some() && !self.torn_down();
         let mut record = self.record();
-        if self.workload.idle() && self.healed.is_some() {
+        if self.system.workload.idle() && self.healed.is_some() {
             if record.by_budget && (record.core != Core::Kept || record.taken_down) {
-                self.auditor.skip("M2", Reason::StepMissed);
+                self.system.auditor.skip("M2", Reason::StepMissed);
             } else {
                 let name = "no client of the workload ever got an answer; create the dataset, or write `workload: {clients: 0}`";
                 record.goals.push(Goal { name: name.into(), reached: 0 });
             }
         }
-        let objects_awaited = storm && (end.is_none() || self.recovery.failed.contains(&Check::Objects));
+        let objects_awaited = storm && (end.is_none() || self.system.recovery.failed.contains(&Check::Objects));
         let (evidence, masters) = (
             Evidence { objects_awaited, status_fields, slow_votes: self.slow_votes(), ..self.evidence() },
             self.masters_table(),
         );
         let pending = self.pending_table();
-        self.recorded = true;
+        self.system.recorded = true;
         let end = if checks { self.final_checks().err() } else { end };
         record.due.append(&mut self.due);
         record.crashes = self.crashes();
@@ -62,19 +63,12 @@ impl Runner<'_> {
             Some(End::Deadlock(tasks)) => record.deadlock = Some(tasks),
             Some(End::Stuck(why)) => record.goals.push(Goal { name: why, reached: 0 }),
         }
-        let (judgement, coverage) = assess(Run::new(&record, &evidence));
         let mut outcome = self.outcome_of(&record);
+        judge(&record, &evidence, &mut outcome);
         outcome.tables.push(masters);
         outcome.tables.extend(pending);
-        outcome.tables.extend(judgement.violations.first().and_then(|first| self.stuck_table(first)));
+        outcome.tables.extend(outcome.violations.first().and_then(|first| self.stuck_table(first)));
         outcome.counters.extend(has_dataset.then(|| (STATUS_COMPARED.into(), u64::from(status_fields > 0))));
-        outcome.coverage = coverage;
-        outcome.verdict = judgement.verdict;
-        outcome.violation_times = times(&judgement.violations, &record);
-        outcome.violations = judgement.violations;
-        outcome.violation_counts = judgement.counts;
-        outcome.oracles = judgement.oracles;
-        outcome.notes.extend(judgement.notes);
         outcome
     }
 
@@ -85,7 +79,7 @@ impl Runner<'_> {
 
     /// Panics and broken assertions so far.
     fn crashes(&self) -> Vec<String> {
-        let panics = self.lab.world.panics();
+        let panics = self.system.lab.world.panics();
         let panics =
             panics.iter().map(|p| format!("{:.3} {} {}: {}", p.at, p.host, p.task, super::panics::located(&p.message)));
         panics.chain(points::passed().1).collect()
@@ -101,30 +95,30 @@ impl Runner<'_> {
             self.outcome.reached.extend(features::used(self.scenario).map(|marker| (marker, 1)));
         }
         let (mut left, destroyed) = match &self.final_tree {
-            Some(tree) => self.workload.left(tree, &self.faults.rotten),
-            None => (Vec::from_iter(self.workload.wrong_edit().map(|wrong| ("edits".into(), Some(wrong)))), 0),
+            Some(tree) => self.system.workload.left(tree, &self.faults.rotten),
+            None => (Vec::from_iter(self.system.workload.wrong_edit().map(|wrong| ("edits".into(), Some(wrong)))), 0),
         };
-        (0..destroyed).for_each(|_| self.auditor.skip("S14", Reason::CopiesDestroyed));
+        (0..destroyed).for_each(|_| self.system.auditor.skip("S14", Reason::CopiesDestroyed));
         if let Some(&restarted) = lives.first()
-            && self.workload.edits_held_until(restarted)
+            && self.system.workload.edits_held_until(restarted)
         {
             // Its model does not survive the loss of the metadata.
             left.retain(|(program, _)| program != "edits");
-            self.auditor.skip("S14", Reason::OlderState);
+            self.system.auditor.skip("S14", Reason::OlderState);
         }
         left.extend(self.judged_claims(&lives));
         RunRecord {
             seed: self.seed.0,
-            history: self.workload.history(),
+            history: self.system.workload.history(),
             setup,
             masters: std::mem::take(&mut self.watch.masters),
-            workers: self.disks.judged(&self.wrong_reads()),
-            gone: self.disks.gone(),
+            workers: self.system.disks.judged(&self.wrong_reads()),
+            gone: self.system.disks.gone(),
             final_tree: self.final_tree.clone(),
             left,
-            under_store: self.workload.recorder().under_store(),
+            under_store: self.system.workload.recorder().under_store(),
             damage: self.faults.damage.clone(),
-            faults: self.faults.effects(&self.lab),
+            faults: self.faults.effects(&self.system.lab),
             by_budget: self.scenario.spec.verdict == ExpectedVerdict::ByBudget,
             goals: std::mem::take(&mut self.goals),
             due: std::mem::take(&mut self.due),
@@ -138,7 +132,7 @@ impl Runner<'_> {
             deadlock: None,
             crashes: Vec::new(),
             over_budget: None,
-            trace_hashes: vec![self.lab.world.digest().0],
+            trace_hashes: vec![self.system.lab.world.digest().0],
             trace_difference: None,
             cluster,
         }
@@ -164,8 +158,8 @@ impl Runner<'_> {
         let mut outcome = self.outcome.clone();
         outcome.failovers = self.watch.failovers.clone();
         outcome.faults = record.faults.clone();
-        outcome.counters = self.workload.counters();
-        outcome.counters.extend(self.workload.recorder().stalls.counters(self.now()));
+        outcome.counters = self.system.workload.counters();
+        outcome.counters.extend(self.system.workload.recorder().stalls.counters(self.now()));
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
         outcome.counters.insert("raft.snapshots_installed".into(), self.watch.installed.values().sum());
         if self.cluster.of(Role::Master).len() > 1 {
@@ -175,11 +169,11 @@ impl Runner<'_> {
         outcome.tables.extend(missing::table(record));
         let (getrandom, clock) = interpose::end();
         outcome.escapes = Escapes { getrandom, clock };
-        outcome.events = self.lab.world.events();
+        outcome.events = self.system.lab.world.events();
         outcome.ended = self.now();
         outcome.final_state = self.final_tree.as_ref().map(hash);
-        outcome.trace_hash = self.lab.world.digest();
-        if let Err(error) = self.lab.world.finish_trace() {
+        outcome.trace_hash = self.system.lab.world.digest();
+        if let Err(error) = self.system.lab.world.finish_trace() {
             outcome.notes.push(format!("the trace file is incomplete: {error}"));
         }
         outcome
@@ -221,6 +215,18 @@ impl Runner<'_> {
         };
         Table { title: "masters".into(), columns, rows: self.cluster.of(Role::Master).map(row).collect() }
     }
+}
+
+/// Runs the oracles, and writes their judgement into the outcome.
+pub(super) fn judge(record: &RunRecord, evidence: &Evidence, outcome: &mut Outcome) {
+    let (judgement, coverage) = assess(Run::new(record, evidence));
+    outcome.coverage = coverage;
+    outcome.verdict = judgement.verdict;
+    outcome.violation_times = times(&judgement.violations, record);
+    outcome.violations = judgement.violations;
+    outcome.violation_counts = judgement.counts;
+    outcome.oracles = judgement.oracles;
+    outcome.notes.extend(judgement.notes);
 }
 
 /// How long so many masters may take to choose a leader, with syncs of up to `sync`.
@@ -306,10 +312,10 @@ steps: {steps}
         let mut progress = Silent;
         let mut runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
         let host = runner.cluster.members[0].host;
-        runner.lab.world.start(host, "client", Box::pin(std::future::pending())).unwrap();
+        runner.system.lab.world.start(host, "client", Box::pin(std::future::pending())).unwrap();
         assert_eq!(runner.slice(SimTime::from_secs(1)), Ok(()), "nobody waits");
         let stat = MasterRequest::Stat { path: "/".into() };
-        runner.workload.recorder().audit(0).began(OpId { client: 1, seq: 1 }, &stat);
+        runner.system.workload.recorder().audit(0).began(OpId { client: 1, seq: 1 }, &stat);
         assert_eq!(runner.slice(SimTime::from_secs(2)), Ok(()), "the heal is still to come");
         runner.healed = Some(runner.now());
         let end = runner.slice(SimTime::from_secs(3)).unwrap_err();
@@ -335,7 +341,7 @@ steps: {steps}
         let mut runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
         let end = runner.tell().err();
         assert_eq!(end, None);
-        let history = runner.workload.history();
+        let history = runner.system.workload.history();
         let died = |op: &&crate::oracle::Operation| op.to_string().contains("the client died");
         assert!(history.iter().any(|op| died(&op)), "it waited for the leader");
         let ids = |client: u32| {

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::Simulated;
 use super::pending::Check;
 use super::stuck::Wait;
 use super::{End, Runner, SLICE};
@@ -37,7 +38,7 @@ struct Awaited {
     changed: (SimTime, u64),
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// A storm's one limit, or else `written`.
     pub(super) fn limit(&self, written: Duration) -> Duration {
         if self.scenario.is_storm() { RECOVERY } else { written }
@@ -47,15 +48,15 @@ impl Runner<'_> {
     pub(super) fn recover(&mut self, checks: &[Check]) -> Result<(), End> {
         let (start, storm) = (self.now(), self.scenario.is_storm());
         let mut open: Vec<Check> =
-            checks.iter().copied().filter(|check| !self.recovery.failed.contains(check)).collect();
+            checks.iter().copied().filter(|check| !self.system.recovery.failed.contains(check)).collect();
         let (mut last, mut backed_off) = (None::<Awaited>, false);
         loop {
-            if self.recovery.no_quorum || self.torn_down() {
+            if self.system.recovery.no_quorum || self.torn_down() {
                 open.retain(|check| !self.excuse(*check));
             }
             let asked = self.now();
             let Some((check, wait)) = self.pending(&open)? else { break };
-            let (now, events) = (self.now(), self.lab.world.events());
+            let (now, events) = (self.now(), self.system.lab.world.events());
             let awaited = match last.take().filter(|last| last.check == check) {
                 Some(last) if !wait.has_moved_from(&last.wait) => Awaited { wait, ..last },
                 last => Awaited { check, wait, since: last.map_or(asked, |last| last.since), changed: (now, events) },
@@ -72,15 +73,15 @@ impl Runner<'_> {
             } else {
                 // Load on a cluster that waits for a long timer shows nothing more. A follower must catch up under it.
                 let needs_load = check == Check::Service || awaited.wait.is_for_entries() || self.measures_stalls();
-                self.workload.pause(storm && !needs_load && now.since(start) >= REACTION);
+                self.system.workload.pause(storm && !needs_load && now.since(start) >= REACTION);
                 let reads_disks = matches!(check, Check::Persisted | Check::Space | Check::Status | Check::Redirects);
                 self.advance(now + if reads_disks { POLL.max(waited / 16) } else { SLICE.max(waited / 64) })?;
                 last = Some(awaited);
             }
         }
-        self.workload.pause(false);
+        self.system.workload.pause(false);
         if backed_off {
-            self.auditor.skip("L3", Reason::ControllerBackoff);
+            self.system.auditor.skip("L3", Reason::ControllerBackoff);
         }
         open.into_iter()
             .filter(|check| *check != Check::Objects)
@@ -130,19 +131,19 @@ impl Runner<'_> {
             Check::Masters => return false,
             Check::Majority if self.core.is_out() || !self.core.has_formed() => Reason::NoQuorum,
             _ if self.core.is_out() => {
-                sometimes!(self.cluster.kubernetes.is_some() && !self.recovery.no_quorum, MajorityLost);
-                self.recovery.no_quorum = true;
+                sometimes!(self.cluster.kubernetes.is_some() && !self.system.recovery.no_quorum, MajorityLost);
+                self.system.recovery.no_quorum = true;
                 Reason::NoQuorum
             }
             _ => return false,
         };
-        self.auditor.skip(if check == Check::Status { "S12" } else { "L3" }, reason);
+        self.system.auditor.skip(if check == Check::Status { "S12" } else { "L3" }, reason);
         true
     }
 
     fn give_up(&mut self, Awaited { check, wait, since, .. }: Awaited) -> Result<(), End> {
         let storm = self.scenario.is_storm();
-        self.recovery.failed.push(check);
+        self.system.recovery.failed.push(check);
         // The oracle of objects reports each of them.
         if check != Check::Objects {
             let (wanted, instead) = (check.wanted().into(), Some(wait.seen.clone()));
@@ -158,7 +159,7 @@ impl Runner<'_> {
 
     /// An operator has replaced the masters that had no quorum.
     pub(super) const fn expect_quorum(&mut self) {
-        self.recovery.no_quorum = false;
+        self.system.recovery.no_quorum = false;
     }
 
     /// Notes whether something came about that is due after the heal, or what there was instead.

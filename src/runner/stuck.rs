@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::Runner;
+use super::Simulated;
 use crate::base::SimTime;
 use crate::oracle::Violation;
 use crate::outcome::{Stuck, Table};
@@ -52,7 +53,7 @@ pub(super) struct Waits {
     led: SimTime,
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(super) fn master_waits(&self, master: usize, seen: String) -> Wait {
         let (member, shared) = (&self.cluster.members[master], self.cluster.programs().journal_host().is_some());
         let (role, outdated, votes) = member.observer.look(|facts| (facts.role, facts.outdated, facts.may_vote));
@@ -84,18 +85,18 @@ impl Runner<'_> {
     /// L1 is judged after the run, when the masters may have a leader again.
     pub(super) fn follow_leaderless(&mut self) {
         if self.led() || self.core.is_out() {
-            self.waits.led = self.now();
+            self.system.waits.led = self.now();
             return;
         }
-        let (wait, since) = (self.leaderless(), self.waits.led);
-        if self.waits.leaderless.last().is_none_or(|(_, last, stuck)| *last != wait || stuck.since != since) {
-            self.waits.leaderless.push((self.now(), wait.clone(), self.stuck(wait, since)));
+        let (wait, since) = (self.leaderless(), self.system.waits.led);
+        if self.system.waits.leaderless.last().is_none_or(|(_, last, stuck)| *last != wait || stuck.since != since) {
+            self.system.waits.leaderless.push((self.now(), wait.clone(), self.stuck(wait, since)));
         }
     }
 
     pub(super) fn note_stuck(&mut self, wait: Wait, since: SimTime) {
         let stuck = self.stuck(wait, since);
-        self.waits.unrecovered.get_or_insert(stuck);
+        self.system.waits.unrecovered.get_or_insert(stuck);
     }
 
     /// Adds the component's last warning, from Kubernetes' events or from its host's log.
@@ -112,7 +113,8 @@ impl Runner<'_> {
             .and_then(|event| event.at("message"))
             .and_then(Value::as_str);
         let member = self.cluster.members.iter().find(|member| member.plan.name == name && member.running());
-        let warning = member.and_then(|member| self.auditor.last_warning(member.host)).or(event.map(str::to_owned));
+        let warning =
+            member.and_then(|member| self.system.auditor.last_warning(member.host)).or(event.map(str::to_owned));
         let seen = warning.map_or(seen.clone(), |warning| format!("{seen}; last warning: {warning}"));
         Stuck { who, what, since, seen }
     }
@@ -122,7 +124,7 @@ impl Runner<'_> {
         let stuck = match violation {
             Violation::NoLeader { since, bound, .. } => {
                 // The bound may count from the heal, and the wait begin before it.
-                let (.., then) = self.waits.leaderless.iter().rfind(|(at, ..)| *at <= *since + *bound)?;
+                let (.., then) = self.system.waits.leaderless.iter().rfind(|(at, ..)| *at <= *since + *bound)?;
                 Stuck { since: then.since.min(*since), ..then.clone() }
             }
             Violation::OperationStuck { operation, .. } => {
@@ -133,7 +135,7 @@ impl Runner<'_> {
                 self.stuck(Wait::new(what, format!("the state `{wanted}`"), format!("it is `{seen}`")), self.healed?)
             }
             Violation::NotRecovered { since, .. } => {
-                self.waits.unrecovered.clone().filter(|stuck| stuck.since == *since)?
+                self.system.waits.unrecovered.clone().filter(|stuck| stuck.since == *since)?
             }
             _ => return None,
         };

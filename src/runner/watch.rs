@@ -163,7 +163,7 @@ impl Watch {
 }
 
 /// A master's facts as the oracles take them, with the entries after index `known`.
-pub(super) fn observation(member: &Member, facts: &MasterFacts, known: u64, now: SimTime) -> MasterObservation {
+fn observation(member: &Member, facts: &MasterFacts, known: u64, now: SimTime) -> MasterObservation {
     let new = facts.tail.iter().rev().take_while(|applied| applied.id.index > known);
     let mut log: Vec<_> = new.map(digest).collect();
     log.reverse();

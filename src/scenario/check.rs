@@ -185,7 +185,7 @@ fn storm(found: &mut Problems, spec: &Spec) {
         }
     }
     for (i, name) in storm.faults.iter().enumerate() {
-        let names = || super::Fault::in_storms();
+        let names = || super::Fault::in_storms().chain(super::Fault::on_request());
         let help = match closest(name, names()) {
             Some(known) => format!("did you mean `{known}`?"),
             None => format!("write one of {}", names().collect::<Vec<_>>().join(", ")),

@@ -3,6 +3,8 @@
 //! A step is a mapping with one key. Actions and faults share the key space but not the type, so that what runs a story
 //! matches four arms and what injects faults matches only faults.
 
+use std::sync::LazyLock;
+
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::{EnumAccessDeserializer, MapAccessDeserializer, StrDeserializer};
 use serde::de::{DeserializeSeed, EnumAccess, Error, IntoDeserializer, MapAccess, VariantAccess, Visitor};
@@ -13,6 +15,9 @@ use super::command::CommandLine;
 use super::fault::Fault;
 use super::target::{Target, Targets};
 use super::value::Span;
+
+/// [`Step::NAMES`], and the faults that only the registry has.
+static KEYS: LazyLock<Vec<&str>> = LazyLock::new(|| Step::ACTIONS.into_iter().chain(Fault::keys()).collect());
 
 /// One step.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -282,7 +287,7 @@ impl<'de> Deserialize<'de> for Step {
                 };
                 match map.next_key::<String>()? {
                     None => Ok(step),
-                    Some(more) if Step::NAMES.contains(&more.as_str()) => Err(Error::custom(format!(
+                    Some(more) if KEYS.contains(&more.as_str()) => Err(Error::custom(format!(
                         "a step has one key, and this one has `{key}` and `{more}`; start another step with `- {more}:`"
                     ))),
                     Some(more) => Err(Error::custom(format!(
@@ -312,8 +317,8 @@ impl<'de> Deserialize<'de> for StepKey {
             }
 
             fn visit_str<E: Error>(self, text: &str) -> Result<StepKey, E> {
-                let known = Step::NAMES.iter().find(|name| **name == text);
-                known.map(|name| StepKey(name)).ok_or_else(|| E::unknown_variant(text, &Step::NAMES))
+                let known = KEYS.iter().find(|name| **name == text);
+                known.map(|name| StepKey(name)).ok_or_else(|| E::unknown_variant(text, &KEYS))
             }
         }
 

@@ -23,17 +23,39 @@ fn failed(error: impl fmt::Display) -> Error {
 /// # Errors
 /// The program's.
 pub fn run<T>(program: impl Future<Output = Result<T>>) -> Result<T> {
-    rustix::process::umask(Mode::from_raw_mode(0o077));
-    // A mount holds a descriptor for each large file that is being written.
-    let maximum = rustix::process::getrlimit(Resource::Nofile).maximum;
-    let _best_effort = rustix::process::setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
-    // Two at least, so that a snapshot being encoded does not hold up heartbeats.
-    let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(threads).enable_all().build().map_err(failed)?;
-    let ended = runtime.block_on(program);
-    runtime.shutdown_background();
-    ended
+    Runtime::enter(|runtime| runtime.block_on(program))
+}
+
+/// The threads on which the tasks of a real process run.
+pub struct Runtime(tokio::runtime::Runtime);
+
+impl Runtime {
+    /// Waits for a future on this thread.
+    pub fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
+        self.0.block_on(future)
+    }
+
+    /// As [`run`], for a program that is not async. It can spawn tasks.
+    ///
+    /// # Errors
+    /// The program's.
+    pub fn enter<T>(program: impl FnOnce(&Self) -> Result<T>) -> Result<T> {
+        rustix::process::umask(Mode::from_raw_mode(0o077));
+        // A mount holds a descriptor for each large file that is being written.
+        let maximum = rustix::process::getrlimit(Resource::Nofile).maximum;
+        let _best_effort = rustix::process::setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+        // Two at least, so that a snapshot being encoded does not hold up heartbeats.
+        let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
+        let runtime = Self(
+            tokio::runtime::Builder::new_multi_thread().worker_threads(threads).enable_all().build().map_err(failed)?,
+        );
+        let ended = {
+            let _entered = runtime.0.enter();
+            program(&runtime)
+        };
+        runtime.0.shutdown_background();
+        ended
+    }
 }
 
 /// Logs to standard error, and returns the name of this process. A panic ends the process: half of one must not go on serving.

@@ -1,6 +1,7 @@
 //! One run in detail: load a [`scenario`], [`run`] it, and read its [`outcome`].
 
 mod fault_kind;
+mod released_runner;
 
 pub use crate::runner::{Options, run, run_interactively};
 
@@ -64,7 +65,8 @@ pub mod storm {
 
 #[doc(hidden)]
 pub mod story {
-    pub use crate::runner::{End, Runner as Story, SLICE};
+    pub use super::released_runner::Story;
+    pub use crate::runner::{End, SLICE};
 }
 
 #[doc(hidden)]

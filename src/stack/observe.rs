@@ -197,6 +197,12 @@ impl Observer {
         lock(&self.facts).clone()
     }
 
+    /// Takes over the facts that a master in another process has sent.
+    #[doc(hidden)]
+    pub fn replace(&self, facts: MasterFacts) {
+        *lock(&self.facts) = facts;
+    }
+
     /// Looks at the facts without a copy. `look` must not call back.
     pub fn look<R>(&self, look: impl FnOnce(&MasterFacts) -> R) -> R {
         look(&lock(&self.facts))

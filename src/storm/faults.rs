@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::tolerated::Minority;
 use super::{chance, triggers};
 use crate::base::Stream;
+use crate::harness::inject::kinds::Hits;
 use crate::harness::storm::{Drawn, Generator};
 use crate::harness::variation::{Faults, Trigger};
 use crate::scenario::fault::scene::Scene;
@@ -38,7 +39,10 @@ impl Drawing<'_> {
             Fault::PowerLoss(_) | Fault::DeletePod(_) | Fault::Drain(_) | Fault::Taint(_) => {
                 !self.scene.on_kubernetes()
             }
-            _ => true,
+            _ => {
+                !(self.scene.on_kubernetes()
+                    && fault.registered().is_some_and(|fault| fault.kind.hits == Hits::Machine))
+            }
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::*;
+use crate::harness::inject::kinds::REGISTRY;
 use crate::scenario::Storm;
 
 const PLAIN: &str = include_str!("../../scenarios/storms/goosefs-storm.yaml");
@@ -91,6 +92,16 @@ fn storms_bring_every_fault_and_no_storm_all_of_them() {
         // Neither has disks of the cloud.
         assert_eq!(all, wanted.filter(|name| *name != "attach_fails").collect());
         assert!(each.iter().all(|one| one.len() < all.len()));
+    }
+}
+
+#[test]
+fn a_storm_can_name_every_fault_of_the_registry() {
+    for (mut scenario, kind) in
+        both().into_iter().flat_map(|scenario| REGISTRY.iter().map(move |kind| (scenario.clone(), kind)))
+    {
+        scenario.spec.storm.as_mut().unwrap().faults = vec![kind.name.into()];
+        assert!((0..10).any(|seed| !strikes(&planned(&scenario, seed), kind.name).is_empty()), "{}", kind.name);
     }
 }
 

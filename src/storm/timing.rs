@@ -10,7 +10,7 @@ use crate::harness::storm::{Generator, arrivals, with_waits};
 use crate::harness::variation::{Branch, Faults};
 use crate::scenario::fault::scene::Scene;
 use crate::scenario::storm::Storm;
-use crate::scenario::{Run, Scenario, Span, Step};
+use crate::scenario::{Fault, Run, Scenario, Span, Step};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -27,7 +27,8 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     let scene = Scene::of(scenario);
     let minority = Minority::draw(&scene, &scenario.spec, seed);
     let drawing = Drawing { scenario, scene: &scene, minority: minority.as_ref() };
-    let kinds: Vec<&str> = super::names().filter(|kind| allowed(storm, kind)).collect();
+    let requested = Fault::on_request().filter(|_| !storm.faults.is_empty());
+    let kinds: Vec<&str> = super::names().chain(requested).filter(|kind| allowed(storm, kind)).collect();
     let generator =
         Generator { stretch: if long { super::LONG.1 } else { 1 }, ..generator(seed, storm.lasting.0, &kinds) };
     let mut told = drawing.draw(&generator);

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{Scene, chance};
 use crate::base::Seed;
+use crate::harness::inject::kinds::Hits;
 use crate::scenario::{Fault, Role, Spec, Targets};
 
 /// Whether the seed's storm is such a one. Masters on hosts of their own keep their quorum more often anyway.
@@ -34,6 +35,7 @@ impl Minority {
         // On Kubernetes the masters share their nodes with everything else.
         let whole_host = scene.on_kubernetes()
             && (fault.refuses_writes()
+                || fault.registered().is_some_and(|fault| fault.kind.hits != Hits::Process)
                 || matches!(fault, Fault::PowerLoss(_) | Fault::Partition(_) | Fault::Hold(_) | Fault::DiskError(_)));
         let target = match (&fault, scene.role(fault.target())) {
             (Fault::Drain(_) | Fault::Taint(_), _) => return None,

@@ -12,6 +12,7 @@ use stormglass::oracle::Verdict;
 use stormglass::oracle::coverage::{Loss, LossKind};
 use stormglass::sim::outcome::Outcome;
 use stormglass::sim::scenario::Fault;
+use stormglass_lab::harness::inject::kinds::REGISTRY;
 
 use super::cli::program;
 
@@ -52,6 +53,7 @@ const FAULTS: &[(&str, &str, &[&[&str]])] = &[
     ("disk_error", "target: T, on: read, for: D", &[WORKER]),
     ("disk_error", "target: T, on: write, for: D", DISKS),
     ("disk_error", "target: T, on: sync, for: D", DISKS),
+    ("disk_read_only", "target: T, for: D", DISKS),
     ("disk_stall", "target: T, for: D", DISKS),
     ("bit_rot", "target: T", &[WORKER]),
     ("clock_jump", "target: T, by: D", &[MASTERS, WORKER, FUSE, NODE]),
@@ -225,5 +227,5 @@ fn one_fault_alone_is_survived_on_kubernetes() {
 #[test]
 fn every_kind_of_fault_has_a_row() {
     let rows: BTreeSet<&str> = FAULTS.iter().map(|(kind, ..)| *kind).chain(OTHERS).collect();
-    assert_eq!(rows, Fault::NAMES.into_iter().collect());
+    assert_eq!(rows, REGISTRY.iter().map(|kind| kind.name).chain(Fault::NAMES).collect());
 }

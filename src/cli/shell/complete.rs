@@ -13,11 +13,12 @@ pub fn complete(begun: &str) -> Vec<String> {
     let begun = begun.trim_start();
     let (before, part) = begun.split_at(begun.rfind([' ', ',', '[']).map_or(0, |at| at + 1));
     let words: Vec<&str> = before.split([' ', ':', ',', '[']).filter(|word| !word.is_empty()).collect();
+    let faults: Vec<&str> = Fault::keys().collect();
     let (known, end): (Vec<&str>, _) = match words.as_slice() {
-        [] => ([Line::WORDS.as_slice(), &["kubectl", START], &OperatorCommand::PROGRAMS, &Fault::NAMES].concat(), ""),
-        ["fault"] => (Fault::NAMES.into(), ": "),
+        [] => ([Line::WORDS.as_slice(), &["kubectl", START], &OperatorCommand::PROGRAMS, &faults].concat(), ""),
+        ["fault"] => (faults, ": "),
         ["until" | "expect", ..] if !before.trim_end().ends_with(':') => (CONDITIONS.into(), ": "),
-        ["fault", name, ..] | [name, ..] if Fault::NAMES.contains(name) => (Target::words().collect(), ""),
+        ["fault", name, ..] | [name, ..] if faults.contains(name) => (Target::words().collect(), ""),
         _ => return Vec::new(),
     };
     let fitting = known.into_iter().filter(|word| word.starts_with(part));
@@ -52,7 +53,7 @@ mod tests {
         ] {
             assert_eq!(complete(begun), expected, "{begun}");
         }
-        assert_eq!(complete("fault ").len(), Fault::NAMES.len());
+        assert_eq!(complete("fault ").len(), Fault::keys().count());
     }
 
     #[test]

@@ -93,7 +93,7 @@ impl Line {
             "quit" | "exit" => alone(Self::Quit),
             "save" if rest.is_empty() => Err("a file's name is missing; write `save FILE.yaml`".into()),
             "save" => Ok(Self::Save(rest.into())),
-            word if Fault::NAMES.contains(&word) => fault(text).map(|fault| Self::Do(Step::Fault(fault))),
+            word if Fault::keys().any(|key| key == word) => fault(text).map(|fault| Self::Do(Step::Fault(fault))),
             word => command(word, text),
         }
     }
@@ -145,7 +145,10 @@ fn fault(text: &str) -> Result<Fault, String> {
     let rest = rest.trim_start().trim_start_matches(':').trim();
     let text = match (name, rest) {
         ("", "") => {
-            return Err(format!("a fault is missing; write `kill leader`, or one of {}", Fault::NAMES.join(", ")));
+            return Err(format!(
+                "a fault is missing; write `kill leader`, or one of {}",
+                Vec::from_iter(Fault::keys()).join(", ")
+            ));
         }
         ("", _) => text.to_owned(),
         (_, "") => {
@@ -177,7 +180,7 @@ fn whom(text: &str) -> String {
 
 fn command(word: &str, text: &str) -> Result<Line, String> {
     let line = text.parse::<CommandLine>().map_err(|why| {
-        match closest(word, Line::WORDS.into_iter().chain(Fault::NAMES)) {
+        match closest(word, Line::WORDS.into_iter().chain(Fault::keys())) {
             Some(near) => format!("`{word}` is not a shell command; did you mean `{near}`?"),
             None => why,
         }

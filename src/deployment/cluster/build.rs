@@ -56,27 +56,9 @@ pub fn build(lab: &Lab, scenario: &Scenario, seed: Seed) -> Cluster {
     for member in members.iter_mut().filter(|member| member.plan.role == Role::Worker) {
         member.store = programs.store_dirs().map(blocks_dir).collect();
     }
-    assert!(members.is_sorted_by_key(|member| member.plan.role), "roles stand together");
-    let first = |role: Role| members.partition_point(|member| member.plan.role < role);
-    let past = |role: Role| members.partition_point(|member| member.plan.role <= role);
-    let roles = Role::ALL.map(|role| first(role)..past(role));
-    let zones = roles[Role::Node as usize]
-        .clone()
-        .filter_map(|node| Some((node, scenario.zone_of(&members[node].plan.name)?.into())));
-    let zones = zones.collect();
-    let voters = vec![roles[Role::Master as usize].clone().collect()];
-    let cluster = Cluster {
-        members,
-        voters,
-        roles,
-        zones,
-        programs,
-        directory,
-        kubernetes,
-        changes: 0,
-        served: false,
-        ended: None,
-    };
+    let mut cluster = Cluster { directory, kubernetes, ..Cluster::of_members(members, programs) };
+    let zone = |node: usize| Some((node, scenario.zone_of(&cluster.members[node].plan.name)?.into()));
+    cluster.zones = cluster.of(Role::Node).filter_map(zone).collect();
     cluster.watch_buckets(scenario);
     cluster
 }

@@ -29,7 +29,6 @@ pub use programs::{
 };
 pub(crate) use programs::{quota, server_stores};
 pub use servers::{Secrets, StoreServer, servers};
-pub(crate) use target::names;
 
 use crate::base::{HostId, SimTime};
 use crate::deployment::kubernetes::{Component, Kubernetes};
@@ -60,6 +59,23 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// A cluster of these members, without Kubernetes.
+    pub(crate) fn of_members(members: Vec<Member>, programs: Programs) -> Self {
+        assert!(members.is_sorted_by_key(|member| member.plan.role), "roles stand together");
+        let first = |role: Role| members.partition_point(|member| member.plan.role < role);
+        let past = |role: Role| members.partition_point(|member| member.plan.role <= role);
+        let roles = Role::ALL.map(|role| first(role)..past(role));
+        let voters = vec![roles[Role::Master as usize].clone().collect()];
+        let (zones, directory, kubernetes) = Default::default();
+        Self { members, voters, roles, zones, programs, directory, kubernetes, changes: 0, served: false, ended: None }
+    }
+
+    /// Notes what became of a member's real process.
+    pub(crate) fn set_life(&mut self, index: usize, life: Life) {
+        self.members[index].life = life;
+        self.changes += 1;
+    }
+
     /// Indexes of the members of a role.
     pub fn of(&self, role: Role) -> Range<usize> {
         self.roles[role as usize].clone()

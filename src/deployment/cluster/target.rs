@@ -6,7 +6,7 @@ use crate::scenario::target::Role;
 use crate::scenario::{Target, Targets};
 
 /// Whether a target that needs no roles of the moment names the member.
-pub(crate) fn names(target: &Target, member: &Member) -> bool {
+pub(super) fn names(target: &Target, member: &Member) -> bool {
     let role = member.plan.role;
     match target {
         Target::All => true,

@@ -110,7 +110,7 @@ impl Kubernetes {
 
     /// Keeps the containers of a pod from starting, or lets them start again.
     pub(crate) fn hold_pod(&self, uid: &str, held: bool) {
-        self.nodes.iter().for_each(|node| node.machine.hold(uid, held));
+        self.nodes.iter().for_each(|node| node.machine.base.hold(uid, held));
     }
 }
 

@@ -1,15 +1,10 @@
 //! A node of the cluster: its host, its machine and its kubelet.
 
-use std::sync::Arc;
-
 use super::Seen;
 use super::machine::{Container, Machine, Part};
-use super::plane::API;
 use crate::base::ProcessId;
-use crate::kube::client::Client;
-use crate::kube::csi::disk::{DISK_DRIVER, DiskDriver};
 use crate::kube::kubelet::config::KubeletConfig;
-use crate::kube::kubelet::run::{self, Machine as Found};
+use crate::kube::machine;
 use crate::rt::backend::BoxFuture;
 use crate::rt::chan::watch;
 
@@ -36,13 +31,6 @@ impl Node {
 
     /// A kubelet for its next start.
     pub fn kubelet_program(&self) -> BoxFuture {
-        let config = self.config.clone();
-        let (machine, shutdown) = (Arc::new(self.machine.clone()), self.shutdown.subscribe());
-        Box::pin(async move {
-            let drivers = machine.drivers.clone();
-            drivers.register(Arc::new(DiskDriver::new(DISK_DRIVER, machine.clone())));
-            let found = Found { runtime: machine.clone(), host: machine, drivers, shutdown };
-            match run::run(Client::new(API), config, found).await {}
-        })
+        machine::Machine(self.machine.clone()).kubelet(self.config.clone(), self.shutdown.subscribe())
     }
 }

@@ -7,28 +7,20 @@ use std::sync::Arc;
 
 use super::desk::{Desk, Order};
 use crate::kube::apiserver::ApiServer;
-use crate::kube::client::{Client, Informers};
+use crate::kube::client::Client;
 use crate::kube::controllers::endpoints::dns::{self, DnsConfig};
 use crate::kube::controllers::endpoints::records::DnsSink;
 use crate::kube::controllers::manager::ControllerManagerConfig;
 use crate::kube::controllers::node_lifecycle::NodeLifecycleConfig;
-use crate::kube::csi::disk::DISK_DRIVER;
 use crate::kube::fluid::controller::controller_manager;
+pub use crate::kube::machine::plane::API;
+use crate::kube::machine::plane::{self, API_PORT};
 use crate::kube::release::Release;
 use crate::kube::scheduler::{self, SchedulerConfig};
-use crate::kube::volume::attach_detach::{self, AttachDetachConfig};
 use crate::kube::volume::cloud::MemoryCloud;
-use crate::kube::volume::driver::DriverConfig;
-use crate::kube::volume::{bind_loop, driver};
 use crate::rt::backend::BoxFuture;
-use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 pub use crate::scenario::control::Component;
-
-/// Where the API server listens.
-pub const API: &str = "apiserver:6443";
-/// Its port.
-pub const API_PORT: u16 = 6443;
 
 /// What the programs share.
 pub struct Plane {
@@ -85,31 +77,18 @@ impl Plane {
             Component::Scheduler => {
                 Box::pin(async { match scheduler::run(client, SchedulerConfig::default()).await {} })
             }
-            Component::ControllerManager => Box::pin(controllers(client, self.release)),
-            Component::DiskController => {
-                let config = DriverConfig { name: DISK_DRIVER.into(), ..DriverConfig::default() };
-                let cloud = self.cloud.clone();
-                Box::pin(async { match driver::run(client, cloud, config).await {} })
+            Component::ControllerManager => {
+                let config = ControllerManagerConfig {
+                    node_lifecycle: NodeLifecycleConfig::of(self.release),
+                    ..ControllerManagerConfig::default()
+                };
+                Box::pin(plane::controller_manager(client, |informers| controller_manager(informers, config)))
             }
+            Component::DiskController => Box::pin(plane::disk_controller(client, self.cloud.clone())),
             Component::Dns => {
                 let sink = Arc::new(Resolver { desk: self.desk.clone(), namespace: self.namespace.clone() });
                 Box::pin(async { match dns::run(client, DnsConfig::default(), sink).await {} })
             }
         }
     }
-}
-
-async fn controllers(client: Client, release: Release) {
-    let (scope, informers) = (Scope::new(), Informers::new(client));
-    let own = informers.clone();
-    scope.spawn("persistentvolume-binder", async move { match bind_loop::run(own).await {} });
-    let own = informers.clone();
-    scope.spawn("attachdetach-controller", async move {
-        match attach_detach::run(own, AttachDetachConfig::default()).await {}
-    });
-    let config = ControllerManagerConfig {
-        node_lifecycle: NodeLifecycleConfig::of(release),
-        ..ControllerManagerConfig::default()
-    };
-    match controller_manager(informers, config).await {}
 }

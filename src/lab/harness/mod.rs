@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`value`], [`link`] | durations, probabilities and link properties as plans write them |
 //! | [`fault`], [`layers`] | faults on named hosts, as data; link rules that overlap |
+//! | [`inject`] | the registry of faults, their injector and their ledger |
 //! | [`storm`], [`variation`] | the storm generator, and storms that share their beginning |
 //! | [`search`] | child processes, hunts, the corpus, the failure store, shrinking and explaining, behind [`search::System`] |
 //! | [`report`] | the HTML reports of a run and of a hunt, and JUnit XML |
@@ -11,6 +12,7 @@
 //! It is public for the `stormglass` package only, and may change in any release.
 
 pub mod fault;
+pub mod inject;
 pub mod layers;
 pub mod link;
 pub mod report;

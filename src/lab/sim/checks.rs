@@ -120,7 +120,7 @@ impl Sim {
         self.check_assertions();
         for ((at, name, what), of_client) in bad.into_iter().map(|crash| (crash, false)).chain(clients) {
             // No client starts again, so its later checks would never run.
-            if !self.with(&name, |host| host.may_crash) && (of_client || !self.excuses(&name, &what)) {
+            if !self.with(&name, |host| host.may_crash) && (of_client || !self.excuses_host(&name, &what)) {
                 self.failed_at.set(Some(at));
                 fail(&format!("`{name}` {what}"));
             }

@@ -3,13 +3,14 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::kinds::{self, HostFault, KillAtDiskCall, PowerLossAtDiskCall};
+use super::at_disk_call::{AtDiskCall, Crash};
 use super::planned::Planned;
 use super::storm::Storm;
 use super::tell::mistake;
 use super::{Sim, TEST};
 use crate::base::Stream;
 use crate::harness::fault::Step;
+use crate::harness::inject::kinds::REGISTRY;
 use crate::harness::link::{Direction, Latency};
 use crate::harness::value::{Odds, Span};
 
@@ -114,12 +115,14 @@ impl Targets {
     fn draw(&self, kind: &str, rng: &mut Stream, lasting: Span, aimed: u64) -> Option<Planned> {
         let host = rng.pick(&self.servers)?.clone();
         let Some((kind, _, draw)) = KINDS.iter().find(|(_, known, _)| *known == kind) else {
-            return Planned::draw(kind, host, lasting, rng);
+            return Planned::draw(kind, host, |of, rng| self.peer(of, rng), lasting, rng);
         };
         let (peer, strength) = (self.peer(&host, rng), rng.range(1..=100));
         match (kind, rng.ratio(aimed, 2)) {
-            (Kind::Kill, true) => Planned::draw(KillAtDiskCall::NAME, host, lasting, rng),
-            (Kind::PowerLoss, true) => Planned::draw(PowerLossAtDiskCall::NAME, host, lasting, rng),
+            (Kind::Kill, true) => Some(Planned::AtDiskCall(Crash::Kill, AtDiskCall::draw(host, lasting, rng))),
+            (Kind::PowerLoss, true) => {
+                Some(Planned::AtDiskCall(Crash::PowerLoss, AtDiskCall::draw(host, lasting, rng)))
+            }
             _ => {
                 let mut step = Planned::Step(draw(host, peer.clone().unwrap_or_default(), strength, lasting));
                 (step.hosts_mut().1.is_none() || peer.is_some()).then_some(step)
@@ -141,6 +144,16 @@ impl Targets {
     }
 }
 
+/// A storm's `own` kinds, and then the others of the registry. Ends the test if one of `names` is none of them.
+fn kinds(own: &[&'static str], names: &[&str]) -> Vec<&'static str> {
+    let others = REGISTRY.iter().map(|kind| kind.name).filter(|name| !own.contains(name));
+    let kinds: Vec<&str> = own.iter().copied().chain(others).collect();
+    if let Some(unknown) = names.iter().find(|name| !kinds.contains(name)) {
+        mistake(&format!("a storm has no fault `{unknown}`; it has: {}", kinds.join(", ")));
+    }
+    kinds
+}
+
 impl Sim {
     /// Starts a storm: random faults on the hosts that run a program, and on their links. All of them end within `lasts`. This call does
     /// not advance time.
@@ -153,12 +166,26 @@ impl Sim {
 
     /// As [`Self::full_storm`], without the kinds of these names, such as `"clock_jump"` or `"power_loss"`.
     pub fn full_storm_without(&self, names: &[&str], lasts: Duration) {
-        let mut kinds: Vec<&str> = KINDS.iter().map(|(_, name, _)| *name).chain(kinds::drawn()).collect();
-        if let Some(unknown) = names.iter().find(|name| !kinds.contains(name)) {
-            mistake(&format!("a storm has no fault `{unknown}`; it has: {}", kinds.join(", ")));
-        }
-        kinds.retain(|kind| !names.contains(kind));
-        self.storm_on_hosts(&kinds, lasts, true);
+        self.storm_on_hosts(&Self::kinds_without(&KINDS.map(|(_, name, _)| name), names), lasts, true);
+    }
+
+    /// As [`Self::full_storm`], with the kinds of these names only. It also knows those that no other storm draws: `"connect_fails"`,
+    /// `"disk_read_only"`, `"dns"` and `"hold"`.
+    pub fn storm_named(&self, names: &[&str], lasts: Duration) {
+        self.storm_on_hosts(&Self::kinds_named(&KINDS.map(|(_, name, _)| name), names), lasts, true);
+    }
+
+    /// A storm's `own` kinds and the default ones of the registry, without those of these names.
+    #[doc(hidden)]
+    pub fn kinds_without(own: &[&'static str], names: &[&str]) -> Vec<&'static str> {
+        let on_request = |name: &&str| REGISTRY.iter().any(|kind| kind.name == *name && kind.on_request);
+        kinds(own, names).into_iter().filter(|name| !names.contains(name) && !on_request(name)).collect()
+    }
+
+    /// Of a storm's `own` kinds and of the registry, those of these names.
+    #[doc(hidden)]
+    pub fn kinds_named(own: &[&'static str], names: &[&str]) -> Vec<&'static str> {
+        kinds(own, names).into_iter().filter(|name| names.contains(name)).collect()
     }
 
     /// As [`Self::full_storm`], with the kinds of [`Kind`] only. It stops no host that is added later, and leaves the links of the
@@ -186,6 +213,7 @@ impl Sim {
             draw: &|kind, rng, lasting| targets.draw(kind, rng, lasting, aimed),
             aim: Rc::new(move |sim, fault, rng| Targets::of(sim, full).aim(&drawn, full, fault, rng)),
             injector: Rc::new(|_, step| Some(step)),
+            on_pods: false,
         });
     }
 }

@@ -1,14 +1,22 @@
 //! The one crash that a storm excuses: stopping is a correct response to a failing disk.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::Sim;
-use crate::base::ProcessId;
-use crate::world::disk::{DiskId, Disks, FaultId};
+use super::{Host, Sim};
+use crate::base::{ProcessId, SimTime};
+use crate::world::disk::{DiskId, FaultId};
 
-/// `EIO` and `ENOSPC`, as Rust, C and SQLite print them.
-const DISK_ERRORS: [&str; 5] =
-    ["Input/output error", "No space left on device", "StorageFull", "disk I/O error", "disk is full"];
+/// `EIO`, `ENOSPC` and `EROFS`, as Rust, C and SQLite print them.
+const DISK_ERRORS: [&str; 7] = [
+    "Input/output error",
+    "No space left on device",
+    "StorageFull",
+    "Read-only file system",
+    "ReadOnlyFilesystem",
+    "disk I/O error",
+    "disk is full",
+];
 /// How a guest ends whose `main` returns an error or panics.
 const ERROR_EXIT: &str = "with an error: exit status ";
 /// An exit code names no error, so it must come this soon after the fault.
@@ -16,57 +24,79 @@ const EXITS_WITHIN: Duration = Duration::from_secs(5);
 
 /// A storm's fault that makes a disk return errors.
 struct Failing {
+    disk: DiskId,
     id: FaultId,
-    /// Its errors before the host's program last started.
-    earlier: u64,
-    ended: Option<Duration>,
+    /// Its position in the ledger.
+    entry: usize,
 }
 
-/// Those of one host.
 #[derive(Default)]
 pub(super) struct DiskErrors {
     faults: Vec<Failing>,
-    /// The last process that was excused. A guest reports its panic, and then its exit code.
-    counted: Option<ProcessId>,
+    /// A guest reports its panic, and then its exit code.
+    excused: BTreeSet<ProcessId>,
 }
 
 impl DiskErrors {
-    pub fn add(&mut self, id: FaultId) {
-        self.faults.push(Failing { id, earlier: 0, ended: None });
+    pub fn add(&mut self, faults: Vec<(DiskId, FaultId)>, entry: usize) {
+        self.faults.extend(faults.into_iter().map(|(disk, id)| Failing { disk, id, entry }));
     }
 
-    pub fn end(&mut self, id: FaultId, now: Duration) {
-        self.faults.iter_mut().filter(|fault| fault.id == id).for_each(|fault| fault.ended = Some(now));
-    }
-
-    pub const fn any(&self) -> bool {
-        !self.faults.is_empty()
-    }
-
-    /// A new process has seen none of the errors so far, and reads what is on the disk. Linux may also keep the pages of a failed sync,
-    /// which a program cannot tell from durable ones; [`Sim::disk_sync_error`] does that.
-    pub fn restart(&mut self, disks: &Disks, disk: DiskId) {
-        if self.any() {
-            disks.evict_lost(disk);
-        }
-        self.faults.iter_mut().for_each(|fault| fault.earlier = disks.hits(fault.id));
+    /// Whether a disk of the host ever had one.
+    pub fn any_on(&self, host: &Host) -> bool {
+        self.faults.iter().any(|failing| failing.disk == host.disk || host.volumes.contains(&failing.disk))
     }
 }
 
 impl Sim {
-    /// Whether a host's program failed with `what` because of a storm's disk error. If so, that is counted.
-    pub(super) fn excuses(&self, name: &str, what: &str) -> bool {
-        let named = DISK_ERRORS.iter().any(|error| what.contains(error));
-        let explains = |fault: &Failing| {
-            let recent = fault.ended.is_none_or(|ended| self.now() <= ended + EXITS_WITHIN);
-            self.lab.disks.hits(fault.id) > fault.earlier && (named || recent && what.contains(ERROR_EXIT))
-        };
+    /// After a storm's error, a new process reads what is on the disk. Linux may also keep the pages of a failed sync, which a program
+    /// cannot tell from durable ones; [`Sim::disk_sync_error`] does that.
+    pub(super) fn evict_lost_pages(&self, name: &str) {
         self.with(name, |host| {
-            let excused = host.disk_errors.faults.iter().any(explains);
-            if excused && std::mem::replace(&mut host.disk_errors.counted, host.process) != host.process {
-                self.storms.borrow_mut().tally.excused += 1;
+            if self.disk_errors.borrow().any_on(host) {
+                host.disks().into_iter().for_each(|disk| self.lab.disks.evict_lost(disk));
             }
-            excused
-        })
+        });
+    }
+
+    /// For pods: whether a host's root file system returns errors now.
+    #[doc(hidden)]
+    pub fn root_fails(&self, name: &str) -> bool {
+        self.injector.disk_fails(self.with(name, |host| host.disk))
+    }
+
+    /// For pods: a container has started on the host, which has these claims.
+    #[doc(hidden)]
+    pub fn container_starts(&self, name: &str, process: ProcessId, volumes: Vec<DiskId>) {
+        self.with(name, |host| {
+            host.containers.retain(|other| self.lab.world.running(*other));
+            host.containers.push(process);
+            host.volumes = volumes;
+        });
+        self.evict_lost_pages(name);
+    }
+
+    /// As [`Self::excuses`], for the program of a host or a container on it.
+    pub(super) fn excuses_host(&self, name: &str, what: &str) -> bool {
+        let processes: Vec<ProcessId> =
+            self.with(name, |host| host.process.iter().chain(&host.containers).copied().collect());
+        processes.into_iter().any(|process| self.excuses(process, what))
+    }
+
+    /// Whether a process failed with `what` because a storm's disk error hit one of its own calls. If so, that is counted.
+    #[doc(hidden)]
+    pub fn excuses(&self, process: ProcessId, what: &str) -> bool {
+        let named = DISK_ERRORS.iter().any(|error| what.contains(error));
+        let explains = |failing: &Failing| {
+            let until = self.ledger.borrow().entries[failing.entry].until;
+            let recent = until == SimTime::NEVER || self.lab.now() <= until + EXITS_WITHIN;
+            self.lab.disks.has_hit(failing.id, process) && (named || recent && what.contains(ERROR_EXIT))
+        };
+        let errors = &mut *self.disk_errors.borrow_mut();
+        let excused = errors.faults.iter().any(explains);
+        if excused && errors.excused.insert(process) {
+            self.storms.borrow_mut().tally.excused += 1;
+        }
+        excused
     }
 }

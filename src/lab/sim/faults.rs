@@ -1,48 +1,53 @@
-//! Fault injection. A fault lasts until [`Fault::end`], [`Fault::lasts`] or [`Sim::heal`] ends it. A kind of fault that
-//! has no effect in any seed fails the test.
+//! The faults that a test injects by hand. A fault lasts until [`Fault::end`], [`Fault::lasts`] or [`Sim::heal`] ends it. A kind of fault
+//! that has no effect in any seed fails the test.
 
-use std::cell::RefCell;
-use std::rc::Rc;
 use std::time::Duration;
 
 use super::Sim;
-use crate::base::{HostId, ProcessId};
-use crate::harness::layers::Patch;
-use crate::rt::signal::listens;
+use super::subject::{End, Hosts};
+use crate::base::SimTime;
+use crate::harness::inject::kinds::clock_jump::ClockJump;
+use crate::harness::inject::kinds::degrade::Degrade;
+use crate::harness::inject::kinds::freeze::Freeze;
+use crate::harness::inject::kinds::kill::Kill;
+use crate::harness::inject::kinds::partition::Partition;
+use crate::harness::inject::kinds::power_loss::PowerLoss;
+use crate::harness::inject::kinds::reset_connections::ResetConnections;
+use crate::harness::inject::kinds::terminate::Terminate;
+use crate::harness::inject::kinds::{Hits, Kind};
+use crate::harness::inject::ledger::Layer;
+use crate::harness::inject::{Aim, Begun, Lasts, Part, Placed, Strike};
+use crate::harness::link::{Direction, Latency};
+use crate::harness::value::{self, Span};
 use crate::world::disk::{DiskFault, Odds, Pages};
-use crate::world::engine::{Clock, Latency, LinkCounters, Ratio};
 
 /// A handle to an active fault.
 pub struct Fault<'s> {
     sim: &'s Sim,
-    id: u64,
+    number: usize,
 }
 
-/// Directions between hosts.
-pub(super) type Links = Rc<RefCell<Vec<(HostId, HostId)>>>;
-
-/// How a fault ends; gives how often it acted.
-type End = Box<dyn FnOnce(&Sim) -> u64>;
-
+/// A fault that has not ended, as the log and the report show it.
 pub(super) struct Standing {
     kind: &'static str,
     said: String,
     hosts: Vec<String>,
     /// Whether the test itself wanted it.
     wanted: bool,
-    end: End,
+    /// Its aim, if it is on a host's links to all others. Those added later are cut off too.
+    open_aim: Option<(Aim, Placed<String>)>,
 }
 
 impl Fault<'_> {
     /// Ends the fault after `time`.
     pub fn lasts(self, time: Duration) {
-        let id = self.id;
-        self.sim.after(time, move |sim| sim.end(id));
+        let number = self.number;
+        self.sim.after(time, move |sim| sim.end(number));
     }
 
     /// Ends the fault now.
     pub fn end(self) {
-        self.sim.end(self.id);
+        self.sim.end(self.number);
     }
 }
 
@@ -50,24 +55,93 @@ impl Sim {
     /// Notes a fault that has begun. `end` ends it, and returns how often it had an effect.
     #[doc(hidden)]
     pub fn fault(&self, kind: &'static str, hosts: &[&str], end: impl FnOnce(&Self) -> u64 + 'static) -> Fault<'_> {
-        let said = format!("{kind} {}", hosts.join(" "));
-        let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
-        self.timeline.fault(self.lab.now(), &said, &hosts);
-        self.tell("fault", said.clone());
-        self.begun.update(|count| count + 1);
-        let id = self.number();
-        self.standing
-            .borrow_mut()
-            .insert(id, Standing { kind, said, hosts, wanted: !self.in_storm.get(), end: Box::new(end) });
-        Fault { sim: self, id }
+        let end: End = Box::new(end);
+        // Its targets need not be hosts.
+        let aim = Aim { text: said(kind, hosts), ..self.aim(kind, &[], None) };
+        self.begin(kind, hosts, &aim, |_| Begun::later("", vec![Part::own(usize::MAX, end)]))
     }
 
-    fn end(&self, id: u64) {
-        let standing = self.standing.borrow_mut().remove(&id);
-        if let Some(Standing { kind, said, hosts, wanted, end }) = standing {
+    fn member(&self, name: &str) -> usize {
+        self.with(name, |host| host.id.0 as usize)
+    }
+
+    /// Aims at the first host, and at its links to the second.
+    fn aim(&self, kind: &str, hosts: &[&str], blocks: Option<Layer>) -> Aim {
+        let mut all = hosts.iter().map(|name| self.member(name));
+        let (members, peers) = (Vec::from_iter(all.next()), all.collect());
+        Aim { text: said(kind, hosts), blocks, members, peers, direction: Direction::Both, lasts: Lasts::UntilEnded }
+    }
+
+    fn begin(
+        &self,
+        kind: &'static str,
+        hosts: &[&str],
+        aim: &Aim,
+        begin: impl FnOnce(&mut Strike<'_>) -> Begun,
+    ) -> Fault<'_> {
+        let first_entry = self.ledger.borrow().entries.len();
+        let number =
+            self.injector.inject(&mut Hosts(self), aim, |subject, number| begin(&mut Strike { subject, number, aim }));
+        let wanted = !self.in_storm.get();
+        if !wanted && aim.blocks.is_some() {
+            self.disk_errors.borrow_mut().add(self.injector.errors_of(number), first_entry);
+        }
+        let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
+        self.timeline.fault(self.lab.now(), &aim.text, &hosts);
+        self.tell("fault", aim.text.clone());
+        self.standing
+            .borrow_mut()
+            .insert(number, Standing { kind, said: aim.text.clone(), hosts, wanted, open_aim: None });
+        Fault { sim: self, number }
+    }
+
+    fn inject<K: Kind>(&self, kind: &'static str, hosts: &[&str], fault: &K) -> Fault<'_> {
+        self.begin(kind, hosts, &self.aim(kind, hosts, K::BLOCKS), |strike| fault.begin(strike))
+    }
+
+    /// Injects a fault as a plan has it.
+    pub(super) fn inject_placed(&self, fault: &Placed<String>) -> Fault<'_> {
+        let (mut hosts, mut direction) =
+            (Vec::from_iter([&fault.target].into_iter().chain(&fault.to).map(String::as_str)), fault.direction);
+        if let (Direction::In, [from, to]) = (direction, &mut hosts[..]) {
+            std::mem::swap(from, to);
+            direction = Direction::Out;
+        }
+        let kind = match (fault.kind.name, &fault.to, direction) {
+            (Partition::NAME, None, Direction::Both) => "isolate",
+            (Partition::NAME, _, Direction::In | Direction::Out) => "partition_one_way",
+            (name, ..) => name,
+        };
+        let mut aim = Aim { direction, ..self.aim(kind, &hosts, fault.kind.blocks) };
+        let to_all = fault.kind.hits == Hits::Link && fault.to.is_none();
+        if to_all {
+            aim.peers = self.hosts.borrow().values().map(|host| host.id.0 as usize).collect();
+            aim.peers.retain(|peer| !aim.members.contains(peer));
+        }
+        let begun = self.begin(kind, &hosts, &aim, |strike| fault.action().begin(strike));
+        if let Some(standing) = self.standing.borrow_mut().get_mut(&begun.number).filter(|_| to_all) {
+            standing.open_aim = Some((aim, fault.clone()));
+        }
+        begun
+    }
+
+    /// Extends the faults on links to all other hosts to a new one.
+    pub(super) fn reach_new_host(&self, name: &str) {
+        for (&number, standing) in self.standing.borrow().iter() {
+            let Some((aim, fault)) = &standing.open_aim else { continue };
+            let aim = &Aim { peers: vec![self.member(name)], ..aim.clone() };
+            self.injector
+                .extend(number, fault.action().begin(&mut Strike { subject: &mut Hosts(self), number, aim }).parts);
+        }
+    }
+
+    fn end(&self, number: usize) {
+        let standing = self.standing.borrow_mut().remove(&number);
+        if let Some(Standing { kind, said, hosts, wanted, .. }) = standing {
             self.timeline.fault_ends(self.lab.now(), &said, &hosts);
             self.tell("ends", said);
-            let acted = end(self);
+            let acted = self.injector.end(&mut Hosts(self), number);
+            self.injector.unblock(&mut Hosts(self), self.lab.now(), false);
             if !wanted {
                 self.storms.borrow_mut().tally.effective += u64::from(acted > 0);
                 return;
@@ -80,168 +154,103 @@ impl Sim {
 
     /// Ends all faults: restarts stopped hosts, and restores links and disks.
     pub fn heal(&self) {
-        let standing: Vec<u64> = self.standing.borrow().keys().copied().collect();
-        standing.into_iter().for_each(|id| self.end(id));
+        let standing: Vec<usize> = self.standing.borrow().keys().copied().collect();
+        standing.into_iter().for_each(|number| self.end(number));
+    }
+
+    /// The faults that block something now, by the ledger.
+    pub(super) fn in_force(&self) -> Vec<String> {
+        let ledger = self.ledger.borrow();
+        ledger
+            .entries
+            .iter()
+            .filter(|entry| entry.until == SimTime::NEVER)
+            .map(|entry| entry.cause.step.clone())
+            .collect()
     }
 
     /// Kills a host's processes, as `kill -9` does. Connections are reset; written file data is kept. When the fault
     /// ends, the host's program restarts; clients do not.
     pub fn kill(&self, name: &str) -> Fault<'_> {
-        let killed = self.all_running(name);
-        killed.iter().for_each(|process| self.lab.world.kill(*process));
-        self.keeps_down("kill", name, killed)
+        self.inject("kill", &[name], &Kill {})
     }
 
     /// Sends SIGTERM to a host's processes; one without a handler exits at once. When the fault ends, remaining
     /// processes are killed and the host's program restarts.
     pub fn terminate(&self, name: &str) -> Fault<'_> {
-        let asked = self.all_running(name);
-        for process in &asked {
-            if listens(*process) { self.lab.world.terminate(*process) } else { self.lab.world.kill(*process) }
-        }
-        self.keeps_down("terminate", name, asked)
+        self.inject("terminate", &[name], &Terminate { grace: None })
     }
 
     /// Cuts a host's power. Peers get no reset, and unsynced data and directory entries may be lost. When the fault
     /// ends, the host boots and restarts its program.
     pub fn power_loss(&self, name: &str) -> Fault<'_> {
-        let ran = self.all_running(name);
-        self.lab.power_loss(self.with(name, |host| host.id));
-        self.with(name, |host| host.power_losses += 1);
-        self.keeps_down("power_loss", name, ran)
-    }
-
-    fn keeps_down(&self, kind: &'static str, name: &str, hit: Vec<ProcessId>) -> Fault<'_> {
-        let (hosts, name) = ([name], name.to_owned());
-        self.fault(kind, &hosts, move |sim| {
-            let still = hit.iter().filter(|process| sim.lab.world.running(**process));
-            still.for_each(|process| sim.lab.world.kill(*process));
-            if !sim.stands("power_loss", &name) {
-                sim.lab.world.power_on(sim.with(&name, |host| host.id));
-            }
-            sim.start(&name);
-            hit.len() as u64
-        })
+        self.inject("power_loss", &[name], &PowerLoss {})
     }
 
     /// Whether a fault that ended the host's program stands still: it comes back at the end of the last one.
     #[doc(hidden)]
     pub fn is_kept_down(&self, name: &str) -> bool {
-        ["kill", "terminate", "power_loss"].iter().any(|kind| self.stands(kind, name))
+        self.hosts
+            .borrow()
+            .get(name)
+            .is_some_and(|host| self.injector.blocks(host.id.0 as usize, &[Layer::Process, Layer::Power]))
     }
 
     /// How many faults there have been; none while one lasts.
     #[doc(hidden)]
     pub fn faults_so_far(&self) -> Option<u64> {
-        self.standing.borrow().is_empty().then(|| self.begun.get())
+        self.standing.borrow().is_empty().then(|| self.injector.count() as u64)
     }
 
     /// How often a host has lost power, and whether it has none now.
     #[doc(hidden)]
     pub fn power_losses(&self, name: &str) -> (u64, bool) {
-        (self.with(name, |host| host.power_losses), self.stands("power_loss", name))
-    }
-
-    fn stands(&self, kind: &str, of: &str) -> bool {
-        let said = format!("{kind} {of}");
-        self.standing.borrow().values().any(|standing| standing.said == said)
+        (self.with(name, |host| host.power_losses), self.injector.blocks(self.member(name), &[Layer::Power]))
     }
 
     /// Pauses a host's processes, like a long garbage collection.
     pub fn freeze(&self, name: &str) -> Fault<'_> {
-        let frozen = self.all_running(name);
-        for process in &frozen {
-            *self.freezes.borrow_mut().entry(*process).or_default() += 1;
-            self.lab.world.freeze(*process);
-        }
-        self.fault("freeze", &[name], move |sim| {
-            let still = frozen.iter().filter(|process| sim.lab.world.running(**process));
-            still.map(|process| sim.thaw(*process)).sum()
-        })
-    }
-
-    /// Ends one freeze of a process, and returns its effects. The last of several that overlap counts those of all.
-    fn thaw(&self, process: ProcessId) -> u64 {
-        let mut freezes = self.freezes.borrow_mut();
-        let left = freezes.entry(process).or_insert(1);
-        *left -= 1;
-        if *left == 0 { self.lab.world.thaw(process) as u64 } else { 0 }
+        self.inject("freeze", &[name], &Freeze {})
     }
 
     /// Silently drops all traffic between two hosts.
     pub fn partition(&self, a: &str, b: &str) -> Fault<'_> {
-        self.cut("partition", &[a, b], Links::new(RefCell::new(self.both_ways(&[a], &[b]))))
+        self.inject("partition", &[a, b], &Partition {})
     }
 
     /// Drops all traffic between a host and all others, including hosts added later.
     pub fn isolate(&self, name: &str) -> Fault<'_> {
-        let others: Vec<String> = self.hosts.borrow().keys().filter(|other| *other != name).cloned().collect();
-        let others: Vec<&str> = others.iter().map(String::as_str).collect();
-        let links = Links::new(RefCell::new(self.both_ways(&[name], &others)));
-        self.isolated.borrow_mut().push((self.with(name, |host| host.id), links.clone()));
-        self.cut("isolate", &[name], links)
+        self.inject_placed(&Placed::of(&Partition {}, name.to_owned()))
     }
 
     /// Drops the traffic from `from` to `to` only.
     pub fn partition_one_way(&self, from: &str, to: &str) -> Fault<'_> {
-        let link = (self.with(from, |host| host.id), self.with(to, |host| host.id));
-        self.cut("partition_one_way", &[from, to], Links::new(RefCell::new(vec![link])))
-    }
-
-    fn both_ways(&self, a: &[&str], b: &[&str]) -> Vec<(HostId, HostId)> {
-        let id = |name: &&str| self.with(name, |host| host.id);
-        a.iter().flat_map(|a| b.iter().flat_map(move |b| [(id(a), id(b)), (id(b), id(a))])).collect()
-    }
-
-    fn cut(&self, kind: &'static str, hosts: &[&str], links: Links) -> Fault<'_> {
-        let before = self.counted(&links.borrow(), |counters| counters.blocked);
-        links.borrow().iter().for_each(|(from, to)| self.lab.world.block(*from, *to));
-        self.fault(kind, hosts, move |sim| {
-            sim.isolated.borrow_mut().retain(|(_, others)| !Rc::ptr_eq(others, &links));
-            let links = links.borrow();
-            links.iter().for_each(|(from, to)| sim.lab.world.unblock(*from, *to));
-            sim.counted(&links, |counters| counters.blocked) - before
-        })
-    }
-
-    fn counted(&self, links: &[(HostId, HostId)], what: impl Fn(LinkCounters) -> u64) -> u64 {
-        links.iter().map(|(from, to)| what(self.lab.world.link_counters(*from, *to))).sum()
+        let (kind, hosts) = ("partition_one_way", [from, to]);
+        let aim = Aim { direction: Direction::Out, ..self.aim(kind, &hosts, Partition::BLOCKS) };
+        self.begin(kind, &hosts, &aim, |strike| Partition {}.begin(strike))
     }
 
     /// Sets the one-way latency between two hosts, in both directions.
     pub fn slow_link(&self, a: &str, b: &str, latency: Duration) -> Fault<'_> {
-        self.ruled("slow_link", a, b, Patch { latency: Some(Latency::Const(latency)), ..Patch::default() })
+        self.inject(
+            "slow_link",
+            &[a, b],
+            &Degrade { latency: Some(Latency::Const(Span(latency))), loss: None, burst: None },
+        )
     }
 
     /// Drops `percent` percent of the segments between two hosts; TCP retransmits them. Some datagrams arrive twice.
     pub fn lossy_link(&self, a: &str, b: &str, percent: u32) -> Fault<'_> {
-        self.ruled(
-            "lossy_link",
-            a,
-            b,
-            Patch { loss: Some(Ratio { num: percent.min(100), den: 100 }), ..Patch::default() },
-        )
-    }
-
-    pub(super) fn ruled(&self, kind: &'static str, a: &str, b: &str, patch: Patch) -> Fault<'_> {
-        let links = self.both_ways(&[a], &[b]);
-        let before = self.counted(&links, |counters| counters.ruled);
-        let id = self.number() as usize;
-        links.iter().for_each(|link| self.layers.borrow_mut().add(&self.lab, *link, id, patch));
-        self.fault(kind, &[a, b], move |sim| {
-            links.iter().for_each(|link| sim.layers.borrow_mut().remove(&sim.lab, *link, id));
-            sim.counted(&links, |counters| counters.ruled) - before
-        })
+        let loss = Some(value::Odds { num: percent.min(100).into(), den: 100 });
+        self.inject("lossy_link", &[a, b], &Degrade { latency: None, loss, burst: None })
     }
 
     /// Resets all connections between two hosts.
     pub fn reset_connections(&self, a: &str, b: &str) {
-        let links = self.both_ways(&[a], &[b]);
-        let reset = self.lab.world.reset_connections(links[0].0, links[0].1);
-        self.fault("reset_connections", &[a, b], move |_| reset).end();
+        self.inject("reset_connections", &[a, b], &ResetConnections {}).end();
     }
 
-    /// Injects a fault into a host's disk.
+    /// Injects a fault into a host's disk, and into the claims of a pod.
     pub fn disk_fault(&self, name: &str, fault: DiskFault) -> Fault<'_> {
         let kind = match &fault {
             DiskFault::ReadError { .. } => "disk_read_error",
@@ -253,18 +262,8 @@ impl Sim {
             DiskFault::Slow { .. } => "disk_slow",
             DiskFault::ReadOnly => "disk_read_only",
         };
-        let excuses = self.in_storm.get() && fault != DiskFault::Stall;
-        let injected = self.lab.disks.inject(self.with(name, |host| host.disk), fault);
-        let id = injected.unwrap_or_else(|error| super::mistake(&error.to_string()));
-        if excuses {
-            self.with(name, |host| host.disk_errors.add(id));
-        }
-        let (hosts, name) = ([name], name.to_owned());
-        self.fault(kind, &hosts, move |sim| {
-            sim.with(&name, |host| host.disk_errors.end(id, sim.now()));
-            sim.lab.disks.clear(id);
-            sim.lab.disks.hits(id)
-        })
+        let aim = self.aim(kind, &[name], Some(Layer::Disk));
+        self.begin(kind, &[name], &aim, move |strike| Begun::later("calls hit", strike.on_disks(&fault)))
     }
 
     /// Fills a host's disk.
@@ -284,16 +283,10 @@ impl Sim {
 
     /// Offsets a host's wall clock by `seconds`. Reads of the clock are not tracked.
     pub fn wrong_clock(&self, name: &str, seconds: i64) -> Fault<'_> {
-        let id = self.with(name, |host| host.id);
-        let by = seconds.saturating_mul(1_000_000_000);
-        let turn = move |sim: &Self, by: i64| {
-            let clock = sim.lab.world.clock(id);
-            sim.lab.world.set_clock(id, Clock { offset_ns: clock.offset_ns.saturating_add(by), ..clock });
-        };
-        turn(self, by);
-        self.fault("wrong_clock", &[name], move |sim| {
-            turn(sim, by.saturating_neg());
-            1
-        })
+        self.inject("wrong_clock", &[name], &ClockJump { seconds, nanos: 0 })
     }
+}
+
+fn said(kind: &str, hosts: &[&str]) -> String {
+    format!("{kind} {}", hosts.join(" "))
 }

@@ -3,14 +3,15 @@
 //! Everything runs in one [`Lab`], and only while a call such as [`Sim::run`] or [`Sim::run_for`] advances time. A
 //! panic or an error that ends a program fails the test at once, unless the host may crash.
 
+mod at_disk_call;
 mod checks;
 mod draw;
 mod excuse;
 mod faults;
 mod here;
-mod kinds;
 pub(crate) mod planned;
 mod storm;
+mod subject;
 pub(crate) mod tally;
 pub(crate) mod tell;
 
@@ -28,10 +29,13 @@ pub use checks::Reporter;
 pub use draw::Kind;
 pub use faults::Fault;
 #[doc(hidden)]
+pub use storm::PodStorm;
+#[doc(hidden)]
 pub use tell::{fail, mistake, say};
 
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
-use crate::harness::layers::Layers;
+use crate::harness::inject::Injector;
+use crate::harness::inject::ledger::{Blocked, Ledger};
 use crate::harness::report::timeline::Timeline;
 use crate::markers;
 use crate::rt::backend::world_now;
@@ -121,6 +125,11 @@ type Act = Box<dyn FnOnce(&Sim)>;
 struct Host {
     id: HostId,
     disk: DiskId,
+    /// The containers and the claims of a pod.
+    containers: Vec<ProcessId>,
+    volumes: Vec<DiskId>,
+    /// The last process that started on it.
+    latest: Option<ProcessId>,
     program: Option<Program>,
     process: Option<ProcessId>,
     /// Other programs that were started on it.
@@ -130,7 +139,12 @@ struct Host {
     starts: usize,
     crashed: BTreeSet<ProcessId>,
     power_losses: u64,
-    disk_errors: excuse::DiskErrors,
+}
+
+impl Host {
+    fn disks(&self) -> Vec<DiskId> {
+        [self.disk].into_iter().chain(self.volumes.iter().copied()).collect()
+    }
 }
 
 /// A handle to a client's output; see [`Sim::wait`].
@@ -169,18 +183,16 @@ pub struct Sim {
     /// What comes at a time, in order.
     plan: RefCell<BTreeMap<(SimTime, u64), Act>>,
     numbered: Cell<u64>,
-    standing: RefCell<BTreeMap<u64, faults::Standing>>,
+    injector: Injector,
+    disk_errors: RefCell<excuse::DiskErrors>,
+    ledger: RefCell<Ledger<Blocked>>,
+    standing: RefCell<BTreeMap<usize, faults::Standing>>,
     /// Of the test's own faults, not of storms': how often each kind came, and how often it had an effect.
     acted: RefCell<BTreeMap<&'static str, (u64, u64)>>,
-    /// Counts all faults.
-    begun: Cell<u64>,
     in_storm: Cell<bool>,
-    armed: RefCell<Vec<kinds::Armed>>,
+    armed: RefCell<Vec<at_disk_call::Armed>>,
     /// By process: the freezes that hold it.
     freezes: RefCell<BTreeMap<ProcessId, u32>>,
-    /// Hosts that are cut off from all others, also from those that come later.
-    isolated: RefCell<Vec<(HostId, faults::Links)>>,
-    layers: RefCell<Layers>,
     pub(crate) storms: RefCell<storm::Storms>,
     /// The faults, for the report.
     pub(crate) timeline: Timeline,
@@ -223,12 +235,12 @@ impl Sim {
             numbered: Cell::default(),
             standing: RefCell::default(),
             acted: RefCell::default(),
-            begun: Cell::default(),
+            injector: Injector::default(),
+            disk_errors: RefCell::default(),
+            ledger: RefCell::default(),
             in_storm: Cell::default(),
             armed: RefCell::default(),
             freezes: RefCell::default(),
-            isolated: RefCell::default(),
-            layers: RefCell::default(),
             storms: RefCell::default(),
             timeline: Timeline::default(),
             failed_at: Cell::default(),
@@ -331,7 +343,10 @@ impl Sim {
         });
         match self.lab.world.start(host, name, program) {
             Ok(process) => {
-                self.with(name, |host| host.clients.push(process));
+                self.with(name, |host| {
+                    host.clients.push(process);
+                    host.latest = Some(process);
+                });
                 Client { name: name.to_owned(), process, output }
             }
             Err(error) => mistake(&format!("`{name}` cannot start a process now: {error}")),
@@ -395,11 +410,6 @@ impl Sim {
             mistake(&error.to_string());
         }
         let mut distance = self.distance.borrow_mut();
-        for (alone, links) in self.isolated.borrow().iter() {
-            let new = [(id, *alone), (*alone, id)];
-            new.iter().for_each(|(from, to)| self.lab.world.block(*from, *to));
-            links.borrow_mut().extend(new);
-        }
         for other in self.hosts.borrow().values() {
             let min = LATENCY * (1 << distance.range(0..=self.farthest));
             let rule =
@@ -411,10 +421,14 @@ impl Sim {
         let mut names = self.names.borrow_mut();
         names.resize(id.0 as usize + 1, String::new());
         names[id.0 as usize] = name.to_owned();
+        drop(names);
         let (clients, crashed) = (Vec::new(), BTreeSet::new());
         let host = Host {
             id,
             disk,
+            containers: Vec::new(),
+            volumes: Vec::new(),
+            latest: None,
             program: None,
             process: None,
             clients,
@@ -422,9 +436,9 @@ impl Sim {
             starts: 0,
             crashed,
             power_losses: 0,
-            disk_errors: excuse::DiskErrors::default(),
         };
         self.hosts.borrow_mut().insert(name.to_owned(), host);
+        self.reach_new_host(name);
     }
 
     /// Looks at a host, or ends the test with the names that there are.
@@ -460,9 +474,9 @@ impl Sim {
         let Some(program) = program else { return };
         if let Ok(process) = self.lab.world.start(id, name, here::program(async move { program().await })) {
             self.with(name, |host| {
-                (host.process, host.starts) = (Some(process), host.starts + 1);
-                host.disk_errors.restart(&self.lab.disks, host.disk);
+                (host.process, host.latest, host.starts) = (Some(process), Some(process), host.starts + 1)
             });
+            self.evict_lost_pages(name);
         }
     }
 
@@ -485,7 +499,7 @@ impl Sim {
             }
             let exit = awaited.map(|(_, process)| Awaited { says: format!("exit {process} "), hosts: None });
             // A restart is due a second after the crash.
-            let restarts = |host: &&Host| host.may_crash || host.disk_errors.any();
+            let restarts = |host: &&Host| host.may_crash || self.disk_errors.borrow().any_on(host);
             let restarted = self.hosts.borrow().values().filter(restarts).map(|host| host.id).collect();
             let crash = Awaited { says: "exit ".into(), hosts: Some(restarted) };
             world.look_out(self.awaited_disk_calls().into_iter().chain(exit).chain([crash]).collect());
@@ -513,10 +527,15 @@ impl Sim {
         }
     }
 
-    /// What tasks wait for, a line each.
+    /// What tasks wait for, a line each, and the faults in force.
     fn waiting(&self) -> String {
         let tasks = self.lab.world.pending().into_iter().take(20).map(|task| task.to_string());
-        tasks.chain(self.reporter.threads().into_iter().take(20)).map(|line| format!("\n  {line}")).collect()
+        let faults = self.in_force().into_iter().map(|fault| format!("fault in force: {fault}"));
+        tasks
+            .chain(self.reporter.threads().into_iter().take(20))
+            .chain(faults)
+            .map(|line| format!("\n  {line}"))
+            .collect()
     }
 
     /// Waits for the clients, and tells of each kind of fault how often it came and how often it had an effect.

@@ -4,14 +4,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Sim;
-use super::kinds::Strike;
-use super::planned::{Named, Planned};
+use super::planned::Planned;
 use super::tally::StormTally;
 use super::tell::mistake;
 use crate::base::{Seed, SimTime, Stream};
 use crate::harness::fault::Step;
-use crate::harness::layers::Patch;
-use crate::harness::link::{self, Direction};
+use crate::harness::inject::Placed;
+use crate::harness::inject::kinds::{Entry, Hits};
 use crate::harness::search::probe::{Probe, host_kind};
 use crate::harness::storm::{Generator, with_waits};
 use crate::harness::value::Span;
@@ -33,6 +32,28 @@ pub(super) struct Storm<'a> {
     pub density: u32,
     pub draw: Draw<'a>,
     pub aim: Aim,
+    pub injector: Injector,
+    /// Whether it hits pods, which have no host before their first container starts.
+    pub on_pods: bool,
+}
+
+/// A storm on the pods of a cluster.
+pub struct PodStorm<'a> {
+    /// Names of the cluster's own kinds and of the registry's.
+    pub kinds: &'a [&'static str],
+    /// All its faults end within this time.
+    pub lasts: Duration,
+    /// Faults come so many times as often.
+    pub density: u32,
+    /// Draws a fault of one of the cluster's own kinds.
+    pub draw: &'a dyn Fn(&str, &mut Stream, Span) -> Option<Step>,
+    /// The pods that such a fault names.
+    pub pods_of: fn(&mut Step) -> [Option<&mut String>; 2],
+    /// The names of the nodes.
+    pub nodes: Vec<String>,
+    /// The names of the pods now.
+    pub pods: Rc<dyn Fn() -> Vec<String>>,
+    /// Injects the cluster's own kinds.
     pub injector: Injector,
 }
 
@@ -66,30 +87,49 @@ impl Sim {
         draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>,
         injector: Injector,
     ) {
-        self.storm_aimed_by(kinds, lasts, density, draw, |_, _, _| {}, injector);
+        let draw: Draw<'_> = &|kind, rng, lasting| draw(kind, rng, lasting).map(Planned::Step);
+        self.start_storm(Storm { kinds, lasts, density, draw, aim: Rc::new(|_, _, _| {}), injector, on_pods: false });
     }
 
-    /// As [`Self::storm_by`]. `aim` may change each fault when it strikes, unless that comes from a plan file.
+    /// For the package `stormglass-pods`.
     #[doc(hidden)]
-    pub fn storm_aimed_by(
+    pub fn storm_on_pods(
         &self,
-        kinds: &[&'static str],
-        lasts: Duration,
-        density: u32,
-        draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>,
-        aim: impl Fn(&Self, &mut Step, &mut Stream) + 'static,
-        injector: Injector,
+        PodStorm { kinds, lasts, density, draw, pods_of, nodes, pods, injector }: PodStorm<'_>,
     ) {
-        let aim: Aim = Rc::new(move |sim, fault, rng| {
-            if let Planned::Step(step) = fault {
-                aim(sim, step, rng);
+        let drawn = pods();
+        let peer = |of: &str, rng: &mut Stream| {
+            rng.pick(&Vec::from_iter(drawn.iter().filter(|pod| *pod != of))).map(|pod| (*pod).clone())
+        };
+        let named = |kind: &str, rng: &mut Stream, lasting| {
+            let target = rng.pick(if Entry::named(kind)?.hits == Hits::Machine { &nodes } else { &drawn })?.clone();
+            Planned::draw(kind, target, peer, lasting, rng)
+        };
+        let draw: Draw<'_> =
+            &|kind, rng, lasting| draw(kind, rng, lasting).map(Planned::Step).or_else(|| named(kind, rng, lasting));
+        let known = drawn.clone();
+        let aim: Aim = Rc::new(move |_, fault, rng| {
+            let named = match fault {
+                Planned::Step(step) => pods_of(step),
+                Planned::Named(fault) if fault.kind.hits != Hits::Machine => {
+                    [Some(&mut fault.target), fault.to.as_mut()]
+                }
+                _ => return,
+            };
+            let mut now = pods();
+            // A Deployment's pods get new names. One that is only being replaced keeps its faults.
+            if now.iter().any(|pod| !known.contains(pod)) {
+                for pod in named.into_iter().flatten() {
+                    if !now.is_empty() {
+                        *pod = now.swap_remove(rng.below(now.len() as u64) as usize);
+                    }
+                }
             }
         });
-        let draw: Draw<'_> = &|kind, rng, lasting| draw(kind, rng, lasting).map(Planned::Step);
-        self.start_storm(Storm { kinds, lasts, density, draw, aim, injector });
+        self.start_storm(Storm { kinds, lasts, density, draw, aim, injector, on_pods: true });
     }
 
-    pub(super) fn start_storm(&self, Storm { kinds, lasts, density, draw, aim, injector }: Storm<'_>) {
+    pub(super) fn start_storm(&self, Storm { kinds, lasts, density, draw, aim, injector, on_pods }: Storm<'_>) {
         let mut storms = self.storms.borrow_mut();
         let seed: Seed = self.seed.fork("storm", storms.count);
         let generator =
@@ -124,13 +164,13 @@ impl Sim {
                 _ => {
                     let (index, aim, injector) = (storms.steps.len() - 1, aim.clone(), injector.clone());
                     storms.tally.planned += 1;
-                    self.after(at, move |sim| sim.strike(index, &aim, &injector, storm_ends));
+                    self.after(at, move |sim| sim.strike(index, &aim, &injector, storm_ends, on_pods));
                 }
             }
         }
     }
 
-    fn strike(&self, index: usize, aim: &Aim, injector: &Injector, storm_ends: Duration) {
+    fn strike(&self, index: usize, aim: &Aim, injector: &Injector, storm_ends: Duration, on_pods: bool) {
         let mut fault = self.storms.borrow().steps[index].clone();
         if self.storms.borrow().replay.is_none() {
             aim(self, &mut fault, &mut self.seed.stream("aim", index as u64));
@@ -139,11 +179,12 @@ impl Sim {
         self.storms.borrow_mut().tally.due += 1;
         self.probe(&fault);
         self.as_storm(|| match fault {
-            Planned::Step(step) => injector(self, step).into_iter().for_each(|step| self.inject(step)),
-            Planned::Named(Named { kind, place }) => {
-                let strike = Strike { target: place.target, lasting: place.lasting.0, storm_ends };
-                (kind.inject)(self, &place.fields, strike);
+            Planned::Step(step) => injector(self, step).into_iter().for_each(|step| self.inject_step(&step)),
+            Planned::Named(fault) => {
+                [&fault.target].into_iter().chain(&fault.to).filter(|_| on_pods).for_each(|pod| _ = self.machine(pod));
+                self.inject_planned(&fault, on_pods);
             }
+            Planned::AtDiskCall(crash, at) => self.arm(crash, at, storm_ends),
         });
     }
 
@@ -166,32 +207,26 @@ impl Sim {
         step.as_object().into_iter().flatten().for_each(|(kind, _)| probe.fault(now, kind));
     }
 
-    fn inject(&self, step: Step) {
-        // A storm leaves a host alone that is down already.
-        let up = |host: &str| self.running(host).is_some();
-        let (fault, lasting) = match step {
-            Step::Kill { target, restart_after } if up(&target) => (self.kill(&target), restart_after),
-            Step::PowerLoss { target, restart_after } if up(&target) => (self.power_loss(&target), restart_after),
-            Step::Freeze { target, lasting } if up(&target) => (self.freeze(&target), lasting),
-            Step::DiskStall { target, lasting } => (self.disk_stall(&target), lasting),
-            Step::Partition { from, to, direction, lasting } => match (to, direction) {
-                (None, Direction::Both) => (self.isolate(&from), lasting),
-                (None, _) => mistake("a one-way partition needs `to`"),
-                (Some(to), Direction::Both) => (self.partition(&from, &to), lasting),
-                (Some(to), Direction::Out) => (self.partition_one_way(&from, &to), lasting),
-                (Some(to), Direction::In) => (self.partition_one_way(&to, &from), lasting),
-            },
-            Step::Degrade { from, to, latency, loss, lasting } => {
-                let patch = Patch { latency: latency.map(link::latency), loss: loss.map(link::ratio), burst: None };
-                (self.ruled("degrade", &from, &to, patch), lasting)
-            }
-            Step::ResetConnections { from, to } => return self.reset_connections(&from, &to),
-            Step::Kill { .. } | Step::PowerLoss { .. } | Step::Freeze { .. } | Step::Wait(_) | Step::NextStorm {} => {
-                return;
-            }
-            on_pods => mistake(&format!("{on_pods:?} needs a storm of a cluster, from the package `stormglass-pods`")),
+    fn inject_step(&self, step: &Step) {
+        match Planned::placed(step) {
+            Some(fault) => self.inject_planned(&fault, false),
+            None if step.target().is_none() => {}
+            None => mistake(&format!("{step:?} needs a storm of a cluster, from the package `stormglass-pods`")),
+        }
+    }
+
+    fn inject_planned(&self, fault: &Placed<String>, on_pods: bool) {
+        let is_up = || {
+            if on_pods { !self.all_running(&fault.target).is_empty() } else { self.running(&fault.target).is_some() }
         };
-        fault.lasts(lasting.0);
+        // A storm does not stop a host that is down already.
+        if matches!(fault.kind.hits, Hits::Process | Hits::Machine) && !is_up() {
+            return;
+        }
+        match (self.inject_placed(fault), fault.lasting) {
+            (begun, Some(span)) => begun.lasts(span.0),
+            (begun, None) => begun.end(),
+        }
     }
 }
 

@@ -234,3 +234,69 @@ fn only_the_image_that_may_crash_does() {
     seeds(0..1).run(|sim| with(sim, "buggy"));
     seeds(0..1).catch(|sim| with(sim, "quiet"));
 }
+
+/// The set `web`, whose containers keep writing to their claim and give up at the first error.
+fn writers(sim: &Sim, image: fn()) -> Cluster<'_> {
+    let cluster = Cluster::new(sim, 2);
+    cluster.register("example/web", image);
+    cluster.apply(&MANIFEST.replace("readinessProbe: {httpGet: {path: /ready, port: 80}, periodSeconds: 1}", ""));
+    settle(sim, &cluster, 1);
+    cluster
+}
+
+fn write_claim() -> io::Result<()> {
+    loop {
+        fs::write("/var/lib/web/file", "x")?;
+        std::thread::sleep(SEC / 4);
+    }
+}
+
+#[test]
+fn a_disk_fault_reaches_a_claim_and_excuses_only_its_own_error() {
+    let storm = |sim: &Sim, image| {
+        writers(sim, image).storm_named(&["disk_read_only"], 30 * SEC);
+        sim.run_for(40 * SEC);
+    };
+    seeds(0..2).run(|sim| storm(sim, || write_claim().unwrap()));
+    seeds(0..2).shrink_for(Duration::ZERO).catch(|sim| storm(sim, || assert!(write_claim().is_ok(), "a bug")));
+}
+
+#[test]
+fn a_container_has_no_excuse_in_the_disk_error_of_another() {
+    seeds(0..3).shrink_for(Duration::ZERO).catch(|sim| {
+        let cluster = Cluster::new(sim, 1);
+        cluster.register("writer", || {
+            while guest::recall::<bool>("failed").is_none() {
+                std::thread::sleep(SEC / 4);
+                fs::write("/file", "x").unwrap_or_else(|_| guest::remember("failed", &true));
+            }
+            std::thread::park();
+        });
+        cluster.register("buggy", || {
+            while guest::recall::<bool>("failed").is_none() {
+                std::thread::sleep(SEC / 4);
+            }
+            std::process::ExitCode::FAILURE
+        });
+        cluster.apply(&deployment("[{name: a, image: writer}, {name: b, image: buggy}]"));
+        sim.run_for(20 * SEC);
+        cluster.storm_named(&["disk_read_only"], 30 * SEC);
+        while guest::recall::<bool>("failed").is_none() && sim.now() < 50 * SEC {
+            sim.run_for(SEC / 4);
+        }
+        // Within the time in which an exit code is excused.
+        sim.run_for(SEC);
+    });
+}
+
+#[test]
+fn the_set_comes_back_after_every_fault_of_the_registry() {
+    let kinds: Vec<&str> = guest::lab::harness::inject::kinds::REGISTRY.iter().map(|kind| kind.name).collect();
+    seeds(0..3).run(|sim| {
+        let cluster = deployed(sim, MANIFEST);
+        cluster.storm_named(&kinds, 60 * SEC);
+        cluster.full_storm(60 * SEC);
+        settle(sim, &cluster, 70);
+        assert_eq!(ask(sim)[0], "web-0 --verbose hello 2");
+    });
+}

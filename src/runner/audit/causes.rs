@@ -16,6 +16,7 @@ use crate::oracle::deadlines::{REACTION, RECOVERY, RESPONSE, SHORT};
 use crate::oracle::evidence::Exit;
 use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer, before};
 use crate::runner::Runner;
+use crate::runner::Simulated;
 use crate::scenario::CommandLine;
 use crate::trace::Kind;
 
@@ -117,7 +118,7 @@ impl Causes {
     }
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Enters a command in the ledger before it runs. Returns the entries to end when it has.
     pub(in crate::runner) fn before_command(&mut self, command: &CommandLine) -> Vec<usize> {
         let (step, now) = (command.to_string(), self.now());
@@ -129,13 +130,13 @@ impl Runner<'_> {
             if call.program == "tachyon" && has("format") {
                 self.audit();
                 let cause = Cause { step: step.clone(), discards: true };
-                let masters = self.auditor.evidence.masters.iter().cloned();
+                let masters = self.system.auditor.evidence.masters.iter().cloned();
                 entries.extend(
                     masters.map(|master| self.faults.ledger.open(&cause, Effect::JournalDestroyed(master), now)),
                 );
             } else if has("quorum") && has("remove") {
                 let named = |master: &&String| call.words.is_none() || step.contains(&format!("{master}:"));
-                let masters = self.auditor.evidence.masters.iter().filter(named).cloned();
+                let masters = self.system.auditor.evidence.masters.iter().filter(named).cloned();
                 entries
                     .extend(masters.map(|master| {
                         self.faults.ledger.open(&Cause::fault(&step), Effect::QuorumRemove(master), now)
@@ -143,7 +144,7 @@ impl Runner<'_> {
             } else if call.program == "kubectl" && !has("exec") && REMOVING.into_iter().any(has) {
                 let entry = self.faults.ledger.open(&Cause::fault(&step), Effect::Reconfigured, now);
                 let names = call.words.as_deref().and_then(|words| self.names_in(words));
-                self.auditor.causes.commands.push(Command { entry, deletes: has("delete"), names });
+                self.system.auditor.causes.commands.push(Command { entry, deletes: has("delete"), names });
                 entries.push(entry);
             }
         }
@@ -152,7 +153,7 @@ impl Runner<'_> {
 
     /// Ends the entries of a command.
     pub(in crate::runner) fn after_command(&mut self, entries: &[usize], status: u8) {
-        let (now, ledger) = (self.lab.now(), &mut self.faults.ledger);
+        let (now, ledger) = (self.system.lab.now(), &mut self.faults.ledger);
         for &entry in entries {
             // Under a fault, an earlier attempt of a failed command may have taken effect.
             let refused = status != 0 && ledger.blocked(ledger.entries[entry].from, now).is_none();
@@ -193,10 +194,10 @@ impl Runner<'_> {
     /// Notes the pods that were removed since the last look: by `fault`, if one has just struck.
     pub(in crate::runner) fn follow_pods(&mut self, fault: Option<&Cause>) {
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
-        if !self.auditor.causes.commands.is_empty() && !self.cache_goes() {
-            self.auditor.causes.cache_stood = self.now();
+        if !self.system.auditor.causes.commands.is_empty() && !self.cache_goes() {
+            self.system.auditor.causes.cache_stood = self.now();
         }
-        let (now, causes) = (self.lab.now(), &mut self.auditor.causes);
+        let (now, causes) = (self.system.lab.now(), &mut self.system.auditor.causes);
         let mut removed = Vec::new();
         kubernetes.server.look(|store| {
             let since = std::mem::replace(&mut causes.revision, store.revision());
@@ -226,27 +227,27 @@ impl Runner<'_> {
                 && by == Deleter::Owner
                 && let Some(reason) = self.excuse_for_retries(&pod)
             {
-                self.auditor.skip("L4", reason);
+                self.system.auditor.skip("L4", reason);
             } else {
                 let what =
                     format!("{}: pod {} was removed", agent.as_deref().unwrap_or("the API server"), pod.key.name);
-                self.auditor.evidence.exits.push(Exit { what, at: now, explained });
+                self.system.auditor.evidence.exits.push(Exit { what, at: now, explained });
             }
-            self.auditor.causes.removed.insert(pod.uid().to_owned(), cause);
+            self.system.auditor.causes.removed.insert(pod.uid().to_owned(), cause);
         }
     }
 
     /// Deletes a pod that has inherited a dead staging mount, as its operator would: it crashes for good, and its successor does not.
     pub(super) fn follow_dead_mounts(&mut self) {
-        let (now, Some(kubernetes)) = (self.lab.now(), &mut self.cluster.kubernetes) else { return };
+        let (now, Some(kubernetes)) = (self.system.lab.now(), &mut self.cluster.kubernetes) else { return };
         let Some((node, pod)) = kubernetes.on_dead_mount(now) else { return };
         let hosts = [node, kubernetes.plane_host.0];
         let silenced = |entry: &&Entry| matches!(entry.effect, Effect::Blocked { host, .. } if hosts.contains(&host));
         let cause = self.faults.ledger.during(SimTime::ZERO, now).find(silenced).map(|entry| entry.cause.clone());
         if cause.is_some() && kubernetes.delete_pod(&pod) {
             let text = format!("{}: the pod is deleted", Reason::DeadStagingMount);
-            self.lab.world.record(Some(node), Kind::Harness { what: "hazard", text });
-            self.auditor.skip("L3", Reason::DeadStagingMount);
+            self.system.lab.world.record(Some(node), Kind::Harness { what: "hazard", text });
+            self.system.auditor.skip("L3", Reason::DeadStagingMount);
             self.follow_pods(cause.as_ref());
         }
     }
@@ -258,10 +259,10 @@ impl Runner<'_> {
             // A command that the cache has outlived did not delete it.
             let ended = self.faults.ledger.entries[command.entry].until;
             command.deletes
-                && self.auditor.causes.cache_stood.since(ended) <= RESPONSE
+                && self.system.auditor.causes.cache_stood.since(ended) <= RESPONSE
                 && command.names(|name| name == meta.name || name == meta.namespace)
         };
-        let command = self.auditor.causes.commands.iter().rfind(deletes).filter(|_| self.cache_goes())?;
+        let command = self.system.auditor.causes.commands.iter().rfind(deletes).filter(|_| self.cache_goes())?;
         Some(Cause { discards: true, ..self.faults.ledger.entries[command.entry].cause.clone() })
     }
 
@@ -285,12 +286,12 @@ impl Runner<'_> {
         let node = pod.at("spec.nodeName").and_then(Value::as_str);
         let host =
             kubernetes.nodes.iter().map(|node| &node.machine.id).find(|id| Some(&*id.node) == node).map(|id| id.host);
-        let created = self.auditor.causes.created.get(pod.uid()).map(|created| created.at).unwrap_or_default();
+        let created = self.system.auditor.causes.created.get(pod.uid()).map(|created| created.at).unwrap_or_default();
         let on = |entry: &Entry, hosts: &[Option<HostId>]| matches!(entry.effect, Effect::Blocked { host, .. } if hosts.contains(&Some(host)));
         let tainted = |within| {
             ledger
                 .during(before(now, within), now)
-                .find(|entry| entry.layer() == Some(Layer::Placement) && on(entry, &[host]))
+                .find(|entry| entry.effect.layer() == Some(Layer::Placement) && on(entry, &[host]))
         };
         // Its Job goes on making pods until Fluid's controller removes the finalizer.
         let of_deleted_load = |load: &str| {
@@ -298,7 +299,7 @@ impl Runner<'_> {
                 && self.object("dataloads", &pod.key.namespace, load).is_none_or(|load| load.is_deleting())
         };
         let commanded = || {
-            self.auditor.causes.commands.iter().rev().find_map(|command| {
+            self.system.auditor.causes.commands.iter().rev().find_map(|command| {
                 let entry = &ledger.entries[command.entry];
                 // A controller with a stale cache may create one more pod. A node keeps its taint.
                 let means = |named: &str| {
@@ -328,7 +329,8 @@ impl Runner<'_> {
         // A request can outlive its command on a faulty link or server.
         let typed = || {
             commanded().filter(|command| {
-                command.until >= now || ledger.during(command.from, command.until).any(|entry| entry.layer().is_some())
+                command.until >= now
+                    || ledger.during(command.from, command.until).any(|entry| entry.effect.layer().is_some())
             })
         };
         let placed = || tainted(Duration::ZERO).or_else(commanded).or_else(|| tainted(REACTION));
@@ -362,8 +364,9 @@ impl Runner<'_> {
         }
         let on_demand = pod.key.name.starts_with(&fuses) && self.fuses_on_demand();
         // Its own replacement does not make it surplus.
-        let existed =
-            |other: &Object| self.auditor.causes.created.get(other.uid()).is_none_or(|other| other.earlier < created);
+        let existed = |other: &Object| {
+            self.system.auditor.causes.created.get(other.uid()).is_none_or(|other| other.earlier < created)
+        };
         let sibling = |other: &&Arc<Object>| {
             !other.is_deleting()
                 && !finished(other)
@@ -385,7 +388,7 @@ impl Runner<'_> {
     /// Why a Job that is out of retries may remove this pod: its last failed attempt met a fault, or the dead mount of an earlier one. The
     /// kubelet's back-off puts the restart that the Job counts minutes after that attempt.
     fn excuse_for_retries(&self, pod: &Object) -> Option<Reason> {
-        let &Created { at: created, starts: (attempt, _), .. } = self.auditor.causes.created.get(pod.uid())?;
+        let &Created { at: created, starts: (attempt, _), .. } = self.system.auditor.causes.created.get(pod.uid())?;
         let out_of_retries = |job: Arc<Object>| {
             let mut conditions = job.at("status.conditions").and_then(Value::as_array).into_iter().flatten();
             conditions.any(|condition| condition["status"] == "True" && condition["reason"] == "BackoffLimitExceeded")
@@ -422,7 +425,7 @@ impl Runner<'_> {
     /// A back-off counts only if a fault was active when the controller failed, and only up to upstream's limit.
     pub(super) fn follow_backoffs(&mut self) {
         let now = self.now();
-        for wait in self.auditor.logs.backoffs.take() {
+        for wait in self.system.auditor.logs.backoffs.take() {
             let plane = self.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.plane_host.0);
             let on_plane = |entry: &&Entry| matches!(entry.effect, Effect::Blocked { host, .. } if Some(host) == plane);
             let Some(cause) =

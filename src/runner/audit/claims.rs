@@ -7,6 +7,7 @@ use crate::oracle::Reason;
 use crate::oracle::deadlines::{RESPONSE, SHORT};
 use crate::oracle::fault_ledger::{Entry, Layer};
 use crate::runner::Runner;
+use crate::runner::Simulated;
 use crate::scenario::target::Role;
 use crate::scenario::{CommandLine, Parameters};
 use crate::stack::observe::Role as Raft;
@@ -40,11 +41,11 @@ pub(super) struct Claims {
     audits: u64,
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Starts to watch for the effect of an operator's command.
     pub(in crate::runner) fn expect_effect(&mut self, command: &CommandLine) {
         let text = command.to_string();
-        self.auditor.claims.elections.extend(text.contains("quorum elect").then_some(self.lab.now()));
+        self.system.auditor.claims.elections.extend(text.contains("quorum elect").then_some(self.system.lab.now()));
         // The status of a longer line may be another command's.
         if !text.contains(" fsadmin journal ")
             || text.contains(['|', ';', '&', '!', '$', '\n'])
@@ -56,7 +57,7 @@ impl Runner<'_> {
             let address = format!("{}:", self.cluster.members[*master].plan.name);
             text.split([' ', '=']).any(|word| word.starts_with(&address))
         });
-        let (command, effect) = match (named, self.auditor.committed) {
+        let (command, effect) = match (named, self.system.auditor.committed) {
             (Some(master), _) if text.contains("quorum elect") => ("quorum elect", Effect::Leads(master)),
             (Some(master), _) if text.contains("quorum remove") => ("quorum remove", Effect::Removed(master)),
             (_, Some(committed)) if text.ends_with("journal checkpoint") => {
@@ -64,7 +65,7 @@ impl Runner<'_> {
             }
             _ => return,
         };
-        self.auditor.claims.all.push(Claim {
+        self.system.auditor.claims.all.push(Claim {
             command,
             effect,
             began: self.now(),
@@ -77,11 +78,11 @@ impl Runner<'_> {
     pub(super) fn slowed(&self) -> Vec<RangeInclusive<SimTime>> {
         let slow = self.scenario.spec.parameters.disk.sync.max.0 > Parameters::default().disk.sync.max.0;
         let disks = slow.then(|| SimTime::ZERO..=self.healed.unwrap_or(SimTime::NEVER));
-        self.auditor.claims.elections.iter().map(|began| *began..=*began + RESPONSE).chain(disks).collect()
+        self.system.auditor.claims.elections.iter().map(|began| *began..=*began + RESPONSE).chain(disks).collect()
     }
 
     pub(in crate::runner) fn command_ended(&mut self, status: u8) {
-        let (reported, all) = (Some(self.now()), &mut self.auditor.claims.all);
+        let (reported, all) = (Some(self.now()), &mut self.system.auditor.claims.all);
         let claim = all.pop_if(|claim| claim.reported.is_none()).filter(|_| status == 0);
         all.extend(claim.map(|claim| Claim { reported, ..claim }));
     }
@@ -98,13 +99,13 @@ impl Runner<'_> {
     }
 
     pub(super) fn follow_claims(&mut self) {
-        let mut all = std::mem::take(&mut self.auditor.claims.all);
+        let mut all = std::mem::take(&mut self.system.auditor.claims.all);
         for claim in
             all.iter_mut().filter(|claim| !claim.seen && claim.reported.is_none_or(|at| self.now() <= at + SHORT))
         {
             claim.seen = self.shows(claim.effect);
         }
-        let (own, closes) = (&mut self.auditor.claims, self.workload.recorder().slow_closes());
+        let (own, closes) = (&mut self.system.auditor.claims, self.system.workload.recorder().slow_closes());
         own.all = all;
         // A close that had to wait took an error path. S2 checks that its file is in the under-store now.
         let waits = |mount| self.scenario.options_of(mount).write_type().waits();
@@ -120,20 +121,20 @@ impl Runner<'_> {
     /// For S14: each command that reported success, and what is wrong with it.
     pub(in crate::runner) fn judged_claims(&mut self, lives: &[SimTime]) -> Vec<(String, Option<String>)> {
         let mut judged = Vec::new();
-        for Claim { command, began, reported, seen, .. } in std::mem::take(&mut self.auditor.claims.all) {
+        for Claim { command, began, reported, seen, .. } in std::mem::take(&mut self.system.auditor.claims.all) {
             let (Some(at), ledger) = (reported, &self.faults.ledger) else { continue };
             // A master that is stopped right then does not show what it did.
             let masters = &self.cluster.members[self.cluster.of(Role::Master)];
             let stops = |entry: &Entry| {
                 entry.from >= began
-                    && matches!(entry.layer(), Some(Layer::Process | Layer::Power | Layer::Scheduling))
-                    && masters.iter().any(|master| entry.hits(&master.plan.name, master.host))
+                    && matches!(entry.effect.layer(), Some(Layer::Process | Layer::Power | Layer::Scheduling))
+                    && masters.iter().any(|master| entry.effect.hits(&master.plan.name, master.host))
             };
             if !seen
                 && (ledger.during(began, at + SHORT).any(stops)
                     || lives.iter().any(|life| (began..=at + SHORT).contains(life)))
             {
-                self.auditor.skip("S14", Reason::Blocked);
+                self.system.auditor.skip("S14", Reason::Blocked);
             } else {
                 judged.push((
                     "operator".into(),

@@ -10,6 +10,7 @@ use crate::base::{ProcessId, SimTime};
 use crate::oracle::Content;
 use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer};
 use crate::runner::Runner;
+use crate::runner::Simulated;
 use crate::scenario::Fault;
 use crate::scenario::fault::StoreFailure;
 use crate::scenario::target::Role;
@@ -55,27 +56,29 @@ pub(in crate::runner) struct Before {
     storage: Vec<u32>,
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(in crate::runner) fn before_fault(&mut self, fault: &Fault) -> Before {
         if let Fault::StoreFails(fails) = fault {
-            self.auditor.damage.failures.push((Cause::fault(fault), fails.answers));
+            self.system.auditor.damage.failures.push((Cause::fault(fault), fails.answers));
         }
         match fault {
+            _ if fault.registered().is_some() && fault.blocks() != Some(Layer::Power) => Before::default(),
             Fault::Overwrite(_) => Before { objects: self.seeded_objects(), ..Before::default() },
             Fault::StoreFails(fails) if fails.answers == StoreFailure::Stale => {
                 let shown = (self.faults.ledger.entries.len(), self.bucket_objects());
-                self.auditor.damage.stale.push(shown);
+                self.system.auditor.damage.stale.push(shown);
                 Before::default()
             }
             Fault::PowerLoss(_) | Fault::BitRot(_) | Fault::RestoreVolumes(_) | Fault::SnapshotVolumes(_) => {
                 self.audit();
                 Before {
                     blocks: self
+                        .system
                         .auditor
                         .storage
                         .stores
                         .iter()
-                        .map(|place| (place.clone(), place.blocks(&self.lab)))
+                        .map(|place| (place.clone(), place.blocks(&self.system.lab)))
                         .collect(),
                     objects: BTreeSet::new(),
                     damaged: self.faults.damage.len(),
@@ -91,14 +94,14 @@ impl Runner<'_> {
         let hit = |place: &Place| members.iter().any(|member| self.cluster.members[*member].host == place.host);
         let effects: Vec<Effect> = match fault {
             Fault::DeletePod(_) | Fault::Drain(_) => return self.follow_pods(Some(&cause)),
-            Fault::SnapshotVolumes(image) => {
+            Fault::SnapshotVolumes(image) if fault.registered().is_none() => {
                 let snapshot = Snapshot {
                     at: now,
-                    committed: self.auditor.committed,
-                    contents: self.workload.recorder().contents(),
+                    committed: self.system.auditor.committed,
+                    contents: self.system.workload.recorder().contents(),
                 };
-                self.auditor.damage.snapshots.insert(image.name.clone(), snapshot);
-                return self.auditor.keep_checkpoint();
+                self.system.auditor.damage.snapshots.insert(image.name.clone(), snapshot);
+                return self.system.auditor.keep_checkpoint();
             }
             Fault::Overwrite(_) => self
                 .seeded_objects()
@@ -109,14 +112,15 @@ impl Runner<'_> {
                 self.faults.damage[before.damaged..].iter().map(|damage| damage.block).collect(),
             )],
             // Only memory. What a disk loses was not synced, and nothing excuses that.
-            Fault::PowerLoss(_) => {
-                let journals = self.auditor.storage.journals.values().filter(|place| place.volatile && hit(place));
+            _ if fault.blocks() == Some(Layer::Power) => {
+                let journals =
+                    self.system.auditor.storage.journals.values().filter(|place| place.volatile && hit(place));
                 let blocks = before.blocks.into_iter().filter(|(place, _)| place.volatile && hit(place));
                 let journals = journals.map(|place| Effect::JournalDestroyed(place.owner.clone()));
                 journals.chain(blocks.map(|(_, blocks)| Effect::BlocksDestroyed(blocks))).collect()
             }
             Fault::RestoreVolumes(image) => {
-                let gone = before.blocks.iter().flat_map(|(place, blocks)| blocks - &place.blocks(&self.lab));
+                let gone = before.blocks.iter().flat_map(|(place, blocks)| blocks - &place.blocks(&self.system.lab));
                 let mut effects = vec![Effect::BlocksDestroyed(gone.collect())];
                 effects.extend(self.roll_back(&image.name, &before.storage));
                 effects
@@ -136,12 +140,12 @@ impl Runner<'_> {
 
     /// The entries of the mount point below which a stale listing of `url` differs from the truth.
     pub(super) fn stale_below(&self, point: &str, url: &str) -> BTreeSet<String> {
-        let (stale, ledger) = (&self.auditor.damage.stale, &self.faults.ledger);
+        let (stale, ledger) = (&self.system.auditor.damage.stale, &self.faults.ledger);
         let lasts = |position: usize| {
             ledger
                 .entries
                 .get(position)
-                .is_some_and(|entry| entry.layer() == Some(Layer::Service) && entry.until == SimTime::NEVER)
+                .is_some_and(|entry| entry.effect.layer() == Some(Layer::Service) && entry.until == SimTime::NEVER)
         };
         if !stale.iter().any(|(position, _)| lasts(*position)) {
             return BTreeSet::new();
@@ -159,7 +163,7 @@ impl Runner<'_> {
         for store in &self.scenario.spec.under_stores {
             let files = self
                 .cluster
-                .store_of(&self.lab, &store.url)
+                .store_of(&self.system.lab, &store.url)
                 .into_iter()
                 .flat_map(|server| server.files_below(&store.url));
             all.extend(files.map(|(rest, content)| (format!("{}{rest}", store.url.trim_end_matches('/')), content)));
@@ -173,18 +177,18 @@ impl Runner<'_> {
         let restored: Vec<usize> =
             masters.clone().filter(|master| self.cluster.members[*master].storage != storage[*master]).collect();
         let Some(snapshot) =
-            self.auditor.damage.snapshots.get(snapshot).filter(|_| restored.len() == masters.len()).cloned()
+            self.system.auditor.damage.snapshots.get(snapshot).filter(|_| restored.len() == masters.len()).cloned()
         else {
             return self.cluster.names(&restored).into_iter().map(Effect::JournalDestroyed).collect();
         };
-        self.auditor.outdated = masters.map(|master| self.cluster.members[master].observer.clone()).collect();
+        self.system.auditor.outdated = masters.map(|master| self.cluster.members[master].observer.clone()).collect();
         vec![self.start_from(snapshot)]
     }
 
     /// A lone master shows the former cluster `name`. That is a rollback if it has returned to a journal that it left on a node.
     pub(super) fn follow_return(&mut self, name: u64) {
         self.follow_storage();
-        let auditor = &mut self.auditor;
+        let auditor = &mut self.system.auditor;
         let returned = |(place, snapshot): &(Place, Snapshot)| {
             snapshot.committed.is_some_and(|then| then.cluster == name)
                 && auditor.storage.journals.values().any(|now| now.is(place))
@@ -196,29 +200,30 @@ impl Runner<'_> {
         };
         let (_, snapshot) = auditor.damage.left_behind.remove(position);
         self.supersede();
-        self.observers.returns(name);
+        self.system.observers.returns(name);
         let effect = self.start_from(snapshot);
-        self.faults.ledger.add(&cause, effect, self.lab.now());
+        self.faults.ledger.add(&cause, effect, self.system.lab.now());
         self.audit();
     }
 
     fn start_from(&mut self, snapshot: Snapshot) -> Effect {
         let at = self.now() + ROLLBACK_TAKES;
-        self.auditor.next_incarnation();
-        self.auditor.committed = snapshot.committed.map(|committed| Committed { at, ..committed });
-        self.auditor.former.retain(|old| snapshot.committed.is_none_or(|back| back.cluster != old.cluster));
-        self.auditor.events.clear();
-        self.workload.recorder().rewind(snapshot.contents);
+        self.system.auditor.next_incarnation();
+        self.system.auditor.committed = snapshot.committed.map(|committed| Committed { at, ..committed });
+        self.system.auditor.former.retain(|old| snapshot.committed.is_none_or(|back| back.cluster != old.cluster));
+        self.system.auditor.events.clear();
+        self.system.workload.recorder().rewind(snapshot.contents);
         // The masters will commit the whole tail.
         if let Some((_, journal)) = self.journals().into_iter().max_by_key(|(_, journal)| journal.last())
             && let Some(state) = self.replay(&journal, journal.last().index)
         {
-            self.auditor.restored = journal.last().index;
-            if let Some(committed) = self.auditor.committed.as_mut().filter(|committed| journal.holds(committed.entry))
+            self.system.auditor.restored = journal.last().index;
+            if let Some(committed) =
+                self.system.auditor.committed.as_mut().filter(|committed| journal.holds(committed.entry))
             {
                 committed.entry = journal.last();
             }
-            self.auditor.evidence.resumed.extend(state.unfinished().map(|op| (op, at)));
+            self.system.auditor.evidence.resumed.extend(state.unfinished().map(|op| (op, at)));
             self.import_state(&state, 1, at);
         }
         Effect::RolledBack(snapshot.at)
@@ -232,15 +237,15 @@ impl Runner<'_> {
 
     /// Notes the directories of new containers. A journal that a removed pod left behind is as good as destroyed.
     pub(super) fn follow_storage(&mut self) {
-        let (now, auditor) = (self.lab.now(), &mut self.auditor);
+        let (now, auditor) = (self.system.lab.now(), &mut self.system.auditor);
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
-        for left in auditor.storage.refresh(&self.lab, kubernetes, &auditor.evidence.masters) {
+        for left in auditor.storage.refresh(&self.system.lab, kubernetes, &auditor.evidence.masters) {
             if let Some(entry) = auditor.damage.doomed.remove(&left.owner) {
                 self.faults.ledger.entries[entry].until = now;
             } else if let Some(cause) = left.pod.as_ref().and_then(|(pod, _)| auditor.causes.removal_of(pod)) {
                 self.faults.ledger.add(cause, Effect::JournalDestroyed(left.owner.clone()), now);
                 if let Some(committed) = auditor.committed.filter(|_| auditor.evidence.masters.len() == 1) {
-                    let contents = self.workload.recorder().contents();
+                    let contents = self.system.workload.recorder().contents();
                     auditor.damage.left_behind.push((left, Snapshot { at: now, committed: Some(committed), contents }));
                 }
             }
@@ -250,20 +255,23 @@ impl Runner<'_> {
     /// Enters what a removed pod held once its container has ended, before the kubelet cleans up.
     pub(super) fn follow_removed_pods(&mut self) {
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
-        let seen = (kubernetes.nodes.iter().map(|node| node.machine.turns()).sum(), self.auditor.causes.removals());
-        if std::mem::replace(&mut self.auditor.damage.seen, seen) == seen {
+        let seen =
+            (kubernetes.nodes.iter().map(|node| node.machine.turns()).sum(), self.system.auditor.causes.removals());
+        if std::mem::replace(&mut self.system.auditor.damage.seen, seen) == seen {
             return;
         }
         self.follow_storage();
-        let (now, auditor, ledger) = (self.lab.now(), &mut self.auditor, &mut self.faults.ledger);
+        let (now, auditor, ledger) = (self.system.lab.now(), &mut self.system.auditor, &mut self.faults.ledger);
         let journals = auditor.storage.journals.values().map(|place| (place, true));
         let mut ended = Vec::new();
         let mut at_risk = false;
         for (place, journal) in journals.chain(auditor.storage.stores.iter().map(|place| (place, false))) {
-            let Some((pod, process)) = place.pod.as_ref().filter(|_| !place.attended(&self.lab)) else { continue };
+            let Some((pod, process)) = place.pod.as_ref().filter(|_| !place.attended(&self.system.lab)) else {
+                continue;
+            };
             let blocks = auditor.damage.left.entry((*process, place.disk, place.dir.clone())).or_insert_with(|| {
                 at_risk |= place.ephemeral;
-                place.blocks(&self.lab)
+                place.blocks(&self.system.lab)
             });
             let Some(cause) = auditor.causes.removal_of(pod).filter(|_| !auditor.damage.entered.contains(process))
             else {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::kube::store::Store;
 use crate::oracle::Reason;
 use crate::oracle::deadlines::{RESPONSE, REST, SHORT};
+use crate::runner::Simulated;
 use crate::runner::stuck::Wait;
 use crate::runner::{End, Runner};
 use crate::stack::wire::BlockId;
@@ -14,24 +15,31 @@ use crate::workload::scan::WHOLE_MAX;
 /// Trace events that a member at rest may cause in one heartbeat interval.
 const EVENTS_PER_BEAT: u64 = 100;
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(in crate::runner) fn unpersisted(&mut self) -> Option<Wait> {
         self.audit();
         let upload = |path: &String| Wait::new(path, "its upload", format!("{path} is not persisted"));
         let intent =
             |path: &String| Wait::new(path, "the under-store", format!("the delete or rename of {path} has not ended"));
-        self.auditor.unpersisted.first().map(upload).or_else(|| self.auditor.unfinished.as_ref().map(intent))
+        self.system
+            .auditor
+            .unpersisted
+            .first()
+            .map(upload)
+            .or_else(|| self.system.auditor.unfinished.as_ref().map(intent))
     }
 
     /// Reads what is cached, frees it, scans everything cold, and reads it again warm.
     pub(in crate::runner) fn scan(&mut self) -> Result<Option<Wait>, End> {
         let within = self.bounds().operation + RESPONSE;
         let room = crate::runner::load::smallest_quota(self.scenario);
-        let (since, scan) = (self.now(), self.workload.scan(&self.lab, &self.cluster, room));
+        let (since, scan) = (self.now(), self.system.workload.scan(&self.system.lab, &self.cluster, room));
         // A large tree takes longer: the bound is on the time without progress.
         let mut operations = 0;
         while !self.wait_for(within, |_| scan.is_done())? {
-            if std::mem::replace(&mut operations, self.workload.recorder().len()) == operations || self.core.is_out() {
+            if std::mem::replace(&mut operations, self.system.workload.recorder().len()) == operations
+                || self.core.is_out()
+            {
                 break;
             }
         }
@@ -44,19 +52,19 @@ impl Runner<'_> {
         for left in &rereads.left_behind {
             match left.unexplained(&self.faults.ledger) {
                 Some(seen) => wrong = wrong.or(Some(seen)),
-                None => self.auditor.skip("L3", Reason::Blocked),
+                None => self.system.auditor.skip("L3", Reason::Blocked),
             }
         }
         self.recovered("the cache keeps and frees files", since, wrong);
-        (0..rereads.too_large).for_each(|_| self.auditor.skip("L3", Reason::TooLarge));
+        (0..rereads.too_large).for_each(|_| self.system.auditor.skip("L3", Reason::TooLarge));
         let partly_read = tree.entries.iter().filter(|(_, seen)| seen.length > WHOLE_MAX);
-        partly_read.for_each(|_| self.auditor.skip("S7", Reason::TooLarge));
+        partly_read.for_each(|_| self.system.auditor.skip("S7", Reason::TooLarge));
         self.final_tree = Some(tree);
         Ok(None)
     }
 
     pub(in crate::runner) fn misdirected(&mut self) -> Result<Option<Wait>, End> {
-        let answer = self.workload.ask_masters(&self.lab, &self.cluster);
+        let answer = self.system.workload.ask_masters(&self.system.lab, &self.cluster);
         self.wait_for(self.bounds().operation, |_| answer.is_done())?;
         let seen = answer.take().unwrap_or_else(|| Some("the masters did not answer".into()));
         Ok(seen.map(|seen| Wait::new("a client", "the address of the leader", seen)))
@@ -64,30 +72,30 @@ impl Runner<'_> {
 
     /// Why the cluster cannot be expected to work, if it cannot.
     pub(in crate::runner) fn unrecovered(&self) -> Option<Reason> {
-        self.core.is_out().then_some(Reason::NoQuorum).or_else(|| self.observers.unmounted())
+        self.core.is_out().then_some(Reason::NoQuorum).or_else(|| self.system.observers.unmounted())
     }
 
     /// After a storm, without load, nothing logs or spins, and neither the journal nor an API object keeps changing.
     pub(in crate::runner) fn restless(&mut self) -> Result<Option<Wait>, End> {
         // Fluid keeps trying to mount.
-        if let Some(reason) = self.observers.unmounted() {
-            self.auditor.skip("L3", reason);
+        if let Some(reason) = self.system.observers.unmounted() {
+            self.system.auditor.skip("L3", reason);
             return Ok(None);
         }
         let parameters = &self.scenario.spec.parameters;
         let beat = parameters.raft.heartbeat.0.min(parameters.worker.heartbeat.0).min(SHORT / 2);
         let most =
             (REST.as_micros() / beat.as_micros().max(1)) as u64 * EVENTS_PER_BEAT * self.cluster.members.len() as u64;
-        let journal = |runner: &Self| runner.auditor.committed.map(|committed| committed.entry);
+        let journal = |runner: &Self| runner.system.auditor.committed.map(|committed| committed.entry);
         let objects = |runner: &Self| {
             runner.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.server.look(Store::decisive_revision))
         };
-        let before = (journal(self), objects(self), self.lab.world.events());
-        self.auditor.logs.line.take();
+        let before = (journal(self), objects(self), self.system.lab.world.events());
+        self.system.auditor.logs.line.take();
         self.advance(self.now() + REST)?;
-        let (what, seen) = match self.auditor.logs.line.take() {
+        let (what, seen) = match self.system.auditor.logs.line.take() {
             Some(line) => ("its logs to stop", line),
-            None if self.lab.world.events() - before.2 > most => {
+            None if self.system.lab.world.events() - before.2 > most => {
                 ("a busy loop to end", format!("more than {most} events in {REST:?}"))
             }
             None if journal(self) != before.0 => ("its journal to settle", "the journal keeps growing".into()),
@@ -108,17 +116,18 @@ impl Runner<'_> {
         let mut all = 0;
         let workers = self.scenario.runtime.flavor().worker(&self.scenario.runtime.metadata().name);
         for place in self
+            .system
             .auditor
             .storage
             .stores
             .iter()
-            .filter(|place| place.owner.starts_with(&workers) && place.attended(&self.lab))
+            .filter(|place| place.owner.starts_with(&workers) && place.attended(&self.system.lab))
         {
-            place.each_block(&self.lab, |block, bytes| {
+            place.each_block(&self.system.lab, |block, bytes| {
                 *used.entry(&place.owner).or_default() +=
                     Header::decode(block, bytes).map_or(0, |header| header.length);
                 all += 1;
-                if !files.contains(&block.file()) && !self.auditor.shared.contains(&block) {
+                if !files.contains(&block.file()) && !self.system.auditor.shared.contains(&block) {
                     orphan.push((&place.owner, block));
                 }
             });

@@ -8,6 +8,7 @@ use crate::oracle::Reason;
 use crate::oracle::deadlines::{AFTERMATH, REACTION, RESPONSE};
 use crate::oracle::evidence::Exit;
 use crate::oracle::fault_ledger::{Effect, Layer, before};
+use crate::runner::Simulated;
 use crate::runner::{Runner, SLICE};
 use crate::scenario::target::Role;
 use crate::stack::observe::Observer;
@@ -27,9 +28,11 @@ pub(super) struct Processes {
     changes: u64,
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(super) fn follow_exits(&mut self) {
-        if std::mem::replace(&mut self.auditor.processes.changes, self.cluster.changes()) == self.cluster.changes() {
+        if std::mem::replace(&mut self.system.auditor.processes.changes, self.cluster.changes())
+            == self.cluster.changes()
+        {
             return;
         }
         let running = self.cluster.members.iter().enumerate().filter(|(_, member)| member.running());
@@ -44,17 +47,17 @@ impl Runner<'_> {
                 },
             )
         });
-        for (index, process) in std::mem::replace(&mut self.auditor.processes.running, running.collect()) {
+        for (index, process) in std::mem::replace(&mut self.system.auditor.processes.running, running.collect()) {
             let same = |now: &Process| {
                 (now.incarnation, now.host, &now.pod) == (process.incarnation, process.host, &process.pod)
             };
-            if !self.auditor.processes.running.get(&index).is_some_and(same) {
+            if !self.system.auditor.processes.running.get(&index).is_some_and(same) {
                 let explained = self.exit_has_cause(index, &process, before(self.now(), RESPONSE));
                 if !explained && let Some(reason) = self.excuse_for_exit(index, &process) {
-                    self.auditor.skip("L4", reason);
+                    self.system.auditor.skip("L4", reason);
                 } else {
                     let what = format!("{} exited", self.cluster.members[index].plan.name);
-                    self.auditor.evidence.exits.push(Exit { what, at: self.now(), explained });
+                    self.system.auditor.evidence.exits.push(Exit { what, at: self.now(), explained });
                 }
             }
         }
@@ -82,7 +85,8 @@ impl Runner<'_> {
         let (now, ledger, plan) = (self.now(), &self.faults.ledger, &self.cluster.members[member].plan);
         let struck = |layers: &[Layer], since| {
             ledger.during(since, now).any(|entry| {
-                entry.hits(&plan.name, process.host) && entry.layer().is_some_and(|layer| layers.contains(&layer))
+                entry.effect.hits(&plan.name, process.host)
+                    && entry.effect.layer().is_some_and(|layer| layers.contains(&layer))
             })
         };
         let no_masters = |within| {
@@ -121,6 +125,6 @@ impl Runner<'_> {
         by_rule
             || struck(&[Layer::Process, Layer::Power], before(now, SLICE))
             || struck(&[Layer::Disk], responds_since)
-            || process.pod.as_ref().is_some_and(|pod| self.auditor.causes.is_removed(pod))
+            || process.pod.as_ref().is_some_and(|pod| self.system.auditor.causes.is_removed(pod))
     }
 }

@@ -8,6 +8,7 @@ use crate::oracle::evidence::{Checkpoint, Import, ImportKind, Imported};
 use crate::oracle::model::within;
 use crate::oracle::{Due, Seen};
 use crate::runner::Runner;
+use crate::runner::Simulated;
 use crate::stack::master::backup;
 use crate::stack::master::state::{PERSISTENCE_DIR, State};
 use crate::stack::observe::{NamespaceChange, NamespaceEvent};
@@ -29,10 +30,10 @@ pub(super) fn checkpoint(state: &State, index: u64, at: SimTime) -> Checkpoint {
     tree
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(super) fn import(&mut self, event: NamespaceEvent) {
         let index = event.entry.index;
-        if index <= self.auditor.restored || !self.auditor.events.insert(event.clone()) {
+        if index <= self.system.auditor.restored || !self.system.auditor.events.insert(event.clone()) {
             return;
         }
         let (path, kind) = match event.change {
@@ -40,22 +41,23 @@ impl Runner<'_> {
             NamespaceChange::Mounted { path, url, read_only } => {
                 let entries = self.store_tree(&path, &url);
                 let (stale, now) = (self.stale_below(&path, &url), self.now());
-                self.auditor.evidence.stale.extend(stale.into_iter().map(|entry| (entry, now)));
-                self.auditor.ever_mounted.insert((path.clone(), url.clone()));
-                self.auditor.mounts.insert(path.clone(), url);
+                self.system.auditor.evidence.stale.extend(stale.into_iter().map(|entry| (entry, now)));
+                self.system.auditor.ever_mounted.insert((path.clone(), url.clone()));
+                self.system.auditor.mounts.insert(path.clone(), url);
                 (path, ImportKind::Mount { read_only, entries })
             }
             NamespaceChange::Unmounted(path) => {
-                self.auditor.mounts.remove(&path);
+                self.system.auditor.mounts.remove(&path);
                 (path, ImportKind::Unmount)
             }
             NamespaceChange::Revalidated(path) => {
-                let Some((point, url)) = self.auditor.mounts.iter().rfind(|(point, _)| within(&path, point)) else {
+                let Some((point, url)) = self.system.auditor.mounts.iter().rfind(|(point, _)| within(&path, point))
+                else {
                     return;
                 };
                 let now = self.store_tree(point, url).iter().find(|entry| entry.path == path).map(|entry| entry.length);
                 let url = format!("{}{}", url.trim_end_matches('/'), &path[point.trim_end_matches('/').len()..]);
-                let length = self.auditor.logs.replaced_length(&path, &url).or(now);
+                let length = self.system.auditor.logs.replaced_length(&path, &url).or(now);
                 (path, ImportKind::Revalidate { url, length })
             }
             _ => return,
@@ -64,14 +66,14 @@ impl Runner<'_> {
     }
 
     fn add_import(&mut self, import: Import) {
-        self.auditor.evidence.imports.get_or_insert_default().push(import);
+        self.system.auditor.evidence.imports.get_or_insert_default().push(import);
     }
 
     /// A cluster starts from the backup that its dataset names, and that backup equals the model at its index.
     fn import_backup(&mut self, index: u64) {
-        let file = self.auditor.storage.backup.as_ref();
+        let file = self.system.auditor.storage.backup.as_ref();
         let state = file.and_then(|(disk, path)| {
-            self.lab.disks.look(*disk, |disk| backup::open(disk.contents(path).ok()?)).ok()?
+            self.system.lab.disks.look(*disk, |disk| backup::open(disk.contents(path).ok()?)).ok()?
         });
         let (meta, now) = (&self.scenario.dataset.metadata, self.now());
         let dataset = self.object("datasets", &meta.namespace, &meta.name);
@@ -81,8 +83,8 @@ impl Runner<'_> {
             self.due.push(Due { step: None, wanted, instead, since: now, at: now, needs_core: false });
         }
         let Some(state) = state else { return };
-        if let Some(source) = self.auditor.former.iter().find(|old| Some(old.cluster) == state.cluster()) {
-            self.auditor.evidence.checkpoints.push(checkpoint(&state, state.applied(), source.at));
+        if let Some(source) = self.system.auditor.former.iter().find(|old| Some(old.cluster) == state.cluster()) {
+            self.system.auditor.evidence.checkpoints.push(checkpoint(&state, state.applied(), source.at));
         }
         self.import_state(&state, index, now);
     }
@@ -98,8 +100,8 @@ impl Runner<'_> {
             let unlisted =
                 |entry: &Imported| tree.unlisted.iter().any(|dir| within(&entry.path, dir) && within(dir, path));
             entries.extend(self.store_tree(path, &mount.url).into_iter().filter(unlisted));
-            self.auditor.ever_mounted.insert((path.into(), mount.url.clone()));
-            self.auditor.mounts.insert(path.into(), mount.url.clone());
+            self.system.auditor.ever_mounted.insert((path.into(), mount.url.clone()));
+            self.system.auditor.mounts.insert(path.into(), mount.url.clone());
             mounts.push((path.to_owned(), mount.read_only));
         }
         self.add_import(Import { at, index, path: "/".into(), kind: ImportKind::Restore { mounts, entries } });
@@ -107,8 +109,8 @@ impl Runner<'_> {
 
     /// The objects at `url`, by their paths below the mount point. Unfinished uploads are left out.
     pub(super) fn objects_at(&self, point: &str, url: &str) -> Vec<StoredObject> {
-        let now = || self.cluster.store_of(&self.lab, url).map(|store| store.objects_below(url));
-        let mut objects = self.auditor.logs.mounted_objects(url).or_else(now).unwrap_or_default();
+        let now = || self.cluster.store_of(&self.system.lab, url).map(|store| store.objects_below(url));
+        let mut objects = self.system.auditor.logs.mounted_objects(url).or_else(now).unwrap_or_default();
         objects.retain(|object| !object.path.contains(PERSISTENCE_DIR));
         objects.iter_mut().for_each(|object| object.path.insert_str(0, point.trim_end_matches('/')));
         objects
@@ -119,7 +121,7 @@ impl Runner<'_> {
         let mut lengths: BTreeMap<String, Option<u64>> = BTreeMap::new();
         for StoredObject { path, length, written } in self.objects_at(point, url) {
             if let Some((etag, bytes)) = written {
-                self.workload.recorder().identify_object(&etag, &bytes);
+                self.system.workload.recorder().identify_object(&etag, &bytes);
             }
             lengths.extend(path.match_indices('/').skip(1).map(|(at, _)| (path[..at].to_owned(), None)));
             if !path.ends_with('/') {

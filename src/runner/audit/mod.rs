@@ -33,6 +33,7 @@ use crate::base::SimTime;
 use crate::deployment::cluster::Cluster;
 use crate::oracle::evidence::{Audit, Checkpoint, Copies, Evidence};
 use crate::oracle::{LogId, Reason};
+use crate::runner::Simulated;
 use crate::scenario::target::Role;
 use crate::stack::master::offline::StoredJournal;
 use crate::stack::master::state::State;
@@ -131,7 +132,7 @@ impl Auditor {
     }
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Call after every slice of time, after [`Self::follow_pods`].
     pub(super) fn gather_evidence(&mut self) {
         self.follow_masters();
@@ -147,17 +148,17 @@ impl Runner<'_> {
     pub(super) fn evidence(&mut self) -> Evidence {
         self.follow_masters();
         self.audit();
-        self.auditor.keep_checkpoint();
+        self.system.auditor.keep_checkpoint();
         Evidence {
             stores: self.store_logs(),
             ledger: self.faults.ledger.clone(),
-            observed: self.registered.take_findings(),
-            occupied: self.workload.recorder().occupied(),
+            observed: self.system.registered.take_findings(),
+            occupied: self.system.workload.recorder().occupied(),
             client_errors: self
                 .scenario
                 .is_storm()
-                .then(|| self.workload.errors(self.scenario, &self.cluster, self.slowed())),
-            ..std::mem::take(&mut self.auditor.evidence)
+                .then(|| self.system.workload.errors(self.scenario, &self.cluster, self.slowed())),
+            ..std::mem::take(&mut self.system.auditor.evidence)
         }
     }
 
@@ -166,7 +167,7 @@ impl Runner<'_> {
         let mut events = Vec::new();
         for index in self.cluster.of(Role::Master) {
             let observer = &self.cluster.members[index].observer;
-            if self.auditor.outdated.iter().any(|old| Arc::ptr_eq(old, observer)) {
+            if self.system.auditor.outdated.iter().any(|old| Arc::ptr_eq(old, observer)) {
                 continue;
             }
             let own = observer.take_events();
@@ -177,15 +178,17 @@ impl Runner<'_> {
                 continue;
             };
             if self.cluster.members[index].running()
-                && self.auditor.former.iter().any(|old| old.cluster == seen.cluster)
+                && self.system.auditor.former.iter().any(|old| old.cluster == seen.cluster)
             {
                 self.follow_return(seen.cluster);
             }
-            match self.auditor.committed {
+            match self.system.auditor.committed {
                 Some(known) if known.cluster == seen.cluster && known.entry >= seen.entry => {}
-                Some(known) if known.cluster == seen.cluster => self.auditor.committed = Some(seen),
+                Some(known) if known.cluster == seen.cluster => self.system.auditor.committed = Some(seen),
                 // A cluster counts from its first state on.
-                _ if !serves && own.is_empty() || self.auditor.former.iter().any(|old| old.cluster == seen.cluster) => {
+                _ if !serves && own.is_empty()
+                    || self.system.auditor.former.iter().any(|old| old.cluster == seen.cluster) =>
+                {
                     continue;
                 }
                 _ => self.new_cluster(seen),
@@ -193,28 +196,28 @@ impl Runner<'_> {
             events.extend(own);
         }
         events.into_iter().for_each(|event| self.import(event));
-        self.auditor.logs.at_mount.take();
+        self.system.auditor.logs.at_mount.take();
     }
 
     fn new_cluster(&mut self, new: Committed) {
         self.follow_storage();
-        if self.auditor.committed.is_some() {
+        if self.system.auditor.committed.is_some() {
             self.supersede();
-            self.auditor.next_incarnation();
+            self.system.auditor.next_incarnation();
         }
-        self.auditor.committed = Some(new);
+        self.system.auditor.committed = Some(new);
     }
 
     /// Another cluster takes the place of this one.
     fn supersede(&mut self) {
-        let Some(old) = self.auditor.committed.take() else { return };
+        let Some(old) = self.system.auditor.committed.take() else { return };
         let audit = Audit { superseded: true, ..self.empty_audit(old) };
-        self.auditor.evidence.audits.push(audit);
-        self.auditor.former.push(old);
+        self.system.auditor.evidence.audits.push(audit);
+        self.system.auditor.former.push(old);
     }
 
     fn empty_audit(&self, Committed { entry: EntryId { term, index }, .. }: Committed) -> Audit {
-        let (at, incarnation, committed) = (self.now(), self.auditor.incarnation, LogId { term, index });
+        let (at, incarnation, committed) = (self.now(), self.system.auditor.incarnation, LogId { term, index });
         Audit {
             at,
             entries: self.faults.ledger.entries.len(),
@@ -233,7 +236,7 @@ impl Runner<'_> {
     /// Reads the journals at the last committed entry, and looks for the bytes of every file that clients wrote.
     pub(super) fn audit(&mut self) {
         self.follow_storage();
-        let Some(committed) = self.auditor.committed else { return };
+        let Some(committed) = self.system.auditor.committed else { return };
         let (mut audit, mut found) = (self.empty_audit(committed), None::<State>);
         let journals = self.journals();
         let blank = journals.iter().filter(|(_, journal)| journal.is_blank());
@@ -249,7 +252,8 @@ impl Runner<'_> {
             audit.holders.extend(masters);
             found = Some(state);
         }
-        let unsynced = self.auditor.storage.journals.values().filter(|place| !place.journal_is_synced(&self.lab));
+        let unsynced =
+            self.system.auditor.storage.journals.values().filter(|place| !place.journal_is_synced(&self.system.lab));
         audit.unsynced = unsynced.map(|place| place.owner.clone()).collect();
         if let Some(state) = found {
             let checkpoint = imports::checkpoint(&state, committed.entry.index, committed.at);
@@ -257,18 +261,18 @@ impl Runner<'_> {
             audit.files = self.copies(&state, &checkpoint);
             let wanted = state.wanted().filter_map(|file| audit.files.get(&file));
             let within_reach = wanted.filter(|copies| copies.missing.is_empty() && copies.unattended.is_empty());
-            self.auditor.unpersisted = within_reach.map(|copies| copies.path.clone()).collect();
-            self.auditor.unfinished = state.first_intent().map(str::to_owned);
-            self.auditor.shared = state.all_shared_blocks().collect();
-            self.auditor.checkpoint = Some(checkpoint);
+            self.system.auditor.unpersisted = within_reach.map(|copies| copies.path.clone()).collect();
+            self.system.auditor.unfinished = state.first_intent().map(str::to_owned);
+            self.system.auditor.shared = state.all_shared_blocks().collect();
+            self.system.auditor.checkpoint = Some(checkpoint);
         }
-        self.auditor.evidence.audits.push(audit);
+        self.system.auditor.evidence.audits.push(audit);
     }
 
     /// Audits, and returns whether any file that clients wrote still has all its bytes.
     pub(super) fn has_a_file(&mut self) -> bool {
         self.audit();
-        let mut files = self.auditor.evidence.audits.last().into_iter().flat_map(|audit| audit.files.values());
+        let mut files = self.system.auditor.evidence.audits.last().into_iter().flat_map(|audit| audit.files.values());
         files.any(|copies| copies.missing.is_empty() && copies.unattended.is_empty() || copies.object == Some(true))
     }
 
@@ -276,10 +280,10 @@ impl Runner<'_> {
     fn journals(&self) -> Vec<(Vec<String>, StoredJournal)> {
         if let Some(files) = self.cluster.programs().shared_journal_files() {
             let files = files.iter().map(|(name, bytes)| (name.as_str(), &bytes[..])).collect();
-            return vec![(self.auditor.evidence.masters.clone(), StoredJournal::read(&files))];
+            return vec![(self.system.auditor.evidence.masters.clone(), StoredJournal::read(&files))];
         }
-        let own = self.auditor.storage.journals.values();
-        own.filter_map(|place| Some((vec![place.owner.clone()], place.journal(&self.lab)?))).collect()
+        let own = self.system.auditor.storage.journals.values();
+        own.filter_map(|place| Some((vec![place.owner.clone()], place.journal(&self.system.lab)?))).collect()
     }
 
     fn replay(&self, journal: &StoredJournal, index: u64) -> Option<State> {
@@ -287,7 +291,7 @@ impl Runner<'_> {
     }
 
     fn copies(&self, state: &State, tree: &Checkpoint) -> BTreeMap<InodeId, Copies> {
-        let recorder = self.workload.recorder();
+        let recorder = self.system.workload.recorder();
         let complete =
             tree.entries.iter().filter(|(_, seen)| !seen.dir && seen.completed && recorder.is_written(seen.id));
         let files: BTreeMap<InodeId, _> =
@@ -297,9 +301,9 @@ impl Runner<'_> {
         let shared: BTreeSet<BlockId> = state.all_shared_blocks().collect();
         // Whether a running worker has the block, for those with an intact copy.
         let mut intact: BTreeMap<BlockId, bool> = BTreeMap::new();
-        for place in &self.auditor.storage.stores {
-            let attended = place.attended(&self.lab);
-            place.each_block(&self.lab, |block, bytes| {
+        for place in &self.system.auditor.storage.stores {
+            let attended = place.attended(&self.system.lab);
+            place.each_block(&self.system.lab, |block, bytes| {
                 // A shared block that still counts as cached is not pinned after a restart.
                 let lasts = |origin| origin == Origin::Written || !shared.contains(&block);
                 if needed.contains(&block)

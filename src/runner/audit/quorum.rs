@@ -7,6 +7,7 @@ use crate::base::SimTime;
 use crate::oracle::evidence::Exit;
 use crate::oracle::fault_ledger::Effect;
 use crate::runner::Runner;
+use crate::runner::Simulated;
 use crate::scenario::target::Role;
 use crate::stack::observe::Voters;
 
@@ -23,10 +24,10 @@ pub(super) struct Quorum {
     out: BTreeSet<usize>,
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// The configurations under which the last committed entry may have been committed, each with its sets of voters.
     pub(super) fn configurations(&self) -> Vec<Vec<Vec<String>>> {
-        let (own, masters) = (&self.auditor.quorum, &self.auditor.evidence.masters);
+        let (own, masters) = (&self.system.auditor.quorum, &self.system.auditor.evidence.masters);
         let names = |ids: &BTreeSet<u64>| {
             masters.iter().zip(1..).filter(|(_, id)| ids.contains(id)).map(|(name, _)| name.clone()).collect()
         };
@@ -39,14 +40,15 @@ impl Runner<'_> {
     /// Sets the voter sets that may be in force: those of the last committed change, and of later ones in a running master's log.
     pub(super) fn follow_quorum(&mut self) {
         let (masters, now) = (self.cluster.of(Role::Master), self.now());
-        let (own, cluster) = (&mut self.auditor.quorum, self.auditor.committed.map(|committed| committed.cluster));
+        let (own, cluster) =
+            (&mut self.system.auditor.quorum, self.system.auditor.committed.map(|committed| committed.cluster));
         let mut pending: Vec<Voters> = Vec::new();
         let before = own.settled.since;
         for member in &self.cluster.members[masters.clone()] {
             let foreign = member.observer.look(|facts| facts.cluster.is_some() && facts.cluster != cluster);
             if !member.running()
                 || foreign
-                || self.auditor.outdated.iter().any(|old| Arc::ptr_eq(old, &member.observer))
+                || self.system.auditor.outdated.iter().any(|old| Arc::ptr_eq(old, &member.observer))
             {
                 continue;
             }
@@ -83,7 +85,7 @@ impl Runner<'_> {
             let (name, since) = (&self.cluster.members[*master].plan.name, own.added.get(master).copied());
             let asked = self.faults.ledger.find(&Effect::QuorumRemove(name.clone()), since.unwrap_or_default(), now);
             let what = format!("{name} was removed from the quorum");
-            self.auditor.evidence.exits.push(Exit { what, at: now, explained: asked.is_some() });
+            self.system.auditor.evidence.exits.push(Exit { what, at: now, explained: asked.is_some() });
         }
         own.out = out;
         self.cluster.voters = sets.into_iter().collect();

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::base::{HostId, ProcessId};
 use crate::deployment::cluster::{Cluster, JOURNAL_DIR, by_disk};
 use crate::deployment::kubernetes::{Container, Home, Kubernetes, Node, Part, backup_file};
+use crate::kube::machine::Executor;
 use crate::scenario::target::Role;
 use crate::stack::master::offline::StoredJournal;
 use crate::stack::wire::BlockId;

@@ -8,16 +8,17 @@ use crate::oracle::evidence::Window;
 use crate::oracle::model::within;
 use crate::oracle::store_keeps::StoreLog;
 use crate::runner::Runner;
+use crate::runner::Simulated;
 use crate::scenario::fault::StoreFailure;
 use crate::scenario::mounts::is_writable;
 use crate::stack::wire::WriteType;
 use crate::workload::outside::THEIRS;
 use crate::world::store_log::{Author, StoreChange};
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     pub(super) fn store_logs(&mut self) -> Vec<StoreLog> {
         let (changes, scenario, mut logs) =
-            (self.cluster.take_store_changes(&self.lab, self.scenario), self.scenario, Vec::new());
+            (self.cluster.take_store_changes(&self.system.lab, self.scenario), self.scenario, Vec::new());
         for mount in scenario.dataset.spec.mounts.iter().filter(|mount| is_writable(mount)) {
             let (point, url) = (mount.path(), mount.mount_point.trim_end_matches('/'));
             // Operations under another name, or of another cluster, cannot be matched with the changes.
@@ -26,10 +27,10 @@ impl Runner<'_> {
             let aliases = |(own, other): &(String, String)| {
                 (overlaps(other) || within(own, &point)) && (&**own, other.trim_end_matches('/')) != (&*point, url)
             };
-            if self.auditor.ever_mounted.iter().any(aliases)
-                || self.workload.recorder().foreign_mounts().iter().any(overlaps)
+            if self.system.auditor.ever_mounted.iter().any(aliases)
+                || self.system.workload.recorder().foreign_mounts().iter().any(overlaps)
             {
-                self.auditor.skip("S17", Reason::NoReference);
+                self.system.auditor.skip("S17", Reason::NoReference);
                 continue;
             }
             let mut seen = BTreeSet::new();
@@ -42,7 +43,7 @@ impl Runner<'_> {
                 Some(StoreChange { path: format!("{}{rest}", point.trim_end_matches('/')), by, ..*change })
             };
             let entries = |how| {
-                let failures = &self.auditor.damage.failures;
+                let failures = &self.system.auditor.damage.failures;
                 let all = self.faults.ledger.entries.iter().enumerate();
                 all.filter(move |(_, entry)| failures.iter().any(|(cause, own)| *own == how && *cause == entry.cause))
             };

@@ -6,6 +6,7 @@ use crate::oracle::evidence::Window;
 use crate::oracle::fault_ledger::Layer;
 use crate::outcome::Phase;
 use crate::runner::Runner;
+use crate::runner::Simulated;
 use crate::scenario::target::Role;
 
 /// What a window stands on. A change starts the next one, since it may cost another election.
@@ -25,20 +26,20 @@ pub(super) struct Tolerance {
     calm: bool,
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Call after the leader was looked at.
     pub(in crate::runner) fn follow_tolerance(&mut self) {
         let (now, conditions) = (self.now(), self.conditions());
         let instant = Window { from: now, until: now };
-        let same = std::mem::replace(&mut self.auditor.tolerance.conditions, conditions) == conditions;
+        let same = std::mem::replace(&mut self.system.auditor.tolerance.conditions, conditions) == conditions;
         if conditions.is_none() {
             return;
         }
         let (leads, calm) = (self.led(), self.is_calm());
-        let masters = self.auditor.evidence.masters.len() as u32;
+        let masters = self.system.auditor.evidence.masters.len() as u32;
         // A client may wait for each master in turn before it finds the new leader.
         let bound = self.bounds().leader + self.scenario.spec.parameters.client.request_timeout.0 * masters.div_ceil(2);
-        let (own, evidence) = (&mut self.auditor.tolerance, &mut self.auditor.evidence);
+        let (own, evidence) = (&mut self.system.auditor.tolerance, &mut self.system.auditor.evidence);
         if leads || !same {
             own.led = now;
         }
@@ -66,13 +67,16 @@ impl Runner<'_> {
             self.cluster.of(Role::Master).chain(self.cluster.of(Role::Worker)).map(|index| &self.cluster.members[index])
         };
         self.faults.active().all(|entry| {
-            matches!(entry.layer(), Some(Layer::Process | Layer::Scheduling | Layer::Power))
-                && servers().any(|member| entry.hits(&member.plan.name, member.host))
+            matches!(entry.effect.layer(), Some(Layer::Process | Layer::Scheduling | Layer::Power))
+                && servers().any(|member| entry.effect.hits(&member.plan.name, member.host))
         })
     }
 
     fn conditions(&self) -> Option<Conditions> {
-        if !matches!(self.phase, Some((Phase::Safety, _))) || self.core.is_out() || self.auditor.committed.is_none() {
+        if !matches!(self.phase, Some((Phase::Safety, _)))
+            || self.core.is_out()
+            || self.system.auditor.committed.is_none()
+        {
             return None;
         }
         let shared = self.cluster.programs().journal_host().is_some();
@@ -82,7 +86,7 @@ impl Runner<'_> {
             for index in self.cluster.of(*role) {
                 let member = &self.cluster.members[index];
                 let before = conditions.faults.0;
-                for entry in self.faults.active().filter(|entry| entry.hits(&member.plan.name, member.host)) {
+                for entry in self.faults.active().filter(|entry| entry.effect.hits(&member.plan.name, member.host)) {
                     conditions.faults = (conditions.faults.0 + 1, conditions.faults.1.max(entry.from));
                 }
                 let votes = shared || !self.core.waits_for_journal(&self.cluster, &self.faults, index);

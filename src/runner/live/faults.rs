@@ -1,242 +1,214 @@
 //! The faults of a live run: signals to masters and workers, and rules of the proxy. Every other one is skipped, with the reason.
 
-use std::collections::BTreeSet;
-
 use stormglass_serve::child::Signal;
 
-use super::Run;
-use super::proxy::{CLIENTS, Rule};
-use crate::base::{SimTime, lock};
-use crate::deployment::cluster::{latency, names};
-use crate::oracle::FaultEffect;
-use crate::outcome::Failover;
+use super::Live;
+use super::proxy::{self, CLIENTS};
+use crate::base::{HostId, SimTime, lock};
+use crate::deployment::cluster::{Cluster, Life};
+use crate::faults::{self, Faults};
+use crate::harness::inject::ledger::Ledger;
+use crate::harness::inject::{Aim, Begun, Injector, Ledgered, Rule, Subject, Way};
+use crate::oracle::fault_ledger::Effect;
 use crate::outcome::progress::FaultNews;
-use crate::scenario::{Direction, Fault, Role, Target, Targets};
-use crate::world::engine::Latency;
+use crate::runner::{Runner, System};
+use crate::scenario::{Fault, Role};
+use crate::world::disk::DiskId;
+use crate::world::lab::Lab;
 
-/// What is still to be done about a fault.
-pub struct Active {
-    /// Its place among the record's faults.
-    number: usize,
-    members: Vec<usize>,
-    due: Option<SimTime>,
-    then: Then,
+/// Real processes as faults reach them. Each member has a host of its own number.
+struct Site<'a, 'r> {
+    live: &'a mut Live<'r>,
+    cluster: &'a mut Cluster,
+    faults: &'a mut Faults,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Then {
-    Heal,
-    Thaw,
-    Start,
-    /// The grace of this start is over.
-    Kill(u32),
-}
+impl Site<'_, '_> {
+    fn signal(&mut self, member: usize, signal: Signal) -> bool {
+        self.live.processes.running[member].as_mut().is_some_and(|process| process.child.signal(signal))
+    }
 
-type Injected = Result<(&'static str, u64), &'static str>;
-
-impl Run<'_> {
-    fn resolve(&mut self, targets: &Targets) -> Vec<usize> {
-        let (cluster, mut found) = (&self.cluster, BTreeSet::new());
-        let last = || {
-            self.outcome
-                .failovers
-                .last()
-                .and_then(|last| cluster.members.iter().position(|member| member.plan.name == last.old_leader))
+    /// The names by which the proxy knows the two ends; none if the link passes no proxy.
+    fn link(&self, way: Way) -> Option<(String, String)> {
+        let name = |host: HostId| match &self.cluster.members[host.0 as usize].plan {
+            plan if plan.role == Role::Fuse => Some(CLIENTS.to_owned()),
+            plan => has_process(plan.role).then(|| plan.name.clone()),
         };
-        let leader = cluster.leader().map(|(leader, _)| leader).or_else(last);
-        let followers: Vec<usize> =
-            cluster.of(Role::Master).into_iter().filter(|index| Some(*index) != leader).collect();
-        for target in &targets.0 {
-            let mut pick = |all: &[usize]| {
-                let runs = |index: &usize| {
-                    cluster.processes[*index].is_some() || cluster.members[*index].plan.role == Role::Fuse
-                };
-                Vec::from_iter(self.chance.pick(&all.iter().copied().filter(runs).collect::<Vec<_>>()).copied())
-            };
-            found.extend(match target {
-                Target::Leader => Vec::from_iter(leader),
-                Target::Followers => followers.clone(),
-                Target::Follower => pick(&followers),
-                Target::Worker => pick(&cluster.of(Role::Worker)),
-                Target::Fuse => pick(&cluster.of(Role::Fuse)),
-                Target::Victim => self.victim.clone(),
-                fixed => (0..cluster.members.len()).filter(|index| names(fixed, &cluster.members[*index])).collect(),
-            });
+        name(way.from).zip(name(way.to)).filter(|(from, to)| from != to)
+    }
+}
+
+const fn has_process(role: Role) -> bool {
+    matches!(role, Role::Master | Role::Worker)
+}
+
+impl Subject for Site<'_, '_> {
+    fn injector(&self) -> &Injector {
+        &self.faults.injector
+    }
+
+    fn lab(&self) -> Option<&Lab> {
+        None
+    }
+
+    fn now(&self) -> SimTime {
+        self.live.now()
+    }
+
+    fn name(&self, member: usize) -> String {
+        self.cluster.members[member].plan.name.clone()
+    }
+
+    fn host(&self, member: usize) -> HostId {
+        self.cluster.members[member].host
+    }
+
+    fn disks(&self, _: usize) -> Vec<DiskId> {
+        Vec::new()
+    }
+
+    fn runs(&self, member: usize) -> bool {
+        self.cluster.members[member].running()
+    }
+
+    fn generation(&self, member: usize) -> u64 {
+        self.cluster.members[member].incarnation.into()
+    }
+
+    fn kill(&mut self, member: usize, generation: u64) -> u64 {
+        let killed = self.generation(member) == generation && self.signal(member, Signal::KILL);
+        if killed {
+            self.live.processes.running[member] = None;
+            self.cluster.set_life(member, Life::Stopped);
         }
-        found.into_iter().collect()
+        killed.into()
+    }
+
+    fn terminate(&mut self, member: usize) -> u64 {
+        let asked = self.signal(member, Signal::TERM);
+        self.cluster.members[member].ending |= asked;
+        asked.into()
+    }
+
+    fn freeze(&mut self, member: usize) -> bool {
+        let frozen = self.cluster.members[member].life == Life::Up && self.signal(member, Signal::STOP);
+        if frozen {
+            self.cluster.set_life(member, Life::Frozen);
+        }
+        frozen
+    }
+
+    fn thaw(&mut self, member: usize, generation: u64) -> u64 {
+        if self.generation(member) == generation && self.signal(member, Signal::CONT) {
+            self.cluster.set_life(member, Life::Up);
+        }
+        1
+    }
+
+    /// Never called: see [`refusal`].
+    fn power_loss(&mut self, _: usize) -> u64 {
+        0
+    }
+
+    fn start(&mut self, member: usize, generation: u64) {
+        if self.generation(member) == generation
+            && let Err(error) = self.live.processes.start(self.cluster, member)
+        {
+            self.live.crashes.push(format!("{} cannot be started: {error}", self.cluster.members[member].plan.name));
+        }
+    }
+
+    fn impose(&mut self, way: Way, fault: usize, rule: Rule) {
+        let latency = if let Rule::Degrade(patch) = rule { patch.latency } else { None };
+        let mut rules = lock(&self.live.processes.network.0);
+        rules
+            .entry(fault)
+            .or_insert_with(|| proxy::Rule { ways: Vec::new(), latency, hits: 0 })
+            .ways
+            .extend(self.link(way));
+    }
+
+    fn lift(&mut self, way: Way, fault: usize, _: Rule) -> u64 {
+        let (link, mut rules) = (self.link(way), lock(&self.live.processes.network.0));
+        let Some(rule) = rules.get_mut(&fault) else { return 0 };
+        if let Some(at) = rule.ways.iter().position(|own| Some(own) == link.as_ref()) {
+            rule.ways.swap_remove(at);
+        }
+        let hits = std::mem::take(&mut rule.hits);
+        rules.retain(|_, rule| !rule.ways.is_empty());
+        hits
+    }
+}
+
+impl Ledgered for Site<'_, '_> {
+    type Effect = Effect;
+
+    fn ledger<R>(&mut self, change: impl FnOnce(&mut Ledger<Effect>) -> R) -> R {
+        change(&mut self.faults.ledger)
+    }
+}
+
+/// Why real processes cannot suffer this fault.
+fn refusal(site: &mut Site<'_, '_>, fault: &Fault, aim: &Aim) -> Option<&'static str> {
+    let fuses = site.cluster.of(Role::Fuse);
+    let some_clients =
+        |side: &&Vec<usize>| (1..fuses.len()).contains(&side.iter().filter(|member| fuses.contains(member)).count());
+    match fault {
+        Fault::Kill(_) | Fault::Terminate(_) | Fault::Freeze(_) => {
+            let inside = aim.members.iter().any(|member| !has_process(site.cluster.members[*member].plan.role));
+            inside.then_some("clients and under-stores run inside the harness")
+        }
+        Fault::Degrade(links) if links.loss.is_some() || links.burst.is_some() => Some("a proxy cannot lose segments"),
+        Fault::Partition(_) | Fault::Hold(_) | Fault::Degrade(_) => {
+            if [&aim.members, &aim.peers].iter().any(some_clients) {
+                return Some("all clients share one link");
+            }
+            let ways = crate::harness::inject::Strike { subject: site, number: 0, aim }.ways();
+            ways.into_iter().all(|way| site.link(way).is_none()).then_some("links to under-stores pass no proxy")
+        }
+        _ if fault.is_remedy() => None,
+        _ => Some("live runs have signals, partitions and delays only"),
+    }
+}
+
+impl<'r> Runner<'_, Live<'r>> {
+    fn site(&mut self) -> Site<'_, 'r> {
+        Site { live: &mut self.system, cluster: &mut self.cluster, faults: &mut self.faults }
     }
 
     pub(super) fn inject(&mut self, fault: &Fault) {
-        let (members, at, leader) = (self.resolve(fault.target()), self.now(), self.cluster.leader());
-        let hosts: Vec<String> = members.iter().map(|index| self.cluster.name(*index)).collect();
-        if fault.is_remedy() {
-            self.progress.on_fault(at, &fault.to_string(), &hosts, FaultNews::Remedies);
-            return match fault {
-                Fault::Restart(restart) if restart.new_address => {
-                    self.skip(fault.to_string(), "a process keeps its address");
-                    self.start(&members);
-                }
-                Fault::Restart(_) => self.start(&members),
-                Fault::Thaw(_) => self.finish(|active| {
-                    active.then == Then::Thaw && active.members.iter().any(|own| members.contains(own))
-                }),
-                _ => self.finish(|active| {
-                    matches!(active.then, Then::Thaw | Then::Heal)
-                        && active.members.iter().any(|own| members.contains(own))
-                }),
-            };
+        let aim = self.faults.aim(&self.cluster, fault, self.watch.last_leader(), &mut self.chance);
+        if let Some(why) = refusal(&mut self.site(), fault, &aim) {
+            return self.skip(fault.to_string(), why);
         }
-        self.victim.clone_from(&members);
-        let (counted, effects) = match self.begin(fault, &members) {
-            Ok(begun) => begun,
-            Err(why) => return self.skip(fault.to_string(), why),
-        };
-        self.record.faults.push(FaultEffect {
-            fault: fault.to_string(),
-            at,
-            counted: counted.into(),
-            effects,
-            skipped: None,
+        if matches!(fault, Fault::Restart(restart) if restart.new_address) {
+            self.skip(fault.to_string(), "a process keeps its address");
+        }
+        faults::inject(&mut self.site(), fault, &aim, |site, _| {
+            aim.members.iter().for_each(|&member| site.start(member, site.generation(member)));
+            Begun::default()
         });
-        self.progress.on_fault(at, &fault.to_string(), &hosts, FaultNews::Begins);
-        if let Some((leader, facts)) = leader.filter(|(leader, _)| fault.ends_leadership() && members.contains(leader))
-        {
-            self.term.1 = facts.serving;
-            let (fault, old_leader) = (fault.to_string(), self.cluster.name(leader));
-            self.outcome.failovers.push(Failover {
-                fault,
-                old_leader,
-                killed_at: at,
-                new_leader: None,
-                new_leader_at: None,
-                serving_at: None,
-            });
-        }
+        self.note_injected(fault, &aim.members);
     }
 
-    pub(super) fn skip(&mut self, fault: String, why: &str) {
-        self.record.faults.push(FaultEffect {
-            fault,
-            at: self.now(),
-            counted: String::new(),
-            effects: 0,
-            skipped: Some(why.into()),
-        });
+    pub(super) fn skip(&self, what: String, why: &str) {
+        self.faults.injector.skip(what, self.now(), why.into());
     }
 
-    fn later(&mut self, members: &[usize], due: Option<SimTime>, then: Then) {
-        self.active.push(Active { number: self.record.faults.len(), members: members.to_vec(), due, then });
-    }
-
-    fn begin(&mut self, fault: &Fault, members: &[usize]) -> Injected {
-        let now = self.now();
-        let ends = fault.lasting().map(|span| now + span.0);
-        let (signal, counted) = match fault {
-            Fault::Kill(_) => (Signal::KILL, "processes killed"),
-            Fault::Terminate(_) => (Signal::TERM, "processes told to end"),
-            Fault::Freeze(_) => (Signal::STOP, "processes stopped"),
-            Fault::Partition(_) | Fault::Hold(_) => return self.on_links(fault, members, None),
-            Fault::Degrade(links) if links.loss.is_none() && links.burst.is_none() => {
-                return self.on_links(fault, members, links.latency.map(latency));
-            }
-            Fault::Degrade(_) => return Err("a proxy cannot lose segments"),
-            _ => return Err("live runs have signals, partitions and delays only"),
-        };
-        if members.iter().any(|index| !matches!(self.cluster.members[*index].plan.role, Role::Master | Role::Worker)) {
-            return Err("clients and under-stores run inside the harness");
+    /// Ends what is due.
+    pub(super) fn expire(&mut self, now: SimTime) {
+        let injector = self.faults.injector.clone();
+        injector.unblock(&mut self.site(), now, false);
+        for (fault, hosts) in injector.expire(&mut self.site(), now) {
+            self.note_fault(&fault, &hosts, FaultNews::Ends);
         }
-        let mut hit = 0;
-        for &index in members {
-            let Some(process) = &mut self.cluster.processes[index] else { continue };
-            hit += u64::from(process.child.signal(signal));
-            (process.frozen, process.ending) =
-                (process.frozen || signal == Signal::STOP, process.ending || signal != Signal::STOP);
-            match fault {
-                Fault::Freeze(_) => self.later(&[index], ends, Then::Thaw),
-                Fault::Terminate(stop) => {
-                    self.later(&[index], Some(now + stop.grace.0), Then::Kill(self.cluster.members[index].incarnation))
-                }
-                _ => self.cluster.processes[index] = None,
-            }
-        }
-        match (fault, ends) {
-            (Fault::Kill(_), Some(ends)) => self.later(members, Some(ends), Then::Start),
-            (Fault::Terminate(stop), Some(ends)) => self.later(members, Some(ends + stop.grace.0), Then::Start),
-            _ => {}
-        }
-        Ok((counted, hit))
-    }
-
-    fn on_links(&mut self, fault: &Fault, from: &[usize], latency: Option<Latency>) -> Injected {
-        let (to, direction) = fault.peers().ok_or("it names no links")?;
-        let to = self.resolve(to);
-        let [near, far] = [from, &to].map(|side| self.senders(side));
-        let (near, far, mut ways) = (near?, far?, BTreeSet::new());
-        for (a, b) in near.iter().flat_map(|a| far.iter().map(move |b| (a, b))).filter(|(a, b)| a != b) {
-            ways.extend((direction != Direction::In).then(|| (a.clone(), b.clone())));
-            ways.extend((direction != Direction::Out).then(|| (b.clone(), a.clone())));
-        }
-        if ways.is_empty() {
-            return Err("links to under-stores pass no proxy");
-        }
-        lock(&self.cluster.network.0).insert(self.record.faults.len(), Rule { ways, latency, hits: 0 });
-        self.later(from, fault.lasting().map(|span| self.now() + span.0), Then::Heal);
-        Ok(("segments held back", 0))
-    }
-
-    /// The names by which the proxy knows these members.
-    fn senders(&self, members: &[usize]) -> Result<Vec<String>, &'static str> {
-        let fuses = self.cluster.of(Role::Fuse);
-        let named = fuses.iter().filter(|fuse| members.contains(fuse)).count();
-        if named > 0 && named < fuses.len() {
-            return Err("all clients share one link");
-        }
-        let servers = members
-            .iter()
-            .filter(|index| matches!(self.cluster.members[**index].plan.role, Role::Master | Role::Worker));
-        Ok(servers.map(|index| self.cluster.name(*index)).chain((named > 0).then(|| CLIENTS.into())).collect())
-    }
-
-    pub(super) fn start(&mut self, members: &[usize]) {
-        for &index in members {
-            if let Err(error) = self.cluster.start(index) {
-                self.record.crashes.push(format!("{} cannot be started: {error}", self.cluster.name(index)));
-            }
-        }
-    }
-
-    /// Does what is due.
-    pub(super) fn expire(&mut self) {
-        let now = self.now();
-        self.finish(|active| active.due.is_some_and(|due| due <= now));
     }
 
     /// Ends every fault, and starts whatever does not run.
     pub(super) fn heal_all(&mut self) {
-        self.finish(|_| true);
-        self.start(&Vec::from_iter(0..self.cluster.members.len()));
-    }
-
-    fn finish(&mut self, which: impl Fn(&Active) -> bool) {
-        for Active { number, members, then, .. } in
-            self.active.extract_if(.., |active| which(active)).collect::<Vec<_>>()
-        {
-            match (then, &members[..]) {
-                (Then::Start, _) => self.start(&members),
-                (Then::Heal, _) => {
-                    self.record.faults[number].effects =
-                        lock(&self.cluster.network.0).remove(&number).map_or(0, |rule| rule.hits)
-                }
-                (Then::Thaw, [index]) => {
-                    if let Some(process) = &mut self.cluster.processes[*index] {
-                        process.frozen = !process.child.signal(Signal::CONT);
-                    }
-                }
-                (Then::Kill(start), [index]) if self.cluster.members[*index].incarnation == start => {
-                    self.cluster.processes[*index] = None
-                }
-                _ => {}
-            }
-        }
+        let (injector, now, site) = (self.faults.injector.clone(), self.now(), &mut self.site());
+        injector.end_parts(site, |_, _| true);
+        injector.unblock(site, now, true);
+        (0..site.cluster.members.len()).for_each(|member| site.start(member, site.generation(member)));
     }
 }

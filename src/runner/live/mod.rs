@@ -5,49 +5,122 @@
 //!
 //! | file | what |
 //! |---|---|
-//! | `cluster` | the processes, and what the masters tell |
+//! | `processes` | the processes, and what the masters tell |
 //! | `proxy` | the links to them |
 //! | `faults` | signals, partitions and delays |
-//! | `steps` | waiting, commands and expectations |
-//! | `phases` | the course of a run, and its record |
+//! | `commands` | the commands of steps |
+//! | `phases` | boot, recovery, and the record |
 
-mod cluster;
+mod commands;
 mod faults;
 mod phases;
+mod processes;
 mod proxy;
-mod steps;
 
+use std::pin::pin;
 use std::sync::Arc;
 
-use self::cluster::Cluster;
-use self::faults::Active;
-use crate::base::{Seed, SimTime, Stream};
-use crate::oracle::RunRecord;
+use stormglass_serve::process::Runtime;
+
+use self::processes::{POLL, Processes};
+use super::{End, Runner, System};
+use crate::base::{Seed, SimTime};
 use crate::outcome::Outcome;
 use crate::outcome::progress::Progress;
-use crate::rt::time::Instant;
+use crate::rt::task::Scope;
+use crate::rt::time::{Duration, Instant, sleep};
+use crate::rt::{Either, select2};
 use crate::scenario::world::StoreKind;
-use crate::scenario::{Scenario, UnderStore};
+use crate::scenario::{Fault, Moment, Run, Scenario, Step, UnderStore};
 use crate::storm;
-use crate::workload::Load;
+use crate::workload::probe::probe;
+use crate::workload::{Load, Recorder};
 
-/// A run under way.
-struct Run<'a> {
-    scenario: &'a Scenario,
-    progress: &'a mut dyn Progress,
+/// Real processes as the runner's system.
+struct Live<'r> {
+    runtime: &'r Runtime,
     began: Instant,
-    cluster: Cluster,
+    processes: Processes,
     load: Arc<Load>,
-    /// Picks the target where a step means one of several.
-    chance: Stream,
-    active: Vec<Active>,
-    victim: Vec<usize>,
-    /// The term of the last leader that was seen, and of the last one that a fault hit.
-    term: (u64, Option<u64>),
-    /// Since when no majority has worked, and whether a master still hears one.
-    short: Option<(SimTime, bool)>,
-    record: RunRecord,
-    outcome: Outcome,
+    crashes: Vec<String>,
+}
+
+impl System for Live<'_> {
+    type Probe = Scope;
+
+    fn now(&self) -> SimTime {
+        SimTime::ZERO + self.began.elapsed()
+    }
+
+    fn recorder(&self) -> &Recorder {
+        self.load.recorder()
+    }
+
+    fn boot(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.boot()
+    }
+
+    fn under_load(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.start_clients();
+        runner.steps()
+    }
+
+    fn heal_and_recover(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.heal_and_recover()
+    }
+
+    fn advance(runner: &mut Runner<'_, Self>, until: SimTime) -> Result<(), End> {
+        runner.during(until.since(runner.now()), std::future::pending::<()>());
+        Ok(())
+    }
+
+    fn strike(runner: &mut Runner<'_, Self>, fault: &Fault) {
+        runner.inject(fault);
+    }
+
+    fn await_moment(runner: &mut Runner<'_, Self>, moment: &Moment) -> Result<(), End> {
+        runner.skip(Step::Moment(moment.clone()).to_string(), "a live run has no trace to wait for");
+        Ok(())
+    }
+
+    fn command(runner: &mut Runner<'_, Self>, run: &Run) -> Result<(), End> {
+        runner.command(run);
+        Ok(())
+    }
+
+    fn probe(runner: &Runner<'_, Self>) -> Option<Scope> {
+        let (Self { load, processes, .. }, scope) = (&runner.system, Scope::new());
+        scope.spawn("probe", probe(load.recorder().clone(), processes.client.clone(), load.spec().root().to_owned()));
+        Some(scope)
+    }
+
+    fn end_probe(&self, probe: Scope) {
+        drop(probe);
+    }
+}
+
+impl Runner<'_, Live<'_>> {
+    /// Looks at the cluster until `work` ends, at most for `bound`.
+    fn during<T>(&mut self, bound: Duration, work: impl Future<Output = T>) -> Option<T> {
+        let (end, mut work) = (self.now() + bound, pin!(work));
+        loop {
+            let woke = self.system.runtime.block_on(select2(&mut work, sleep(POLL.min(end.since(self.now())))));
+            self.look();
+            match woke {
+                Either::Left(done) => return Some(done),
+                Either::Right(()) if self.now() >= end => return None,
+                Either::Right(()) => {}
+            }
+        }
+    }
+
+    fn look(&mut self) {
+        let now = self.now();
+        self.expire(now);
+        self.system.crashes.extend(self.system.processes.notice_exits(&mut self.cluster, now));
+        self.follow_leader(now, false);
+        self.follow_service(now);
+    }
 }
 
 /// Why a scenario cannot run live, if it cannot.
@@ -76,14 +149,7 @@ pub fn run(scenario: &Scenario, seed: Seed, progress: &mut dyn Progress) -> Resu
     let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
     let scenario = plan.as_ref().unwrap_or(scenario);
     let mut progress = crate::outcome::redact::Redacted::new(scenario, progress);
-    let run = async { Ok(Run::new(scenario, seed, &mut progress).await?.run().await) };
-    let outcome = stormglass_serve::process::run(run)
+    let outcome = Runtime::enter(|runtime| Ok(Runner::live(runtime, scenario, seed, &mut progress)?.run()))
         .map_err(|error| crate::outcome::redact::redactor(scenario).text(&error.to_string()))?;
     Ok(progress.outcome(outcome))
-}
-
-impl Run<'_> {
-    fn now(&self) -> SimTime {
-        SimTime::ZERO + self.began.elapsed()
-    }
 }

@@ -2,7 +2,7 @@
 //!
 //! A cut holds bytes back and delivers them when it ends, as TCP's retransmission would.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -28,8 +28,8 @@ const WINDOW: (usize, usize) = (64, 64 << 10);
 
 /// One fault on some links.
 pub struct Rule {
-    /// From whom to whom.
-    pub ways: BTreeSet<(String, String)>,
+    /// From whom to whom. The link of the clients is there once for each.
+    pub ways: Vec<(String, String)>,
     /// None for a cut.
     pub latency: Option<Latency>,
     /// How often it held something back.
@@ -41,7 +41,7 @@ pub struct Rule {
 pub struct Network(pub Mutex<BTreeMap<usize, Rule>>);
 
 impl Network {
-    pub fn is_cut(&self, way: &(String, String)) -> bool {
+    fn is_cut(&self, way: &(String, String)) -> bool {
         lock(&self.0).values().any(|rule| rule.latency.is_none() && rule.ways.contains(way))
     }
 

@@ -36,6 +36,7 @@ use crate::oracle::converge::Occupation;
 use crate::oracle::deadlines::{AFTERMATH, RESPONSE};
 use crate::oracle::fault_ledger::before;
 use crate::oracle::{ClusterRecord, Reason, Setup};
+use crate::runner::Simulated;
 use crate::scenario::Scenario;
 use crate::world::lab::Lab;
 
@@ -89,15 +90,15 @@ impl Observers {
     }
 }
 
-impl Runner<'_> {
+impl Runner<'_, Simulated<'_>> {
     /// Looks at everything, as often as each needs it.
     pub(super) fn observe(&mut self) {
-        let now = self.lab.now();
-        let observers = &mut self.observers;
-        observers.clusters.look(&self.cluster, self.auditor.cluster_committing_at(now), now);
+        let now = self.system.lab.now();
+        let observers = &mut self.system.observers;
+        observers.clusters.look(&self.cluster, self.system.auditor.cluster_committing_at(now), now);
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
-        kubernetes.server.look(|store| self.registered.observe(store, now));
-        observers.disks.look(&self.lab, kubernetes, now);
+        kubernetes.server.look(|store| self.system.registered.observe(store, now));
+        observers.disks.look(&self.system.lab, kubernetes, now);
         let seen = (kubernetes.server.look(Store::decisive_revision), self.cluster.changes());
         let changed = std::mem::replace(&mut observers.seen, seen) != seen;
         let due = observers.looked.is_none_or(|at| now.since(at) >= EVERY);
@@ -111,7 +112,7 @@ impl Runner<'_> {
             let (ledger, from) = (&self.faults.ledger, before(now, AFTERMATH));
             let disturbed =
                 self.core.is_out() || ledger.blocked(from, now).or(ledger.journal_damage(from, now)).is_some();
-            observers.rows.look(&self.lab, &self.cluster, self.scenario, disturbed, now);
+            observers.rows.look(&self.system.lab, &self.cluster, self.scenario, disturbed, now);
         }
         if !due {
             return;
@@ -127,7 +128,7 @@ impl Runner<'_> {
     /// The first object that has not settled. In a written scenario, none once each has had its time.
     pub(super) fn unsettled_object(&self) -> Option<Wait> {
         let healed = self.healed.filter(|_| self.cluster.kubernetes.is_some())?;
-        let (spec, ledger, aims) = (&self.scenario.spec, &self.faults.ledger, &self.observers.aims);
+        let (spec, ledger, aims) = (&self.scenario.spec, &self.faults.ledger, &self.system.observers.aims);
         let Some(all) = aims.all() else { return Some(Wait::new("the harness", "its first sample", "")) };
         let since = healed.max(ledger.backoff_end()).max(self.core.last_end());
         // A run that was about to end is not over its limit for this.
@@ -135,7 +136,7 @@ impl Runner<'_> {
         if !self.scenario.is_storm() && (aims.decided(since, self.now()) || no_time) {
             return None;
         }
-        let refused = self.workload.recorder().occupied();
+        let refused = self.system.workload.recorder().occupied();
         let occupation =
             Occupation { ledger, begun: self.lives().pop(), refused: &refused, tree: self.final_tree.as_ref() };
         let aim = all.clone().find(|aim| aim.since.is_none() && !occupation.explains(all.clone(), aim))?;
@@ -145,12 +146,12 @@ impl Runner<'_> {
     /// The first status field that differs from the truth of a cluster at rest.
     pub(super) fn wrong_status(&mut self) -> Option<Wait> {
         // Fluid's round ends at a mount that fails.
-        if let Some(reason) = self.observers.unmounted() {
-            self.auditor.skip("S12", reason);
+        if let Some(reason) = self.system.observers.unmounted() {
+            self.system.auditor.skip("S12", reason);
             return None;
         }
         let written = |until: SimTime| {
-            self.workload.recorder().look(|all| {
+            self.system.workload.recorder().look(|all| {
                 all.iter().filter(|op| op.invoked <= until).fold((0, 0), |(bytes, files), op| match op.call {
                     Call::Complete { length, .. } => (bytes + length, files),
                     Call::Create { .. } => (bytes, files + 1),
@@ -158,14 +159,14 @@ impl Runner<'_> {
                 })
             })
         };
-        let fields = self.observers.rows.at_rest(&self.lab, &self.cluster, self.scenario, written);
+        let fields = self.system.observers.rows.at_rest(&self.system.lab, &self.cluster, self.scenario, written);
         if fields.len() < STATUS_FIELDS {
-            self.observers.exact_fields = 0;
+            self.system.observers.exact_fields = 0;
             let seen = format!("it and its runtime show {} of {STATUS_FIELDS} status fields", fields.len());
             return Some(Wait::new("the dataset", "its status", seen));
         }
         let wrong = fields.iter().find(|(_, cell)| !cell.truth.contains(&cell.shown));
-        self.observers.exact_fields = if wrong.is_none() { fields.len() as u64 } else { 0 };
+        self.system.observers.exact_fields = if wrong.is_none() { fields.len() as u64 } else { 0 };
         wrong.map(|(object, cell)| {
             let seen = format!("{} is `{}` and should be `{}`", cell.name, cell.shown, cell.truth.join("` or `"));
             Wait::new(object, format!("an update of {}", cell.name), seen)
@@ -174,7 +175,7 @@ impl Runner<'_> {
 
     /// When the masters began anew.
     pub(super) fn lives(&self) -> Vec<SimTime> {
-        let mut lives = self.observers.clusters.lives();
+        let mut lives = self.system.observers.clusters.lives();
         lives.extend(self.rollbacks());
         lives.sort_unstable();
         lives
@@ -182,22 +183,22 @@ impl Runner<'_> {
 
     /// Whether there was a cache, and the scenario has taken it down.
     pub(super) fn had_a_cache(&self) -> bool {
-        self.observers.clusters.were_wanted() && self.torn_down()
+        self.system.observers.clusters.were_wanted() && self.torn_down()
     }
 
     /// The namespace before the history begins.
     pub(super) fn setup(&self) -> Setup {
-        Setup { directories: self.workload.directories(), external: self.workload.directories() }
+        Setup { directories: self.system.workload.directories(), external: self.system.workload.directories() }
     }
 
     /// The record of the run; none without Kubernetes.
     pub(super) fn cluster_record(&mut self) -> Option<ClusterRecord> {
         let kubernetes = self.cluster.kubernetes.as_ref()?;
-        let trace = self.observers.trace.as_ref().map(|search| search.borrow().clone());
+        let trace = self.system.observers.trace.as_ref().map(|search| search.borrow().clone());
         let searches = secrets::search(kubernetes, self.scenario, &self.outcome.screens, trace);
-        let resources = self.observers.resources.told(kubernetes, self.torn_down());
-        let observers = std::mem::take(&mut self.observers);
-        observers.aims.excused.iter().for_each(|reason| self.auditor.skip("L3", *reason));
+        let resources = self.system.observers.resources.told(kubernetes, self.torn_down());
+        let observers = std::mem::take(&mut self.system.observers);
+        observers.aims.excused.iter().for_each(|reason| self.system.auditor.skip("L3", *reason));
         Some(ClusterRecord {
             processes: observers.gone.processes(kubernetes),
             disks: observers.disks.told(),

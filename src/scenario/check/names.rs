@@ -38,7 +38,8 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
         found.unless(fine, &format!("links.{i}.bandwidth"), "the bandwidth must be positive", "write one such as 1Gi");
     }
     for (i, name) in scenario.spec.storm.iter().flat_map(|storm| &storm.faults).enumerate() {
-        let fine = Fault::in_storms().all(|known| known != name) || Fault::has_target(scenario, name);
+        let fine = Fault::in_storms().chain(Fault::on_request()).all(|known| known != name)
+            || Fault::has_target(scenario, name);
         let help = "leave it out, or add its target: `kubernetes`, its `storage_classes`, `under_stores`";
         found.unless(fine, &format!("storm.faults.{i}"), &format!("the scenario has no target for `{name}`"), help);
     }
@@ -90,7 +91,7 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
 }
 
 fn check_fault(found: &mut Problems, hosts: &Hosts, place: &str, fault: &Fault, hit: bool) {
-    let key = if fault.peers().is_some() { "from" } else { "target" };
+    let key = if fault.link().is_some() { "from" } else { "target" };
     hosts.check(found, &format!("{place}.{key}"), fault.target());
     let victim = fault.target().0.contains(&Target::Victim);
     found.unless(
@@ -99,8 +100,8 @@ fn check_fault(found: &mut Problems, hosts: &Hosts, place: &str, fault: &Fault, 
         "`victim` needs an earlier fault",
         "put a fault before it, or name a host",
     );
-    if let Some((to, _)) = fault.peers() {
-        hosts.check(found, &format!("{place}.to"), to);
+    if let Some((to, _)) = fault.link() {
+        hosts.check(found, &format!("{place}.to"), &to);
     }
     fault.check(&mut FaultCheck { found, hosts, place });
 }

@@ -29,7 +29,7 @@ pub struct ApiFails {
 
 hits!(ApiFails: target, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

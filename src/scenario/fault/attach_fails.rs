@@ -31,7 +31,7 @@ hits!(AttachFails: target, for lasting);
 /// Disks move seldom: in a storm it lasts this long at least, or it would meet none.
 const SHORTEST: Span = Span::secs(30);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

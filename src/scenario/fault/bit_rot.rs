@@ -24,7 +24,7 @@ target_alone!(BitRot, |target| BitRot { target, blocks: None });
 
 hits!(BitRot: target);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

@@ -4,8 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, Syntax, hits};
+use crate::base::time::nanos;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::{Span, Targets};
-use crate::world::engine::Capability;
 
 /// A wall clock that is stepped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -22,7 +23,7 @@ pub struct ClockJump {
 
 hits!(ClockJump: target);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
@@ -39,7 +40,8 @@ impl Syntax for Kind {
         Some(ClockJump { target: scene.program(dice)?, by: lasting, back })
     });
 
-    fn needs(_: &ClockJump) -> Vec<Capability> {
-        vec![Capability::HostClock]
+    fn action(jump: &ClockJump) -> Option<Box<dyn Action>> {
+        let by = i64::try_from(nanos(jump.by.0)).unwrap_or(i64::MAX);
+        Some(Box::new(kinds::clock_jump::ClockJump { seconds: 0, nanos: if jump.back { -by } else { by } }))
     }
 }

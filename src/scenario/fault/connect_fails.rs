@@ -6,19 +6,9 @@ use serde::{Deserialize, Serialize};
 use super::kind::{Draw, Syntax, hits};
 use super::scene;
 use super::{Direction, everyone};
-use crate::oracle::fault_ledger::Layer;
+pub use crate::harness::inject::kinds::connect_fails::ConnectFailure;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::{Role, Span, Targets};
-use crate::world::engine::Capability;
-
-/// How a connection attempt fails.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum ConnectFailure {
-    /// Answered with RST, as by a firewall that rejects: the connect fails at once.
-    Refused,
-    /// Dropped, as by a firewall that drops: the connect fails after 127 s, or whenever its caller gives up.
-    Dropped,
-}
 
 /// Failing connection attempts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -41,14 +31,13 @@ pub struct ConnectFails {
 
 hits!(ConnectFails: from -> to by direction, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = ConnectFails;
 
     const NAME: &'static str = "connect_fails";
-    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<ConnectFails>> = Some(|scene, dice, lasting| {
         let from = scene.caller(dice)?;
         let to = scene.peers(&from, dice);
@@ -61,7 +50,7 @@ impl Syntax for Kind {
         Some(ConnectFails { from, to, direction, how, lasting: Some(lasting) })
     });
 
-    fn needs(_: &ConnectFails) -> Vec<Capability> {
-        vec![Capability::ConnectFault]
+    fn action(links: &ConnectFails) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::connect_fails::ConnectFails { how: links.how }))
     }
 }

@@ -7,11 +7,10 @@ use super::kind::{Draw, Syntax, hits};
 use super::scene::{self, Scene};
 use super::{Direction, everyone};
 use crate::base::Stream;
-use crate::oracle::fault_ledger::Layer;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::check::FaultCheck;
 use crate::scenario::{Burst, Latency, Odds};
 use crate::scenario::{Span, Targets};
-use crate::world::engine::Capability;
 
 /// Links that are slow or lossy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -52,26 +51,23 @@ fn draw(scene: &Scene, dice: &mut Stream, lasting: Span) -> Option<Degrade> {
 
 hits!(Degrade: from -> to by direction, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = Degrade;
 
     const NAME: &'static str = "degrade";
-    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<Degrade>> = Some(draw);
-
-    fn needs(links: &Degrade) -> Vec<Capability> {
-        let latency = links.latency.map(|_| Capability::LinkLatency);
-        let lossy = links.loss.is_some() || links.burst.is_some();
-        latency.into_iter().chain(lossy.then_some(Capability::LinkLoss)).collect()
-    }
 
     fn check(links: &Degrade, check: &mut FaultCheck<'_>) {
         let fine = links.latency.is_some() || links.loss.is_some() || links.burst.is_some();
         check.whole(fine, "nothing gets worse", "add `latency`, `loss` or `burst`");
         check.latency("latency", links.latency.as_ref());
         check.burst("burst", links.burst.as_ref());
+    }
+
+    fn action(links: &Degrade) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::degrade::Degrade { latency: links.latency, loss: links.loss, burst: links.burst }))
     }
 }

@@ -5,21 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use super::always;
 use super::kind::{Draw, Syntax, hits};
-use crate::oracle::fault_ledger::Layer;
+pub use crate::harness::inject::kinds::disk_error::DiskCall;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::check::FaultCheck;
 use crate::scenario::{Odds, Span, Targets};
-
-/// Calls that a broken disk fails.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum DiskCall {
-    /// Reads.
-    Read,
-    /// Writes.
-    Write,
-    /// Syncs of files and directories; the data then may or may not be durable, as on Linux.
-    Sync,
-}
 
 /// A disk that answers with EIO.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -39,14 +28,13 @@ pub struct DiskError {
 
 hits!(DiskError: target, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = DiskError;
 
     const NAME: &'static str = "disk_error";
-    const BLOCKS: Option<Layer> = Some(Layer::Disk);
     const DRAW: Option<Draw<DiskError>> = Some(|scene, dice, lasting| {
         let on = dice.pick(&[DiskCall::Read, DiskCall::Write, DiskCall::Sync]).copied()?;
         // A master reads its disk only when it starts or sends a snapshot.
@@ -61,5 +49,9 @@ impl Syntax for Kind {
 
     fn check(disk: &DiskError, check: &mut FaultCheck<'_>) {
         check.odds("odds", disk.odds);
+    }
+
+    fn action(disk: &DiskError) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::disk_error::DiskError { on: disk.on, odds: disk.odds }))
     }
 }

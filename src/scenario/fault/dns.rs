@@ -5,22 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, Syntax, hits};
 use super::scene;
-use crate::oracle::fault_ledger::Layer;
+pub use crate::harness::inject::kinds::dns::DnsFailure;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::check::FaultCheck;
 use crate::scenario::{Latency, Span, Targets};
-use crate::world::engine::Capability;
-
-/// What a resolver answers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum DnsFailure {
-    /// Every lookup fails with an unknown name.
-    Unknown,
-    /// No response: the lookup times out after 10 s.
-    Silent,
-    /// The records from when the fault began.
-    Stale,
-}
 
 /// A resolver that is broken or slow.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -41,14 +29,13 @@ pub struct Dns {
 
 hits!(Dns: target, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = Dns;
 
     const NAME: &'static str = "dns";
-    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<Dns>> = Some(|scene, dice, lasting| {
         let target = scene.caller(dice)?;
         let (answers, latency) = match dice.below(4) {
@@ -60,13 +47,13 @@ impl Syntax for Kind {
         Some(Dns { target, answers, latency, lasting: Some(lasting) })
     });
 
-    fn needs(_: &Dns) -> Vec<Capability> {
-        vec![Capability::ResolverFault]
-    }
-
     fn check(dns: &Dns, check: &mut FaultCheck<'_>) {
         let fine = dns.answers.is_some() || dns.latency.is_some();
         check.whole(fine, "nothing gets worse", "add `answers` or `latency`");
         check.latency("latency", dns.latency.as_ref());
+    }
+
+    fn action(dns: &Dns) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::dns::Dns { answers: dns.answers, latency: dns.latency }))
     }
 }

@@ -5,7 +5,7 @@ use super::kind::{Draw, Syntax};
 use crate::oracle::fault_ledger::Layer;
 use crate::scenario::check::FaultCheck;
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

@@ -5,9 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, Syntax, hits};
 use super::short::{or_targets, target_alone};
-use crate::oracle::fault_ledger::Layer;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::{Span, Targets};
-use crate::world::engine::Capability;
 
 /// A target and a duration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -25,19 +24,18 @@ target_alone!(Pause, |target| Pause { target, lasting: None });
 
 hits!(Pause: target, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = Pause;
 
     const NAME: &'static str = "freeze";
-    const BLOCKS: Option<Layer> = Some(Layer::Scheduling);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Pause>> =
         Some(|scene, dice, lasting| Some(Pause { target: scene.program(dice)?, lasting: Some(lasting) }));
 
-    fn needs(_: &Pause) -> Vec<Capability> {
-        vec![Capability::Freeze]
+    fn action(_: &Pause) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::freeze::Freeze {}))
     }
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::kind::{Draw, Syntax, hits};
 use super::scene;
 use super::short::{or_targets, target_alone};
-use crate::oracle::fault_ledger::Layer;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::{Span, Targets};
 
 /// A process or host that is stopped.
@@ -25,16 +25,19 @@ target_alone!(Stop, |target| Stop { target, restart_after: None });
 
 hits!(Stop: target, for restart_after);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = Stop;
 
     const NAME: &'static str = "kill";
-    const BLOCKS: Option<Layer> = Some(Layer::Process);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Stop>> = Some(|scene, dice, lasting| {
         Some(Stop { target: scene.program(dice)?, restart_after: scene::back(dice, lasting) })
     });
+
+    fn action(_: &Stop) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::kill::Kill {}))
+    }
 }

@@ -2,6 +2,7 @@
 
 use super::scene::Scene;
 use crate::base::Stream;
+use crate::harness::inject::kinds::Action;
 use crate::oracle::fault_ledger::Layer;
 use crate::scenario::check::FaultCheck;
 use crate::scenario::{Direction, Span, Targets};
@@ -60,7 +61,7 @@ pub(super) trait Syntax {
 
     /// Its key in a scenario file.
     const NAME: &'static str;
-    /// What it blocks on its targets, for the ledger. Without this it excuses no delay.
+    /// What it blocks, if the registry does not have it. Without this it excuses no delay.
     const BLOCKS: Option<Layer> = None;
     /// Whether it ends or undoes other faults rather than being one.
     const REMEDY: bool = false;
@@ -71,7 +72,12 @@ pub(super) trait Syntax {
     /// How storms draw it; those without are for written scenarios.
     const DRAW: Option<Draw<Self::Fields>> = None;
 
-    /// What an engine must be able to do. One that cannot leaves the fault out, by name.
+    /// What it does, if the registry has it.
+    fn action(_: &Self::Fields) -> Option<Box<dyn Action>> {
+        None
+    }
+
+    /// What an engine must be able to do, if the registry does not have it.
     fn needs(_: &Self::Fields) -> Vec<Capability> {
         Vec::new()
     }
@@ -85,22 +91,44 @@ pub(super) trait Syntax {
     fn check(_: &Self::Fields, _: &mut FaultCheck<'_>) {}
 }
 
-/// Lists the kinds; all else that there is to know of one is asked of its file.
+/// Lists the released kinds; all else that there is to know of one is asked of its file.
 macro_rules! registry {
     ($($(#[$doc:meta])* $variant:ident($fields:ty) = $kind:ident,)+) => {
         /// One fault.
-        #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-        #[serde(rename_all = "snake_case")]
+        #[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
+        #[schemars(rename_all = "snake_case", transform = registered::with_registered)]
         pub enum Fault {
             $($(#[$doc])* $variant($fields),)+
         }
 
+        impl Serialize for Fault {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                let (name, index) = (self.name(), Self::keys().take_while(|key| *key != self.name()).count() as u32);
+                match (self.registered(), self) {
+                    (Some(fault), _) => serializer.serialize_newtype_variant("Fault", index, name, &fault.written()),
+                    $((None, Self::$variant(fields)) => serializer.serialize_newtype_variant("Fault", index, name, fields),)+
+                }
+            }
+        }
+
         impl Fault {
+            /// Reads what follows a key.
+            fn read<'de, A: VariantAccess<'de>>(key: &str, fields: A) -> Result<Self, A::Error> {
+                match (key, Entry::named(key)) {
+                    $(($kind::Kind::NAME, _) => fields.newtype_variant().map(Self::$variant),)+
+                    (_, Some(kind)) => Placed::read(kind, fields.newtype_variant()?).map(Self::from).map_err(Error::custom),
+                    _ => Err(Error::unknown_variant(key, &KEYS)),
+                }
+            }
+
             /// The keys of faults in a scenario file.
             pub const NAMES: [&'static str; [$($kind::Kind::NAME),+].len()] = [$($kind::Kind::NAME),+];
 
             /// Its key in a scenario file.
             pub const fn name(&self) -> &'static str {
+                if let Some(kind) = self.registered_kind() {
+                    return kind.name;
+                }
                 match self {
                     $(Self::$variant(_) => $kind::Kind::NAME,)+
                 }
@@ -115,6 +143,9 @@ macro_rules! registry {
 
             /// Whether it is meant to end the leadership of a leader that it hits.
             pub const fn ends_leadership(&self) -> bool {
+                if let Some(kind) = self.registered_kind() {
+                    return matches!(kind.blocks, Some(Layer::Process | Layer::Scheduling | Layer::Power));
+                }
                 match self {
                     $(Self::$variant(_) => $kind::Kind::ENDS_LEADERSHIP,)+
                 }
@@ -123,6 +154,7 @@ macro_rules! registry {
             /// Whether it hits what only Kubernetes has.
             pub const fn needs_kubernetes(&self) -> bool {
                 match self {
+                    _ if self.registered_kind().is_some() => false,
                     $(Self::$variant(_) => $kind::Kind::NEEDS_KUBERNETES,)+
                 }
             }
@@ -143,6 +175,9 @@ macro_rules! registry {
 
             /// How long it lasts, if the fault itself says so.
             pub fn lasting(&self) -> Option<Span> {
+                if let Some(fault) = self.registered() {
+                    return fault.lasting;
+                }
                 match self {
                     $(Self::$variant(fields) => fields.lasting(),)+
                 }
@@ -150,13 +185,19 @@ macro_rules! registry {
 
             /// What an engine must be able to do.
             pub fn needs(&self) -> Vec<Capability> {
+                if let Some(action) = self.action() {
+                    return action.needs(self.link().map_or(Direction::Both, |(_, direction)| direction));
+                }
                 match self {
                     $(Self::$variant(fields) => $kind::Kind::needs(fields),)+
                 }
             }
 
-            /// Whether a disk under it takes no writes.
+            /// Whether a disk under it takes no writes. Any other fault of the registry on a disk is assumed to do that.
             pub fn refuses_writes(&self) -> bool {
+                if let Some(kind) = self.registered_kind() {
+                    return kind.hits == Aims::Disk;
+                }
                 match self {
                     $(Self::$variant(fields) => $kind::Kind::refuses_writes(fields),)+
                 }
@@ -169,7 +210,18 @@ macro_rules! registry {
                 }
             }
 
-            pub(crate) const fn blocks(&self) -> Option<Layer> {
+            /// What it does, if the registry has its kind.
+            pub(crate) fn action(&self) -> Option<Box<dyn Action>> {
+                match (self.registered(), self) {
+                    (Some(fault), _) => Some(fault.action()),
+                    $((None, Self::$variant(fields)) => $kind::Kind::action(fields),)+
+                }
+            }
+
+            pub(crate) fn blocks(&self) -> Option<Layer> {
+                if let Some(kind) = Entry::named(self.name()) {
+                    return kind.blocks;
+                }
                 match self {
                     $(Self::$variant(_) => $kind::Kind::BLOCKS,)+
                 }
@@ -178,14 +230,15 @@ macro_rules! registry {
             /// The kinds that storms bring.
             pub fn in_storms() -> impl Iterator<Item = &'static str> {
                 let all = [$(($kind::Kind::NAME, $kind::Kind::DRAW.is_some())),+];
-                all.into_iter().filter_map(|(name, drawn)| drawn.then_some(name))
+                let others = registered::kinds().map(|kind| (kind.name, !kind.on_request));
+                all.into_iter().chain(others).filter_map(|(name, drawn)| drawn.then_some(name))
             }
 
             /// One of the kind `name`, as storms bring it.
             pub fn draw(name: &str, scene: &Scene, dice: &mut Stream, lasting: Span) -> Option<Self> {
                 match name {
                     $($kind::Kind::NAME => $kind::Kind::DRAW?(scene, dice, lasting).map(Self::$variant),)+
-                    _ => None,
+                    _ => registered::draw(name, scene, dice, lasting),
                 }
             }
         }

@@ -1,8 +1,10 @@
-//! The faults of scenario files, a file each: its fields, their validation, and how storms draw it.
+//! The released faults of scenario files, a file each: its fields, their validation, and how storms draw it. This list is closed; a new
+//! kind goes into the harness's registry, and `registered` reads it from there.
 //!
 //! Each fault names its target, and ends after `for`, at a `heal` step or in the heal phase. One without an effect makes the run vacuous.
 
 mod kind;
+mod registered;
 pub(crate) mod scene;
 mod short;
 
@@ -35,8 +37,11 @@ mod taint;
 mod terminate;
 mod thaw;
 
+use std::sync::LazyLock;
+
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::de::{EnumAccess, Error, VariantAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub use kind::{Draw, Hits};
 
@@ -64,6 +69,8 @@ pub use terminate::Terminate;
 use self::kind::Syntax;
 use self::scene::Scene;
 use crate::base::Stream;
+use crate::harness::inject::Placed;
+use crate::harness::inject::kinds::{Action, Entry, Hits as Aims};
 use crate::oracle::fault_ledger::Layer;
 use crate::scenario::check::FaultCheck;
 use crate::scenario::{Odds, Span, Target, Targets};
@@ -133,11 +140,47 @@ kind::registry! {
     AttachFails(AttachFails) = attach_fails,
 }
 
+/// For serde's errors.
+static KEYS: LazyLock<Vec<&str>> = LazyLock::new(|| Fault::keys().collect());
+
+impl<'de> Deserialize<'de> for Fault {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct ByKey;
+
+        impl<'de> Visitor<'de> for ByKey {
+            type Value = Fault;
+
+            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str("a fault, such as `kill: leader`")
+            }
+
+            fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<Fault, A::Error> {
+                let (key, fields) = data.variant::<String>()?;
+                Fault::read(&key, fields)
+            }
+        }
+
+        deserializer.deserialize_enum("Fault", &KEYS, ByKey)
+    }
+}
+
+impl Fault {
+    /// As [`Self::peers`], also for a fault of the registry.
+    pub(crate) fn link(&self) -> Option<(Targets, Direction)> {
+        match self.registered() {
+            Some(fault) => {
+                (fault.kind.hits == Aims::Link).then(|| (fault.to.unwrap_or_else(everyone), fault.direction))
+            }
+            None => self.peers().map(|(to, direction)| (to.clone(), direction)),
+        }
+    }
+}
+
 /// `kill leader`, `partition leader -> masters`, as reports print it.
 impl std::fmt::Display for Fault {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}", self.name(), self.target())?;
-        if let Some((to, direction)) = self.peers() {
+        if let Some((to, direction)) = self.link() {
             let way = match direction {
                 Direction::Both => "<->",
                 Direction::In => "<-",
@@ -168,6 +211,6 @@ mod tests {
         let schema = schemars::schema_for!(Fault);
         let all = schema.get("oneOf").and_then(serde_json::Value::as_array).into_iter().flatten();
         let keys: Vec<&str> = all.filter_map(|one| one["required"][0].as_str()).collect();
-        assert_eq!(keys, Fault::NAMES);
+        assert_eq!(keys, *KEYS);
     }
 }

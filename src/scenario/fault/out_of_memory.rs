@@ -4,7 +4,7 @@ use super::kind::{Draw, Syntax};
 use crate::oracle::fault_ledger::Layer;
 use crate::scenario::Targets;
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

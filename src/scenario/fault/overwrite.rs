@@ -24,7 +24,7 @@ target_alone!(Overwrite, |target| Overwrite { target, files: None });
 
 hits!(Overwrite: target);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

@@ -7,10 +7,9 @@ use super::everyone;
 use super::kind::{Draw, Syntax, hits};
 use super::scene::{self, Scene};
 use crate::base::Stream;
+use crate::harness::inject::kinds::{self, Action};
 pub use crate::harness::link::Direction;
-use crate::oracle::fault_ledger::Layer;
 use crate::scenario::{Span, Targets};
-use crate::world::engine::Capability;
 
 /// A network partition between two groups. A host in both groups can still reach itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -39,19 +38,17 @@ impl Partition {
 
 hits!(Partition: from -> to by direction, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = Partition;
 
     const NAME: &'static str = "partition";
-    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Partition>> = Some(Partition::draw);
 
-    fn needs(cut: &Partition) -> Vec<Capability> {
-        let both = cut.direction == Direction::Both;
-        vec![if both { Capability::Partition } else { Capability::OneWayPartition }]
+    fn action(_: &Partition) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::partition::Partition {}))
     }
 }

@@ -5,9 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Draw, Hits, Syntax};
 use super::{Direction, everyone};
-use crate::oracle::fault_ledger::Layer;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::Targets;
-use crate::world::engine::Capability;
 
 /// Connections that are reset.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,18 +29,17 @@ impl Hits for ResetConnections {
     }
 }
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = ResetConnections;
 
     const NAME: &'static str = "reset_connections";
-    const BLOCKS: Option<Layer> = Some(Layer::Network);
     const DRAW: Option<Draw<ResetConnections>> =
         Some(|scene, dice, _| scene.link(dice).map(|(from, to)| ResetConnections { from, to }));
 
-    fn needs(_: &ResetConnections) -> Vec<Capability> {
-        vec![Capability::ConnectionReset]
+    fn action(_: &ResetConnections) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::reset_connections::ResetConnections {}))
     }
 }

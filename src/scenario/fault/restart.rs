@@ -24,7 +24,7 @@ target_alone!(Restart, |target| Restart { target, new_address: false });
 
 hits!(Restart: target);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

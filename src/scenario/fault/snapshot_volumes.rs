@@ -18,7 +18,7 @@ pub struct VolumeImage {
 
 hits!(VolumeImage: target);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

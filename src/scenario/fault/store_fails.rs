@@ -64,7 +64,7 @@ pub struct StoreFails {
 
 hits!(StoreFails: target, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

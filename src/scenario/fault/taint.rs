@@ -39,7 +39,7 @@ target_alone!(Taint, |target| Taint { target, effect: TaintEffect::NoExecute, la
 
 hits!(Taint: target, for lasting);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::kind::{Draw, Syntax, hits};
 use super::scene;
 use super::short::{or_targets, target_alone};
-use crate::oracle::fault_ledger::Layer;
+use crate::harness::inject::kinds::{self, Action};
 use crate::scenario::{Span, Targets};
 
 /// A process that receives SIGTERM.
@@ -37,17 +37,20 @@ target_alone!(Terminate, |target| Terminate { target, grace: GRACE, restart_afte
 
 hits!(Terminate: target, for restart_after);
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {
     type Fields = Terminate;
 
     const NAME: &'static str = "terminate";
-    const BLOCKS: Option<Layer> = Some(Layer::Process);
     const ENDS_LEADERSHIP: bool = true;
     const DRAW: Option<Draw<Terminate>> = Some(|scene, dice, lasting| {
         let grace = scene::whole(Span(dice.duration(Duration::ZERO, GRACE.0)));
         Some(Terminate { target: scene.program(dice)?, grace, restart_after: scene::back(dice, lasting) })
     });
+
+    fn action(stop: &Terminate) -> Option<Box<dyn Action>> {
+        Some(Box::new(kinds::terminate::Terminate { grace: Some(stop.grace) }))
+    }
 }

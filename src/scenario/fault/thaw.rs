@@ -3,7 +3,7 @@
 use super::kind::Syntax;
 use crate::scenario::Targets;
 
-/// The registry entry of this fault.
+/// How scenario files write this fault.
 pub struct Kind;
 
 impl Syntax for Kind {

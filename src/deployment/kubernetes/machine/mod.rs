@@ -1,54 +1,30 @@
 //! A node's machine: containers as processes of the world, mounts as disks of the world.
 //!
-//! Implements what a kubelet asks of its node, [`ContainerRuntime`](crate::kube::runtime::ContainerRuntime) in `runtime` and
-//! [`VolumeHost`](crate::kube::csi::host::VolumeHost) in `volumes`. The state belongs to the node: it outlives the kubelet and
-//! the containers, and what is in memory goes with the power. Differs: a container's processes run on the node's own host, so
+//! It is the [`Executor`](crate::kube::machine::Executor) of the shared node, and adds FUSE mounts. Differs:
+//! a container's processes run on the node's own host, so
 //! an address that a pod has of its own is a name only, and a program that listens needs the node's network.
 
 mod container;
-
-mod http;
-
 mod runtime;
-
-mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
 
 pub use container::{Container, Home, Lived, Log, Part, mount_of, on_node};
 
 use super::desk::Desk;
 use super::fuse_server::FuseDoor;
 use super::images::Images;
-use crate::base::{HostId, ProcessId, SimTime, lock};
+use crate::base::{HostId, ProcessId, SimTime};
 use crate::kube::csi::driver::CsiDrivers;
 use crate::kube::csi::fluid::FLUID_DRIVER;
-use crate::kube::csi::mount::{FileSystem, MountError, MountTable, Place, below};
-use crate::kube::runtime::SandboxStatus;
+use crate::kube::csi::mount::{FileSystem, MountTable, Place, below};
+use crate::kube::machine::Base;
+pub use crate::kube::machine::MachineTimes;
 use crate::kube::volume::cloud::MemoryCloud;
 use crate::rt::chan::watch;
 use crate::stack::fuse::Errno;
-
-/// How long a machine takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MachineTimes {
-    /// To pull an image.
-    pub pull: Duration,
-    /// To make a container and start its first process.
-    pub start: Duration,
-    /// To run `mount` or `umount`: what others do meanwhile comes in between.
-    pub mount: Duration,
-}
-
-impl Default for MachineTimes {
-    /// An image that is near, and containerd's usual time.
-    fn default() -> Self {
-        Self { pull: Duration::from_secs(2), start: Duration::from_millis(300), mount: Duration::from_millis(15) }
-    }
-}
 
 /// Which machine it is.
 #[derive(Debug, Clone)]
@@ -63,15 +39,9 @@ pub struct Identity {
     pub number: u8,
 }
 
-/// What is on the machine.
+/// What the machine keeps beside the shared state.
 #[derive(Default)]
-pub struct State {
-    /// Uids of the pods whose containers wait to start: Chaos Mesh's pod-failure.
-    held: Vec<String>,
-    sandboxes: Vec<SandboxStatus>,
-    containers: Vec<Container>,
-    images: BTreeSet<String>,
-    table: MountTable,
+pub struct Own {
     /// Where the world shows the disks of devices and memory: by file system.
     shown: BTreeMap<FileSystem, String>,
     doors: BTreeMap<u64, FuseDoor>,
@@ -79,7 +49,6 @@ pub struct State {
     displaced: BTreeSet<String>,
     /// Containers that are forgotten.
     past: Vec<Lived>,
-    next: u32,
 }
 
 /// Where a path of the node really is.
@@ -100,54 +69,47 @@ pub struct Machine {
     pub drivers: CsiDrivers,
     pub(super) desk: Desk,
     pub(super) images: Arc<Images>,
-    cloud: Arc<MemoryCloud>,
-    times: MachineTimes,
-    state: Arc<Mutex<State>>,
-    changed: watch::Sender<u64>,
+    pub(super) base: Arc<Base<Self>>,
 }
 
 impl Machine {
     /// A machine with nothing on it.
     pub fn new(id: Identity, desk: Desk, images: Arc<Images>, cloud: Arc<MemoryCloud>, times: MachineTimes) -> Self {
-        let drivers = CsiDrivers::default();
-        Self { id, drivers, desk, images, cloud, times, state: Arc::default(), changed: watch::channel(0).0 }
-    }
-
-    fn bump(&self) {
-        self.changed.send_modify(|count| *count += 1);
+        let base = Base::new(id.node.clone(), id.number, cloud, times);
+        Self { id, drivers: base.drivers.clone(), desk, images, base }
     }
 
     /// Looks at the containers, oldest first.
     pub fn containers<R>(&self, look: impl FnOnce(&[Container]) -> R) -> R {
-        look(&lock(&self.state).containers)
+        look(&self.base.state().containers)
     }
 
     /// Counts beginnings, ends and removals of containers: whoever saw this number before finds the same ones running.
     pub fn turns(&self) -> u64 {
-        *self.changed.borrow()
+        self.base.turns()
     }
 
     /// Looks at the lives of all processes that containers ever had here, in no particular order.
     pub fn lives(&self, look: impl FnOnce(&[Lived])) {
-        let state = lock(&self.state);
+        let state = self.base.state();
         let now = state.containers.iter().filter(|c| c.process.is_some()).map(Lived::of);
-        let all: Vec<Lived> = state.past.iter().cloned().chain(now).collect();
+        let all: Vec<Lived> = state.own.past.iter().cloned().chain(now).collect();
         look(&all);
     }
 
     /// The mount table.
     pub fn table(&self) -> MountTable {
-        lock(&self.state).table.clone()
+        self.base.state().table.clone()
     }
 
     /// Looks at the mount table.
     pub fn look_at_table<R>(&self, look: impl FnOnce(&MountTable) -> R) -> R {
-        look(&lock(&self.state).table)
+        look(&self.base.state().table)
     }
 
     /// Told by the harness: notes which containers have ended. Gives how many had.
     pub fn settle(&self, now: SimTime, running: impl Fn(ProcessId) -> bool) -> usize {
-        let mut state = lock(&self.state);
+        let mut state = self.base.state();
         let mut ended = Vec::new();
         for container in state.containers.iter_mut().filter(|c| c.runs()) {
             if container.process.is_some_and(|process| !running(process)) {
@@ -161,7 +123,7 @@ impl Machine {
         ended.iter().for_each(|id| state.table.server_died(id));
         drop(state);
         if !ended.is_empty() {
-            self.bump();
+            self.base.bump();
         }
         ended.len()
     }
@@ -169,19 +131,18 @@ impl Machine {
     /// The power goes: containers, sandboxes and mounts with it. Disks and images stay.
     pub fn power_lost(&self, now: SimTime) {
         self.drivers.unregister(FLUID_DRIVER);
-        let mut state = lock(&self.state);
+        let mut state = self.base.state();
         state.containers.iter_mut().filter(|c| c.runs()).for_each(|c| c.ended(now));
-        state.sandboxes.iter_mut().for_each(|sandbox| sandbox.ready = false);
-        state.table = MountTable::default();
-        state.doors.clear();
-        state.shown.clear();
+        state.lose_power();
+        state.own.doors.clear();
+        state.own.shown.clear();
         drop(state);
-        self.bump();
+        self.base.bump();
     }
 
     /// Notes that a container ends for want of memory. Gives whether it runs.
     pub fn out_of_memory(&self, container: &str) -> bool {
-        let mut state = lock(&self.state);
+        let mut state = self.base.state();
         let found = state.containers.iter_mut().find(|c| c.runs() && c.record.id.0 == container);
         found.map(|container| container.oom = true).is_some()
     }
@@ -191,9 +152,9 @@ impl Machine {
     /// # Errors
     /// `ENOTCONN` behind a fuse whose server is dead; `EIO` on a disk that the world does not show.
     pub fn find(&self, path: &str) -> Result<Spot, Errno> {
-        let state = lock(&self.state);
+        let state = self.base.state();
         let place = state.table.resolve(path).map_err(|_| Errno(libc::ENOTCONN))?;
-        state.spot(&place)
+        state.own.spot(&place)
     }
 
     /// As [`Self::find`], for a container that still sees the mounts `own`. Also gives whether writes are refused.
@@ -201,77 +162,79 @@ impl Machine {
     /// # Errors
     /// As [`Self::find`].
     pub fn find_in(&self, own: Option<&MountTable>, path: &str) -> Result<(Spot, bool), Errno> {
-        let state = lock(&self.state);
+        let state = self.base.state();
         let gone = Errno(libc::ENOTCONN);
         let place = own.unwrap_or(&state.table).resolve(path).map_err(|_| gone)?;
         if !state.table.answers(&place.fs) {
             return Err(gone);
         }
-        Ok((state.spot(&place)?, place.read_only))
+        Ok((state.own.spot(&place)?, place.read_only))
     }
 
     /// A fuse server of the container has mounted itself at the node's path.
     pub fn mount_fuse(&self, target: &str, server: &str, door: FuseDoor) -> u64 {
-        let mut state = lock(&self.state);
+        let mut state = self.base.state();
         let session = state.table.mount_fuse(target, server);
-        state.doors.insert(session, door.of_session(session));
+        state.own.doors.insert(session, door.of_session(session));
         session
     }
 
     /// Unmounts what fuse servers that are dead by now left at the node's path.
     pub fn clear_dead_fuses(&self, target: &str) {
-        let mut state = lock(&self.state);
+        let mut state = self.base.state();
         let dead = |table: &MountTable| table.at(target).last().is_some_and(|mount| !table.answers(&mount.place.fs));
         while dead(&state.table) && state.table.unmount(target).is_ok() {}
     }
 
     /// A fuse server has ended in good order; a mount on which others stand stays.
     pub fn unmount_fuse(&self, target: &str) {
-        let _ = lock(&self.state).unmount(target);
+        let state = &mut *self.base.state();
+        if state.table.unmount(target).is_ok() {
+            state.own.end_unused_sessions(&state.table);
+        }
     }
 
     /// Call before `server` unmounts the path: the topmost mount there may be another server's.
     pub(crate) fn note_displaced(&self, target: &str, server: &str) {
-        let mut state = lock(&self.state);
+        let mut state = self.base.state();
         let top = state.table.at(target).last().map(|mount| mount.place.fs.clone());
         if let Some(FileSystem::Fuse { server: other, .. }) = top
             && other != server
         {
-            state.displaced.insert(other);
+            state.own.displaced.insert(other);
         }
     }
 
     /// Whether the container of this pod that ended last did so in good order, after another fuse server had unmounted it.
     pub(crate) fn was_displaced(&self, pod: &str) -> bool {
-        let state = lock(&self.state);
+        let state = self.base.state();
         let ended = state.containers.iter().rfind(|one| one.spec.pod.uid == pod && one.record.exit.is_some());
         ended.is_some_and(|one| {
-            state.displaced.contains(&one.record.id.0) && one.record.exit.as_ref().is_some_and(|exit| exit.code == 0)
+            state.own.displaced.contains(&one.record.id.0)
+                && one.record.exit.as_ref().is_some_and(|exit| exit.code == 0)
         })
     }
 
     /// Whether the server of a fuse session lives.
     pub fn fuse_lives(&self, session: u64) -> bool {
-        let state = lock(&self.state);
+        let state = self.base.state();
         let alive = state.table.answers(&FileSystem::Fuse { session, server: String::new() });
-        alive && state.doors.contains_key(&session)
+        alive && state.own.doors.contains_key(&session)
     }
 
     /// Told whenever a container has begun, ended or gone.
     pub fn changes(&self) -> watch::Receiver<u64> {
-        self.changed.subscribe()
+        self.base.changes()
     }
 }
 
-impl State {
+impl Own {
     /// As in Linux, a fuse session ends with its last mount, and its server is told so.
-    fn unmount(&mut self, target: &str) -> Result<(), MountError> {
-        self.table.unmount(target)?;
-        let mounts = self.table.mounts();
+    fn end_unused_sessions(&mut self, table: &MountTable) {
+        let mounts = table.mounts();
         self.doors.retain(|door, _| {
             mounts.iter().any(|mount| matches!(mount.place.fs, FileSystem::Fuse { session, .. } if session == *door))
         });
-        Ok(())
     }
 
     fn spot(&self, place: &Place) -> Result<Spot, Errno> {

@@ -238,3 +238,46 @@ fn the_wall_clock_steps_back() {
 fn an_unknown_kind_is_named() {
     fails_with(&["a storm has no fault `clock`; it has: kill,"], |sim| sim.full_storm_without(&["clock"], SEC));
 }
+
+/// Uses its disk, its resolver, new connections and an old one, and survives their errors.
+fn busy(peer: &str) {
+    let listener = TcpListener::bind("0.0.0.0:80").unwrap();
+    let drain = |mut stream: TcpStream| drop(std::thread::spawn(move || io::copy(&mut stream, &mut io::sink())));
+    std::thread::spawn(move || listener.incoming().flatten().for_each(drain));
+    let mut _kept = None;
+    loop {
+        let _ = File::options()
+            .append(true)
+            .create(true)
+            .open("/file")
+            .and_then(|mut file| file.write_all(&[0; 2000]))
+            .and_then(|()| File::open("/file")?.sync_all())
+            .and_then(|()| fs::read("/file"));
+        _kept = TcpStream::connect((peer, 80)).ok();
+        sleep(100 * MS);
+    }
+}
+
+/// A test whose storms have no effect fails.
+#[test]
+fn every_fault_of_the_registry_has_an_effect() {
+    for kind in stormglass_guest::lab::harness::inject::kinds::REGISTRY {
+        seeds(2).run(|sim| {
+            guest::server(sim, "a", || busy("b"));
+            guest::server(sim, "b", || busy("a"));
+            sim.run_for(SEC);
+            sim.storm_named(&[kind.name], 10 * SEC);
+            sim.run_for(11 * SEC);
+        });
+    }
+}
+
+#[test]
+fn a_timeout_names_the_faults_in_force() {
+    fails_with(&["fault in force: disk_stall test"], |sim| {
+        sim.run_for(SEC);
+        guest::call(sim, |()| (), ());
+        sim.disk_stall("test");
+        guest::call(sim, |()| fs::write("/file", "x").unwrap(), ());
+    });
+}

@@ -277,7 +277,7 @@ impl Disks {
     /// `NoDisk`.
     pub fn inject(&self, disk: DiskId, fault: DiskFault) -> Result<FaultId, DiskError> {
         let id = FaultId(self.fault_ids.get());
-        self.with(disk, |d| d.faults.inject(id, fault, d.fs.used()))?;
+        self.with(disk, |d| d.faults.inject(id, fault, d.fs.used(), super::fault::Caller(self.process.clone())))?;
         self.fault_ids.set(id.0 + 1);
         Ok(id)
     }
@@ -313,6 +313,11 @@ impl Disks {
     /// How often a fault acted; 0 for one that was never injected.
     pub fn hits(&self, fault: FaultId) -> u64 {
         self.state.borrow().disks.iter().find_map(|disk| disk.faults.hits(fault)).unwrap_or(0)
+    }
+
+    /// Whether a fault changed a call of this process.
+    pub(crate) fn has_hit(&self, fault: FaultId, process: ProcessId) -> bool {
+        self.state.borrow().disks.iter().any(|disk| disk.faults.has_hit(fault, process))
     }
 
     /// Drops from the page cache what failed syncs have left there.

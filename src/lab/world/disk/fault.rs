@@ -3,7 +3,10 @@
 //! Rule: a fault that is cleared keeps its count, so that a fault without effect can be told after the run. Damage that
 //! happens at once (bit rot, a lost name) is a call on `Disks`, not a fault here.
 
-use crate::base::Stream;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use crate::base::{ProcessId, Stream};
 
 /// How often a fault fires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,6 +88,16 @@ pub enum DiskFault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FaultId(pub u32);
 
+/// Tells the process that makes a call.
+#[derive(Clone)]
+pub(super) struct Caller(pub Rc<dyn Fn() -> Option<ProcessId>>);
+
+impl std::fmt::Debug for Caller {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Caller")
+    }
+}
+
 #[derive(Debug, Clone)]
 struct Injected {
     id: FaultId,
@@ -92,13 +105,23 @@ struct Injected {
     hits: u64,
     /// Bytes that were used when it began.
     used: u64,
+    caller: Caller,
+    /// The processes whose calls it changed.
+    victims: BTreeSet<ProcessId>,
+}
+
+impl Injected {
+    fn hit(&mut self) {
+        self.hits += 1;
+        self.victims.extend((self.caller.0)());
+    }
 }
 
 /// The faults of one disk.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Faults {
     active: Vec<Injected>,
-    past: Vec<(FaultId, u64)>,
+    past: Vec<Injected>,
 }
 
 impl Faults {
@@ -107,8 +130,8 @@ impl Faults {
     }
 
     /// Turns a fault on, while `used` bytes of the disk are in use.
-    pub(super) fn inject(&mut self, id: FaultId, fault: DiskFault, used: u64) {
-        self.active.push(Injected { id, fault, hits: 0, used });
+    pub(super) fn inject(&mut self, id: FaultId, fault: DiskFault, used: u64, caller: Caller) {
+        self.active.push(Injected { id, fault, hits: 0, used, caller, victims: BTreeSet::new() });
     }
 
     /// Ends one fault, or all.
@@ -117,20 +140,24 @@ impl Faults {
             std::mem::take(&mut self.active).into_iter().partition(|f| which.is_none_or(|id| id == f.id));
         let gone: Vec<Injected> = gone;
         self.active = left;
-        self.past.extend(gone.into_iter().map(|f| (f.id, f.hits)));
+        self.past.extend(gone);
     }
 
     /// How often the fault acted.
     pub(super) fn hits(&self, id: FaultId) -> Option<u64> {
-        let active = self.active.iter().map(|f| (f.id, f.hits));
-        active.chain(self.past.iter().copied()).find(|(other, _)| *other == id).map(|(_, hits)| hits)
+        self.active.iter().chain(&self.past).find(|f| f.id == id).map(|f| f.hits)
+    }
+
+    /// Whether the fault changed a call of this process.
+    pub(super) fn has_hit(&self, id: FaultId, process: ProcessId) -> bool {
+        self.active.iter().chain(&self.past).any(|f| f.id == id && f.victims.contains(&process))
     }
 
     /// Counts and gives what `f` sees in the first fault that it takes.
     fn first<T>(&mut self, mut f: impl FnMut(&DiskFault, u64) -> Option<T>) -> Option<T> {
         self.active.iter_mut().find_map(|injected| {
             let found = f(&injected.fault, injected.hits)?;
-            injected.hits += 1;
+            injected.hit();
             Some(found)
         })
     }
@@ -178,9 +205,7 @@ impl Faults {
 
     /// A call met the end of the disk.
     pub(super) fn refused(&mut self) {
-        for injected in &mut self.active {
-            injected.hits += u64::from(matches!(injected.fault, DiskFault::Full { .. }));
-        }
+        self.active.iter_mut().filter(|f| matches!(f.fault, DiskFault::Full { .. })).for_each(Injected::hit);
     }
 
     /// Whether a call has to wait; each stall that is on counts it.
@@ -231,7 +256,7 @@ mod tests {
         let mut faults = Faults::default();
         let mut chance = Seed(1).stream("disk", 0);
         let odds = Odds { num: 1, den: 1, limit: 2 };
-        faults.inject(FaultId(4), DiskFault::ReadError { under: "/journal".into(), odds }, 0);
+        faults.inject(FaultId(4), DiskFault::ReadError { under: "/journal".into(), odds }, 0, Caller(Rc::new(|| None)));
         assert!(!faults.read_fails("/data/x", &mut chance));
         let fired = (0..5).filter(|_| faults.read_fails("/journal/x", &mut chance)).count();
         assert_eq!((fired, faults.hits(FaultId(4))), (2, Some(2)));
@@ -242,7 +267,7 @@ mod tests {
     #[test]
     fn a_full_disk_gives_back_what_is_removed() {
         let mut faults = Faults::default();
-        faults.inject(FaultId(0), DiskFault::Full { free: 10 }, 100);
+        faults.inject(FaultId(0), DiskFault::Full { free: 10 }, 100, Caller(Rc::new(|| None)));
         assert_eq!([100, 106, 110, 120, 90].map(|used| faults.free(used)), [10, 4, 0, 0, 20]);
         faults.refused();
         assert_eq!(faults.hits(FaultId(0)), Some(1));

@@ -73,12 +73,12 @@ verdict: by_budget";
                 Then::Wait(seconds) => wait(&mut runner, seconds),
                 Then::NoQuorum(seconds) => {
                     let master = runner.cluster.of(Role::Master).start;
-                    assert!(runner.cluster.freeze(&runner.lab, master));
+                    assert!(runner.cluster.freeze(&runner.system.lab, master));
                     wait(&mut runner, seconds);
-                    runner.cluster.thaw(&runner.lab, master);
+                    runner.cluster.thaw(&runner.system.lab, master);
                 }
                 Then::Exit(role) => {
-                    assert!(runner.cluster.of(role).any(|member| runner.cluster.kill(&runner.lab, member)));
+                    assert!(runner.cluster.of(role).any(|member| runner.cluster.kill(&runner.system.lab, member)));
                     wait(&mut runner, 1);
                 }
                 Then::Run(command) => {
@@ -87,7 +87,7 @@ verdict: by_budget";
                 }
             }
         }
-        runner.faults.heal_all(&runner.lab, &mut runner.cluster);
+        runner.faults.heal_all(&runner.system.lab, &mut runner.cluster);
         runner.judged(None)
     })
 }

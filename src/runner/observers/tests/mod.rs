@@ -235,7 +235,7 @@ fn behind_the_ledger(steps: &[&str], command: &str) -> Vec<String> {
         let printed = runner.type_as_user(&command.parse().unwrap(), runner.files()).unwrap();
         assert_eq!(printed.status, 0, "{}", printed.text);
         runner.wait_for(Duration::from_secs(1), |_| false).unwrap();
-        runner.faults.heal_all(&runner.lab, &mut runner.cluster);
+        runner.faults.heal_all(&runner.system.lab, &mut runner.cluster);
         runner.judged(None)
     });
     outcome.violations.iter().map(ToString::to_string).collect()
@@ -293,7 +293,7 @@ fn a_read_only_root_does_not_excuse_masters_that_answer_nothing() {
                 .process
                 .filter(|_| stuck)
                 .into_iter()
-                .for_each(|master| runner.lab.world.freeze(master));
+                .for_each(|master| runner.system.lab.world.freeze(master));
             runner.serve().unwrap();
             assert_eq!(runner.due.last().unwrap().instead.is_some(), stuck);
             runner.judged(None)

@@ -1,13 +1,9 @@
-//! The machine's kernel as volumes need it: the mount table over the world's disks.
-//!
-//! Binds are lines of the table only; a device and memory are disks that the world shows at the target of their first mount.
+//! The machine's kernel as volumes need it: a mount table, and the files of the node's disk. Binds are lines of the table only.
 
 use std::collections::BTreeMap;
 use std::io;
 
-use super::{Machine, Spot};
-use crate::base::lock;
-use crate::deployment::kubernetes::desk::Medium;
+use super::{Executor, Machine};
 use crate::kube::csi::host::{FileBytes, Mounted, VolumeHost};
 use crate::kube::csi::mount::{FileSystem, Mount, MountError, is_within};
 use crate::rt::backend::FileKind;
@@ -18,28 +14,6 @@ fn refused(path: &str, error: &io::Error) -> MountError {
     match error.kind() {
         io::ErrorKind::NotFound => MountError::NotFound(path.into()),
         _ => MountError::Io(path.into()),
-    }
-}
-
-impl Machine {
-    /// The path on the node's disks; behind a fuse there is none.
-    pub(crate) fn on_disk(&self, path: &str) -> Result<String, MountError> {
-        match self.find(path) {
-            Ok(Spot::Disk(path)) => Ok(path),
-            Ok(Spot::Fuse(..)) => Err(MountError::Io(path.into())),
-            Err(_) => Err(MountError::NotConnected(path.into())),
-        }
-    }
-
-    /// Mounts whole or not at all, as a kernel does, also when nobody waits for it any more.
-    async fn show(&self, fs: FileSystem, target: &str, read_only: bool, medium: Medium) -> Result<(), MountError> {
-        let (state, at) = (self.state.clone(), target.to_owned());
-        let shown = move || {
-            let mut state = lock(&state);
-            state.shown.insert(fs.clone(), at.clone());
-            state.table.mount(fs, &at, read_only);
-        };
-        self.desk.mount(self.id.host, target, medium, shown).await
     }
 }
 
@@ -57,10 +31,10 @@ async fn remove(path: &str) -> io::Result<()> {
     fs::remove_dir(path).await
 }
 
-impl VolumeHost for Machine {
+impl<E: Executor> VolumeHost for Machine<E> {
     fn mounts(&self) -> Mounted<'_, Vec<(Mount, bool)>> {
         Box::pin(async {
-            let state = lock(&self.state);
+            let state = self.0.base().state();
             let table = &state.table;
             Ok(table.mounts().iter().map(|mount| (mount.clone(), table.answers(&mount.place.fs))).collect())
         })
@@ -68,58 +42,43 @@ impl VolumeHost for Machine {
 
     fn mount_device(&self, device: String, target: String, read_only: bool) -> Mounted<'_, ()> {
         Box::pin(async move {
-            let machine = &self.id.node;
-            let attached = self.cloud.with(|disks, now| {
-                disks.disks(now).get(&device).is_some_and(|disk| disk.attached.as_ref() == Some(machine))
-            });
-            if !attached {
+            if !self.0.base().has_disk(&device) {
                 return Err(MountError::NotFound(device));
             }
-            let file_system = FileSystem::Device(device.clone());
-            if !lock(&self.state).shown.contains_key(&file_system) {
-                return self.show(file_system, &target, read_only, Medium::Volume(device)).await;
-            }
-            lock(&self.state).table.mount(file_system, &target, read_only);
-            Ok(())
+            self.0.mount(FileSystem::Device(device), target, read_only).await
         })
     }
 
     fn mount_tmpfs(&self, target: String, limit: Option<u64>) -> Mounted<'_, ()> {
         Box::pin(async move {
-            let id = lock(&self.state).table.fresh();
-            let file_system = FileSystem::Tmpfs { id, limit };
-            self.show(file_system, &target, false, Medium::Memory(limit)).await
+            let id = self.0.base().state().table.fresh();
+            self.0.mount(FileSystem::Tmpfs { id, limit }, target, false).await
         })
     }
 
     fn bind(&self, source: String, target: String, read_only: bool) -> Mounted<'_, ()> {
         Box::pin(async move {
-            sleep(self.times.mount).await;
-            lock(&self.state).table.bind(&source, &target, read_only).map(drop)
+            sleep(self.0.base().times.mount).await;
+            self.0.base().state().table.bind(&source, &target, read_only).map(drop)
         })
     }
 
     fn unmount(&self, target: String) -> Mounted<'_, ()> {
         Box::pin(async move {
-            sleep(self.times.mount).await;
-            let gone = {
-                let mut state = lock(&self.state);
-                let top = state.table.at(&target).last().map(|mount| mount.place.fs.clone());
-                state.unmount(&target)?;
-                let used = |fs: &FileSystem| state.table.mounts().iter().any(|mount| mount.place.fs == *fs);
-                let gone = top.filter(|fs| !used(fs));
-                gone.and_then(|fs| state.shown.remove(&fs))
+            sleep(self.0.base().times.mount).await;
+            let top = {
+                let table = &mut self.0.base().state().table;
+                let top = table.at(&target).last().map(|mount| mount.place.fs.clone());
+                table.unmount(&target)?;
+                top
             };
-            match gone {
-                Some(at) => self.desk.unmount(self.id.host, &at).await,
-                None => Ok(()),
-            }
+            self.0.unmounted(top).await
         })
     }
 
     fn make_dir(&self, path: String) -> Mounted<'_, ()> {
         Box::pin(async move {
-            let real = self.on_disk(&path)?;
+            let real = self.0.on_disk(&path)?;
             // ext4 commits new names within 5 s, so a reboot finds the volumes of pods.
             fs::create_dir_all_synced(&real).await.map_err(|error| refused(&path, &error))
         })
@@ -127,7 +86,7 @@ impl VolumeHost for Machine {
 
     fn exists(&self, path: String) -> Mounted<'_, bool> {
         Box::pin(async move {
-            let real = self.on_disk(&path)?;
+            let real = self.0.on_disk(&path)?;
             match fs::metadata(&real).await {
                 Ok(_) => Ok(true),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
@@ -138,17 +97,17 @@ impl VolumeHost for Machine {
 
     fn remove_tree(&self, path: String) -> Mounted<'_, ()> {
         Box::pin(async move {
-            if lock(&self.state).table.mounts().iter().any(|mount| is_within(&mount.target, &path)) {
+            if self.0.base().state().table.mounts().iter().any(|mount| is_within(&mount.target, &path)) {
                 return Err(MountError::Busy(path));
             }
-            let real = self.on_disk(&path)?;
+            let real = self.0.on_disk(&path)?;
             remove(&real).await.map_err(|error| refused(&path, &error))
         })
     }
 
     fn write_files(&self, dir: String, files: BTreeMap<String, FileBytes>) -> Mounted<'_, ()> {
         Box::pin(async move {
-            let real = self.on_disk(&dir)?;
+            let real = self.0.on_disk(&dir)?;
             for (name, bytes) in files {
                 let path = format!("{}/{name}", real.trim_end_matches('/'));
                 let parent = path.rsplit_once('/').map_or("/", |(parent, _)| parent);

@@ -1,16 +1,18 @@
 //! The processes of a live run. Each listens on 127.0.0.2, behind a proxy on the same port of 127.0.0.1.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::process::ExitStatus;
+use std::sync::Arc;
 
 use stormglass_serve::child::Child;
 use stormglass_serve::config::{Address, Config, SERVER_FILE, Settings};
 use stormglass_serve::{Error, Result, status};
 
 use super::proxy::{CLIENTS, Network};
-use crate::base::{HostId, lock};
-use crate::deployment::cluster::{Member, Programs, StoreServer, client_options, quota};
+use crate::base::{HostId, SimTime};
+use crate::deployment::cluster::{Cluster, Life, Member, Programs, StoreServer, client_options, quota};
 use crate::rt::chance;
 use crate::rt::net::TcpListener;
 use crate::rt::task::Scope;
@@ -18,7 +20,7 @@ use crate::rt::time::{Duration, sleep};
 use crate::scenario::mounts::is_writable;
 use crate::scenario::{Role, Scenario};
 use crate::stack::client::ClientOptions;
-use crate::stack::observe::MasterFacts;
+use crate::stack::observe::Observer;
 use crate::stack::ufs::http::HttpClient;
 use crate::stack::wire::master::Change;
 
@@ -29,21 +31,14 @@ pub const POLL: Duration = Duration::from_millis(25);
 /// One start of a master or worker.
 pub struct Process {
     pub child: Child,
-    pub frozen: bool,
-    /// It was asked to end.
-    pub ending: bool,
-    /// What a master told last.
-    facts: Arc<Mutex<Option<MasterFacts>>>,
     _poller: Scope,
 }
 
-pub struct Cluster {
-    pub members: Vec<Member>,
+pub struct Processes {
     /// By member; clients and under-stores never have one.
-    pub processes: Vec<Option<Process>>,
+    pub running: Vec<Option<Process>>,
     pub ports: Vec<u16>,
     pub network: Arc<Network>,
-    pub programs: Programs,
     pub client: ClientOptions,
     /// The clients, proxies and under-stores.
     pub tasks: Scope,
@@ -51,9 +46,9 @@ pub struct Cluster {
     dir: PathBuf,
 }
 
-impl Drop for Cluster {
+impl Drop for Processes {
     fn drop(&mut self) {
-        self.processes.clear();
+        self.running.clear();
         let _best_effort = std::fs::remove_dir_all(&self.dir);
     }
 }
@@ -89,9 +84,9 @@ fn settings(scenario: &Scenario) -> Settings {
     }
 }
 
-impl Cluster {
+impl Processes {
     /// Proxies and under-stores run; masters and workers are not started yet.
-    pub async fn new(scenario: &Scenario) -> Result<Self> {
+    pub async fn new(scenario: &Scenario) -> Result<(Self, Cluster)> {
         let members: Vec<Member> =
             (0..).zip(scenario.hosts()).map(|(n, plan)| Member::new(plan, HostId(n), BEHIND)).collect();
         let (programs, network, tasks) =
@@ -114,26 +109,20 @@ impl Cluster {
         let masters: Vec<Address> = masters.map(|(_, port)| Address::local(*port)).collect();
         let client = client_options(&scenario.spec.parameters, masters.iter().map(Address::to_string).collect());
         let dir = std::env::temp_dir().join(format!("stormglass-live-{:016x}", chance::stream("dir").bits()));
-        let processes = members.iter().map(|_| None).collect();
-        let cluster =
-            Self { members, processes, ports, network, programs, client, tasks, quota: quota(scenario).max(1), dir };
-        Config::create(&cluster.dir, masters, settings(scenario))?.authenticate(CLIENTS)?;
-        Ok(cluster)
-    }
-
-    pub fn of(&self, role: Role) -> Vec<usize> {
-        (0..self.members.len()).filter(|index| self.members[*index].plan.role == role).collect()
-    }
-
-    pub fn name(&self, index: usize) -> String {
-        self.members[index].plan.name.clone()
+        let running = members.iter().map(|_| None).collect();
+        let processes = Self { running, ports, network, client, tasks, quota: quota(scenario).max(1), dir };
+        Config::create(&processes.dir, masters, settings(scenario))?.authenticate(CLIENTS)?;
+        let mut cluster = Cluster::of_members(members, programs);
+        cluster.of(Role::Fuse).chain(cluster.of(Role::UnderStore)).for_each(|index| cluster.set_life(index, Life::Up));
+        Ok((processes, cluster))
     }
 
     /// The dataset's mounts, pointed at the under-stores in this process.
-    pub fn mounts(&self, scenario: &Scenario) -> Vec<Change> {
+    pub fn mounts(&self, cluster: &Cluster, scenario: &Scenario) -> Vec<Change> {
         let change = |mount: &crate::kube::fluid::api::Mount| {
             let store = scenario.spec.under_stores.iter().find(|store| store.serves(&mount.mount_point))?;
-            let member = self.of(Role::UnderStore).into_iter().find(|index| self.name(*index) == store.host())?;
+            let member =
+                cluster.of(Role::UnderStore).find(|index| cluster.members[*index].plan.name == store.host())?;
             let (origin, mut options) = (format!("http://{BEHIND}:{}", self.ports[member]), scenario.options_of(mount));
             let mut url = mount.mount_point.clone();
             if store.is_bucket() {
@@ -150,11 +139,11 @@ impl Cluster {
     }
 
     /// Starts a master or a worker that does not run.
-    pub fn start(&mut self, index: usize) -> std::io::Result<()> {
-        let (member, port) = (&mut self.members[index], self.ports[index]);
+    pub fn start(&mut self, cluster: &mut Cluster, index: usize) -> std::io::Result<()> {
+        let (member, port) = (&mut cluster.members[index], self.ports[index]);
         let (name, role) = (&member.plan.name, member.plan.role);
         let own = match role {
-            _ if self.processes[index].is_some() => return Ok(()),
+            _ if self.running[index].is_some() => return Ok(()),
             Role::Master => vec![format!("--id={}", member.plan.index + 1)],
             Role::Worker => vec![format!("--address={}", Address::local(port)), format!("--quota={}", self.quota)],
             _ => return Ok(()),
@@ -168,51 +157,39 @@ impl Cluster {
             format!("--listen={BEHIND}"),
         ];
         let child = Child::start(name, &[&common[..], &own].concat(), &self.dir.join(format!("{name}.log")))?;
-        let (facts, poller) = (Arc::new(Mutex::new(None)), Scope::new());
+        let (observer, poller) = (Arc::<Observer>::default(), Scope::new());
         if role == Role::Master {
-            poller.spawn("facts", poll(facts.clone(), (BEHIND, port + 1).into()));
+            poller.spawn("facts", poll(observer.clone(), (BEHIND, port + 1).into()));
         }
-        member.incarnation += 1;
-        self.processes[index] = Some(Process { child, frozen: false, ending: false, facts, _poller: poller });
+        (member.incarnation, member.ending, member.observer) = (member.incarnation + 1, false, observer);
+        cluster.set_life(index, Life::Up);
+        self.running[index] = Some(Process { child, _poller: poller });
         Ok(())
     }
 
-    /// Whether it runs and is not frozen.
-    pub fn works(&self, index: usize) -> bool {
-        self.processes[index].as_ref().is_some_and(|process| !process.frozen)
-    }
-
-    pub fn facts(&self, index: usize) -> Option<MasterFacts> {
-        lock(&self.processes[index].as_ref()?.facts).clone()
-    }
-
-    /// The master that serves in the newest term, and its facts.
-    pub fn leader(&self) -> Option<(usize, MasterFacts)> {
-        let masters = self.of(Role::Master).into_iter().filter_map(|index| Some((index, self.facts(index)?)));
-        masters.filter(|(_, facts)| facts.serving.is_some()).max_by_key(|(_, facts)| facts.serving)
-    }
-
-    /// Whether two members hear each other.
-    pub fn talk(&self, a: HostId, b: HostId) -> bool {
-        let [a, b] = [a, b].map(|host| self.name(host.0 as usize));
-        !self.network.is_cut(&(a.clone(), b.clone())) && !self.network.is_cut(&(b, a))
-    }
-
-    /// The masters that work.
-    pub fn working(&self) -> Vec<HostId> {
-        self.of(Role::Master)
-            .into_iter()
-            .filter(|index| self.works(*index))
-            .map(|index| self.members[index].host)
-            .collect()
+    /// Notes the processes that have ended. Returns those that nobody had asked to, as crashes.
+    pub fn notice_exits(&mut self, cluster: &mut Cluster, now: SimTime) -> Vec<String> {
+        // After SIGTERM it ends well, or by that signal if it was still starting.
+        let asked = |status: ExitStatus| status.success() || status.signal() == Some(libc::SIGTERM);
+        let mut crashes = Vec::new();
+        for (index, process) in self.running.iter_mut().enumerate() {
+            let Some(mut process) = process.take_if(|process| process.child.ended().is_some()) else { continue };
+            cluster.set_life(index, Life::Stopped);
+            let member = &cluster.members[index];
+            if !(member.ending && process.child.ended().is_some_and(asked)) {
+                let words = process.child.last_words();
+                crashes.push(format!("{} exited without a cause at {now:.3} s: {words}", member.plan.name));
+            }
+        }
+        crashes
     }
 }
 
-async fn poll(facts: Arc<Mutex<Option<MasterFacts>>>, from: SocketAddr) {
+async fn poll(observer: Arc<Observer>, from: SocketAddr) {
     let client = HttpClient::new(false);
     loop {
-        if let Some(told) = status::facts(&client, from).await {
-            *lock(&facts) = Some(told);
+        if let Some(facts) = status::facts(&client, from).await {
+            observer.replace(facts);
         }
         sleep(POLL).await;
     }

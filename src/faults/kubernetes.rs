@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use super::{Begun, Strike};
 use crate::deployment::kubernetes::Barrier;
-use crate::faults::{Begun, Strike};
 use crate::scenario::Targets;
 use crate::scenario::fault::{ApiFails, AttachFails, Pause, Taint, TaintEffect, VolumeImage};
 

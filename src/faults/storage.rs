@@ -1,34 +1,12 @@
-//! Faults on disks, cached blocks and under-stores.
+//! Faults on cached blocks and under-stores.
 
+use super::site::part;
+use super::{Begun, Site, Strike};
 use crate::base::Stream;
 use crate::deployment::cluster::block_files;
-use crate::faults::part::{Meter, Part};
-use crate::faults::{Begun, Site, Strike};
+use crate::harness::inject::Meter;
 use crate::oracle::Damage;
-use crate::scenario::fault::{BitRot, DiskCall, DiskError, Overwrite, Pause, StoreFails};
-use crate::world::disk::{self, DiskFault, Pages};
-
-pub fn disk_full(_: &Pause, strike: &mut Strike<'_>) -> Begun {
-    Begun::later("writes refused", strike.on_disks(|| DiskFault::Full { free: 0 }))
-}
-
-pub fn disk_error(disk: &DiskError, strike: &mut Strike<'_>) -> Begun {
-    let fault = || {
-        let odds = disk::Odds { num: disk.odds.num, den: disk.odds.den, limit: u64::MAX };
-        let under = String::new();
-        match disk.on {
-            DiskCall::Read => DiskFault::ReadError { under, odds },
-            DiskCall::Write => DiskFault::WriteError { under, odds },
-            // As ext4 since Linux 4.13: the pages are marked clean, and what they held is lost.
-            DiskCall::Sync => DiskFault::SyncError { under, odds, pages: Pages::Lost },
-        }
-    };
-    Begun::later("calls failed", strike.on_disks(fault))
-}
-
-pub fn disk_stall(_: &Pause, strike: &mut Strike<'_>) -> Begun {
-    Begun::later("calls stalled", strike.on_disks(|| DiskFault::Stall))
-}
+use crate::scenario::fault::{BitRot, Overwrite, StoreFails};
 
 pub fn store_fails(store: &StoreFails, strike: &mut Strike<'_>) -> Begun {
     let (number, how, site) = (strike.number, (store.answers, store.odds), &mut strike.site);
@@ -36,12 +14,12 @@ pub fn store_fails(store: &StoreFails, strike: &mut Strike<'_>) -> Begun {
         let server = site.cluster.programs().server(&site.cluster.members[member].plan.name)?.clone();
         let counted = server.clone();
         let meter = Meter::new(site.lab, move |_| counted.spoiled());
-        site.faults.doors.spoil(&server, member, number, how);
+        site.faults.stores.push(member, number, how);
+        server.answer(Some(how));
         let end = move |site: &mut Site<'_>| {
-            site.faults.doors.mend(&server, member, number);
-            0
+            site.faults.stores.end(&member, number).into_iter().for_each(|now| server.answer(now))
         };
-        Some(Part::new(member, end).metered(meter))
+        Some(part(member, end).metered(meter))
     });
     Begun::later("answers spoiled", parts.collect())
 }

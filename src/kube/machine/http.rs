@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use http::Request;
-use http::header::HOST;
+use http::header::{CONNECTION, HOST};
 use http_body_util::Empty;
 use hyper::client::conn::http1;
 
@@ -22,10 +22,14 @@ pub async fn get(get: &HttpGet) -> Result<u16, String> {
     let to = SocketAddr::new(get.ip, get.port);
     let stream = TcpStream::connect(to).await.map_err(|error| format!("dial tcp {to}: connect: {error}"))?;
     let broken = |error: hyper::Error| error.to_string();
-    let (mut sender, connection) = http1::handshake(HyperIo::new(stream)).await.map_err(broken)?;
+    let (mut sender, connection) =
+        http1::Builder::new().title_case_headers(true).handshake(HyperIo::new(stream)).await.map_err(broken)?;
     let scope = Scope::new();
     scope.spawn("probe-connection", async move { drop(clock_unread(connection).await) });
-    let mut request = Request::get(&get.path).header(HOST, to.to_string());
+    let mut request = Request::get(&get.path).header(CONNECTION, "close");
+    if !get.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("host")) {
+        request = request.header(HOST, to.to_string());
+    }
     for (name, value) in &get.headers {
         request = request.header(name, value);
     }

@@ -1,23 +1,14 @@
 //! What an injected fault did to the world: parts that end one by one, each with the proof that it acted.
 
-use super::Faults;
+use std::any::Any;
+
+use super::Subject;
 use crate::base::SimTime;
-use crate::deployment::cluster::Cluster;
-use crate::world::disk::DiskId;
+use crate::world::disk::{DiskId, FaultId};
 use crate::world::lab::Lab;
 
-/// Where faults begin and end.
-pub struct Site<'a> {
-    /// The world.
-    pub lab: &'a Lab,
-    /// The cluster that is hit.
-    pub cluster: &'a mut Cluster,
-    /// What other faults are doing to it.
-    pub faults: &'a mut Faults,
-}
-
-/// Ends a part. Gives what the end itself shows of the fault's effect.
-type End = Box<dyn FnOnce(&mut Site<'_>) -> u64>;
+/// Ends a part. Returns the effects that only the end shows.
+type End = Box<dyn FnOnce(&mut dyn Subject) -> u64>;
 
 /// A number of the world that a fault moves.
 pub struct Meter {
@@ -49,7 +40,7 @@ pub enum EndedBy {
 
 /// What a fault does to one member until it ends.
 pub struct Part {
-    /// Which.
+    /// The member that it is on.
     pub member: usize,
     /// When it ends by itself.
     pub until: Option<SimTime>,
@@ -58,28 +49,61 @@ pub struct Part {
     /// The disk that it is about.
     pub disk: Option<DiskId>,
     pub(super) meter: Option<Meter>,
+    /// The disk's fault, if that returns errors.
+    pub(super) errors: Option<FaultId>,
+    /// Whether the disk takes no writes at all.
+    pub(super) refuses_writes: bool,
     end: End,
 }
 
 impl Part {
     /// Lasts as long as the fault, or until it is healed.
-    pub fn new(member: usize, end: impl FnOnce(&mut Site<'_>) -> u64 + 'static) -> Self {
-        Self { member, until: None, ended_by: EndedBy::Heal, disk: None, meter: None, end: Box::new(end) }
+    pub fn new(member: usize, end: impl FnOnce(&mut dyn Subject) -> u64 + 'static) -> Self {
+        let (ended_by, end) = (EndedBy::Heal, Box::new(end));
+        Self { member, until: None, ended_by, disk: None, meter: None, errors: None, refuses_writes: false, end }
+    }
+
+    /// As [`Self::new`], with an end that needs the simulated world alone.
+    pub fn in_lab(member: usize, end: impl FnOnce(&Lab) + 'static) -> Self {
+        Self::new(member, |subject| {
+            if let Some(lab) = subject.lab() {
+                end(lab);
+            }
+            0
+        })
+    }
+
+    /// As [`Self::new`], with an end that only the system's own [`Subject::finish`] can run.
+    pub fn own(member: usize, end: impl Any) -> Self {
+        Self::new(member, |subject| subject.finish(Box::new(end)))
     }
 
     /// The member stands still.
-    pub fn pause(member: usize, end: impl FnOnce(&mut Site<'_>) -> u64 + 'static) -> Self {
+    pub fn pause(member: usize, end: impl FnOnce(&mut dyn Subject) -> u64 + 'static) -> Self {
         Self { ended_by: EndedBy::Thaw, ..Self::new(member, end) }
     }
 
     /// No heal ends it. It concerns the start of the program that was hit, and no later one.
-    pub fn for_good(member: usize, until: Option<SimTime>, end: impl FnOnce(&mut Site<'_>) -> u64 + 'static) -> Self {
+    pub fn for_good(
+        member: usize,
+        until: Option<SimTime>,
+        end: impl FnOnce(&mut dyn Subject) -> u64 + 'static,
+    ) -> Self {
         Self { until, ended_by: EndedBy::Nobody, ..Self::new(member, end) }
     }
 
+    /// Starts the member at `until`, unless something else has started it.
+    pub fn restart(subject: &dyn Subject, member: usize, until: Option<SimTime>) -> Self {
+        let generation = subject.generation(member);
+        Self::for_good(member, until, move |subject| {
+            subject.start(member, generation);
+            0
+        })
+    }
+
     /// What it does is told by a meter, from now until it ends.
-    pub fn metered(self, meter: Meter) -> Self {
-        Self { meter: Some(meter), ..self }
+    pub fn metered(self, meter: impl Into<Option<Meter>>) -> Self {
+        Self { meter: meter.into(), ..self }
     }
 
     /// It is about that disk.
@@ -93,8 +117,8 @@ impl Part {
     }
 
     /// Ends it; gives all that it did. What happens from now on is not its doing.
-    pub fn end(self, site: &mut Site<'_>) -> u64 {
-        self.effects(site.lab) + (self.end)(site)
+    pub fn end(self, subject: &mut dyn Subject) -> u64 {
+        subject.lab().map_or(0, |lab| self.effects(lab)) + (self.end)(subject)
     }
 }
 
@@ -125,20 +149,4 @@ impl Begun {
         self.parts.extend(parts);
         self
     }
-}
-
-/// A fault that was injected.
-pub struct Active {
-    /// In the scenario's words.
-    pub fault: String,
-    /// Names of the hosts it was aimed at.
-    pub hosts: Vec<String>,
-    /// When.
-    pub at: SimTime,
-    /// Whether a disk under it takes no writes.
-    pub refuses_writes: bool,
-    /// What it did, and what is to end; counted are the parts that have ended.
-    pub begun: Begun,
-    /// Why it was left out, if the engine cannot express it.
-    pub skipped: Option<String>,
 }
