@@ -22,7 +22,7 @@ pub(crate) const MAY_FAIL: &str = " || true";
 const PROGRAMS: [&str; 8] = ["kubectl", "goosefs", "alluxio", "jindo", "tachyon", START, "echo", "true"];
 
 /// What kubectl can do here.
-const KUBECTL: &str = "get, describe, create, apply, patch, delete, exec, logs, taint, label, cordon, uncordon, drain, scale, rollout, wait";
+const KUBECTL: &str = "get, describe, create, apply, patch, delete, exec, logs, taint, label, cordon, uncordon, drain, scale, set image, rollout, wait";
 
 /// A command line as it was typed and what it means.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,7 +9,9 @@ use super::{ManifestSource, Scenario};
 
 /// The objects of a manifest file, with those of a `List` in its place.
 pub(crate) fn objects_in(text: &str) -> Vec<Value> {
-    let documents: Vec<Value> = serde_saphyr::from_multiple(text).unwrap_or_default();
+    let documents: Vec<Value> =
+        serde_saphyr::from_multiple_with_options(text, serde_saphyr::options! { legacy_octal_numbers: true })
+            .unwrap_or_default();
     let items = |document: Value| match document["items"].as_array() {
         Some(items) if document["kind"] == "List" => items.clone(),
         _ => vec![document],

@@ -94,7 +94,7 @@ impl Document {
         serde_saphyr::from_str_with_options(&self.text, options()).map_err(|error| self.explain(&error))
     }
 
-    /// As [`Self::parse`], and with the merge keys and the booleans of YAML 1.1, which kubectl takes.
+    /// As [`Self::parse`], and with the merge keys, booleans and octal numbers of YAML 1.1, which kubectl takes.
     pub(crate) fn parse_manifest<T: DeserializeOwned>(&self) -> Result<T, Diagnostic> {
         serde_saphyr::from_str_with_options(&self.text, manifest_options()).map_err(|error| self.explain(&error))
     }
@@ -172,6 +172,7 @@ fn options() -> Options {
 fn manifest_options() -> Options {
     let mut options = options();
     (options.merge_keys, options.strict_booleans) = (MergeKeyPolicy::default(), false);
+    options.legacy_octal_numbers = true;
     options
 }
 

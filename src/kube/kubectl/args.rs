@@ -37,6 +37,9 @@ pub(super) enum Verb {
     Drain(Drain),
     /// Set a new size.
     Scale(Scale),
+    /// Set a field of a workload.
+    #[command(subcommand)]
+    Set(Set),
     /// Replace pods in turn.
     #[command(subcommand)]
     Rollout(Rollout),
@@ -160,6 +163,16 @@ pub(super) struct Scale {
     pub words: Vec<String>,
     #[arg(long)]
     pub replicas: u32,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Set {
+    /// Update the images of containers.
+    Image {
+        /// `TYPE NAME` or `TYPE/NAME`, then `CONTAINER=IMAGE…`.
+        #[arg(required = true)]
+        words: Vec<String>,
+    },
 }
 
 #[derive(Debug, Subcommand)]

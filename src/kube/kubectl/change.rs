@@ -28,7 +28,9 @@ impl Kubectl {
         let mut found = Vec::new();
         for name in names {
             let text = files(name).ok_or_else(|| usage(format!("the path \"{name}\" does not exist")))?;
-            let documents: Vec<Value> = serde_saphyr::from_multiple(&text)
+            // As in YAML 1.1, `defaultMode: 0755` is octal.
+            let options = serde_saphyr::options! { legacy_octal_numbers: true };
+            let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(&text, options)
                 .map_err(|error| usage(format!("error parsing {name}: {}", error.without_snippet())))?;
             let items = |mut document: Value| match document.get_mut("items").map(Value::take) {
                 Some(Value::Array(items)) => items,

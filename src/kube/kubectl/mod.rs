@@ -15,6 +15,7 @@ mod get;
 pub mod jsonpath;
 mod pod;
 mod rollout;
+mod set;
 pub mod table;
 mod target;
 mod wait;
@@ -27,7 +28,7 @@ use super::client::{ApiError, Client};
 use super::kind::Kinds;
 use super::release::Release;
 use crate::base::boxed::boxed_call;
-use args::{Command, Verb};
+use args::{Command, Set, Verb};
 
 pub use get::ageless;
 
@@ -175,6 +176,7 @@ impl Kubectl {
             Verb::Uncordon { node } => self.cordon(node, false, print).await,
             Verb::Drain(drain) => self.drain(drain, print).await,
             Verb::Scale(scale) => self.scale(scale, namespace, print).await,
+            Verb::Set(Set::Image { words }) => self.set_image(words, namespace, print).await,
             Verb::Rollout(rollout) => self.rollout(rollout, namespace, print).await,
             Verb::Wait(wait) => self.wait(wait, namespace, print).await,
             Verb::Describe(which) => self.describe(which, namespace, print).await,

@@ -300,3 +300,18 @@ fn the_set_comes_back_after_every_fault_of_the_registry() {
         assert_eq!(ask(sim)[0], "web-0 --verbose hello 2");
     });
 }
+
+#[test]
+fn kubectl_sets_an_image_and_reads_an_octal_mode() {
+    seeds(0..1).run(|sim| {
+        let cluster =
+            deployed(sim, &MANIFEST.replace("configMap: {name: web}", "configMap: {name: web, defaultMode: 0755}"));
+        let set = |image: &str| cluster.kubectl(&format!("set image statefulset/web {image}"));
+        assert_eq!(set("web=example/web:1").as_deref(), Ok(""));
+        assert!(set("db=example/web:2").unwrap_err().contains("unable to find container named \"db\""));
+        assert_eq!(set("*=example/web:2").as_deref(), Ok("statefulset.apps/web image updated\n"));
+        settle(sim, &cluster, 10);
+        let pod = cluster.kubectl("get pod web-0 -o yaml").unwrap();
+        assert!(pod.contains("example/web:2") && pod.contains("defaultMode: 493"), "{pod}");
+    });
+}
