@@ -7,11 +7,15 @@ fn finding(path: &str, line: usize, what: String) -> Finding {
     Finding { path: path.into(), line, what }
 }
 
+const FAULTS: &str = "src/lab/harness/inject/kinds/mod.rs";
+
 /// Files that no `mod` line reaches: they are never compiled.
 pub fn orphans(sources: &[Source]) -> Vec<Finding> {
     let declared = |parent: &str, name: &str| {
         let parent = sources.iter().find(|source| source.path == parent);
-        parent.is_some_and(|parent| !parent.find(&format!("mod {name};")).is_empty())
+        // The registry of faults declares the module of each of its lines.
+        let line = |parent: &Source| if parent.path == FAULTS { format!("{name}::") } else { format!("mod {name};") };
+        parent.is_some_and(|parent| !parent.find(&line(parent)).is_empty())
     };
     // Benches share files by `#[path]`, from the folder of the file that says it.
     let by_path = |path: &str| {
