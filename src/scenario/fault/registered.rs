@@ -3,8 +3,8 @@
 //! Such a fault is kept as a [`Fault::SnapshotVolumes`] of its targets, under a name that no snapshot has: a NUL, its key, a space and
 //! its fields as JSON. Code that matches that variant must ask [`Fault::registered`] first.
 
-use schemars::Schema;
 use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, Schema};
 use serde_json::{Value, json};
 
 use super::scene::{self, Scene};
@@ -100,7 +100,7 @@ pub(super) fn with_registered(schema: &mut Schema) {
             fields["properties"]["direction"] = shared("Direction", "Direction of the affected traffic.");
         }
         if let Some(key) = kind.lasts {
-            fields["properties"][key] = shared("Span", "Duration. Default: until healed.");
+            fields["properties"][key] = shared(&Span::schema_name(), "Duration. Default: until healed.");
         }
         if own.is_empty() {
             fields = json!({ "anyOf": [{ "$ref": "#/$defs/Targets" }, fields] });
