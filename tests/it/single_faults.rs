@@ -151,7 +151,7 @@ fn cases(kubernetes: bool) -> Vec<Case> {
     let needs_pods = |case: &Case| matches!(case.kind, "delete_pod" | "out_of_memory");
     let all = FAULTS.iter().flat_map(of).filter(|case| kubernetes || !needs_pods(case));
     match wanted {
-        Some(wanted) => all.filter(|case| case.name().contains(&wanted)).collect(),
+        Some(wanted) => all.filter(|case| case.name().contains(&wanted.replace('_', "-"))).collect(),
         None => crate::wide::sample(all.collect(), if kubernetes { 13 } else { 5 }),
     }
 }
