@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::os::{self, Surroundings};
 use super::seeds::Seeds;
-use super::{BAD_INPUT, run, scenario};
+use super::{BAD_INPUT, executables, run, scenario};
 use crate::base::{Seed, visible};
 use crate::oracle::{Verdict, Violation};
 use crate::outcome::Outcome;
@@ -35,19 +35,19 @@ pub struct Args {
     scenarios: Vec<String>,
     /// Random seed [default: the scenario's, or 0].
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
-    seed: Option<Seed>,
+    pub seed: Option<Seed>,
     /// Range of seeds: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B")]
-    seeds: Option<Seeds>,
+    pub seeds: Option<Seeds>,
     /// Simulation engine; see `stormglass engines`.
     #[arg(long, value_name = "ENGINE", default_value_t)]
-    engine: EngineKind,
+    pub engine: EngineKind,
     /// Print no progress.
     #[arg(long, short)]
-    quiet: bool,
+    pub quiet: bool,
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
-    jobs: Option<usize>,
+    pub jobs: Option<usize>,
     /// Wall-clock seconds after which one run is killed.
     #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
     patience: u64,
@@ -63,12 +63,15 @@ struct Checked {
 
 /// Checks; gives the exit code.
 pub fn run(args: &Args) -> u8 {
+    let timeout = Duration::from_secs(args.patience);
+    if let Some(code) = executables::with(&args.scenarios, timeout, |all| executables::check(all, args)) {
+        return code;
+    }
     let Some(scenarios) = scenario::open_all(&args.scenarios) else { return BAD_INPUT };
     if !run::available(args.engine) {
         return BAD_INPUT;
     }
     let bar = run::bar(args.seeds.map_or(1, |seeds| seeds.all().len()) * scenarios.len(), args.quiet);
-    let limit = Duration::from_secs(args.patience);
     let jobs = args.jobs.unwrap_or_else(os::cores);
     let mut differ: Vec<Outcome> = Vec::new();
     for scenario in &scenarios {
@@ -77,7 +80,7 @@ pub fn run(args: &Args) -> u8 {
         os::each(
             seeds.all(),
             jobs,
-            |seed| check(&Trial { scenario, engine: args.engine, seed }, limit),
+            |seed| check(&Trial { scenario, engine: args.engine, seed }, timeout),
             |checked| {
                 if !checked.difference.is_empty() {
                     bar.suspend(|| os::painted(&format!("{}\n\n", checked.difference)));

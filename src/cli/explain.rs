@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::search::Search;
-use super::{BAD_INPUT, os, run};
+use super::{BAD_INPUT, executables, os, run};
 use crate::base::{SimTime, visible_line};
 use crate::harness::search::Trials;
 use crate::harness::search::explain::window;
@@ -36,6 +36,10 @@ pub fn run(args: &Args) -> u8 {
     let path = plan_of(&args.search.failure);
     let less = shrunk(Path::new(&path));
     let path = if less.exists() { less.to_string_lossy().into_owned() } else { path };
+    let explain = |all: &[_]| executables::explain(all, &args.search, args.runs);
+    if let Some(code) = executables::with(std::slice::from_ref(&path), args.search.timeout(), explain) {
+        return code;
+    }
     let Some(variants) = args.search.variants(&path) else { return BAD_INPUT };
     let Some(Failing { signature, cause, outcome }) = os::or_error(variants.failing()) else { return BAD_INPUT };
     let (bar, whole) = (run::bar(0, args.search.quiet), variants.whole());

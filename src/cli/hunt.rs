@@ -7,7 +7,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use super::run::Format;
 use super::seeds::Seeds;
-use super::{BAD_INPUT, os, results, run, scenario};
+use super::{BAD_INPUT, executables, os, results, run, scenario};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
 use crate::harness::search::hunt::Limits;
@@ -61,29 +61,46 @@ pub struct Args {
     shard: Option<Shard>,
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
-    jobs: Option<usize>,
+    pub jobs: Option<usize>,
     /// Enable this planted bug in every run, or several with commas between them.
     #[arg(long, value_name = "BUG")]
-    plant: Option<Bugs>,
+    pub plant: Option<Bugs>,
     /// Output folder for failures and the hunt's log.
     #[arg(long, value_name = "DIR", default_value = "failures")]
     failures: PathBuf,
     /// Keep the runs that show new behaviour in this folder, and run variations of them. Later hunts and other shards
     /// can use the same folder.
     #[arg(long, value_name = "DIR")]
-    corpus: Option<PathBuf>,
+    pub corpus: Option<PathBuf>,
     /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
     #[arg(long, value_enum, value_name = "VERDICT")]
-    fail_on: Option<FailOn>,
+    pub fail_on: Option<FailOn>,
     /// Wall-clock seconds after which one run is killed and counts as over budget.
     #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 120)]
     patience: u64,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
-    format: Format,
+    pub format: Format,
     /// Print no progress.
     #[arg(long, short)]
-    quiet: bool,
+    pub quiet: bool,
+}
+
+impl Args {
+    pub fn folder(&self) -> PathBuf {
+        self.shard.map_or_else(|| self.failures.clone(), |shard| self.failures.join(shard.folder()))
+    }
+
+    pub fn base(&self) -> Option<Seed> {
+        self.seeds.map(Seeds::first).or(self.seed_base)
+    }
+
+    /// Of one hunt in so many scenarios.
+    pub fn limits(&self, scenarios: usize) -> Limits {
+        let lasting = self.lasting.or((self.seeds.is_none() && self.until_failures.is_none()).then_some(USUAL));
+        let runs = self.seeds.map(|seeds| (seeds.all().len() * scenarios) as u64);
+        Limits { time: lasting.map(Span::get), runs, failures: self.until_failures, shard: self.shard }
+    }
 }
 
 /// The storms that canaries run in; none if no bug can be planted, or one is in every run.
@@ -97,6 +114,10 @@ fn canary_scenarios(args: &Args, scenarios: &[Scenario]) -> Option<Vec<Scenario>
 
 /// Hunts; gives the exit code.
 pub fn run(args: &Args) -> u8 {
+    let timeout = Duration::from_secs(args.patience);
+    if let Some(code) = executables::with(&args.scenarios, timeout, |all| executables::hunt(all, args)) {
+        return code;
+    }
     let Some(scenarios) = scenarios(args) else { return BAD_INPUT };
     if args.plant.is_some() && !planted::POSSIBLE {
         os::err("error: this build has no planted bugs\n  = build it with the feature `planted`\n");
@@ -104,20 +125,19 @@ pub fn run(args: &Args) -> u8 {
     }
     let Some(canary_scenarios) = canary_scenarios(args, &scenarios) else { return BAD_INPUT };
     let Some(regressions) = regressions(args) else { return BAD_INPUT };
-    let folder = args.shard.map_or_else(|| args.failures.clone(), |shard| args.failures.join(shard.folder()));
-    let lasting = args.lasting.or((args.seeds.is_none() && args.until_failures.is_none()).then_some(USUAL));
+    let (folder, limits) = (args.folder(), args.limits(scenarios.len()));
+    let (lasting, runs) = (limits.time.map(Span), limits.runs);
     let seeds = args.seeds.map(|seeds| seeds.all().len() as u64);
-    let runs = seeds.map(|seeds| seeds * scenarios.len() as u64);
     let request = Request {
         scenarios: &scenarios,
         canary_scenarios: &canary_scenarios,
-        base: args.seeds.map(Seeds::first).or(args.seed_base),
+        base: args.base(),
         seeds,
-        limits: Limits { time: lasting.map(Span::get), runs, failures: args.until_failures, shard: args.shard },
+        limits,
         plant: args.plant,
         fail_on: args.fail_on,
         jobs: args.jobs.unwrap_or_else(os::cores),
-        timeout: Duration::from_secs(args.patience),
+        timeout,
         folder: &folder,
         corpus: args.corpus.as_deref(),
         regressions: &regressions,

@@ -31,6 +31,7 @@ mod search;
 
 mod shrink;
 
+mod executables;
 mod explain;
 
 mod planted;
@@ -81,6 +82,7 @@ Examples:
   stormglass run goosefs-leader-crash --seed 7
   stormglass run goosefs-leader-crash --seeds 0..100
   stormglass check goosefs-leader-crash --seeds 0..20
+  stormglass run examples/executables/etcd.yaml --seed 7
   stormglass hunt --for 10m
   stormglass shrink failures/stale-read
   stormglass up --mount ./mnt";
@@ -136,6 +138,7 @@ pub fn main() -> ExitCode {
 
 /// As [`main`].
 pub(crate) fn exit_code() -> u8 {
+    stormglass_exec::serve_if_asked();
     let code = match Cli::try_parse() {
         Ok(cli) => carry_out(cli.command),
         Err(mistake) if mistake.use_stderr() => mistake.exit(),

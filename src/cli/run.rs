@@ -12,7 +12,7 @@ use super::live::Live;
 use super::os;
 use super::progress::Lines;
 use super::seeds::Seeds;
-use super::{BAD_INPUT, scenario, sweep};
+use super::{BAD_INPUT, executables, scenario, sweep};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
 use crate::harness::search::files;
@@ -66,16 +66,16 @@ pub struct Args {
     pub engine: EngineKind,
     /// Write the whole trace to a file, one event per line.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
-    trace: Option<PathBuf>,
+    pub trace: Option<PathBuf>,
     /// Format of the trace file.
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = TraceFormat::Text, requires = "trace")]
-    trace_format: TraceFormat,
+    pub trace_format: TraceFormat,
     /// Write an HTML report with a timeline of the run.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
-    report: Option<PathBuf>,
+    pub report: Option<PathBuf>,
     /// Write the storm's generated plan as a plain scenario, and run that scenario.
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
-    write_plan: Option<PathBuf>,
+    pub write_plan: Option<PathBuf>,
     /// Enable this planted (deliberate) bug, or several with commas between them.
     #[arg(long, value_name = "BUG")]
     pub plant: Option<Bugs>,
@@ -104,7 +104,7 @@ pub struct Args {
     /// With --write-plan: vary the storm as a line of a hunt's seen.jsonl says.
     // With `--format json` instead, it is for the child processes of a hunt.
     #[arg(long, value_name = "JSON", conflicts_with = "seeds")]
-    variation: Option<String>,
+    pub variation: Option<String>,
 }
 
 /// How outcomes are printed.
@@ -140,6 +140,10 @@ pub enum TraceFormat {
 
 /// Runs; gives the exit code.
 pub fn run(args: &Args) -> u8 {
+    let timeout = Duration::from_secs(args.patience);
+    if let Some(code) = executables::with(&args.scenarios, timeout, |all| executables::run(all, args)) {
+        return code;
+    }
     let Some(mut scenarios) = scenario::open_all(&args.scenarios) else { return BAD_INPUT };
     for scenario in &mut scenarios {
         scenario.plant(args.plant);

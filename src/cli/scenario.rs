@@ -10,6 +10,12 @@ const FOLDERS: [&str; 5] = ["storms", "regress", "hazards", "planted", "transcri
 
 /// Loads a scenario by path, or by name from the folder of scenarios or from those that come with the program. Prints every mistake.
 pub fn open(named: &str) -> Option<Scenario> {
+    if stormglass_exec::Scenario::is_at(std::path::Path::new(named)) {
+        os::err(&format!(
+            "error: {named} is a scenario of executables; only run, check, hunt, shrink and explain take one\n"
+        ));
+        return None;
+    }
     match load(&resolve(named), &os::read).map_err(|error| meant(named, error)) {
         Ok(scenario) => match scenario.bugs() {
             Some(planted) if !planted::POSSIBLE => {

@@ -13,7 +13,7 @@ pub struct Search {
     pub failure: String,
     /// Random seed [default: the scenario's].
     #[arg(long, value_name = "N")]
-    seed: Option<Seed>,
+    pub seed: Option<Seed>,
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::search::Search;
-use super::{BAD_INPUT, os, run};
+use super::{BAD_INPUT, executables, os, run};
 use crate::harness::search::failures::shrunk;
 use crate::scenario::Span;
 use crate::search::failures::report_shrunk;
@@ -41,6 +41,11 @@ pub fn run(args: &Args) -> u8 {
         return BAD_INPUT;
     }
     let from = if out.exists() { out.to_string_lossy().into_owned() } else { path.clone() };
+    let in_folder = path != *named && args.out.is_none();
+    let shrink = |all: &[_]| executables::shrink(all, &args.search, &out, args.lasting.0, in_folder);
+    if let Some(code) = executables::with(std::slice::from_ref(&from), args.search.timeout(), shrink) {
+        return code;
+    }
     let Some(variants) = args.search.variants(&from) else { return BAD_INPUT };
     let (bar, interrupted) = (run::bar(0, args.search.quiet), os::interrupts());
     let progress = |runs, left| {
@@ -52,7 +57,6 @@ pub fn run(args: &Args) -> u8 {
     let result = variants.shrink(&out, &effort);
     bar.finish_and_clear();
     let Some(Shrunk { signature, before, after, runs, written }) = os::or_error(result) else { return BAD_INPUT };
-    let in_folder = path != *named && args.out.is_none();
     let reported = |()| if in_folder { report_shrunk(Path::new(named), args.search.timeout()) } else { Ok(()) };
     if let Err(error) = written.and_then(reported) {
         os::lost(&out.display().to_string(), &error);

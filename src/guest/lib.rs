@@ -41,6 +41,8 @@
 //! }
 //! ```
 //!
+//! A program in another language runs as an [`Executable`], on the same kernel.
+//!
 //! Faults, storms, shrinking and reports are those of [`Sim`] and [`seeds`]. `docs/guests.md` lists what is simulated, and the limits.
 //!
 //! Guests need Linux 5.11 or later on x86-64, and a dynamically linked glibc. Elsewhere this package builds, and a guest test fails with that
@@ -59,16 +61,15 @@
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static")))]
 mod cpu;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static")))]
-mod kernel;
+mod linked;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static"))))]
 #[path = "unsupported.rs"]
-mod kernel;
+mod linked;
 
 mod closures;
 mod notes;
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::process::{ExitCode, Termination};
 use std::rc::Rc;
@@ -76,59 +77,35 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use stormglass_kernel::linux::Kernel;
+use stormglass_kernel::settings::Settings;
+pub use stormglass_kernel::{Executable, Exit, Image, Output};
 use stormglass_lab::sim::mistake;
 pub use stormglass_lab::{self as lab, Seeds, Sim, seeds};
 
 #[expect(deprecated, reason = "they stay for released tests")]
 pub use self::closures::{client, host, run, run_on};
-use self::kernel::Kernel;
 pub use self::notes::{recall, remember};
-
-/// How a guest process ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Exit {
-    /// It exited with this code; 101 after a panic in `main`.
-    Code(u8),
-    /// This signal ended it.
-    Signal(i32),
-}
-
-impl fmt::Display for Exit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Code(code) => write!(f, "exit status {code}"),
-            Self::Signal(signal) => write!(f, "killed by signal {signal}"),
-        }
-    }
-}
-
-impl std::error::Error for Exit {}
 
 /// The arguments, environment and files of a guest. The free functions of this package use the defaults.
 #[derive(Clone)]
 #[must_use]
+#[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads all of it")]
 pub struct Guest {
-    args: Vec<String>,
-    environment: BTreeMap<String, String>,
-    files: BTreeMap<String, Rc<[u8]>>,
-    directory: String,
-    hostname: Option<String>,
-    cpus: u32,
-    spin_limit: u32,
-    allowed: BTreeSet<String>,
-    #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
-    strace: bool,
-    #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
+    settings: Settings,
+    /// `argv[0]`.
+    name: Option<String>,
     may_panic: bool,
-    #[allow(dead_code, clippy::allow_attributes, reason = "only a supported platform reads it")]
     isolated: bool,
 }
 
 /// It leaves out the environment and the files, which may hold secrets.
 impl fmt::Debug for Guest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Guest").field("directory", &self.directory).field("cpus", &self.cpus).finish_non_exhaustive()
+        f.debug_struct("Guest")
+            .field("directory", &self.settings.directory)
+            .field("cpus", &self.settings.cpus)
+            .finish_non_exhaustive()
     }
 }
 
@@ -138,95 +115,72 @@ impl Default for Guest {
     }
 }
 
-fn without_nul(text: String) -> String {
-    if text.contains('\0') { mistake("an argument or a variable of a guest contains NUL") } else { text }
-}
-
-fn absolute(path: &str) -> String {
-    let names: Vec<&str> = path.split('/').filter(|name| !name.is_empty() && *name != ".").collect();
-    if !path.starts_with('/') || names.contains(&"..") {
-        mistake(&format!("{path:?} must be an absolute path without `..`"));
-    }
-    format!("/{}", names.join("/"))
-}
-
 async fn succeeds(process: impl Future<Output = Exit>) -> Result<(), Exit> {
     Some(process.await).filter(|exit| *exit != Exit::Code(0)).map_or(Ok(()), Err)
 }
 
 fn kernel(sim: &Sim) -> Rc<Kernel> {
-    Kernel::of(sim).unwrap_or_else(|why| mistake(&why))
+    linked::install(sim.is_alone()).and_then(|()| Kernel::of(sim)).unwrap_or_else(|why| mistake(&why))
 }
 
 impl Guest {
     /// No arguments, four CPUs, `/` as the working directory, and only `HOME` and `HOSTNAME` in the environment.
     pub fn new() -> Self {
-        let (args, environment, files, allowed) = Default::default();
-        let strace = std::env::var_os("STORMGLASS_STRACE").is_some_and(|value| !value.is_empty());
-        Self {
-            args,
-            environment,
-            files,
-            directory: "/".into(),
-            hostname: None,
-            cpus: 4,
-            spin_limit: 10,
-            allowed,
-            strace,
-            may_panic: false,
-            isolated: false,
-        }
+        Self { settings: Settings::default(), name: None, may_panic: false, isolated: false }
     }
 
     /// Adds arguments. The program's name, `argv[0]`, is its host's.
     pub fn args(mut self, args: impl IntoIterator<Item: Into<String>>) -> Self {
-        self.args.extend(args.into_iter().map(|arg| without_nul(arg.into())));
+        self.settings.add_args(args);
         self
     }
 
     /// Sets an environment variable.
     pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        self.environment.insert(without_nul(name.into()), without_nul(value.into()));
+        self.settings.set_variable(name.into(), value.into());
         self
     }
 
     /// Puts a file on the host's disk, durably, before each start that does not find it there.
     pub fn file(mut self, path: &str, content: impl AsRef<[u8]>) -> Self {
-        self.files.insert(absolute(path), content.as_ref().into());
+        self.settings.add_file(path, content.as_ref());
         self
     }
 
     /// Sets the working directory, which is made if it is missing.
     pub fn current_dir(mut self, path: &str) -> Self {
-        self.directory = absolute(path);
+        self.settings.set_directory(path);
         self
     }
 
     /// Sets the name that the program sees as its host's. For the program itself it resolves to the host's address.
     pub fn hostname(mut self, name: impl Into<String>) -> Self {
-        self.hostname = Some(without_nul(name.into()));
+        self.settings.set_hostname(name.into());
         self
     }
 
     /// Sets how many CPUs the program sees, from 1 to 64. tokio and rayon start a thread for each.
     pub fn cpus(mut self, cpus: u32) -> Self {
-        if !(1..=64).contains(&cpus) {
-            mistake(&format!("a guest has 1 to 64 CPUs, not {cpus}"));
-        }
-        self.cpus = cpus;
+        self.settings.set_cpus(cpus);
         self
     }
 
     /// Sets the real CPU time that a thread may use without a system call, in whole seconds. The default is 10.
     pub fn spin_limit(mut self, limit: Duration) -> Self {
-        self.spin_limit = u32::try_from(limit.as_secs()).unwrap_or(u32::MAX).max(1);
+        self.settings.set_spin_limit(limit);
         self
     }
 
     /// Lets the unsupported uses of a system call, such as `"io_uring_setup"`, fail with `ENOSYS` without failing the test.
     pub fn allow_unsupported(mut self, call: &str) -> Self {
-        self.allowed.insert(call.into());
+        self.settings.allowed.insert(call.into());
         self
+    }
+
+    /// For pods: its settings, and `argv[0]`.
+    #[doc(hidden)]
+    pub const fn parts(&mut self) -> (&mut Settings, &mut Option<String>) {
+        (&mut self.settings, &mut self.name)
     }
 
     /// Logs the panics of its threads without failing the test.
@@ -281,7 +235,7 @@ impl Guest {
         F: FnOnce() -> T + 'static,
     {
         let code = |code: ExitCode| (0..=u8::MAX).find(|number| ExitCode::from(*number) == code).unwrap_or(1);
-        kernel::run(kernel, self.clone(), Box::new(move || code(main().report())))
+        linked::run(kernel, self.clone(), Box::new(move || code(main().report())))
     }
 
     /// What `main` returned, or how the process ended before that.
@@ -295,7 +249,7 @@ impl Guest {
             into.set(Some(main()));
             0
         };
-        let process = kernel::run(kernel(sim), self.clone(), Box::new(main));
+        let process = linked::run(kernel(sim), self.clone(), Box::new(main));
         async move {
             let exit = process.await;
             output.take().ok_or(exit)
@@ -338,5 +292,5 @@ where
 
 /// What the guests of a host have written to standard output and standard error: at least the last MiB of it.
 pub fn output(sim: &Sim, host: &str) -> String {
-    kernel(sim).output(host)
+    Kernel::of(sim).unwrap_or_else(|why| mistake(&why)).output(host)
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stormglass_lab::sim::mistake;
 
-use crate::kernel::visit;
+use crate::linked::visit;
 
 thread_local! {
     /// Of the simulation's thread.

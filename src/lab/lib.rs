@@ -173,6 +173,9 @@ mod seeds;
 
 pub use names::*;
 #[cfg(feature = "sim")]
+#[doc(hidden)]
+pub use seeds::session;
+#[cfg(feature = "sim")]
 pub use seeds::{Seeds, seeds};
 #[cfg(feature = "sim")]
 pub use sim::Sim;

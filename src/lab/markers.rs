@@ -82,6 +82,14 @@ pub fn declare(name: &'static str) {
     lock(&DECLARED).insert(name);
 }
 
+/// Declares a marker whose name is known only at run time.
+pub fn declare_text(name: &str) -> &'static str {
+    let mut declared = lock(&DECLARED);
+    let name = declared.get(name).copied().unwrap_or_else(|| name.to_owned().leak());
+    declared.insert(name);
+    name
+}
+
 /// What this thread's simulation has noted.
 #[derive(Default)]
 #[cfg_attr(not(feature = "sim"), expect(dead_code, reason = "only a simulation reads it"))]

@@ -183,7 +183,7 @@ impl<'s> Cluster<'s> {
 
     /// How many pods have a host, and are picked by the names of that host and of their node.
     fn count(machines: &RefCell<Machines>, picks: impl Fn(&str, &str) -> bool) -> u64 {
-        machines.borrow().pods.values().filter(|pod| picks(&pod.name, pod.node_name())).count() as u64
+        machines.borrow().pods.values().filter(|pod| picks(&pod.name, &pod.node.base.name)).count() as u64
     }
 
     /// Runs a command in the background, as a fault without duration.
@@ -246,8 +246,13 @@ impl<'s> Cluster<'s> {
     /// snapshot is restored.
     pub fn restore_volumes(&self, pod: &str) -> Fault<'s> {
         let (machines, disks) = (self.machines.clone(), &self.sim.lab().disks);
-        let claims: Vec<_> =
-            machines.borrow().pods.values().filter(|own| own.name == pod).flat_map(|own| own.claims()).collect();
+        let claims: Vec<_> = machines
+            .borrow()
+            .pods
+            .values()
+            .filter(|own| own.name == pod)
+            .flat_map(|own| own.volumes.claims())
+            .collect();
         let images: Vec<_> = claims.into_iter().filter_map(|disk| Some((disk, disks.snapshot(disk).ok()?))).collect();
         self.sim.fault("restore_volumes", &[pod], move |sim| {
             for (disk, image) in &images {
@@ -255,7 +260,7 @@ impl<'s> Cluster<'s> {
                     .borrow()
                     .pods
                     .values()
-                    .filter(|pod| pod.claims().any(|own| own == *disk))
+                    .filter(|pod| pod.volumes.claims().contains(disk))
                     .for_each(|pod| pod.kill(sim));
                 let _ = sim.lab().disks.restore(*disk, image);
             }

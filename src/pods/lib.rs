@@ -1,4 +1,4 @@
-//! Runs unmodified Rust programs as the pods of a simulated Kubernetes.
+//! Runs unmodified Rust programs and executables as the pods of a simulated Kubernetes.
 //!
 //! A test registers its `main` as an image and applies its own manifests. The API server, scheduler, controllers and kubelets are those of
 //! Stormglass; each container is a [guest], and each pod a host of the [`Sim`] with its own address.
@@ -26,13 +26,18 @@
 //! `docs/pods.md` lists what is simulated, and the limits.
 
 mod faults;
+mod fields;
+mod images;
 mod machines;
+mod network;
 mod node;
 mod plane;
+mod pod;
+mod policies;
 mod restarts;
+mod volumes;
 
 use std::cell::RefCell;
-use std::pin::Pin;
 use std::process::Termination;
 use std::rc::Rc;
 
@@ -40,7 +45,8 @@ use stormglass_guest::lab::sim::mistake;
 pub use stormglass_guest::{self as guest, Guest, Sim};
 
 pub use self::faults::Kind;
-use self::machines::{Image, Machines};
+use self::images::{Image, Process, Program};
+use self::machines::Machines;
 use self::plane::Plane;
 
 /// A Kubernetes cluster in a simulation. Its nodes are the hosts `node-1`, `node-2` and so on, and its control plane is `apiserver`.
@@ -97,17 +103,23 @@ impl<'s> Cluster<'s> {
         main: impl Fn() -> T + Send + Sync + 'static,
     ) {
         let main = &*Box::leak(Box::new(main));
-        let start =
-            move |sim: &Sim, guest: Guest| -> Pin<Box<dyn Future<Output = _>>> { Box::pin(guest.process(sim, main)) };
-        self.machines
-            .borrow_mut()
-            .images
-            .insert(name.into(), Image { guest, start: Box::new(start), may_crash: false });
+        let start = move |sim: &Sim, guest: Guest| -> Process { Box::pin(guest.process(sim, main)) };
+        self.add_program(name, Program::Linked(guest, Box::new(start)));
+    }
+
+    /// Registers real programs as an image. The command of `executable` is its entry point, which a container's `command` replaces.
+    /// Probes, hooks and `kubectl exec` can run any program in it.
+    pub fn register_executable(&self, image: &str, executable: guest::Executable) {
+        self.add_program(image, Program::Executable(executable.into_settings()));
+    }
+
+    fn add_program(&self, name: &str, program: Program) {
+        self.machines.borrow_mut().images.0.insert(name.into(), Image { program, may_crash: false });
     }
 
     /// Lets the containers of an image panic or exit with an error; the kubelet restarts them. Without it, that fails the test.
     pub fn may_crash(&self, image: &str) {
-        match self.machines.borrow_mut().images.get_mut(image) {
+        match self.machines.borrow_mut().images.0.get_mut(image) {
             Some(image) => image.may_crash = true,
             None => mistake(&format!("there is no image `{image}`; register it first")),
         }
@@ -116,11 +128,14 @@ impl<'s> Cluster<'s> {
     /// `kubectl apply` of one or several YAML documents. It fails the test if one is refused.
     pub fn apply(&self, manifest: &str) {
         let applied = self.sim.run_on(plane::USER, self.plane.kubectl("apply -f manifest.yaml", manifest));
-        if let Err(error) = applied.and_then(|_| self.plane.check_services()) {
+        if let Err(error) = applied {
+            let kinds = "\nThe usual built-in kinds are simulated, not custom resources; docs/pods.md lists them";
             mistake(&format!(
-                "cannot apply the manifest: {error}\nOnly built-in kinds are simulated, not custom resources"
+                "cannot apply the manifest: {error}{}",
+                if error.contains("no matches for kind") { kinds } else { "" }
             ));
         }
+        fields::check_objects(self.sim, &self.plane);
     }
 
     /// Runs `kubectl` with these words, which spaces separate, and lets time pass until it ends.
@@ -129,5 +144,13 @@ impl<'s> Cluster<'s> {
     /// What kubectl prints when it fails.
     pub fn kubectl(&self, command: &str) -> Result<String, String> {
         self.sim.run_on(plane::USER, self.plane.kubectl(command, ""))
+    }
+
+    /// As [`Self::kubectl`], for words that have spaces, such as `["exec", "db-0", "--", "sh", "-c", "ls /data"]`.
+    ///
+    /// # Errors
+    /// What kubectl prints when it fails.
+    pub fn kubectl_args(&self, args: impl IntoIterator<Item: Into<String>>) -> Result<String, String> {
+        self.sim.run_on(plane::USER, self.plane.kubectl_words(args.into_iter().map(Into::into).collect(), ""))
     }
 }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use stormglass_guest::lab::base::lock;
 use stormglass_guest::lab::rt::chan::{oneshot, watch};
+use stormglass_kernel::settings::Tail;
 use stormglass_kube::kube::kubelet::config::{KubeletConfig, NodeConfig};
 use stormglass_kube::kube::machine::{Base, Executor, Listed, Machine, MachineTimes, State};
 use stormglass_kube::kube::runtime::{
@@ -16,7 +17,8 @@ pub const ZONE: &str = "zone-a";
 
 /// What is left to do.
 pub enum Order {
-    Start(ContainerId, Box<ContainerSpec>, oneshot::Sender<bool>),
+    Start(ContainerId, Box<ContainerSpec>, Tail, oneshot::Sender<bool>),
+    Exec(ContainerId, Vec<String>, oneshot::Sender<ExecOutput>),
     Signal(ContainerId, Signal),
     Stop(SandboxId),
     /// The pod needs something that is not simulated.
@@ -26,6 +28,7 @@ pub enum Order {
 pub struct Container {
     pub record: ContainerRecord,
     spec: ContainerSpec,
+    log: Tail,
 }
 
 impl Listed for Container {
@@ -91,23 +94,27 @@ impl Executor for Node {
         spec: ContainerSpec,
         started: oneshot::Sender<bool>,
     ) -> Result<Container, RuntimeError> {
-        self.order(Order::Start(record.id.clone(), Box::new(spec.clone()), started));
-        Ok(Container { record, spec })
+        let log = Tail::default();
+        self.order(Order::Start(record.id.clone(), Box::new(spec.clone()), log.clone(), started));
+        Ok(Container { record, spec, log })
     }
 
     fn signal(&self, container: &Container, signal: Signal) {
         self.order(Order::Signal(container.record.id.clone(), signal));
     }
 
-    fn exec(&self, _: ContainerId, command: Vec<String>) -> Answer<'_, ExecOutput> {
-        let program = command.into_iter().next().unwrap_or_default();
-        Box::pin(
-            async move { self.refuse(format!("a probe, a hook or `kubectl exec` runs `{program}` in a container")) },
-        )
+    fn exec(&self, container: ContainerId, command: Vec<String>) -> Answer<'_, ExecOutput> {
+        Box::pin(async move {
+            let (tell, told) = oneshot::channel();
+            self.order(Order::Exec(container.clone(), command, tell));
+            told.await.map_err(|_| RuntimeError::NotFound(container.0))
+        })
     }
 
-    fn log(_: &Container, _: Option<usize>) -> Result<String, RuntimeError> {
-        Err(RuntimeError::Unavailable("use `guest::output` with the pod's name".into()))
+    fn log(container: &Container, last: Option<usize>) -> Result<String, RuntimeError> {
+        let text = container.log.text();
+        let lines: Vec<&str> = text.split_inclusive('\n').collect();
+        Ok(lines[last.map_or(0, |last| lines.len().saturating_sub(last))..].concat())
     }
 
     fn stopped(&self, sandbox: &SandboxId) {

@@ -14,7 +14,7 @@ use stormglass_kube::kube::controllers::endpoints::{dns, records::DnsSink};
 use stormglass_kube::kube::controllers::manager;
 use stormglass_kube::kube::csi::disk::DISK_DRIVER;
 use stormglass_kube::kube::kind::Kinds;
-use stormglass_kube::kube::kubectl::Kubectl;
+use stormglass_kube::kube::kubectl::{Kubectl, KubectlError};
 use stormglass_kube::kube::machine::plane::{API, API_PORT, controller_manager, disk_controller};
 use stormglass_kube::kube::scheduler;
 use stormglass_kube::kube::store::{Object, Selection};
@@ -28,6 +28,20 @@ pub fn storage_class() -> String {
     let mut class = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": metadata});
     (class["provisioner"], class["volumeBindingMode"]) = (DISK_DRIVER.into(), "WaitForFirstConsumer".into());
     class.to_string()
+}
+
+/// An object as JSON.
+pub fn json_of(object: &Object) -> Value {
+    serde_json::from_slice(object.json()).unwrap_or_default()
+}
+
+/// The items of a JSON array; none of anything else.
+pub fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
 }
 
 /// The DNS records that have changed, for the world's resolver.
@@ -55,9 +69,10 @@ pub struct Plane {
 
 impl Plane {
     pub fn start(sim: &Sim) -> Self {
-        let server = ApiServer::new(Kinds::builtin(), ApiServerConfig::default(), Seed(sim.chance("apiserver").bits()));
+        let server =
+            ApiServer::new(Kinds::of_charts(), ApiServerConfig::default(), Seed(sim.chance("apiserver").bits()));
         let cloud = Arc::new(MemoryCloud::new(CloudTimes::default()));
-        let plane = Self { server, kinds: Arc::new(Kinds::builtin()), cloud, records: Arc::default() };
+        let plane = Self { server, kinds: Arc::new(Kinds::of_charts()), cloud, records: Arc::default() };
         let own = plane.clone();
         sim.host("apiserver", move || own.clone().run());
         plane
@@ -75,15 +90,34 @@ impl Plane {
 
     /// Gives what the command printed. Every file that it names has the content `file`.
     pub fn kubectl(&self, command: &str, file: &str) -> impl Future<Output = Result<String, String>> + use<> {
-        let words: Vec<String> = command.split_whitespace().map(String::from).collect();
+        self.kubectl_words(command.split_whitespace().map(String::from).collect(), file)
+    }
+
+    pub fn kubectl_words(
+        &self,
+        words: Vec<String>,
+        file: &str,
+    ) -> impl Future<Output = Result<String, String>> + use<> {
         let (kubectl, file) = (Kubectl::new(Client::new(API), self.kinds.clone()), file.to_owned());
         async move {
             let printed = Mutex::new(String::new());
             let (read, print) =
                 (|_: &str| (!file.is_empty()).then(|| file.clone()), |text: &str| lock(&printed).push_str(text));
-            kubectl.run(&words, &read, &print).await.map_err(|error| error.to_string())?;
+            match kubectl.run(&words, &read, &print).await {
+                // A command has only written to its standard error.
+                Ok(()) | Err(KubectlError::Command { code: 0, .. }) => {}
+                Err(error) => return Err(error.to_string()),
+            }
             Ok(std::mem::take(&mut *lock(&printed)))
         }
+    }
+
+    /// An object as JSON; null if it is missing.
+    pub fn find(&self, kind: &str, namespace: &str, name: &str) -> Value {
+        let all = self.objects(kind);
+        all.iter()
+            .find(|object| object.key.namespace == namespace && object.key.name == name)
+            .map_or(Value::Null, |object| json_of(object))
     }
 
     /// The objects of a kind, such as `pods`.
@@ -92,23 +126,5 @@ impl Plane {
         self.server.look(|store| {
             store.kinds().by_word(kind).into_iter().flat_map(|kind| store.list(kind, &all)).cloned().collect()
         })
-    }
-
-    /// A Service's name resolves to its pods, so nothing translates ports.
-    pub fn check_services(&self) -> Result<(), String> {
-        let translates = |port: &Value| port["targetPort"].is_number() && port["targetPort"] != port["port"];
-        for service in self
-            .objects("services")
-            .iter()
-            .filter(|service| service.at("spec.clusterIP").is_some_and(|ip| ip != "None"))
-        {
-            if service.at("spec.ports").and_then(Value::as_array).is_some_and(|ports| ports.iter().any(translates)) {
-                let name = &service.key.name;
-                return Err(format!(
-                    "Service `{name}` needs a virtual address, which is not simulated; give it equal `port` and `targetPort`"
-                ));
-            }
-        }
-        Ok(())
     }
 }

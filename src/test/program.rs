@@ -50,6 +50,11 @@ pub fn sweep(
     if variable(AS_PROGRAM).is_some() {
         return Err(format!("{AS_PROGRAM} is set, and the test still runs; `Test` needs Linux with glibc"));
     }
+    let inside = std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+    if let Some(file) = inside.chain([path.into()]).find(|file| stormglass_exec::Scenario::is_at(file)) {
+        let advice = "use `stormglass run`, or `stormglass_guest::Executable`";
+        return Err(format!("{} is a scenario of executables, which `Test` does not run; {advice}", file.display()));
+    }
     let mut args: Vec<String> = ["run", "--format=json", "--quiet"].map(String::from).into();
     args.extend([format!("--timeout={}", timeout.as_secs().max(1)), format!("--failures={}", failures.display())]);
     args.extend(seeds.map(|seeds| format!("--seeds={seeds:?}")));

@@ -15,6 +15,7 @@ mod docs;
 mod elsewhere;
 mod engines;
 mod examples;
+mod executables;
 mod explained;
 mod fluid;
 mod front_door;

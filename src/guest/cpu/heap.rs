@@ -155,6 +155,8 @@ impl Heap {
             self.free[class].set(unsafe { *(at as *const usize) });
         }
         let block = (at + HEADER).next_multiple_of(align);
+        Image::current()
+            .inspect(|image| image.allocated[usize::from(whole >= LARGE)].update(|bytes| bytes + whole as u64));
         // SAFETY: the header and `size` bytes lie within the allocation, which is `align` larger than `size`.
         unsafe {
             if whole >= LARGE {
@@ -175,12 +177,29 @@ impl Heap {
         unsafe { &*((at - PAGE) as *const Large) }
     }
 
+    fn large_of(&self, owner: &Image) -> impl Iterator<Item = &Large> {
+        // SAFETY: the list holds only what `allocate` wrote.
+        let all = std::iter::successors(unsafe { self.large.get().as_ref() }, |large| unsafe { large.next.as_ref() });
+        all.filter(move |large| std::ptr::eq(large.owner.get(), owner))
+    }
+
+    /// The bytes of a process's large blocks, in pages that hold something.
+    pub fn written(&self, owner: &Image) -> u64 {
+        // SAFETY: the pages after its record are the allocation, and no guest runs.
+        let bytes = |large: &Large| unsafe {
+            std::slice::from_raw_parts(
+                (std::ptr::from_ref(large) as usize + PAGE) as *const u8,
+                size_of_class(large.class),
+            )
+        };
+        (self.large_of(owner).flat_map(|large| bytes(large).chunks(PAGE)).filter(|page| **page != [0; PAGE]).count()
+            * PAGE) as u64
+    }
+
     /// Forgets what an ended process has, and with `discard` empties its large blocks. Their addresses are not used again, so a stale
     /// pointer reaches nobody else's data.
     pub fn disown(&self, owner: &Image, discard: bool) {
-        // SAFETY: the list holds only what `allocate` wrote.
-        let all = std::iter::successors(unsafe { self.large.get().as_ref() }, |large| unsafe { large.next.as_ref() });
-        for large in all.filter(|large| std::ptr::eq(large.owner.get(), owner)) {
+        for large in self.large_of(owner) {
             large.owner.set(null());
             if discard {
                 // The first page has the header, which `free` needs.
@@ -208,7 +227,11 @@ impl Heap {
         // SAFETY: as the caller promises. A large allocation is whole pages; the trap is off for the call that empties them.
         unsafe {
             let (class, at) = Self::header(block);
-            if size_of_class(class) >= LARGE {
+            let whole = size_of_class(class);
+            Image::current().inspect(|image| {
+                image.allocated[usize::from(whole >= LARGE)].update(|bytes| bytes.saturating_sub(whole as u64))
+            });
+            if whole >= LARGE {
                 Self::large(at).owner.set(null());
                 let selector = cpu.selector.as_ptr().replace(0);
                 super::trap::raw(libc::SYS_madvise, [at, size_of_class(class), libc::MADV_DONTNEED as usize, 0, 0, 0]);

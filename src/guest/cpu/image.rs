@@ -75,7 +75,6 @@ unsafe extern "C" fn __libc_start_main(
             heap: super::heap::Heap::new(),
             stacks: super::thread::Stacks::default(),
             images: Images { fresh, world, world_environment: Cell::new(null_mut()), current: Cell::new(null_mut()) },
-            next_mapping: Cell::new(super::memory::MAPPINGS),
         });
         start(main, argc, argv, a, b, c, d)
     }
@@ -87,6 +86,8 @@ pub struct Image {
     environment: Cell<*mut *mut c_char>,
     /// Whether nothing outside of the process can point into its heap.
     isolated: bool,
+    /// Bytes that it has allocated and not freed: in small blocks, and in large ones.
+    pub(super) allocated: [Cell<u64>; 2],
     /// The keys of thread-local storage that it has taken from glibc, which has 1,024.
     pub(super) keys: RefCell<Vec<libc::pthread_key_t>>,
     /// The `FILE`s that it has open, which `exit` flushes.
@@ -120,6 +121,7 @@ impl Image {
             statics,
             isolated,
             environment: Cell::new(null_mut()),
+            allocated: Default::default(),
             keys: RefCell::default(),
             streams: RefCell::default(),
             at_exit: RefCell::default(),
@@ -130,6 +132,15 @@ impl Image {
     pub(super) fn current() -> Option<&'static Self> {
         // SAFETY: an image is borrowed while it is in place, and a guest runs only then.
         guest().and_then(|cpu| unsafe { cpu.images.current.get().as_ref() })
+    }
+
+    pub fn allocated(&self) -> u64 {
+        self.allocated.iter().map(Cell::get).sum()
+    }
+
+    /// As [`Self::allocated`], without the pages of large blocks that hold only zeros: Linux may never have provided those.
+    pub fn in_use(&self) -> u64 {
+        self.allocated[0].get() + cpu().heap.written(self)
     }
 
     /// Whether an address is among the statics, where each process has other memory.

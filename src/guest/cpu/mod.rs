@@ -20,13 +20,11 @@
 //! | `image` | statics, environment and constructors of a process |
 //! | `heap` | `malloc` for guests |
 //! | `symbols` | functions of glibc that are replaced |
-//! | `memory` | reading and writing a guest's memory; mappings |
 #![expect(unsafe_code, reason = "the one place that switches stacks and replaces functions of glibc")]
 
 mod heap;
 mod image;
 mod locks;
-mod memory;
 mod spin;
 mod symbols;
 mod thread;
@@ -34,16 +32,12 @@ mod trap;
 
 use std::backtrace::Backtrace;
 use std::cell::Cell;
-use std::pin::Pin;
 use std::sync::atomic::{AtomicPtr, Ordering};
-use std::task::{Context, Poll};
 
-use stormglass_lab::base::TaskId;
-use stormglass_lab::rt::backend::Engine;
+use stormglass_kernel::real::{Arg, Ptr};
 use stormglass_lab::rt::escape;
 
 pub use self::image::{Image, Start};
-pub use self::memory::{Arg, Mapping, Ptr, memory_file};
 pub use self::thread::{Entry, Thread};
 
 /// What a guest asks of its kernel.
@@ -134,8 +128,6 @@ struct Cpu {
     heap: heap::Heap,
     stacks: thread::Stacks,
     images: image::Images,
-    /// The next address to suggest for a guest's mapping.
-    next_mapping: Cell<usize>,
 }
 
 thread_local! {
@@ -216,7 +208,8 @@ impl Cpu {
 
     /// From a guest thread: a system call.
     fn call(&self, number: i64, args: [usize; 6], trapped: bool) -> i64 {
-        let args = args.map(Arg::new);
+        // SAFETY: invariant 3.
+        let args = args.map(|word| unsafe { Arg::new(word) });
         if number == libc::SYS_clock_gettime && matches!(args[0].int(), libc::CLOCK_REALTIME | libc::CLOCK_MONOTONIC) {
             let now = self.read_clock(args[0].int() == libc::CLOCK_REALTIME);
             return args[1]
@@ -234,20 +227,6 @@ pub fn visit(work: &mut dyn FnMut()) {
     // SAFETY: only the lifetime changes, and `ask` returns after the closure has run.
     let work = unsafe { std::mem::transmute::<&mut dyn FnMut(), &'static mut dyn FnMut()>(work) };
     cpu.ask(Request::Visit(Visit(work)));
-}
-
-/// Starts a future that is not `Send` as a task of the calling process.
-pub fn spawn(engine: &dyn Engine, name: &'static str, future: impl Future<Output = ()> + 'static) -> Option<TaskId> {
-    struct Local<F>(Pin<Box<F>>);
-    // SAFETY: an engine is built of `Rc`s, and polls and drops its tasks on its own thread.
-    unsafe impl<F> Send for Local<F> {}
-    impl<F: Future> Future for Local<F> {
-        type Output = F::Output;
-        fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-            self.0.as_mut().poll(cx)
-        }
-    }
-    engine.spawn(name, Box::pin(Local(Box::pin(future))))
 }
 
 /// The state of each thread of the process, as proc_pid_stat(5) names it.
@@ -321,6 +300,7 @@ pub fn install(alone: bool) -> Result<(), String> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     cpu().watchdog.may_step.set(status.contains("TracerPid:\t0\n"));
     cpu().heap.reserve().map_err(|error| format!("cannot reserve address space for guests: {error}"))?;
+    stormglass_kernel::real::never_trap_cpuid();
     trap::install().map_err(|error| format!("{NEEDS}; syscall user dispatch failed: {error}"))?;
     cpu().owner.set(thread_pointer());
     INSTALLED.set(true);

@@ -110,7 +110,9 @@ unsafe extern "C" fn pthread_create(
         }
     }
     let (entry, detached) = (Entry { function, argument }, state == libc::PTHREAD_CREATE_DETACHED);
-    -cpu.ask(Request::Spawn { entry, stack, detached, handle: Arg::new(handle as usize).ptr() }) as c_int
+    // SAFETY: the caller gives a place for the handle.
+    let handle = unsafe { Arg::new(handle as usize) }.ptr();
+    -cpu.ask(Request::Spawn { entry, stack, detached, handle }) as c_int
 }
 
 #[unsafe(no_mangle)]
@@ -302,7 +304,9 @@ unsafe extern "C" fn getaddrinfo(
         Some(Err(_)) if flags & libc::AI_NUMERICHOST != 0 => Vec::new(),
         Some(Err(name)) => {
             let mut found = [0u32; ADDRESSES];
-            match cpu.ask(Request::Lookup { name, into: Arg::new(found.as_mut_ptr() as usize).ptr() }) {
+            // SAFETY: it has room for as many addresses as are written.
+            let into = unsafe { Arg::new(found.as_mut_ptr() as usize) }.ptr();
+            match cpu.ask(Request::Lookup { name, into }) {
                 count @ 0.. => found[..count as usize].iter().map(|ip| Ipv4Addr::from(*ip).into()).collect(),
                 _ => return libc::EAI_AGAIN,
             }
@@ -311,7 +315,7 @@ unsafe extern "C" fn getaddrinfo(
     addresses.retain(|ip| family != if ip.is_ipv4() { libc::AF_INET6 } else { libc::AF_INET });
     let mut next = null_mut();
     for address in addresses.iter().rev().map(|ip| SocketAddr::new(*ip, port)) {
-        let bytes = crate::kernel::encode_address(address);
+        let bytes = stormglass_kernel::linux::encode_address(address);
         // SAFETY: one zeroed block holds the entry and its address, as glibc's `freeaddrinfo` expects.
         unsafe {
             let entry = libc::calloc(1, size_of::<addrinfo>() + bytes.len()).cast::<addrinfo>();

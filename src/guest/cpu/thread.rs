@@ -7,7 +7,9 @@ use std::ffi::c_void;
 use std::mem::MaybeUninit;
 
 use super::symbols::next;
-use super::{Ptr, Request, Turn, cpu};
+use stormglass_kernel::real::{Ptr, suggest};
+
+use super::{Request, Turn, cpu};
 
 /// Below each stack, inaccessible.
 pub(super) const GUARD: usize = 64 << 10;
@@ -114,7 +116,7 @@ impl Stacks {
             return Some(stack);
         }
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
-        let hint = super::memory::suggest(GUARD + size) as *mut c_void;
+        let hint = suggest(GUARD + size) as *mut c_void;
         // SAFETY: a new mapping, without `MAP_FIXED`, of which the upper part is opened.
         unsafe {
             let guard = libc::mmap(hint, GUARD + size, libc::PROT_NONE, flags, -1, 0);

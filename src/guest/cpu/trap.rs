@@ -7,6 +7,8 @@ use libc::{
     REG_R8, REG_R9, REG_R10, REG_RAX, REG_RCX, REG_RDI, REG_RDX, REG_RIP, REG_RSI, c_int, siginfo_t, ucontext_t,
 };
 
+pub(super) use stormglass_kernel::real::raw;
+
 use super::thread::{self, GUARD};
 use super::{Cpu, Fatal, cpu, guest, locks, spin, thread_pointer};
 
@@ -34,20 +36,6 @@ const TICK: c_int = libc::SIGVTALRM;
 const SIGNAL_STACK: usize = 1 << 20;
 
 pub(super) type Handler = unsafe extern "C" fn(c_int, *mut siginfo_t, *mut ucontext_t);
-
-/// A system call on the machine.
-///
-/// # Safety
-/// The arguments are valid for it.
-pub(super) unsafe fn raw(number: i64, [a, b, c, d, e, f]: [usize; 6]) -> i64 {
-    let answer;
-    // SAFETY: as the caller promises; the kernel clobbers only these two registers.
-    unsafe {
-        std::arch::asm!("syscall", inlateout("rax") number => answer, in("rdi") a, in("rsi") b, in("rdx") c, in("r10") d,
-            in("r8") e, in("r9") f, lateout("rcx") _, lateout("r11") _, options(nostack));
-    }
-    answer
-}
 
 /// # Safety
 /// As [`raw`].

@@ -8,9 +8,12 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
     ConfigMap, Endpoints, Event, Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Service,
+    ServiceAccount,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
 use k8s_openapi::api::scheduling::v1::PriorityClass;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, StorageClass, VolumeAttachment};
 
@@ -53,6 +56,18 @@ impl Kind {
         self.scale = Some(ScalePaths { spec, status, selector: None });
         self
     }
+}
+
+/// Kinds that public charts have, and that only the pods of users need.
+pub(super) fn of_charts() -> Vec<Kind> {
+    vec![
+        Kind::plain::<ServiceAccount>().short(&["sa"]),
+        Kind::plain::<Role>(),
+        Kind::plain::<RoleBinding>(),
+        Kind::plain::<ClusterRole>().cluster(),
+        Kind::plain::<ClusterRoleBinding>().cluster(),
+        Kind::plain::<NetworkPolicy>().short(&["netpol"]).generation(),
+    ]
 }
 
 pub(super) fn table() -> Vec<Kind> {

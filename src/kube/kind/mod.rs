@@ -293,6 +293,14 @@ impl Kinds {
         kinds
     }
 
+    /// As [`Self::builtin`], with service accounts, RBAC and network policies. The API server only stores those.
+    #[doc(hidden)]
+    pub fn of_charts() -> Self {
+        let mut kinds = Self::builtin();
+        builtin::of_charts().into_iter().for_each(|kind| kinds.add(kind));
+        kinds
+    }
+
     fn add(&mut self, kind: Kind) {
         let entry = (digest(kind.plural.as_bytes()), KindId(self.all.len()));
         self.plurals.insert(self.plurals.partition_point(|other| *other < entry), entry);

@@ -94,10 +94,18 @@ pub fn admit(pod: &Pod, node: &Node, allocatable: Capacity, others: &[Capacity])
     if untolerated(taints, spec.tolerations.as_deref().unwrap_or_default(), &["NoExecute"]).is_some() {
         return Err(failed("TaintToleration", "node(s) had taints that the pod didn't tolerate"));
     }
-    match spec.init_containers.iter().flatten().find(|c| c.restart_policy.is_some()) {
-        Some(sidecar) => Err(Refusal {
+    match spec
+        .init_containers
+        .iter()
+        .flatten()
+        .find(|c| c.restart_policy.as_ref().is_some_and(|policy| policy != "Always"))
+    {
+        Some(container) => Err(Refusal {
             reason: "UnsupportedField".into(),
-            message: format!("init container {} has a restartPolicy: sidecars are not simulated", sidecar.name),
+            message: format!(
+                "init container {} has a restartPolicy other than Always, which is not simulated",
+                container.name
+            ),
         }),
         None => Ok(()),
     }

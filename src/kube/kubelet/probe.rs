@@ -4,7 +4,8 @@
 //! answer; after a failed startup or liveness probe the probe holds until a new container runs.
 //! Pure: time comes as an argument. Differs: the first probe comes right after its delay, without upstream's phase.
 
-use k8s_openapi::api::core::v1::{ExecAction, HTTPGetAction, Probe, TCPSocketAction};
+use k8s_openapi::api::core::v1::{ExecAction, HTTPGetAction, HTTPHeader, Probe, TCPSocketAction};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::rt::time::Duration;
 
@@ -29,6 +30,9 @@ impl ProbeKind {
         }
     }
 }
+
+/// Names the service of a gRPC probe.
+pub(crate) const GRPC_SERVICE: &str = ":grpc";
 
 /// What a probe does.
 #[derive(Debug, Clone, PartialEq)]
@@ -67,10 +71,19 @@ fn seconds(value: Option<i32>, default: u64, least: u64) -> Duration {
 }
 
 impl ProbeSpec {
-    /// The probe of a container's spec; `None` if it has no action that is known here (gRPC is not).
+    /// The probe of a container's spec; `None` if it has no action that is known here.
     pub fn new(probe: &Probe) -> Option<Self> {
         let exec = probe.exec.clone().map(ProbeAction::Exec);
-        let http = probe.http_get.clone().map(ProbeAction::HttpGet);
+        // `ProbeAction` is released and cannot grow, so a gRPC probe is a request with a header that no real one has.
+        let grpc = probe.grpc.as_ref().map(|grpc| HTTPGetAction {
+            port: IntOrString::Int(grpc.port),
+            http_headers: Some(vec![HTTPHeader {
+                name: GRPC_SERVICE.into(),
+                value: grpc.service.clone().unwrap_or_default(),
+            }]),
+            ..HTTPGetAction::default()
+        });
+        let http = probe.http_get.clone().or(grpc).map(ProbeAction::HttpGet);
         let action = exec.or(http).or_else(|| probe.tcp_socket.clone().map(ProbeAction::TcpSocket))?;
         let count = |value: Option<i32>, default| {
             value.and_then(|v| u32::try_from(v).ok()).filter(|v| *v > 0).unwrap_or(default)

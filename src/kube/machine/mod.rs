@@ -3,6 +3,7 @@
 //! [`Machine`] is the kubelet's container runtime and volume host. What a container runs, and where a disk is mounted, is up to the
 //! [`Executor`]. The state belongs to the node: it outlives the kubelet, and what is in memory goes with the power.
 
+mod grpc;
 mod http;
 pub mod plane;
 mod runtime;

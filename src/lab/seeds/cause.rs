@@ -80,8 +80,9 @@ pub(super) fn signature(sim: &Sim, at: SimTime, message: &str) -> String {
         stuck(sim, host, why.starts_with("deadlock"))
     } else if wrapped && (text.starts_with("exit status ") || text.starts_with("killed by signal ")) {
         // The error is in `Debug` form, so its text is quoted.
-        let error =
-            evidence.errors.get(host).map(|error| error.replace("\\\"", "`").replace(['"', '{', '(', ')'], " "));
+        let (text, line) = text.split_once("\n  ").map_or((text, None), |(exit, line)| (exit, Some(line)));
+        let error = line.or_else(|| evidence.errors.get(host).map(String::as_str));
+        let error = error.map(|error| error.replace("\\\"", "`").replace(['"', '{', '(', ')'], " "));
         dashed(&format!("{text} {}", words(&error.unwrap_or_default(), &hosts, 2 * WORDS)))
     } else {
         // The next words of a failed history check are its key.

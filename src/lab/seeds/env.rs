@@ -24,6 +24,26 @@ pub(super) const REPORT: &str = "STORMGLASS_REPORT";
 /// Set for child processes; also the word before their answer.
 pub(super) const ANSWER: &str = "STORMGLASS_ANSWER";
 
+/// The spin loops that earlier starts of this run have found.
+const CUTS: &str = "STORMGLASS_CUTS";
+/// Ends the log of such a start.
+pub(super) const RESTART: &str = "an executable is in a spin loop; the run starts again and cuts it";
+
+pub(super) fn cuts() -> Vec<u64> {
+    text(CUTS).unwrap_or_default().split(',').flat_map(str::parse).collect()
+}
+
+/// Replaces this process by a new start of it. Returns only if that fails.
+pub(super) fn restart_with_cut(cut: u64) -> std::io::Error {
+    use std::os::unix::process::CommandExt;
+    crate::sim::tell::say(RESTART);
+    let cuts = format!("{},{cut}", text(CUTS).unwrap_or_default());
+    std::process::Command::new(std::env::current_exe().unwrap_or_default())
+        .args(std::env::args_os().skip(1))
+        .env(CUTS, cuts)
+        .exec()
+}
+
 pub(super) fn text(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|text| !text.is_empty())
 }
@@ -37,11 +57,14 @@ pub(super) fn thread_name() -> Option<String> {
     std::thread::current().name().map(ToOwned::to_owned)
 }
 
-/// Ends this process after so much wall-clock time, even if its parent is gone.
-#[expect(unsafe_code, reason = "alarm(2) has no safe wrapper in std")]
+/// Ends this process after so much wall-clock time, or with its parent.
+#[expect(unsafe_code, reason = "alarm(2) and prctl(2) have no safe wrapper in std")]
 pub(super) fn exit_after(time: Duration) {
-    // SAFETY: sets a timer of this process, and touches no memory.
-    unsafe { libc::alarm(u32::try_from(time.as_secs()).unwrap_or(u32::MAX).max(1)) };
+    // SAFETY: sets a timer and a signal of this process, and touches no memory.
+    unsafe {
+        libc::alarm(u32::try_from(time.as_secs()).unwrap_or(u32::MAX).max(1));
+        libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
+    }
 }
 
 pub(super) fn create(path: &str) -> Box<dyn Write> {

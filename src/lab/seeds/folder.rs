@@ -30,12 +30,15 @@ pub(super) fn finish(test: &Test<'_>, folder: &Path, signature: &str, time: Dura
     let over = || clock.spent() >= time;
     let trials = Trials::new(test, signature.to_owned(), child::cores(), &|_| {});
     let least = trials.shrink(whole.value(), &over, |_| {});
-    let (plan, path) = (Plan::deserialize(&least)?, failures::shrunk(&failures::plan(folder)));
+    let (mut plan, path) = (Plan::deserialize(&least)?, failures::shrunk(&failures::plan(folder)));
     files::write(&path, &plan.text())?;
     let run = test.report(&path, &folder.join(REPORT));
     if test.cause(&run).as_deref() != Some(signature) {
         return Err(io::Error::other("its plan does not fail the same way again; is the test deterministic?"));
     }
+
+    plan.cuts.clone_from(&run.answer.cuts);
+    files::write(&path, &plan.text())?;
 
     let mut text = format!("seed {} fails:\n\n{}\n", plan.seed, run.log);
     let (before, after) = (length(&whole.value()), length(&least));

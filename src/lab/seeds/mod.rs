@@ -7,6 +7,7 @@ mod env;
 mod folder;
 mod plan;
 mod replay;
+pub mod session;
 mod sweep;
 mod totals;
 mod system;
@@ -164,10 +165,10 @@ impl Seeds {
                 command: call.selector() + &folder::replay(&name, Path::new(&path)),
                 test: name,
                 seed: plan.seed,
-                steps: Some(plan.steps),
+                plan: Some(plan),
             }
         } else if let Some(seed) = env::parsed(env::SEED) {
-            Request { command: call.selector() + &command(&name, seed), test: name, seed, steps: None }
+            Request { command: call.selector() + &command(&name, seed), test: name, seed, plan: None }
         } else {
             let known = sweep::markers();
             if let Some(unknown) = self.must_reach.iter().find(|marker| !known.contains(*marker)) {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::harness::search::files;
+use crate::sim::machine::Machine;
 use crate::sim::planned::Planned;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -14,6 +15,11 @@ pub(super) struct Plan {
     /// Other tests that the command matches leave the plan alone.
     pub test: String,
     pub seed: u64,
+    #[serde(default, skip_serializing_if = "Machine::is_empty")]
+    pub machine: Machine,
+    /// The spin loops of executables that are cut.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<u64>,
     pub steps: Vec<Planned>,
 }
 
@@ -36,7 +42,10 @@ impl Plan {
     pub fn text(&self) -> String {
         let steps: String = self.steps.iter().map(|step| format!("\n  - {}", line(step))).collect();
         let steps = if steps.is_empty() { " []" } else { &steps };
-        format!("test: {}\nseed: {}\nsteps:{steps}\n", flow(&json!(self.test)), self.seed)
+        let value = self.value();
+        let more: String =
+            ["machine", "cuts"].iter().filter_map(|key| Some(format!("{key}: {}\n", flow(value.get(key)?)))).collect();
+        format!("test: {}\nseed: {}\n{more}steps:{steps}\n", flow(&json!(self.test)), self.seed)
     }
 }
 
@@ -81,7 +90,7 @@ mod tests {
         fn any_host_name_reads_back(target in "no|null|1e3|0x1f|12|[ -~é]{0,6}") {
             let steps = [Step::Wait(Span::millis(5)), Step::NextStorm {}, Step::Kill { target, restart_after: Span::secs(2) }];
             let steps = steps.map(Planned::Step).into();
-            let plan = Plan { test: "a::b".into(), seed: u64::MAX, steps };
+            let plan = Plan { test: "a::b".into(), seed: u64::MAX, machine: Machine::default(), cuts: vec![7], steps };
             let read: Value = serde_saphyr::from_str(&plan.text()).unwrap();
             prop_assert_eq!(read, plan.value());
         }

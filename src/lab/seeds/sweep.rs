@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::alone::Answer;
 use super::call::Call;
 use super::plan::Plan;
+use super::session::Answer;
 use super::system::{Run, Test};
 use super::totals::{Record, Totals};
 use super::{Failed, Seeds, env, folder};
@@ -23,7 +23,7 @@ use crate::harness::search::hunt::{Hunt, Limits, Log};
 use crate::harness::search::shard::Shard;
 use crate::harness::search::{child, files};
 use crate::harness::value::Span;
-use crate::markers::DECLARED;
+use crate::markers::{DECLARED, declare_text};
 use crate::sim::tell::{say, warn};
 
 /// One seed in so many is run twice, the first among them.
@@ -182,7 +182,9 @@ impl<'a> Sweep<'a> {
                     unsaved.insert(signature.clone(), text);
                 }
             }
-            let Answer { acted, storms, reached, warnings, .. } = run.answer;
+            let Answer { acted, storms, reached, declared, warnings, .. } = run.answer;
+            // Those of executables are known only now.
+            declared.iter().for_each(|name| _ = declare_text(name));
             let record = Record { seed, variation, failure, acted, storms, reached, warnings, new };
             totals.add(&record, hunt.spent());
             if let Some(Err(error)) = log.as_ref().map(|log| log.run(number, hunt.spent(), &record)) {
@@ -222,7 +224,14 @@ impl<'a> Sweep<'a> {
         (seed, variation): (u64, &str),
         run: &Run,
     ) -> std::io::Result<()> {
-        let plan = Plan { test: self.test.name.into(), seed, steps: run.answer.steps.clone() };
+        let Answer { steps, machine, cuts, .. } = &run.answer;
+        let plan = Plan {
+            test: self.test.name.into(),
+            seed,
+            machine: machine.clone(),
+            cuts: cuts.clone(),
+            steps: steps.clone(),
+        };
         let seen = Seen {
             scenario: plan.test.clone(),
             seed: Seed(seed),

@@ -8,11 +8,11 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::alone::Answer;
 use super::call::Call;
 use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE, VARIATION};
 use super::plan::Plan;
 use super::replay;
+use super::session::Answer;
 use crate::base::{ByteSize, SimTime};
 use crate::harness::search::child::{self, Killed, MEMORY_LIMIT, Surroundings};
 use crate::harness::search::{System, failures, files};
@@ -101,13 +101,14 @@ impl Test<'_> {
         let marker = format!("{ANSWER} ");
         let answer: Option<Answer> =
             output.split(&marker).skip(1).find_map(|rest| serde_json::from_str(rest.lines().next()?).ok());
+        let log = ended.err.rsplit(env::RESTART).next().unwrap_or_default();
         let void = match (ended.status, &answer) {
             (Err(Killed::Time), _) => Some(format!("fails by taking longer than {:?}", self.timeout)),
             (Err(Killed::Memory), _) => Some(format!("fails by taking more than {} of memory", ByteSize(MEMORY_LIMIT))),
             (Ok(status), _) if status.signal().is_some() => {
                 status.signal().map(|signal| format!("fails by signal {signal}"))
             }
-            _ if ended.err.contains(MISTAKE) => Some("fails".into()),
+            _ if log.contains(MISTAKE) => Some("fails".into()),
             (Ok(status), None) if status.success() => Some(format!(
                 "did not run: `{}` cannot be started by its name; call `run` from the test's own function",
                 self.name
@@ -119,7 +120,7 @@ impl Test<'_> {
         if answer.failure.is_none() && ended.status.is_ok_and(|status| !status.success()) {
             answer.failure = Some((SimTime::ZERO, "the test failed after its simulation".into()));
         }
-        Run { answer, log: shortened(&ended.err), void }
+        Run { answer, log: shortened(log), void }
     }
 }
 

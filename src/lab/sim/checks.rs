@@ -1,15 +1,18 @@
 //! What fails a test or is worth a warning: crashes, assertions, and calls that leave the simulation.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use super::machine::Machine;
 use super::tell::{fail, mistake};
 use super::{Crash, Host, Sim, TEST};
 use crate::markers;
 use crate::rt::escape;
 use crate::world::engine::Panic;
+
+type AtFinish = Box<dyn FnOnce(&Reporter)>;
 
 /// Until a program that may crash is started again, as a supervisor does.
 const BACK_AFTER: Duration = Duration::from_secs(1);
@@ -33,6 +36,13 @@ struct Findings {
     warnings: BTreeSet<String>,
     aiming: bool,
     threads: Option<Box<dyn Fn() -> Vec<String>>>,
+    at_finish: Vec<AtFinish>,
+    counts: BTreeMap<String, u64>,
+    machine: Machine,
+    /// The spin loops of executables that this run may cut, those that it has cut, and one more that it needs.
+    cuts: BTreeSet<u64>,
+    used_cuts: Vec<u64>,
+    needed_cut: Option<u64>,
 }
 
 impl Reporter {
@@ -54,6 +64,54 @@ impl Reporter {
     /// Sets what lists the threads of guests in the report of a deadlock.
     pub fn list_threads(&self, lines: impl Fn() -> Vec<String> + 'static) {
         self.0.borrow_mut().threads = Some(Box::new(lines));
+    }
+
+    /// Adds a check for when all clients have ended.
+    pub fn at_finish(&self, check: impl FnOnce(&Self) + 'static) {
+        self.0.borrow_mut().at_finish.push(Box::new(check));
+    }
+
+    /// Adds to a figure that the result shows.
+    pub fn count(&self, what: &str, count: u64) {
+        if count > 0 {
+            *self.0.borrow_mut().counts.entry(what.into()).or_default() += count;
+        }
+    }
+
+    /// Notes that an executable of this image runs, and on which processor.
+    pub fn note_machine(&self, image: &str, cpu: impl FnOnce() -> String) {
+        let machine = &mut self.0.borrow_mut().machine;
+        machine.images.insert(image.into());
+        machine.cpu.get_or_insert_with(cpu);
+    }
+
+    /// Whether this run cuts that turn of a thread.
+    pub fn has_cut(&self, cut: u64) -> bool {
+        let findings = &mut *self.0.borrow_mut();
+        findings.cuts.contains(&cut).then(|| findings.used_cuts.push(cut)).is_some()
+    }
+
+    /// Asks for the run to start again with one more cut. The caller ends this one.
+    pub fn needs_cut(&self, cut: u64) {
+        self.0.borrow_mut().needed_cut.get_or_insert(cut);
+    }
+
+    pub(crate) fn add_cuts(&self, cuts: &[u64]) {
+        self.0.borrow_mut().cuts.extend(cuts);
+    }
+
+    /// The cuts that were used, and one that was missing.
+    pub(crate) fn cuts(&self) -> (Vec<u64>, Option<u64>) {
+        let findings = self.0.borrow();
+        (findings.used_cuts.clone(), findings.needed_cut)
+    }
+
+    pub(crate) fn machine(&self) -> Machine {
+        self.0.borrow().machine.clone()
+    }
+
+    pub(crate) fn counts(&self) -> BTreeMap<String, u64> {
+        self.0.borrow().counts.clone()
     }
 
     /// Whether a crash waits for a disk call.
@@ -93,6 +151,12 @@ impl Sim {
             self.failed_at.set(Some(at));
             fail(&format!("`{}` {message}", host.map_or_else(|| TEST.into(), |host| self.lab.world.host_name(host))));
         }
+    }
+
+    pub(super) fn run_last_checks(&self) {
+        let checks = std::mem::take(&mut self.reporter.0.borrow_mut().at_finish);
+        checks.into_iter().for_each(|check| check(&self.reporter));
+        self.check_findings();
     }
 
     fn check_findings(&self) {

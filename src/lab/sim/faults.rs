@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Sim;
 use super::subject::{End, Hosts};
+use crate::base::HostId;
 use crate::base::SimTime;
 use crate::harness::inject::kinds::clock_jump::ClockJump;
 use crate::harness::inject::kinds::degrade::Degrade;
@@ -116,7 +117,12 @@ impl Sim {
         let to_all = fault.kind.hits == Hits::Link && fault.to.is_none();
         if to_all {
             aim.peers = self.hosts.borrow().values().map(|host| host.id.0 as usize).collect();
-            aim.peers.retain(|peer| !aim.members.contains(peer));
+            // A node reaches its own pods without a network.
+            let carrier = |peer: usize| self.lab.world.as_glass()?.network(|net, _| net.carrier(HostId(peer as u32)));
+            aim.peers.retain(|peer| {
+                !aim.members.contains(peer)
+                    && carrier(*peer).is_none_or(|node| !aim.members.contains(&(node.0 as usize)))
+            });
         }
         let begun = self.begin(kind, &hosts, &aim, |strike| fault.action().begin(strike));
         if let Some(standing) = self.standing.borrow_mut().get_mut(&begun.number).filter(|_| to_all) {

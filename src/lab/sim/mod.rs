@@ -9,6 +9,7 @@ mod draw;
 mod excuse;
 mod faults;
 mod here;
+pub(crate) mod machine;
 pub(crate) mod planned;
 mod storm;
 mod subject;
@@ -266,6 +267,12 @@ impl Sim {
     /// A seeded RNG for the test. Each name gives an independent stream.
     pub fn chance(&self, name: &str) -> Stream {
         self.seed.fork("test", 0).stream(name, 0)
+    }
+
+    /// From now on this seed draws the storms, and decides what a disk loses.
+    pub(crate) fn reseed(&mut self, seed: Seed) {
+        self.seed = seed;
+        self.lab.disks.reseed(seed);
     }
 
     /// Names of hosts by number, also for those that come later.
@@ -549,6 +556,7 @@ impl Sim {
             }
         }
         self.check_assertions();
+        self.run_last_checks();
         self.warn_of_crash_loops();
         self.heal();
         self.acted.take()

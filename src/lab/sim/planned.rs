@@ -10,6 +10,7 @@ use crate::harness::inject::Placed;
 use crate::harness::inject::kinds::{Entry, Hits};
 use crate::harness::value::Span;
 
+/// A step of a plan.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(try_from = "Value", into = "Value")]
 pub(crate) enum Planned {
@@ -57,7 +58,7 @@ impl Planned {
     }
 
     /// The host that a fault of the lab hits, and the other end of its link.
-    pub(super) const fn hosts_mut(&mut self) -> (Option<&mut String>, Option<&mut String>) {
+    pub const fn hosts_mut(&mut self) -> (Option<&mut String>, Option<&mut String>) {
         use Step::{Degrade, DiskStall, Freeze, Kill, Partition, PowerLoss, ResetConnections};
         match self {
             Self::AtDiskCall(_, AtDiskCall { target, .. })

@@ -4,8 +4,11 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
+/// Counts of faults.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StormTally {
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the names say it")]
+pub struct StormTally {
     pub planned: u64,
     /// Planned faults whose time came before the test ended.
     pub due: u64,
@@ -26,6 +29,7 @@ impl AddAssign for StormTally {
 impl StormTally {
     const ADVICE: &str = "keep the test running with a client or `sim.run_for`";
 
+    /// One line; none without faults.
     pub fn summary(&self) -> Option<String> {
         let Self { planned, due, effective, excused } = *self;
         let excused = (excused > 0).then(|| format!("; {excused} crashes after a disk error were excused"));
@@ -33,7 +37,7 @@ impl StormTally {
         (planned > 0).then(|| counts + &excused.unwrap_or_default())
     }
 
-    pub fn warning(&self) -> Option<String> {
+    pub(crate) fn warning(&self) -> Option<String> {
         let late = self.planned - self.due;
         (late > self.due).then(|| {
             format!("{late} of the storms' {} faults were due after the test's end; {}", self.planned, Self::ADVICE)

@@ -50,7 +50,7 @@ const MACROS: [&str; 3] = ["always", "sometimes", "reachable"];
 const LAB: &str = "src/lab/";
 
 /// Packages on top of the lab, which are no layers of the program.
-const APART: [&str; 3] = ["src/guest/", "src/pods/", "src/serve/"];
+const APART: [&str; 5] = ["src/exec/", "src/guest/", "src/kernel/", "src/pods/", "src/serve/"];
 
 /// Crates that come in by one door, and where it is. Of tokio its I/O traits are everybody's.
 const DOORS: [(&str, &[&str]); 11] = [
@@ -59,7 +59,9 @@ const DOORS: [(&str, &[&str]); 11] = [
         &[
             "src/lib.rs",
             "src/base/",
+            "src/exec/",
             "src/guest/",
+            "src/kernel/",
             "src/kube/lib.rs",
             "src/kube/quantity.rs",
             "src/serve/lib.rs",
@@ -244,7 +246,15 @@ pub fn words(source: &Source) -> Vec<Finding> {
 
 /// Only the command line writes to the terminal.
 pub fn prints(source: &Source) -> Vec<Finding> {
-    let doors = ["src/cli/", "src/main.rs", "src/lab/sim/tell.rs", "src/test/program.rs", "src/guest/tests/"];
+    let doors = [
+        "src/cli/",
+        "src/main.rs",
+        "src/lab/sim/tell.rs",
+        "src/test/program.rs",
+        "src/guest/tests/",
+        "src/exec/worker.rs",
+        "src/kernel/build.rs",
+    ];
     if !source.path.starts_with("src/") || doors.iter().any(|door| source.path.starts_with(door)) {
         return Vec::new();
     }

@@ -9,6 +9,7 @@
 )]
 #![expect(deprecated, reason = "released tests use the entry points that take closures")]
 
+mod executables;
 mod faults;
 mod loud;
 mod processes;

@@ -52,7 +52,8 @@ const POD: &Fields = &[
          topologySpreadConstraints",
         Acts,
     ),
-    ("containers initContainers", In(CONTAINER)),
+    ("containers", In(&container(Only("", "only the pod has a policy; a sidecar is one of `initContainers`")))),
+    ("initContainers", In(&container(Only("Always", "only sidecars have a policy of their own")))),
     ("volumes", In(POD_VOLUME)),
     ("dnsPolicy", Only("ClusterFirst ClusterFirstWithHostNet", "every name is resolved by the cluster")),
     (
@@ -76,32 +77,31 @@ const POD: &Fields = &[
     ),
 ];
 
-const CONTAINER: &Fields = &[
-    ("args command envFrom image imagePullPolicy name workingDir", Acts),
-    ("env", In(&[("name value", Acts), ("valueFrom", In(VALUE_FROM))])),
-    ("lifecycle", In(&[("postStart preStop", In(&[("exec httpGet sleep", Acts)]))])),
-    ("livenessProbe readinessProbe startupProbe", In(PROBE)),
-    ("ports", In(&[("containerPort hostIP hostPort name protocol", Acts)])),
-    (
-        "resources",
-        In(&[("requests", Acts), ("limits", In(&[("ephemeral-storage", Only("", NO_EVICTION)), ("*", Acts)]))]),
-    ),
-    (
-        "restartPolicy",
-        Only("", "sidecars are not simulated, nor policies of single containers; make it one of `containers`"),
-    ),
-    (
-        "securityContext",
-        In(&[
-            ("privileged readOnlyRootFilesystem", Acts),
-            ("windowsOptions", Only("", "no node runs Windows")),
-            ("*", Idle),
-        ]),
-    ),
-    ("volumeMounts", In(&[("mountPath mountPropagation name readOnly subPath subPathExpr", Acts)])),
-    ("stdin", Only("false", "nobody types at a container; give it a command that lasts")),
-    ("resizePolicy stdinOnce terminationMessagePath terminationMessagePolicy tty", Idle),
-];
+const fn container(restart_policy: Rule) -> [(&'static str, Rule); 11] {
+    [
+        ("args command envFrom image imagePullPolicy name workingDir", Acts),
+        ("env", In(&[("name value", Acts), ("valueFrom", In(VALUE_FROM))])),
+        ("lifecycle", In(&[("postStart preStop", In(&[("exec httpGet sleep", Acts)]))])),
+        ("livenessProbe readinessProbe startupProbe", In(PROBE)),
+        ("ports", In(&[("containerPort hostIP hostPort name protocol", Acts)])),
+        (
+            "resources",
+            In(&[("requests", Acts), ("limits", In(&[("ephemeral-storage", Only("", NO_EVICTION)), ("*", Acts)]))]),
+        ),
+        ("restartPolicy", restart_policy),
+        (
+            "securityContext",
+            In(&[
+                ("privileged readOnlyRootFilesystem", Acts),
+                ("windowsOptions", Only("", "no node runs Windows")),
+                ("*", Idle),
+            ]),
+        ),
+        ("volumeMounts", In(&[("mountPath mountPropagation name readOnly subPath subPathExpr", Acts)])),
+        ("stdin", Only("false", "nobody types at a container; give it a command that lasts")),
+        ("resizePolicy stdinOnce terminationMessagePath terminationMessagePolicy tty", Idle),
+    ]
+}
 
 /// Why a bound of a disk is refused.
 const NO_EVICTION: &str = "no pod is evicted for what it writes; leave the bound out";
@@ -112,7 +112,7 @@ const VALUE_FROM: &Fields = &[
 ];
 
 const PROBE: &Fields = &[
-    ("exec failureThreshold initialDelaySeconds periodSeconds successThreshold tcpSocket", Acts),
+    ("exec failureThreshold grpc initialDelaySeconds periodSeconds successThreshold tcpSocket", Acts),
     ("terminationGracePeriodSeconds timeoutSeconds", Acts),
     ("httpGet", In(&[("host httpHeaders path port", Acts), ("scheme", Only("HTTP", "nothing here speaks TLS"))])),
 ];

@@ -18,8 +18,10 @@ fn a_field_that_would_change_the_outcome_is_refused_with_its_place_and_the_reaso
             "spec.podFailurePolicy: it is not simulated",
         ),
         (
-            pod(json!({"initContainers": [{"name": "s"}, {"name": "s", "restartPolicy": "Always"}]})),
-            "spec.initContainers[1].restartPolicy: sidecars are not simulated",
+            pod(
+                json!({"initContainers": [{"name": "s", "restartPolicy": "Always"}, {"name": "s", "restartPolicy": "Never"}]}),
+            ),
+            "spec.initContainers[1].restartPolicy: only sidecars have a policy",
         ),
         (
             pod(json!({"volumes": [{"name": "v", "emptyDir": {"sizeLimit": "1Gi"}}]})),

@@ -82,7 +82,10 @@ enum KillStep {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct ContainerMachine {
     pub spec: Container,
+    /// It runs to its end before the others start.
     pub init: bool,
+    /// It is listed with those, and keeps running.
+    pub sidecar: bool,
     pub state: State,
     /// Attempt of the latest container that was made; none before the first.
     pub attempt: Option<u32>,
@@ -97,9 +100,11 @@ pub(super) struct ContainerMachine {
 
 impl ContainerMachine {
     pub fn new(spec: Container, init: bool, config: &PodConfig) -> Self {
+        let sidecar = init && is_sidecar(&spec);
         Self {
             spec,
-            init,
+            init: init && !sidecar,
+            sidecar,
             state: State::Waiting { reason: None, message: None, retry: None },
             attempt: None,
             last: None,
@@ -405,6 +410,7 @@ impl ContainerMachine {
 
     /// Its row in the pod's status.
     pub fn status(&self, policy: RestartPolicy, ending: bool, waiting: &str) -> ContainerStatus {
+        let policy = if self.sidecar { RestartPolicy::Always } else { policy };
         let mut last = self.last.clone();
         let wait = |reason: &str, message: Option<String>| ContainerState {
             waiting: Some(ContainerStateWaiting { reason: Some(reason.into()), message }),
@@ -444,6 +450,11 @@ impl ContainerMachine {
             ..ContainerStatus::default()
         }
     }
+}
+
+/// Of an init container.
+pub(super) fn is_sidecar(spec: &Container) -> bool {
+    spec.restart_policy.as_deref() == Some("Always")
 }
 
 /// A container's end as a pod's status tells it.

@@ -378,27 +378,45 @@ impl PodMachine {
         let policy = self.policy();
         let (init, main) = self.containers.split_at_mut(self.inits);
         let begun = !self.new_sandbox && main.iter().any(|c| c.attempt.is_some());
-        let good = |c: &ContainerMachine| c.end().is_some_and(|end| end.exit_code == 0);
-        if let Some((slot, container)) = init.iter_mut().enumerate().find(|(_, c)| !begun && !good(c)) {
-            container.drive(slot, now, policy, plan);
-            let failed = container.end().is_some_and(|end| !policy.restarts(true, end.exit_code));
-            if failed {
-                self.life = Life::Leaving;
+        for (slot, container) in init.iter_mut().enumerate() {
+            if container.sidecar {
+                container.drive(slot, now, RestartPolicy::Always, plan);
+                if !begun && !container.is_started() {
+                    return;
+                }
+            } else if !begun && container.end().is_none_or(|end| end.exit_code != 0) {
+                container.drive(slot, now, policy, plan);
+                if container.end().is_some_and(|end| !policy.restarts(true, end.exit_code)) {
+                    self.finish(now);
+                }
+                return;
             }
-            return;
         }
         for (n, container) in main.iter_mut().enumerate() {
             container.drive(self.inits + n, now, policy, plan);
         }
         if main.iter().all(|c| c.end().is_some_and(|end| !policy.restarts(false, end.exit_code))) {
-            self.life = Life::Leaving;
+            self.finish(now);
         }
     }
 
-    /// All containers at once, each with its own hook; what has not begun never does.
+    /// No container will start again. Sidecars may still have to end.
+    fn finish(&mut self, now: Moment) {
+        match self.containers.iter().any(|c| c.sidecar && c.is_up()) {
+            true => self.end(now, self.grace()),
+            false => self.life = Life::Leaving,
+        }
+    }
+
+    /// All containers at once, each with its own hook; what has not begun never does. A sidecar waits for those after it.
     fn kill_all(&mut self, now: Moment, grace: Duration, plan: &mut Plan) {
+        let last_up = self.containers.iter().rposition(ContainerMachine::is_up);
         for (slot, container) in self.containers.iter_mut().enumerate() {
             container.give_up();
+            if container.sidecar && Some(slot) < last_up && !grace.is_zero() {
+                plan.look_at(now.mono.saturating_add(grace));
+                continue;
+            }
             let why = format!("Stopping container {}", container.spec.name);
             container.kill(slot, now, grace, &why, plan);
         }

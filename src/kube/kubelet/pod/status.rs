@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{ContainerStatus, HostIP, Pod, PodCondition, Pod
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
-use super::container::RestartPolicy;
+use super::container::{RestartPolicy, is_sidecar};
 use crate::rt::time::Duration;
 
 /// The conditions that a kubelet writes, in upstream's order.
@@ -110,8 +110,17 @@ fn ready(phase: &str, main: &[ContainerStatus]) -> Verdict {
     }
 }
 
+fn of_sidecar(pod: &Pod, row: &ContainerStatus) -> bool {
+    pod.spec
+        .iter()
+        .flat_map(|spec| spec.init_containers.iter().flatten())
+        .any(|own| own.name == row.name && is_sidecar(own))
+}
+
 fn initialized(phase: &str, picture: &Picture<'_>) -> Verdict {
-    let good = |row: &ContainerStatus| ended(row) == Some(0);
+    let good = |row: &ContainerStatus| {
+        if of_sidecar(picture.pod, row) { row.started == Some(true) } else { ended(row) == Some(0) }
+    };
     let begun = picture.main.iter().any(|row| runs(row) || ended(row).is_some() || had_ended(row));
     match phase {
         "Succeeded" => (true, Some("PodCompleted"), None),
@@ -155,9 +164,16 @@ fn condition(kind: &str, (good, reason, message): Verdict, before: &PodStatus, n
 
 /// The status that the picture comes to.
 pub fn status(picture: Picture<'_>) -> PodStatus {
-    let computed = phase(picture.policy, &picture.init, &picture.main, picture.over);
+    let (mut running, init): (Vec<_>, Vec<_>) =
+        picture.init.iter().cloned().partition(|row| of_sidecar(picture.pod, row));
+    let computed = phase(picture.policy, &init, &picture.main, picture.over);
     let (phase, reason, message) = picture.fixed.clone().unwrap_or((computed, None, None));
-    let containers = ready(phase, &picture.main);
+    let containers = if running.is_empty() {
+        ready(phase, &picture.main)
+    } else {
+        running.extend_from_slice(&picture.main);
+        ready(phase, &running)
+    };
     let verdicts = [
         (picture.ip.is_some() && !picture.over, None, None),
         initialized(phase, &picture),

@@ -186,6 +186,13 @@ impl Disks {
         DiskId(entity)
     }
 
+    /// From now on another seed decides the faults and the crashes of the disks that exist.
+    pub(crate) fn reseed(&self, seed: Seed) {
+        for (disk, entity) in self.state.borrow_mut().disks.iter_mut().zip(0..) {
+            (disk.chance, disk.crash_chance) = (seed.stream("disk/fault", entity), seed.stream("disk/crash", entity));
+        }
+    }
+
     fn with<T>(&self, id: DiskId, f: impl FnOnce(&mut Disk) -> T) -> Result<T, DiskError> {
         self.state.borrow_mut().disk(id).map(f).ok_or(DiskError::NoDisk(id))
     }

@@ -29,7 +29,7 @@ impl Change {
     }
 
     fn undo(&self, data: &mut Vec<u8>) {
-        data.resize(self.len_before, 0);
+        resize(data, self.len_before);
         let end = (self.start + self.before.len()).min(self.len_before);
         if self.start < end {
             data[self.start..end].copy_from_slice(&self.before[..end - self.start]);
@@ -84,7 +84,7 @@ impl FileData {
             return;
         }
         if end > len_before {
-            self.data.resize(end, 0);
+            resize(&mut self.data, end);
         }
         self.data[start..end].copy_from_slice(bytes);
     }
@@ -97,7 +97,7 @@ impl FileData {
         let (start, end) = if len < len_before { (len, len_before) } else { (len, len) };
         let before = self.data[start.min(len_before)..end.min(len_before)].into();
         self.changes.push(Change { seq, start, end, len_before, before });
-        self.data.resize(len, 0);
+        resize(&mut self.data, len);
     }
 
     /// Everything up to `seq` is on the platter.
@@ -151,7 +151,7 @@ impl FileData {
     }
 
     fn without_changes(&self) -> Vec<u8> {
-        let mut data = self.data.clone();
+        let mut data = sparse_copy(&self.data, self.data.len());
         self.changes.iter().rev().for_each(|change| change.undo(&mut data));
         data
     }
@@ -159,7 +159,7 @@ impl FileData {
     /// What is durable now.
     pub(super) fn platter(&self) -> Vec<u8> {
         let mut data = self.without_changes();
-        data.resize(self.lost_len.unwrap_or(data.len()), 0);
+        self.lost_len.inspect(|len| resize(&mut data, *len));
         for (sector, bytes) in &self.lost {
             put_sector(&mut data, *sector, bytes);
         }
@@ -173,7 +173,7 @@ impl FileData {
             let mut image = self.platter();
             let history = self.history(image.len());
             let len = pick(survival, &history.lens).unwrap_or(image.len());
-            image.resize(len, 0);
+            resize(&mut image, len);
             for (sector, versions) in &history.sectors {
                 if sector * SECTOR < len
                     && let Some(bytes) = pick(survival, versions)
@@ -189,7 +189,7 @@ impl FileData {
     /// All versions since the last sync, oldest first; the first of each is the platter's.
     fn history(&self, platter_len: usize) -> History {
         let mut redo = Vec::with_capacity(self.changes.len());
-        let mut data = self.data.clone();
+        let mut data = sparse_copy(&self.data, self.data.len());
         for change in self.changes.iter().rev() {
             let end = change.end.min(data.len());
             redo.push((change, data[change.start.min(end)..end].to_vec(), data.len()));
@@ -198,7 +198,7 @@ impl FileData {
         let platter = self.platter();
         let mut history = History { lens: vec![(0, platter_len)], sectors: BTreeMap::new() };
         for (change, bytes, len) in redo.into_iter().rev() {
-            data.resize(len, 0);
+            resize(&mut data, len);
             data[change.start.min(len)..][..bytes.len()].copy_from_slice(&bytes);
             push_new(&mut history.lens, change.seq, len);
             for sector in change.sectors() {
@@ -208,6 +208,28 @@ impl FileData {
         }
         history
     }
+}
+
+/// From this size on, the allocator's zeros take no memory until they are written. Databases preallocate logs of 64 MiB.
+const SPARSE: usize = 1 << 20;
+
+/// The first `len` bytes, or more with zeros. Pages of zeros are not touched.
+fn sparse_copy(data: &[u8], len: usize) -> Vec<u8> {
+    const PAGE: usize = 4096;
+    let mut copy = vec![0; len];
+    for (from, to) in data[..len.min(data.len())].chunks(PAGE).zip(copy.chunks_mut(PAGE)) {
+        if *from != [0; PAGE] {
+            to[..from.len()].copy_from_slice(from);
+        }
+    }
+    copy
+}
+
+fn resize(data: &mut Vec<u8>, len: usize) {
+    if len.saturating_sub(data.len()) >= SPARSE.max(data.len()) {
+        *data = sparse_copy(data, len);
+    }
+    data.resize(len, 0);
 }
 
 struct History {

@@ -23,6 +23,8 @@ pub struct FileId {
 pub struct Attributes {
     /// `st_mode`, with the type of file.
     pub mode: u32,
+    /// `st_uid` and `st_gid`.
+    pub owner: [u32; 2],
     /// `st_atime`.
     pub accessed: Duration,
     /// `st_mtime`.

@@ -111,7 +111,7 @@ impl Net {
         bound: Option<SocketKey>,
         to: SocketAddr,
     ) -> io::Result<SocketKey> {
-        let to = v4(to)?;
+        let to = self.cluster.translate(v4(to)?, self.serial);
         let own = bound.map(|bound| v4(self.local(bound)?)).transpose()?;
         bound.into_iter().for_each(|bound| self.close(cx, bound));
         let host = self.hosts.get_mut(owner.host).ok_or_else(|| errno(libc::ENETDOWN))?;
@@ -158,7 +158,9 @@ impl Net {
         conn.link = [self.links.id(from, to), self.links.id(to, from)];
         let link = conn.link[CLIENT];
         cx.note(conn.line(NetWhat::Syn, CLIENT, 0));
+        let (source, target) = (*conn.end[CLIENT].addr.ip(), conn.end[SERVER].addr);
         match self.links.syn(link) {
+            _ if !self.admits([from, to], source, target) => self.arm_handshake(cx, key),
             SynPolicy::Pass => self.send_handshake(cx, key, CLIENT, Kind::Syn),
             SynPolicy::Drop => self.arm_handshake(cx, key),
             SynPolicy::Refuse => match self.links.send(link, cx.now, 0) {

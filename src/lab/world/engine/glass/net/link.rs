@@ -46,6 +46,8 @@ struct Link {
     held: Vec<NetEvent>,
     syn: SynPolicy,
     counters: LinkCounters,
+    /// The link between the machines that carry its ends. A cut of that one cuts it too.
+    below: Option<LinkId>,
 }
 
 impl Link {
@@ -61,6 +63,7 @@ impl Link {
             held: Vec::new(),
             syn: SynPolicy::Pass,
             counters: LinkCounters::default(),
+            below: None,
         }
     }
 
@@ -89,6 +92,8 @@ pub struct Links {
     default: LinkRule,
     all: Vec<Link>,
     by_hosts: BTreeMap<(HostId, HostId), LinkId>,
+    /// The node of each pod.
+    pub(super) carriers: BTreeMap<HostId, HostId>,
 }
 
 impl Links {
@@ -96,7 +101,7 @@ impl Links {
     pub fn new(seed: Seed, default: LinkRule, loopback: Duration) -> Self {
         let rule = LinkRule { latency: Latency::Const(loopback), ..LinkRule::default() };
         let all = vec![Link::new(rule, seed.stream("net/loopback", 0))];
-        Self { seed, default, all, by_hosts: BTreeMap::new() }
+        Self { seed, default, all, by_hosts: BTreeMap::new(), carriers: BTreeMap::new() }
     }
 
     /// The link from `src` to `dst`.
@@ -104,11 +109,37 @@ impl Links {
         if src == dst {
             return LinkId::LOOPBACK;
         }
-        *self.by_hosts.entry((src, dst)).or_insert_with(|| {
-            let entity = u64::from(src.0) << 32 | u64::from(dst.0);
-            self.all.push(Link::new(self.default, self.seed.stream("net/link", entity)));
-            LinkId(self.all.len() as u32 - 1)
-        })
+        if let Some(id) = self.by_hosts.get(&(src, dst)) {
+            return *id;
+        }
+        let (entity, id) = (u64::from(src.0) << 32 | u64::from(dst.0), LinkId(self.all.len() as u32));
+        self.all.push(Link::new(self.default, self.seed.stream("net/link", entity)));
+        self.by_hosts.insert((src, dst), id);
+        self.lay(id, [src, dst]);
+        id
+    }
+
+    fn lay(&mut self, id: LinkId, ends: [HostId; 2]) {
+        let [from, to] = ends.map(|end| self.carriers.get(&end).copied().unwrap_or(end));
+        self.get(id).below = ([from, to] != ends).then(|| self.id(from, to));
+    }
+
+    /// From now on the traffic of `host` crosses the links of `carrier`.
+    pub(super) fn carry(&mut self, host: HostId, carrier: HostId) {
+        self.carriers.insert(host, carrier);
+        for ((src, dst), id) in self.by_hosts.clone().into_iter().filter(|((src, dst), _)| [*src, *dst].contains(&host))
+        {
+            self.lay(id, [src, dst]);
+        }
+    }
+
+    /// Whether the link below is cut. That is counted there.
+    fn is_cut_below(&mut self, id: LinkId) -> bool {
+        let Some(below) = self.get(id).below.map(|below| self.get(below)).filter(|below| below.blocks > 0) else {
+            return false;
+        };
+        below.counters.blocked += 1;
+        true
     }
 
     fn get(&mut self, id: LinkId) -> &mut Link {
@@ -123,6 +154,9 @@ impl Links {
 
     /// Hands over a segment with `bytes` of payload: when it will arrive, or why it will not.
     pub fn send(&mut self, id: LinkId, now: SimTime, bytes: u64) -> Result<SimTime, Cause> {
+        if self.is_cut_below(id) {
+            return Err(Cause::Blocked);
+        }
         let link = self.get(id);
         link.counters.sent += 1;
         link.counters.bytes += bytes;
@@ -150,6 +184,9 @@ impl Links {
 
     /// Whether `event` may come out at the far end now. A held one is kept and comes back with [`Links::release`].
     pub fn arrive(&mut self, id: LinkId, event: NetEvent) -> Result<(), Cause> {
+        if self.is_cut_below(id) {
+            return Err(Cause::Blocked);
+        }
         let link = self.get(id);
         if link.blocks == 0 && link.holds == 0 {
             return Ok(());
@@ -165,6 +202,9 @@ impl Links {
 
     /// Whether an acknowledgement gets through now. Not counted as a segment unless a fault eats it.
     pub fn acks(&mut self, id: LinkId) -> bool {
+        if self.is_cut_below(id) {
+            return false;
+        }
         let link = self.get(id);
         link.counters.blocked += u64::from(link.blocks > 0);
         link.counters.held += u64::from(link.holds > 0 && link.blocks == 0);

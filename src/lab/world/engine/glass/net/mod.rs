@@ -10,6 +10,8 @@
 
 mod address;
 pub mod config;
+mod cluster;
+
 mod conn;
 mod datagram;
 pub mod dns;
@@ -210,6 +212,7 @@ pub struct Net {
     lookups: Slab<Lookup>,
     dns: Dns,
     udp: Udp,
+    cluster: cluster::Cluster,
     serial: u64,
 }
 
@@ -257,6 +260,7 @@ impl Net {
             lookups: Slab::default(),
             dns: Dns::new(seed),
             udp: Udp::default(),
+            cluster: cluster::Cluster::default(),
             serial: 0,
         }
     }

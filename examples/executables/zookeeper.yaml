@@ -1,0 +1,61 @@
+name: zookeeper
+about: >-
+  Three members of ZooKeeper keep every acknowledged write. With `forceSync=no` in zoo.cfg they do not.
+
+image:
+  packages:
+    openjdk-17-jre-headless: [/usr/lib/jvm/java-17-openjdk-amd64]
+    libzookeeper-java:
+      - /usr/share/java/zookeeper*.jar
+      - /usr/share/java/commons-io.jar
+      - /usr/share/java/metrics-core.jar
+      - /usr/share/java/netty-*.jar
+      - /usr/share/java/slf4j-api.jar
+      - /usr/share/java/slf4j-simple.jar
+      - /usr/share/java/snappy-java.jar
+    python3: [/usr/bin/python3, /usr/lib/python3.*]
+    coreutils: [/bin/sync]
+    python3-kazoo: [/usr/lib/python3/dist-packages/kazoo, /usr/lib/python3/dist-packages/six.py]
+files:
+  /client/workload.py: {from: workload.py}
+  /client/main.py: {from: zookeeper_client.py}
+  /etc/zoo.cfg: |
+    tickTime=500
+    initLimit=10
+    syncLimit=5
+    dataDir=/data
+    clientPort=2181
+    admin.enableServer=false
+    server.1=n1:2888:3888
+    server.2=n2:2888:3888
+    server.3=n3:2888:3888
+env: {MEMBERS: n1 n2 n3}
+
+servers:
+  - hosts: [n1, n2, n3]
+    command:
+      - /usr/lib/jvm/java-17-openjdk-amd64/bin/java
+      - -Xmx256m
+      # These make each start cheaper.
+      - -XX:TieredStopAtLevel=1
+      - -XX:+UseSerialGC
+      - -XX:+UnlockDiagnosticVMOptions
+      - -XX:-BytecodeVerificationRemote
+      - -cp
+      - /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar
+      - org.apache.zookeeper.server.quorum.QuorumPeerMain
+      - /etc/zoo.cfg
+    files: {/data/myid: $(NUMBER)}
+    # ZooKeeper syncs no directory. Without this, a power loss can undo the rename of an epoch file, or take a new log.
+    dirsync: true
+setup:
+  - {hosts: [admin], command: [python3, /client/main.py, wait]}
+  # ZooKeeper does not sync its first snapshot, and cannot start without it.
+  - {hosts: [n1, n2, n3], command: [sync]}
+
+for: 30s
+storm: {}
+clients:
+  - {hosts: [c1], command: [python3, /client/main.py, load]}
+checks:
+  - {hosts: [admin], command: [python3, /client/main.py, check]}

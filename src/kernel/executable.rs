@@ -1,0 +1,230 @@
+//! Unmodified executables as guests.
+
+use std::fmt;
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_lab::Sim;
+use stormglass_lab::sim::mistake;
+
+use crate::linux::Kernel;
+use crate::settings::{Capture, Settings};
+use crate::{Exit, Image, reports};
+
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// Lines at the end of an output in which the cause of a failure is looked for.
+const LAST_LINES: usize = 400;
+
+/// A Linux program for x86-64, static or dynamic, with its arguments, environment and files.
+///
+/// It runs on the simulated kernel with its threads and child processes, and sees only its [`Image`] and its host's simulated disk.
+/// **This is no sandbox**: run only programs that you would run on this machine anyway.
+///
+/// ```no_run
+/// # use stormglass_kernel::{Executable, Image, lab::seeds};
+/// let image = Image::from_paths(["/usr/bin/redis-server", "/usr/bin/redis-cli"]).unwrap();
+/// seeds(0..20).run(|sim| {
+///     Executable::new(&image, ["redis-server", "--protected-mode", "no"]).server(sim, "db");
+///     sim.run_for(std::time::Duration::from_secs(1));
+///     assert_eq!(Executable::new(&image, ["redis-cli", "-h", "db", "ping"]).run(sim).stdout, "PONG\n");
+/// });
+/// ```
+#[derive(Clone)]
+#[must_use]
+pub struct Executable {
+    settings: Settings,
+}
+
+/// It leaves out the arguments, the environment and the files, which may hold secrets.
+impl fmt::Debug for Executable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Executable").field("program", &self.settings.args.first()).finish_non_exhaustive()
+    }
+}
+
+/// How a program ended, and at least the last MiB of what it printed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Output {
+    /// Its exit code or signal.
+    pub exit: Exit,
+    /// Its standard output. Bytes that are not UTF-8 are replaced.
+    pub stdout: String,
+    /// Its standard error.
+    pub stderr: String,
+}
+
+/// The line that most likely says why a program failed.
+fn cause(output: &str) -> Option<&str> {
+    let fatal = ["panic: ", "fatal error: ", " C | ", r#""level":"fatal""#, r#""level":"panic""#, "FATAL"];
+    let lines =
+        || output.lines().rev().take(LAST_LINES).filter(|line| !line.starts_with([' ', '\t']) && !line.is_empty());
+    let last_with = |words: &[&str]| lines().find(|line| words.iter().any(|word| line.contains(word)));
+    let line =
+        [&fatal[..], &["Error", "Exception"], &["ERROR"]].into_iter().find_map(last_with).or_else(|| lines().next())?;
+    Some(&line[..line.floor_char_boundary(400)])
+}
+
+impl Executable {
+    /// The first word of `command` is the program, which is looked for in `PATH` unless it has a `/`. An empty command stands for the
+    /// entry point and the arguments of an archive's image. The environment, working directory and user are that image's too.
+    pub fn new(image: &Image, command: impl IntoIterator<Item: Into<String>>) -> Self {
+        let (config, mut settings) =
+            (image.config(), Settings { image: Some(image.clone()), cpus: 2, ..Settings::default() });
+        settings.add_args(command);
+        if settings.args.is_empty() {
+            settings.add_args(config.entrypoint.iter().chain(&config.arguments));
+        }
+        let defaults = [("PATH", PATH)].into_iter().chain(reports::VARIABLES);
+        for (name, value) in defaults.chain(config.environment.iter().filter_map(|entry| entry.split_once('='))) {
+            settings.set_variable(name.into(), value.into());
+        }
+        settings.set_directory(&format!("/{}", config.directory));
+        settings.user = config.user;
+        Self { settings }
+    }
+
+    /// Adds arguments.
+    pub fn args(mut self, args: impl IntoIterator<Item: Into<String>>) -> Self {
+        self.settings.add_args(args);
+        self
+    }
+
+    /// Sets an environment variable.
+    pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.settings.set_variable(name.into(), value.into());
+        self
+    }
+
+    /// Puts a file on the host's disk, durably, before each start that does not find it there.
+    pub fn file(mut self, path: &str, content: impl AsRef<[u8]>) -> Self {
+        self.settings.add_file(path, content.as_ref());
+        self
+    }
+
+    /// Sets the working directory, which is made if it is missing.
+    pub fn current_dir(mut self, path: &str) -> Self {
+        self.settings.set_directory(path);
+        self
+    }
+
+    /// Sets the IDs of the user and the group. They own the files that it makes; no permission is checked.
+    pub const fn user(mut self, user: u32, group: u32) -> Self {
+        self.settings.user = [user, group];
+        self
+    }
+
+    /// Sets how many CPUs the program sees, from 1 to 64. The default is 2.
+    pub fn cpus(mut self, cpus: u32) -> Self {
+        self.settings.set_cpus(cpus);
+        self
+    }
+
+    /// Sets the real CPU time that a thread may use without a system call, in whole seconds. The default is 10.
+    pub fn spin_limit(mut self, limit: Duration) -> Self {
+        self.settings.set_spin_limit(limit);
+        self
+    }
+
+    /// Makes each change of a directory durable before its call returns, as the mount option `dirsync` does. Without it, a power loss can
+    /// undo any such change until the directory is synced.
+    pub const fn dirsync(mut self) -> Self {
+        self.settings.dirsync = true;
+        self
+    }
+
+    /// Lets the unsupported uses of a system call, such as `"inotify_init1"`, fail with `ENOSYS` without failing the test.
+    pub fn allow_unsupported(mut self, call: &str) -> Self {
+        self.settings.allowed.insert(call.into());
+        self
+    }
+
+    /// For pods.
+    #[doc(hidden)]
+    pub fn into_settings(self) -> Settings {
+        self.settings
+    }
+
+    /// Gives how it ended, whether the world had asked it to, and what it printed.
+    fn start(&self, kernel: Rc<Kernel>) -> impl Future<Output = (Exit, bool, Rc<Capture>)> + use<> {
+        let capture = Rc::new(Capture::default());
+        let process = kernel.execute(Settings { capture: Some(capture.clone()), ..self.settings.clone() });
+        async move {
+            let (exit, asked) = process.await;
+            (exit, asked, capture)
+        }
+    }
+
+    /// Adds a host that runs the program, and runs it again after each restart. It must stay in the foreground: any end that no fault has
+    /// caused fails the test, unless the host [may crash](Sim::may_crash).
+    pub fn server(&self, sim: &Sim, name: &str) {
+        let (kernel, own, reporter) = (kernel(sim), self.clone(), sim.reporter());
+        sim.host(name, move || {
+            let (process, reporter) = (own.start(kernel.clone()), reporter.clone());
+            async move {
+                let ended = match process.await {
+                    // A JVM and a shell exit with 128 and the signal's number.
+                    (Exit::Code(0 | 143) | Exit::Signal(libc::SIGTERM), true, _) => Ok(()),
+                    (exit @ Exit::Code(0), ..) => Err(format!("{exit}\n  a server must stay in the foreground")),
+                    (exit, _, capture) => Err(capture.failure(exit)),
+                };
+                ended.inspect_err(|_| reporter.count("exits of servers", 1))
+            }
+        });
+    }
+
+    /// Runs the program once in the background on the host `name`, which is added if needed. The test waits for it, and fails unless it
+    /// exits with 0.
+    pub fn background(&self, sim: &Sim, name: &str) {
+        sim.client(name, self.client(sim));
+    }
+
+    /// The program as a future, which fails unless it exits with 0.
+    #[doc(hidden)]
+    pub fn client(&self, sim: &Sim) -> impl Future<Output = Result<(), String>> + use<> {
+        let process = self.start(kernel(sim));
+        async move {
+            let (exit, _, capture) = process.await;
+            if exit == Exit::Code(0) { Ok(()) } else { Err(capture.failure(exit)) }
+        }
+    }
+
+    /// Runs the program on the host `name`, beside that host's own, and waits for it. The caller judges how it ended.
+    pub fn run_on(&self, sim: &Sim, name: &str) -> Output {
+        let (exit, _, capture) = sim.run_on(name, self.start(kernel(sim)));
+        Output { exit, stdout: capture.streams[0].text(), stderr: capture.streams[1].text() }
+    }
+
+    /// As [`Self::run_on`], on the test's own host.
+    pub fn run(&self, sim: &Sim) -> Output {
+        self.run_on(sim, "test")
+    }
+}
+
+impl Capture {
+    /// How a program ended, and the line that most likely says why.
+    pub fn failure(&self, exit: Exit) -> String {
+        cause(&self.both.text()).map_or_else(|| exit.to_string(), |line| format!("{exit}\n  {line}"))
+    }
+}
+
+fn kernel(sim: &Sim) -> Rc<Kernel> {
+    Kernel::of(sim).unwrap_or_else(|why| mistake(&why))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::cause;
+
+    #[test]
+    fn the_cause_is_the_most_severe_line() {
+        for (output, want) in [
+            ("ERROR slow\npanic: no commit\n\ngoroutine 1:\nmain.run()\n\tmain.go:3\n", Some("panic: no commit")),
+            ("Traceback:\n  File x\nValueError: lost\nbye\n", Some("ValueError: lost")),
+            ("starting\nno such key\n", Some("no such key")),
+            ("", None),
+        ] {
+            assert_eq!(cause(output), want);
+        }
+    }
+}

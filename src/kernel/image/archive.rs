@@ -1,0 +1,171 @@
+//! Reads the archive of an OCI image, or of `docker save`. Its files go into one anonymous file, so no name in it reaches the machine.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::Path;
+use std::sync::Arc;
+
+use flate2::bufread::MultiGzDecoder;
+use serde_json::Value;
+use tar::EntryType;
+
+use super::tree::{Content, Entry, Tree};
+use super::{Config, Data, Opened, memory_file};
+
+/// Bytes of an archive, and of its layers together.
+const LARGEST: u64 = 4 << 30;
+const LARGEST_JSON: u64 = 16 << 20;
+/// Indexes within indexes.
+const DEEPEST: usize = 4;
+
+fn invalid(why: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why.into())
+}
+
+struct Reader(Opened, u64);
+
+impl Read for Reader {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        self.0.read_at(self.1, into).inspect(|count| self.1 += *count as u64)
+    }
+}
+
+/// Lays a tar file over the tree. A layer's whiteouts remove what lower layers have.
+fn unpack(from: impl Read, tree: &mut Tree, pack: &Arc<File>) -> io::Result<()> {
+    let mut from = BufReader::new(from);
+    let from: Box<dyn Read> = match from.fill_buf()? {
+        [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(from)),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => {
+            return Err(invalid("zstd is not supported; save the image with gzip or uncompressed"));
+        }
+        _ => Box::new(from),
+    };
+    let mut own = BTreeSet::new();
+    for member in tar::Archive::new(from).entries()? {
+        tree.require_room()?;
+        let mut member = member?;
+        let path = tree.resolve(&String::from_utf8_lossy(&member.path_bytes()), false);
+        let target =
+            member.link_name_bytes().map(|name| String::from_utf8_lossy(&name).into_owned()).unwrap_or_default();
+        let (directory, name) = path.rsplit_once('/').unwrap_or_default();
+        let (header, size) = (member.header().clone(), member.size());
+        let content = match (name.strip_prefix(".wh."), header.entry_type()) {
+            (Some(".wh..opq"), _) => {
+                tree.remove_within(directory, |path| !own.contains(path));
+                continue;
+            }
+            (Some(name), _) => {
+                tree.remove(&format!("{directory}/{name}"));
+                continue;
+            }
+            (_, EntryType::Directory) => Content::Directory,
+            (_, EntryType::Symlink) => Content::Link(target),
+            (_, EntryType::Link) => match tree.get(&tree.resolve(&target, false)) {
+                Some(entry) => entry.content.clone(),
+                None => return Err(invalid(format!("{path} is a hard link to {target:?}, which is missing"))),
+            },
+            (_, EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) => {
+                match Data::packed(&mut member, pack, LARGEST)? {
+                    data if data.len < size => return Err(invalid(format!("it ends within {path}"))),
+                    data => Content::File(data),
+                }
+            }
+            _ => continue,
+        };
+        let owner = [header.uid(), header.gid()].map(|id| id.unwrap_or(0) as u32);
+        tree.insert(
+            &path,
+            Entry { content, permissions: header.mode()? & 0o7777, modified: header.mtime().unwrap_or(0), owner },
+        );
+        own.extend(path.match_indices('/').map(|(end, _)| end).chain([path.len()]).map(|end| path[..end].to_owned()));
+    }
+    Ok(())
+}
+
+fn open(tree: &Tree, path: &str) -> io::Result<Opened> {
+    match tree.get(&tree.resolve(path, true)).map(|entry| &entry.content) {
+        Some(Content::File(data)) => data.open(),
+        _ => Err(invalid(format!("{path:?} is missing; make the archive with `docker save`, or as an OCI archive"))),
+    }
+}
+
+fn json(tree: &Tree, path: &str) -> io::Result<Value> {
+    serde_json::from_slice(&open(tree, path)?.bytes(0, LARGEST_JSON)?)
+        .map_err(|error| invalid(format!("{path}: {error}")))
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn texts(value: &Value) -> Vec<String> {
+    list(value).iter().filter_map(Value::as_str).map(String::from).collect()
+}
+
+fn only<'v>(images: impl IntoIterator<Item = &'v Value>) -> io::Result<&'v Value> {
+    match Vec::from_iter(images)[..] {
+        [image] => Ok(image),
+        ref all => Err(invalid(format!("it has {} images for linux/amd64; save exactly one", all.len()))),
+    }
+}
+
+/// The paths of the image's configuration, and of its layers.
+fn parts(archive: &Tree) -> io::Result<(String, Vec<String>)> {
+    if archive.get("/manifest.json").is_some() {
+        let manifest = json(archive, "manifest.json")?;
+        let image = only(list(&manifest))?;
+        return Ok((image["Config"].as_str().unwrap_or_default().into(), texts(&image["Layers"])));
+    }
+    let blob = |named: &Value| format!("blobs/{}", named["digest"].as_str().unwrap_or_default().replace(':', "/"));
+    let mut manifest = json(archive, "index.json")?;
+    for _ in 0..DEEPEST {
+        let fits = |image: &&Value| image["platform"].is_null() || image["platform"]["architecture"] == "amd64";
+        manifest = json(archive, &blob(only(list(&manifest["manifests"]).iter().filter(fits))?))?;
+        if manifest["manifests"].is_null() {
+            return Ok((blob(&manifest["config"]), list(&manifest["layers"]).iter().map(blob).collect()));
+        }
+    }
+    Err(invalid("its indexes name no image"))
+}
+
+/// The IDs of `USER[:GROUP]`, each a number or a name.
+fn user(tree: &Tree, text: &str) -> io::Result<[u32; 2]> {
+    let row = |file: &str, key: &str| -> Option<Vec<String>> {
+        let table = String::from_utf8(open(tree, file).ok()?.bytes(0, LARGEST_JSON).ok()?).ok()?;
+        let mut rows = table.lines().map(|line| Vec::from_iter(line.split(':').map(String::from)));
+        rows.find(|row| row.len() > 3 && (row[0] == key || row[2] == key))
+    };
+    let id = |file: &str, key: &str| {
+        let found = key.parse().ok().or_else(|| row(file, key)?[2].parse().ok());
+        found.ok_or_else(|| invalid(format!("{file} of the image does not have {key:?}")))
+    };
+    match text.split_once(':') {
+        _ if text.is_empty() => Ok([0; 2]),
+        Some((user, group)) => Ok([id("/etc/passwd", user)?, id("/etc/group", group)?]),
+        None => {
+            Ok([id("/etc/passwd", text)?, row("/etc/passwd", text).and_then(|row| row[3].parse().ok()).unwrap_or(0)])
+        }
+    }
+}
+
+pub fn read(path: &Path) -> io::Result<(Tree, Config)> {
+    let (mut archive, mut tree, pack) = (Tree::default(), Tree::default(), Arc::new(memory_file()?));
+    let unreadable =
+        |error: io::Error| invalid(format!("cannot read it as a tar file: {}", error.to_string().escape_debug()));
+    unpack(File::open(path)?, &mut archive, &Arc::new(memory_file()?)).map_err(unreadable)?;
+    let (config, layers) = parts(&archive)?;
+    let config = json(&archive, &config)?;
+    if let Some(other) = config["architecture"].as_str().filter(|name| *name != "amd64") {
+        return Err(invalid(format!("the image is for {other:?}; pull it with `--platform linux/amd64`")));
+    }
+    for layer in layers {
+        unpack(Reader(open(&archive, &layer)?, 0), &mut tree, &pack)
+            .map_err(|error| invalid(format!("layer {layer:?}: {error}")))?;
+    }
+    let own = &config["config"];
+    let [entrypoint, arguments, environment] = ["Entrypoint", "Cmd", "Env"].map(|key| texts(&own[key]));
+    let directory = tree.resolve(own["WorkingDir"].as_str().unwrap_or_default(), true);
+    let user = user(&tree, own["User"].as_str().unwrap_or_default())?;
+    Ok((tree, Config { entrypoint, arguments, environment, directory, user }))
+}

@@ -1,0 +1,51 @@
+//! The simulated Linux kernel of guests, and unmodified executables on it.
+//!
+//! Use it through the package `stormglass-guest`, which exports its public types.
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[doc(hidden)]
+pub mod linux;
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+#[doc(hidden)]
+#[path = "unsupported.rs"]
+pub mod linux;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[doc(hidden)]
+pub mod real;
+
+#[doc(hidden)]
+pub mod container;
+mod executable;
+mod image;
+#[doc(hidden)]
+pub mod reports;
+#[doc(hidden)]
+pub mod settings;
+
+use std::fmt;
+
+pub use stormglass_lab as lab;
+
+pub use self::executable::{Executable, Output};
+pub use self::image::Image;
+
+/// How a guest process ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Exit {
+    /// It exited with this code; 101 after a panic in `main`.
+    Code(u8),
+    /// This signal ended it.
+    Signal(i32),
+}
+
+impl fmt::Display for Exit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Code(code) => write!(f, "exit status {code}"),
+            Self::Signal(signal) => write!(f, "killed by signal {signal}"),
+        }
+    }
+}
+
+impl std::error::Error for Exit {}

@@ -1,0 +1,203 @@
+//! The table of system calls.
+#![expect(non_upper_case_globals, reason = "the calls have libc's names")]
+
+use std::rc::Rc;
+
+use libc::*;
+
+use super::epoll::millis;
+use super::fs::Place;
+use super::io::Buffers;
+use super::process::Process;
+use super::time::read_span;
+use super::{Errno, Result, Unsupported};
+use crate::Exit;
+use crate::real::{Arg, Mapping};
+
+impl Process {
+    /// Carries out a system call of the thread with that ID. Hot calls come first, and rare ones are boxed to keep the future small.
+    pub async fn call(self: &Rc<Self>, thread: u32, number: i64, args: [Arg; 6]) -> Result {
+        let [a, b, c, d, e, f] = args;
+        match number {
+            SYS_read => self.read(a, Buffers::one(b, c), None).await,
+            SYS_pread64 => self.read(a, Buffers::one(b, c), Some(d)).await,
+            SYS_readv => self.read(a, Buffers::vector(b, c)?, None).await,
+            SYS_preadv => self.read(a, Buffers::vector(b, c)?, Some(d)).await,
+            SYS_write => self.write(a, Buffers::one(b, c), None).await,
+            SYS_pwrite64 => self.write(a, Buffers::one(b, c), Some(d)).await,
+            SYS_writev => self.write(a, Buffers::vector(b, c)?, None).await,
+            SYS_pwritev => self.write(a, Buffers::vector(b, c)?, Some(d)).await,
+            SYS_recvfrom => self.recvfrom(a, Buffers::one(b, c), d.int(), e.ptr(), f.ptr()).await,
+            SYS_sendto => self.sendto(a, Buffers::one(b, c), d.int(), e.ptr(), f.int()).await,
+            SYS_futex => self.futex(args).await,
+            SYS_epoll_wait | SYS_epoll_pwait => self.epoll_wait(a, b.ptr(), c.int(), millis(d)).await,
+            SYS_epoll_pwait2 => self.epoll_wait(a, b.ptr(), c.int(), read_span(d.ptr())?).await,
+            SYS_gettid => Ok(thread as usize),
+            SYS_prctl if a.int() == PR_SET_NAME => {
+                self.kernel.names.set(thread, &self.host_name(), &b.ptr().c_string()?);
+                Ok(0)
+            }
+            _ => Box::pin(self.descriptor_call(number, args)).await,
+        }
+    }
+
+    async fn descriptor_call(self: &Rc<Self>, number: i64, args: [Arg; 6]) -> Result {
+        let [a, b, c, d, e, _] = args;
+        match number {
+            SYS_close => self.close(a.int()),
+            SYS_close_range => self.close_range([a, b], c.int() as u32),
+            SYS_dup => self.fcntl(a, F_DUPFD, Arg::ZERO).await,
+            SYS_dup2 => self.duplicate_to(a, b.int(), 0),
+            SYS_dup3 => self.duplicate_to(a, b.int(), c.int()),
+            SYS_fcntl => self.fcntl(a, b.int(), c).await,
+            SYS_ioctl => self.ioctl(a, b, c.ptr()),
+            SYS_pipe => self.pipe(a.ptr(), 0),
+            SYS_pipe2 => self.pipe(a.ptr(), b.int()),
+            SYS_eventfd => self.eventfd(a.int(), 0),
+            SYS_eventfd2 => self.eventfd(a.int(), b.int()),
+            SYS_timerfd_create => self.timerfd_create(a, b.int()),
+            SYS_timerfd_settime => self.timerfd_settime(a, b.int(), c.ptr(), d.ptr()),
+            SYS_epoll_create => self.epoll_create(0),
+            SYS_epoll_create1 => self.epoll_create(a.int()),
+            SYS_epoll_ctl => self.epoll_ctl(a, b.int(), c, d.ptr()),
+            SYS_poll => self.poll(a.ptr(), b.size(), millis(c)).await,
+            SYS_ppoll => self.poll(a.ptr(), b.size(), read_span(c.ptr())?).await,
+            SYS_select => self.select(a.int(), [b, c, d], e.ptr(), 1000).await,
+            SYS_pselect6 => self.select(a.int(), [b, c, d], e.ptr(), 1).await,
+            SYS_socket => self.socket(a.int(), b.int(), c.int()),
+            SYS_socketpair => self.socketpair(a.int(), b.int(), d.ptr()),
+            SYS_bind => self.bind(a, b.ptr(), c.int()).await,
+            SYS_listen => self.listen(a, b.int()),
+            SYS_accept => self.accept(a, b.ptr(), c.ptr(), 0).await,
+            SYS_accept4 => self.accept(a, b.ptr(), c.ptr(), d.int()).await,
+            SYS_connect => self.connect(a, b.ptr(), c.int()).await,
+            SYS_shutdown => self.shutdown(a, b.int()),
+            SYS_getsockname | SYS_getpeername => self.socket_name(a, number == SYS_getpeername, b.ptr(), c.ptr()),
+            SYS_setsockopt => self.setsockopt(a, (b.int(), c.int()), d.ptr(), e.int()),
+            SYS_getsockopt => self.getsockopt(a, (b.int(), c.int()), d.ptr(), e.ptr()),
+            SYS_sendmsg => self.sendmsg(a, b.ptr(), c.int()).await,
+            SYS_recvmsg => self.recvmsg(a, b.ptr(), c.int()).await,
+            SYS_sendmmsg => self.sendmmsg(a, b.ptr(), c, d.int()).await,
+            SYS_recvmmsg => self.recvmmsg(a, b.ptr(), c, d.int(), e.ptr()).await,
+            _ => self.file_call(number, args).await,
+        }
+    }
+
+    async fn file_call(self: &Rc<Self>, number: i64, args: [Arg; 6]) -> Result {
+        let [a, b, c, d, e, _] = args;
+        let (path, at) = (Place::path, Place::at);
+        match number {
+            SYS_open => self.open(path(a), b.int(), c).await,
+            SYS_creat => self.open(path(a), O_CREAT | O_WRONLY | O_TRUNC, b).await,
+            SYS_openat => self.open(at(a, b), c.int(), d).await,
+            SYS_lseek => self.files.get(a)?.object.seek(b.long(), c.int()),
+            SYS_sendfile => self.sendfile(a, b, c.ptr(), d.size()).await,
+            SYS_fsync | SYS_fdatasync => self.fsync(a).await,
+            SYS_sync => self.sync_all().await.or(Ok(0)),
+            SYS_syncfs => {
+                self.files.get(a)?;
+                self.sync_all().await
+            }
+            SYS_ftruncate => self.ftruncate(a, b.long()).await,
+            SYS_truncate => self.truncate(path(a), b.long()).await,
+            SYS_fallocate => self.fallocate(a, b.int(), c.long(), d.long()).await,
+            SYS_flock => self.flock(a, b.int()).await,
+            // Advice, and a writeback that promises no durability.
+            SYS_fadvise64 | SYS_readahead | SYS_sync_file_range => self.files.get(a).map(|_| 0),
+            SYS_getdents64 => self.getdents(a, b.ptr(), c.size()).await,
+            SYS_stat => self.stat(path(a), 0, b.ptr()),
+            SYS_lstat => self.stat(path(a), AT_SYMLINK_NOFOLLOW, b.ptr()),
+            SYS_fstat => self.stat(Place::fd(a), AT_EMPTY_PATH, b.ptr()),
+            SYS_newfstatat => self.stat(at(a, b), d.int(), c.ptr()),
+            SYS_statx => self.statx(at(a, b), c.int(), e.ptr()),
+            SYS_statfs => self.statfs(path(a), b.ptr()),
+            SYS_fstatfs => self.statfs(Place::fd(a), b.ptr()),
+            SYS_access => self.access(path(a), b.int(), 0),
+            SYS_faccessat => self.access(at(a, b), c.int(), 0),
+            SYS_faccessat2 => self.access(at(a, b), c.int(), d.int()),
+            SYS_chmod => self.chmod(path(a), b),
+            SYS_fchmod => self.chmod(Place::fd(a), b),
+            SYS_fchmodat => self.chmod(at(a, b), c),
+            SYS_chown => self.chown(path(a), 0, [b, c]),
+            SYS_lchown => self.chown(path(a), AT_SYMLINK_NOFOLLOW, [b, c]),
+            SYS_fchown => self.chown(Place::fd(a), 0, [b, c]),
+            SYS_fchownat => self.chown(at(a, b), e.int(), [c, d]),
+            SYS_utimensat => self.utimensat(if b == Arg::ZERO { Place::fd(a) } else { at(a, b) }, c.ptr(), d.int()),
+            SYS_mkdir => self.mkdir(path(a), b).await,
+            SYS_mkdirat => self.mkdir(at(a, b), c).await,
+            SYS_rmdir => self.unlink(path(a), AT_REMOVEDIR).await,
+            SYS_unlink => self.unlink(path(a), 0).await,
+            SYS_unlinkat => self.unlink(at(a, b), c.int()).await,
+            SYS_rename => self.rename(path(a), path(b), 0).await,
+            SYS_renameat => self.rename(at(a, b), at(c, d), 0).await,
+            SYS_renameat2 => self.rename(at(a, b), at(c, d), e.int() as u32).await,
+            SYS_link => self.link(path(a), path(b), 0).await,
+            SYS_linkat => self.link(at(a, b), at(c, d), e.int()).await,
+            SYS_symlink => self.symlink(a.ptr(), path(b)).await,
+            SYS_symlinkat => self.symlink(a.ptr(), at(b, c)).await,
+            SYS_readlink => self.readlink(path(a), b.ptr(), c.size()),
+            SYS_readlinkat => self.readlink(at(a, b), c.ptr(), d.size()),
+            SYS_getcwd => self.getcwd(a.ptr(), b.size()),
+            SYS_chdir => self.chdir(path(a)),
+            SYS_fchdir => self.chdir(Place::fd(a)),
+            SYS_umask => Ok(self.umask.replace(a.int() as u32 & 0o777) as usize),
+            // `ls` and `cp` ask for them in passing.
+            SYS_getxattr..=SYS_flistxattr if self.settings.image.is_some() => Err(Errno(EOPNOTSUPP)),
+            SYS_setxattr..=SYS_fremovexattr => self.lacks("extended attributes", EOPNOTSUPP),
+            SYS_mmap => self.mmap(args),
+            SYS_munmap => self.memory().unmap(Mapping::named(a, b)),
+            SYS_mremap => self.mremap(args),
+            SYS_mprotect => self.mprotect(Mapping::named(a, b), c.int()),
+            SYS_madvise => self.madvise(Mapping::named(a, b), c.int()),
+            SYS_mincore => self.mincore(Mapping::named(a, b), c.ptr()),
+            SYS_msync => self.msync(Mapping::named(a, b), c.int()).await,
+            _ => self.process_call(number, args).await,
+        }
+    }
+
+    async fn process_call(self: &Rc<Self>, number: i64, [a, b, c, d, _, _]: [Arg; 6]) -> Result {
+        let wall = || self.clock(true);
+        match number {
+            SYS_clock_gettime => self.clock_gettime(a, b.ptr()),
+            SYS_clock_getres => b.ptr().given().map_or(Ok(()), |into| into.write([0u64, 1])).map(|()| 0),
+            SYS_gettimeofday => a.ptr().write([wall().as_secs(), wall().subsec_micros().into()]).map(|()| 0),
+            SYS_time => {
+                a.ptr().given().map_or(Ok(()), |into| into.write(wall().as_secs())).map(|()| wall().as_secs() as usize)
+            }
+            SYS_nanosleep => self.clock_nanosleep(None, a.ptr(), b.ptr()).await,
+            SYS_clock_nanosleep => {
+                self.clock_nanosleep((b.int() & TIMER_ABSTIME != 0).then_some(a), c.ptr(), d.ptr()).await
+            }
+            SYS_sched_yield => {
+                self.scheduler.give_way().await;
+                Ok(0)
+            }
+            SYS_getrandom => self.getrandom(a.ptr(), b.size()),
+            SYS_exit_group => {
+                self.end(Exit::Code(a.int() as u8));
+                Ok(0)
+            }
+            SYS_getpid => Ok(self.pid as usize),
+            SYS_getppid => Ok(self.parent_pid() as usize),
+            SYS_getuid | SYS_geteuid => Ok(self.user.get()[0] as usize),
+            SYS_getgid | SYS_getegid => Ok(self.user.get()[1] as usize),
+            SYS_getgroups => Ok(0),
+            SYS_getcpu => a.ptr().give(0u32).and(b.ptr().give(0u32)),
+            SYS_uname => self.uname(a.ptr()),
+            SYS_sysinfo => self.sysinfo(a.ptr()),
+            SYS_getrusage => b.ptr().write([0u64; 18]).map(|()| 0),
+            SYS_getrlimit => self.prlimit(a, Arg::ZERO.ptr(), b.ptr()),
+            SYS_setrlimit => self.prlimit(a, b.ptr(), Arg::ZERO.ptr()),
+            SYS_prlimit64 => self.prlimit(b, c.ptr(), d.ptr()),
+            SYS_sched_getaffinity => self.sched_getaffinity(b.size(), c.ptr()),
+            SYS_prctl => Self::prctl(a.int(), b.ptr(), c.size()),
+            // These tune the real machine, and change nothing that a program can see.
+            SYS_set_robust_list | SYS_rseq | SYS_sigaltstack | SYS_sched_setaffinity | SYS_setpriority => Ok(0),
+            SYS_mlock | SYS_munlock | SYS_mlockall | SYS_munlockall => Ok(0),
+            // As on an older kernel: glibc and std fall back to other calls.
+            SYS_clone3 | SYS_copy_file_range | SYS_splice | SYS_membarrier | SYS_pidfd_open => Err(Errno(ENOSYS)),
+            SYS_clone | SYS_fork | SYS_vfork | SYS_execve => Err(Unsupported("a child process")),
+            _ => Err(Unsupported("")),
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! File descriptors, and what they refer to.
+
+use std::any::Any;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::task::Waker;
+use std::time::Duration;
+
+use super::fs::File;
+use super::output::Output;
+use super::process::Process;
+use super::{Errno, INVALID, Result, Unsupported, require};
+use crate::real::{Arg, Ptr};
+use crate::reports::Topic;
+
+/// `RLIMIT_NOFILE`.
+pub const LIMIT: i32 = 65_536;
+/// The first number that a linked guest gets. A `File` that a guest hands to the test must not close one of the test's own.
+const FIRST: i32 = 100;
+/// What `F_SETFL` can change.
+const CHANGEABLE: i32 = libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT | libc::O_NOATIME;
+
+/// What a descriptor refers to. A call that would block fails with `EAGAIN`.
+pub trait Object: Any {
+    /// The `EPOLL*` events that hold now. `waker` is woken at the next change.
+    fn events(&self, _waker: &Waker) -> i32 {
+        libc::EPOLLIN | libc::EPOLLOUT
+    }
+
+    fn read(&self, _process: &Process, _into: &mut [u8]) -> Result {
+        Err(INVALID)
+    }
+
+    fn write(&self, _process: &Process, _bytes: &[u8]) -> Result {
+        Err(INVALID)
+    }
+
+    /// `lseek`.
+    fn seek(&self, _offset: i64, _whence: i32) -> Result {
+        Err(Errno(libc::ESPIPE))
+    }
+
+    /// `FIONREAD`.
+    fn available(&self) -> Result {
+        Err(Errno(libc::ENOTTY))
+    }
+
+    /// How long a read or a write may block.
+    fn timeout(&self, _writing: bool) -> Option<Duration> {
+        None
+    }
+
+    /// `st_mode`, for what is not on a disk.
+    fn mode(&self) -> u32 {
+        0o600
+    }
+}
+
+/// An open file description: duplicates of a descriptor share it.
+pub struct Description {
+    pub object: Box<dyn Object>,
+    pub flags: Cell<i32>,
+    /// By which it was opened.
+    pub path: Option<String>,
+}
+
+impl Description {
+    pub fn object_as<T: Object>(&self) -> Option<&T> {
+        (&*self.object as &dyn Any).downcast_ref()
+    }
+
+    pub fn has(&self, flag: i32) -> bool {
+        self.flags.get() & flag != 0
+    }
+
+    /// Whether it was opened for writing, or for reading.
+    pub fn allows(&self, writing: bool) -> bool {
+        self.flags.get() & libc::O_ACCMODE != if writing { libc::O_RDONLY } else { libc::O_WRONLY }
+    }
+}
+
+/// The descriptors of a process, each with its `FD_CLOEXEC`.
+#[derive(Clone)]
+pub struct Table {
+    open: RefCell<BTreeMap<i32, (Rc<Description>, bool)>>,
+    first: i32,
+    pub limit: Cell<i32>,
+}
+
+impl Table {
+    pub fn new(of_executable: bool) -> Self {
+        let standard: [Box<dyn Object>; 3] =
+            [Box::new(Device::Null), Box::new(Output::Standard), Box::new(Output::Error)];
+        let open = |object| (Rc::new(Description { object, flags: Cell::new(libc::O_RDWR), path: None }), false);
+        let open = RefCell::new((0..).zip(standard.map(open)).collect());
+        Self { open, first: if of_executable { 0 } else { FIRST }, limit: Cell::new(LIMIT) }
+    }
+
+    pub fn get(&self, fd: Arg) -> Result<Rc<Description>> {
+        self.by_number(fd.int())
+    }
+
+    pub fn by_number(&self, fd: i32) -> Result<Rc<Description>> {
+        self.open.borrow().get(&fd).map(|(description, _)| description.clone()).ok_or(Errno(libc::EBADF))
+    }
+
+    pub fn numbers(&self) -> Vec<i32> {
+        self.open.borrow().keys().copied().collect()
+    }
+
+    /// Opens an object with these `O_*` flags.
+    pub fn add(&self, object: impl Object, flags: i32) -> Result {
+        self.add_at(object, flags, None)
+    }
+
+    pub fn add_at(&self, object: impl Object, flags: i32, path: Option<String>) -> Result {
+        let kept = flags & !(libc::O_CLOEXEC | libc::O_CREAT | libc::O_EXCL | libc::O_TRUNC);
+        self.share(Rc::new(Description { object: Box::new(object), flags: Cell::new(kept), path }), flags)
+    }
+
+    pub fn share(&self, description: Rc<Description>, flags: i32) -> Result {
+        self.insert(description, 0, flags & libc::O_CLOEXEC != 0)
+    }
+
+    fn insert(&self, description: Rc<Description>, lowest: i32, close_on_exec: bool) -> Result {
+        let (mut table, lowest) = (self.open.borrow_mut(), lowest.clamp(self.first, LIMIT));
+        let fd =
+            lowest + table.range(lowest..).zip(lowest..).take_while(|((used, _), next)| *used == next).count() as i32;
+        require(fd < self.limit.get(), libc::EMFILE)?;
+        table.insert(fd, (description, close_on_exec));
+        Ok(fd as usize)
+    }
+
+    pub fn clear(&self) {
+        self.open.take();
+    }
+}
+
+/// The devices below `/dev`.
+#[derive(Clone, Copy)]
+pub enum Device {
+    Null,
+    Zero,
+    Full,
+    Random,
+    Report(Topic),
+}
+
+impl Device {
+    pub fn open(self, files: &Table, flags: i32, path: String) -> Result {
+        match self {
+            Self::Report(topic) => files.add_at(Report(topic, RefCell::default()), flags, Some(path)),
+            device => files.add_at(device, flags, Some(path)),
+        }
+    }
+}
+
+impl Object for Device {
+    fn read(&self, process: &Process, into: &mut [u8]) -> Result {
+        match self {
+            Self::Null | Self::Report(_) => return Ok(0),
+            Self::Zero | Self::Full => into.fill(0),
+            Self::Random => process.entropy.borrow_mut().fill(into),
+        }
+        Ok(into.len())
+    }
+
+    fn write(&self, _: &Process, bytes: &[u8]) -> Result {
+        require(!matches!(self, Self::Full), libc::ENOSPC).map(|()| bytes.len())
+    }
+
+    fn seek(&self, _: i64, _: i32) -> Result {
+        Ok(0)
+    }
+
+    fn available(&self) -> Result {
+        Err(INVALID)
+    }
+
+    fn mode(&self) -> u32 {
+        0o666 | if matches!(self, Self::Report(_)) { libc::S_IFREG } else { libc::S_IFCHR }
+    }
+}
+
+/// A file that passes each line to the harness, and its unfinished line.
+pub struct Report(Topic, RefCell<Vec<u8>>);
+
+impl Object for Report {
+    fn read(&self, _: &Process, _: &mut [u8]) -> Result {
+        Ok(0)
+    }
+
+    fn write(&self, process: &Process, bytes: &[u8]) -> Result {
+        let kernel = &process.kernel;
+        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.1.borrow_mut().extend_from_slice(piece);
+            if piece.ends_with(b"\n") {
+                let (line, host, program) = (self.1.take(), process.host_name(), process.owner.process.0);
+                process.body.in_world(&mut || kernel.reports.add(self.0, (&host, program), &line, &kernel.reporter));
+            }
+        }
+        Ok(bytes.len())
+    }
+
+    fn seek(&self, _: i64, _: i32) -> Result {
+        Ok(0)
+    }
+}
+
+impl Process {
+    pub fn close(&self, fd: i32) -> Result {
+        let (description, _) = self.files.open.borrow_mut().remove(&fd).ok_or(Errno(libc::EBADF))?;
+        // POSIX: closing any descriptor of a file releases the process's record locks on it.
+        description.object_as::<File>().inspect(|file| self.kernel.locks.release_process(self.id, Some(file.id)));
+        Ok(0)
+    }
+
+    /// Closes the descriptors for which `closes` holds, given the number and `FD_CLOEXEC`.
+    pub(super) fn close_if(&self, closes: impl Fn(u32, bool) -> bool) {
+        let open = self.files.open.borrow();
+        let chosen: Vec<i32> =
+            open.iter().filter(|(fd, (_, on_exec))| closes(**fd as u32, *on_exec)).map(|(fd, _)| *fd).collect();
+        drop(open);
+        chosen.into_iter().for_each(|fd| _ = self.close(fd));
+    }
+
+    pub(super) fn close_range(&self, range: [Arg; 2], flags: u32) -> Result {
+        let range = range[0].int() as u32..=range[1].int() as u32;
+        require(!range.is_empty(), libc::EINVAL)?;
+        if flags & libc::CLOSE_RANGE_CLOEXEC == 0 {
+            self.close_if(|fd, _| range.contains(&fd));
+        }
+        self.files
+            .open
+            .borrow_mut()
+            .iter_mut()
+            .for_each(|(fd, (_, on_exec))| *on_exec |= range.contains(&(*fd as u32)));
+        Ok(0)
+    }
+
+    /// `dup2` and `dup3`.
+    pub fn duplicate_to(&self, fd: Arg, to: i32, flags: i32) -> Result {
+        let description = self.files.get(fd)?;
+        require((0..LIMIT).contains(&to), libc::EBADF)?;
+        if fd.int() != to {
+            let _ = self.close(to);
+            self.files.open.borrow_mut().insert(to, (description, flags & libc::O_CLOEXEC != 0));
+        }
+        Ok(to as usize)
+    }
+
+    pub async fn fcntl(&self, fd: Arg, command: i32, argument: Arg) -> Result {
+        let description = self.files.get(fd)?;
+        match command {
+            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => {
+                self.files.insert(description, argument.int(), command != libc::F_DUPFD)
+            }
+            libc::F_GETFD => Ok(self.files.open.borrow().get(&fd.int()).map_or(0, |(_, closes)| usize::from(*closes))),
+            libc::F_SETFD => self.set_close_on_exec(fd, argument.int() & libc::FD_CLOEXEC != 0),
+            libc::F_GETFL => Ok(description.flags.get() as usize),
+            libc::F_SETFL => {
+                description.flags.update(|flags| flags & !CHANGEABLE | argument.int() & CHANGEABLE);
+                Ok(0)
+            }
+            libc::F_GETLK
+            | libc::F_SETLK
+            | libc::F_SETLKW
+            | libc::F_OFD_GETLK
+            | libc::F_OFD_SETLK
+            | libc::F_OFD_SETLKW => self.record_lock(&description, command, argument.ptr()).await,
+            libc::F_GETPIPE_SZ => Ok(super::pipe::PIPE_CAPACITY),
+            // As for a user who has used up `pipe-user-pages-soft`.
+            libc::F_SETPIPE_SZ => Err(Errno(libc::EPERM)),
+            _ => Err(Unsupported("this command")),
+        }
+    }
+
+    fn set_close_on_exec(&self, fd: Arg, on: bool) -> Result {
+        self.files.open.borrow_mut().entry(fd.int()).and_modify(|(_, closes)| *closes = on);
+        Ok(0)
+    }
+
+    pub fn ioctl(&self, fd: Arg, request: Arg, argument: Ptr) -> Result {
+        /// The first byte of the requests for terminals.
+        const TERMINAL: u64 = 0x54;
+        const INTERFACE: u64 = 0x89;
+        let description = self.files.get(fd)?;
+        match u64::from(request.int() as u32) {
+            libc::FIONBIO => {
+                let flag = if argument.read::<i32>()? == 0 { 0 } else { libc::O_NONBLOCK };
+                description.flags.update(|flags| flags & !libc::O_NONBLOCK | flag);
+                Ok(0)
+            }
+            libc::FIONREAD => argument.write(description.object.available()? as i32).map(|()| 0),
+            request @ (libc::FIOCLEX | libc::FIONCLEX) => self.set_close_on_exec(fd, request == libc::FIOCLEX),
+            libc::FICLONE => Err(Errno(libc::EOPNOTSUPP)),
+            request if request >> 8 & 0xff == TERMINAL => Err(Errno(libc::ENOTTY)),
+            request if request >> 8 == INTERFACE => self.interface_request(request, argument),
+            _ => Err(Unsupported("this request")),
+        }
+    }
+}

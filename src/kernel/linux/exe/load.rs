@@ -1,0 +1,167 @@
+//! Loads a program into a new address space. The simulator does that itself, so it decides on addresses, `AT_RANDOM` and the vDSO.
+
+use std::rc::Rc;
+
+use libc::{PROT_READ, PROT_WRITE};
+
+use crate::image::Opened;
+use crate::image::elf::Elf;
+use crate::linux::memory::{Memory, PAGE};
+use crate::linux::process::{Process, Program};
+use crate::linux::{Errno, Error, Result, require};
+use crate::real::register::{FLAGS, RIP, RSP};
+use crate::real::{Context, LIMIT, Mapping, Space, VDSO};
+
+const PROGRAM_AT: usize = 0x5555_5540_0000;
+const HEAP_AT: usize = 0x5600_0000_0000;
+const LOADER_AT: usize = 0x6fff_8000_0000;
+const VDSO_AT: usize = 0x6fff_c000_0000;
+const STACK: Mapping = Mapping { start: 0x6fff_ff00_0000, end: 0x6fff_ff80_0000 };
+/// Scripts whose interpreter is a script.
+const DEEPEST: usize = 4;
+/// Interrupts are on, and bit 1 is always set.
+const FIRST_FLAGS: u64 = 0x202;
+const NO_PROGRAM: Error = Errno(libc::ENOEXEC);
+
+struct File {
+    path: String,
+    data: Opened,
+}
+
+/// Maps the segments, and returns what was added to their addresses.
+fn map(memory: &Memory, space: &Space, File { path, data }: &File, elf: &Elf, at: usize) -> Result<u64> {
+    let base = if elf.movable { at } else { 0 };
+    let (file, start) = data.mappable()?;
+    let data = Opened::File { file, start, len: data.len() };
+    for segment in elf.loaded() {
+        let (address, flags) = (base + segment.address as usize, segment.flags as i32);
+        let (start, stored) = (address / PAGE * PAGE, address + segment.stored as usize);
+        let end = (address + segment.len as usize).next_multiple_of(PAGE);
+        let fits = segment.stored <= segment.len && segment.offset + segment.stored <= data.len() && end <= LIMIT;
+        require(fits && (segment.stored == 0 || segment.offset as usize % PAGE == address % PAGE), libc::ENOEXEC)?;
+        // ELF has read and execute the other way round.
+        let protection = flags >> 2 & 1 | flags & 2 | (flags & 1) << 2;
+        let zeros = if segment.stored == 0 { start } else { stored.next_multiple_of(PAGE) };
+        if start < zeros {
+            let offset = segment.offset - (address - start) as u64;
+            memory.map_private(Mapping { start, end: zeros }, protection, Some((&data, offset)), Some(path))?;
+            let _ = (segment.len > segment.stored).then(|| space.poke(stored, &vec![0; zeros - stored]));
+        }
+        if zeros < end {
+            memory.map_private(Mapping { start: zeros, end }, protection, None, None)?;
+        }
+    }
+    Ok(base as u64)
+}
+
+/// The first stack: the texts at the top, and below them `argc`, the lists, and the auxiliary vector. Returns the stack pointer.
+fn write_stack(
+    space: &Space,
+    lists: [&[Vec<u8>]; 2],
+    extra: [(u64, &[u8]); 3],
+    mut auxiliary: Vec<[u64; 2]>,
+) -> Result<u64> {
+    let all = lists.into_iter().flatten().map(Vec::as_slice).chain(extra.iter().map(|(_, bytes)| *bytes));
+    let start = STACK.end - 8 - all.map(|text| text.len() + 1).sum::<usize>();
+    let (mut texts, mut words) = (Vec::new(), vec![lists[0].len() as u64]);
+    let mut add = |text: &[u8]| {
+        texts.extend(text.iter().chain(&[0]));
+        (start + texts.len() - text.len() - 1) as u64
+    };
+    lists.into_iter().for_each(|list| words.extend(list.iter().map(|text| add(text)).chain([0])));
+    auxiliary.extend(extra.map(|(kind, bytes)| [kind, add(bytes)]).into_iter().chain([[libc::AT_NULL, 0]]));
+    let words: Vec<u8> = words.iter().chain(auxiliary.iter().flatten()).flat_map(|word| word.to_ne_bytes()).collect();
+    let top = (start - words.len()) & !15;
+    space.poke(start, &texts).and(space.poke(top, &words)).or(Err(Errno(libc::E2BIG))).map(|()| top as u64)
+}
+
+impl Process {
+    fn open_program(&self, path: &[u8]) -> Result<File> {
+        let path = self.resolve_from(&self.directory.borrow(), path, true)?;
+        let node = self.node_at(&path)?;
+        require(node.kind() == libc::S_IFREG && node.attributes.mode & 0o111 != 0, libc::EACCES)?;
+        Ok(File { data: self.content(&node)?, path })
+    }
+
+    /// The program that runs a file, and its arguments. Those of a script are its interpreter's.
+    fn interpret(&self, mut path: Vec<u8>, mut args: Vec<Vec<u8>>) -> Result<(File, Vec<Vec<u8>>)> {
+        for _ in 0..=DEEPEST {
+            let file = self.open_program(&path)?;
+            let head = file.data.bytes(0, 256)?;
+            let Some(line) = head.strip_prefix(b"#!").and_then(|rest| rest.split(|byte| *byte == b'\n').next()) else {
+                return Ok((file, args));
+            };
+            let words =
+                line.trim_ascii().splitn(2, |byte| b" \t".contains(byte)).map(|word| word.trim_ascii().to_vec());
+            args = words.chain([path]).chain(args.into_iter().skip(1)).collect();
+            path = args[0].clone();
+        }
+        Err(Errno(libc::ELOOP))
+    }
+
+    /// Replaces the memory of the process, and returns the context of its first thread. After an error the process is unchanged.
+    pub(super) fn load(&self, name: &[u8], args: Vec<Vec<u8>>, environment: Vec<Vec<u8>>) -> Result<Context> {
+        let read = |file: File| Elf::read(&file.data).map(|elf| (file, elf)).ok_or(NO_PROGRAM);
+        let (file, args) = self.interpret(name.into(), args)?;
+        let (file, elf) = read(file)?;
+        let loader = elf.interpreter.as_ref().map(|path| read(self.open_program(path.as_bytes())?)).transpose()?;
+        let vdso = read(File { path: "[vdso]".into(), data: Opened::Memory(VDSO.into()) })?;
+
+        let (space, mut context) = self.on_machine(Space::new())?;
+        let memory = Memory::new(space);
+        let space = memory.space.as_ref().ok_or(NO_PROGRAM)?;
+        let base = map(&memory, space, &file, &elf, PROGRAM_AT)?;
+        let loader_base =
+            loader.as_ref().map(|(file, elf)| map(&memory, space, file, elf, LOADER_AT)).transpose()?.unwrap_or(0);
+        map(&memory, space, &vdso.0, &vdso.1, VDSO_AT)?;
+        memory.map_private(STACK, PROT_READ | PROT_WRITE, None, Some("[stack]"))?;
+        memory.heap_end.set(HEAP_AT);
+
+        let holder =
+            elf.loaded().find(|segment| (segment.offset..segment.offset + segment.stored).contains(&elf.headers));
+        let headers = holder.map_or(0, |segment| base + segment.address + elf.headers - segment.offset);
+        let ([user, group], entry, mut random) =
+            (self.user.get().map(u64::from), base.wrapping_add(elf.entry), [0; 16]);
+        self.entropy.borrow_mut().fill(&mut random);
+        let auxiliary = vec![
+            [libc::AT_SYSINFO_EHDR, VDSO_AT as u64],
+            [libc::AT_PAGESZ, PAGE as u64],
+            [libc::AT_CLKTCK, 100],
+            [libc::AT_PHDR, headers],
+            [libc::AT_PHENT, 56],
+            [libc::AT_PHNUM, elf.segments.len() as u64],
+            [libc::AT_BASE, loader_base],
+            [libc::AT_ENTRY, entry],
+            [libc::AT_UID, user],
+            [libc::AT_EUID, user],
+            [libc::AT_GID, group],
+            [libc::AT_EGID, group],
+            [libc::AT_SECURE, 0],
+        ];
+        let extra = [(libc::AT_EXECFN, name), (libc::AT_PLATFORM, b"x86_64"), (libc::AT_RANDOM, &random)];
+        context.registers[RSP] = write_stack(space, [&args, &environment], extra, auxiliary)?;
+        context.registers[RIP] = loader.map_or(entry, |(_, elf)| loader_base.wrapping_add(elf.entry));
+        context.registers[FLAGS] = FIRST_FLAGS;
+        let args = args.iter().map(|arg| String::from_utf8_lossy(arg).into()).collect();
+        self.program.replace(Program { path: file.path, args });
+        self.memory.replace(Rc::new(memory));
+        Ok(context)
+    }
+
+    pub(super) fn brk(&self, wanted: usize) -> usize {
+        let memory = self.memory();
+        if (HEAP_AT..LOADER_AT).contains(&wanted) {
+            let [old, new] = [memory.heap_end.get(), wanted].map(|end| end.next_multiple_of(PAGE));
+            let range = Mapping { start: old.min(new), end: old.max(new) };
+            let moved = match new.cmp(&old) {
+                std::cmp::Ordering::Equal => true,
+                std::cmp::Ordering::Less => memory.unmap(range).is_ok(),
+                std::cmp::Ordering::Greater => {
+                    memory.is_free(range) && memory.map_private(range, PROT_READ | PROT_WRITE, None, None).is_ok()
+                }
+            };
+            moved.then(|| memory.heap_end.set(wanted));
+        }
+        memory.heap_end.get()
+    }
+}

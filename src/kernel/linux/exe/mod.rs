@@ -1,0 +1,210 @@
+//! Executables. A process has a real address space, in which its threads take turns: each is saved registers, and a task of the world.
+
+mod calls;
+mod family;
+mod frame;
+mod load;
+mod signal;
+mod spin;
+mod thread;
+mod timers;
+
+use std::any::Any;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::io;
+use std::process::ExitStatus;
+use std::rc::{Rc, Weak};
+
+use stormglass_lab::base::{Seed, Stream};
+use stormglass_lab::rt::signal::terminated;
+
+use self::family::Family;
+use self::signal::{Info, Signals};
+use self::thread::Thread;
+use self::timers::Timers;
+use super::process::{Body, Process};
+use super::{Errno, Kernel};
+use crate::settings::Settings;
+use crate::{Exit, real};
+
+/// On a plain host the first process has this ID, since 1 is special.
+const FIRST_PID: u32 = 100;
+
+/// What the executables of a simulation share.
+pub struct Executables {
+    /// Seeds each new process.
+    chance: RefCell<Stream>,
+    /// Those that have not ended, by ID.
+    all: RefCell<BTreeMap<u32, Weak<Process>>>,
+    /// How often any thread was resumed.
+    turns: Cell<u64>,
+}
+
+impl Executables {
+    pub fn new(chance: Stream) -> Self {
+        Self { chance: chance.into(), all: RefCell::default(), turns: Cell::new(0) }
+    }
+
+    fn living(&self) -> Vec<Rc<Process>> {
+        self.all.borrow().values().filter_map(Weak::upgrade).collect()
+    }
+
+    fn next_seed(&self) -> Seed {
+        Seed(self.chance.borrow_mut().bits())
+    }
+}
+
+/// The body of an executable.
+#[derive(Default)]
+struct Exe {
+    threads: RefCell<BTreeMap<u32, Rc<Thread>>>,
+    /// The thread that is being served.
+    current: RefCell<Rc<Thread>>,
+    signals: Signals,
+    timers: Timers,
+    family: Family,
+}
+
+impl Body for Exe {
+    fn stop(&self, process: &Process) {
+        process.kernel.executables.all.borrow_mut().remove(&process.id);
+        self.threads.take().values().for_each(|thread| thread.abort(process));
+        self.timers.clear(process, |_| true);
+        process.leave_family();
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.signals.deliverable(&self.current.borrow())
+    }
+}
+
+impl Kernel {
+    /// Runs an executable within the calling task's process of the world. Gives how it ended, and whether the world had asked it to.
+    pub async fn execute(self: Rc<Self>, settings: Settings) -> (Exit, bool) {
+        let image = settings.image.clone().unwrap_or_default();
+        self.reporter.note_machine(image.digest(), real::cpu_model);
+        let process = self.new_process(Rc::new(settings), None);
+        let asked = Rc::new(Cell::new(false));
+        if let Some(environment) = process.prepare() {
+            process.start(environment);
+            let (process, asked) = (Rc::downgrade(&process), asked.clone());
+            real::spawn(&*self.world, "signal", async move {
+                let _ = terminated().await;
+                asked.set(true);
+                process.upgrade().inspect(|process| process.raise(None, Info::sent(libc::SIGTERM, libc::SI_USER, 0)));
+            });
+        }
+        (process.wait().await, asked.get())
+    }
+
+    fn new_process(self: &Rc<Self>, settings: Rc<Settings>, parent: Option<&Rc<Process>>) -> Rc<Process> {
+        let seed = self.executables.next_seed();
+        let mut process = Process::new(self.clone(), settings, |name| seed.stream(name, 0), Exe::default());
+        if let Some(parent) = parent {
+            process.inherit(parent);
+        }
+        if parent.is_some() || !process.settings.init {
+            process.pid = process.next_pid();
+        }
+        let process = Rc::new(process);
+        process.join_family(parent);
+        self.executables.all.borrow_mut().insert(process.id, Rc::downgrade(&process));
+        process
+    }
+
+    /// From now on another seed schedules the executables, and gives their entropy.
+    pub fn reseed(&self, seed: Seed) {
+        self.executables.chance.replace(seed.stream("executables", 0));
+        for process in self.executables.living() {
+            let seed = self.executables.next_seed();
+            process.scheduler.chance.replace(seed.stream("guest/schedule", 0));
+            process.entropy.replace(seed.stream("guest/entropy", 0));
+        }
+    }
+
+    /// Copies the simulation with all its executables, between two slices of time. The copy gets `None`, and has only the
+    /// calling thread. The original waits for its end, and is unchanged.
+    ///
+    /// # Errors
+    /// In either of them, if the machine refuses a process or memory.
+    pub fn fork(&self) -> io::Result<Option<ExitStatus>> {
+        let ended = real::fork_simulator()?;
+        if ended.is_none() {
+            let (mut memories, mut mirrors) = (Vec::new(), Vec::new());
+            // The child of a `vfork` has its parent's.
+            for memory in self.executables.living().iter().map(|process| process.memory()) {
+                if !memories.iter().any(|known| Rc::ptr_eq(known, &memory)) {
+                    memory.branch(&mut mirrors)?;
+                    memories.push(memory);
+                }
+            }
+        }
+        Ok(ended)
+    }
+}
+
+impl Process {
+    fn as_exe(&self) -> Option<&Exe> {
+        (&*self.body as &dyn Any).downcast_ref()
+    }
+
+    fn exe(&self) -> &Exe {
+        self.as_exe()
+            .unwrap_or_else(|| unreachable!("only this module makes executables, and it serves no other process"))
+    }
+
+    fn next_pid(&self) -> u32 {
+        let first = if self.settings.container.is_some() { 2 } else { FIRST_PID };
+        self.container.state.last_pid.update(|last| (last + 1).max(first));
+        self.container.state.last_pid.get()
+    }
+
+    /// The executables in its container.
+    pub(super) fn neighbours(&self) -> Vec<Rc<Self>> {
+        self.kernel
+            .executables
+            .living()
+            .into_iter()
+            .filter(|other| Rc::ptr_eq(&other.container, &self.container))
+            .collect()
+    }
+
+    pub(super) fn neighbour(&self, pid: u32) -> Option<Rc<Self>> {
+        self.neighbours().into_iter().find(|other| other.pid == pid)
+    }
+
+    pub(super) fn thread_ids(&self) -> Vec<u32> {
+        self.as_exe().map_or_else(|| vec![self.pid], |exe| exe.threads.borrow().keys().copied().collect())
+    }
+
+    /// The path of a program, as `execvp` finds it.
+    fn find_program(&self, name: &str) -> String {
+        let directories = self.settings.environment.get("PATH").filter(|_| !name.contains('/'));
+        let mut paths =
+            directories.into_iter().flat_map(|list| list.split(':')).map(|directory| format!("{directory}/{name}"));
+        paths.find(|path| self.find_path(path.as_bytes()).is_ok()).unwrap_or_else(|| name.into())
+    }
+
+    fn start(self: &Rc<Self>, environment: Vec<String>) {
+        let args: Vec<Vec<u8>> = self.settings.args.iter().map(|arg| arg.clone().into()).collect();
+        let name = self.settings.args.first().map_or("", String::as_str);
+        match self.load(self.find_program(name).as_bytes(), args, environment.into_iter().map(Vec::from).collect()) {
+            Ok(context) => self.start_thread(Thread::new(self.pid), context),
+            Err(error) => {
+                let why = match error {
+                    Errno(libc::ENOENT) => "it, its interpreter or its loader is not in the image".into(),
+                    Errno(libc::ENOEXEC) => "it is no program for Linux on x86-64, and no script with `#!`".into(),
+                    other => io::Error::from(other).to_string(),
+                };
+                let text = format!("`{}` cannot run {name:?}: {why}", self.host_name());
+                // A probe or `kubectl exec` only fails.
+                match self.settings.capture.as_ref().filter(|capture| capture.quiet) {
+                    Some(capture) => [&capture.streams[1], &capture.both].into_iter().for_each(|tail| tail.push(&text)),
+                    None => self.kernel.reporter.mistake(text),
+                }
+                self.end(Exit::Code(127));
+            }
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! Threads that make no system call. No other thread runs meanwhile, so a loop that waits for one would never end.
+//!
+//! A real timer may only look: where it interrupts must not matter. A loop whose registers and memory repeat is paused at a place that
+//! follows from its cycle alone. A loop that counts never repeats. It gets a *cut*: the run starts again, and steps through that turn by
+//! instruction, with pauses. Plans keep their cuts.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use stormglass_lab::base::seed::mix;
+
+use crate::linux::Result;
+use crate::linux::memory::{Memory, PAGE};
+use crate::linux::process::Process;
+use crate::real::register::{FLAGS, RIP, RSP};
+use crate::real::{Context, Space, Turn};
+
+const TRAP_FLAG: u64 = 1 << 8;
+const TICKS_PER_SECOND: u64 = 50;
+/// A cycle is looked for after so many ticks, and again each time that they have doubled.
+const FIRST_PROBE: u64 = 2;
+/// The longest cycle, in instructions.
+const LONGEST: usize = 500;
+/// A turn of so many ticks gets a cut. Real work seldom takes that long.
+const CUT_AFTER: u64 = 2 * TICKS_PER_SECOND;
+/// A cut has so many rounds of so many instructions. The pauses between them double, and come to 8 s.
+const ROUNDS: u32 = 17;
+const ROUND: usize = 2000;
+const FIRST_PAUSE: Duration = Duration::from_micros(64);
+/// Pauses of a repeating loop stop growing after so many.
+const DOUBLINGS: u32 = 14;
+/// The real memory that a process may use, and the turns between two looks at it.
+const MOST_MEMORY: u64 = 4 << 30;
+const MEMORY_EVERY: u64 = 4096;
+
+pub enum Stop {
+    Call,
+    Fault,
+    Pause(Duration),
+    /// The test cannot go on, because the process did this.
+    Broken(String),
+}
+
+/// What a thread has done since its last call.
+#[derive(Default)]
+pub struct Spins {
+    pauses: u32,
+    /// Rounds of a cut; none without one.
+    rounds: Option<u32>,
+}
+
+struct Cpu<'a> {
+    memory: &'a Memory,
+    space: &'a Space,
+    context: &'a mut Context,
+    turn: &'a mut Turn,
+}
+
+enum Probe {
+    /// The thread has reached a call or a fault.
+    Stopped,
+    Works,
+    Repeats,
+}
+
+impl Cpu<'_> {
+    fn has_stepped(&self) -> bool {
+        self.turn.signal == libc::SIGTRAP as u64 && self.turn.code == libc::TRAP_TRACE as u64
+    }
+
+    /// Runs one instruction. False if that was a call or a fault.
+    fn step(&mut self) -> Result<bool> {
+        self.context.registers[FLAGS] |= TRAP_FLAG;
+        self.space.resume(self.context, self.turn)?;
+        self.context.registers[FLAGS] &= !TRAP_FLAG;
+        Ok(self.has_stepped())
+    }
+
+    /// Runs until a call, a fault or that tick. True for the tick.
+    fn run(&mut self, until: u64) -> Result<bool> {
+        self.turn.stop_at = until;
+        loop {
+            self.space.resume(self.context, self.turn)?;
+            // `pushf` and `popf` can carry the flag out of a step.
+            self.context.registers[FLAGS] &= !TRAP_FLAG;
+            if !self.has_stepped() {
+                return Ok(self.turn.signal == libc::SIGVTALRM as u64);
+            }
+        }
+    }
+
+    /// All but memory. The header of the XSAVE area depends on real interrupts.
+    fn state(&self) -> ([u64; 18], u64, Vec<u8>) {
+        (
+            self.context.registers,
+            self.turn.readings,
+            [&self.context.floats[160..416], &self.context.floats[576..]].concat(),
+        )
+    }
+
+    fn probe(&mut self) -> Result<Probe> {
+        let mut cycle = vec![self.state()];
+        loop {
+            if !self.step()? {
+                return Ok(Probe::Stopped);
+            }
+            match self.state() {
+                state if state == cycle[0] => break,
+                _ if cycle.len() == LONGEST => return Ok(Probe::Works),
+                state => cycle.push(state),
+            }
+        }
+        let found = self.watch_memory(cycle.len())?;
+        if !matches!(found, Probe::Repeats) || self.state() != cycle[0] {
+            return Ok(if matches!(found, Probe::Stopped) { found } else { Probe::Works });
+        }
+        // The same place from wherever the probe began, and not always the same within a loop that takes a lock.
+        let mut places: Vec<&[u64; 18]> = cycle.iter().map(|(registers, ..)| registers).collect();
+        places.retain(|place| cycle.iter().filter(|(other, ..)| other == *place).count() == 1);
+        places.sort();
+        let place = places.get(mix(self.turn.clocks[0]) as usize % places.len().max(1));
+        let Some(steps) = cycle.iter().position(|(registers, ..)| Some(&registers) == place) else {
+            return Ok(Probe::Works);
+        };
+        for _ in 0..steps {
+            if !self.step()? {
+                return Ok(Probe::Stopped);
+            }
+        }
+        Ok(Probe::Repeats)
+    }
+
+    /// Runs so many instructions with all memory write-protected, and tells whether the pages that they wrote to are as before.
+    fn watch_memory(&mut self, steps: usize) -> Result<Probe> {
+        let (space, mut writable) = (self.space, self.memory.regions());
+        writable.retain(|region| region.protection & libc::PROT_WRITE != 0);
+        let protect =
+            |start, len, protection: i32| space.call(libc::SYS_mprotect, [start, len, protection as usize, 0, 0, 0]);
+        let protect_all = |without: i32| {
+            writable
+                .iter()
+                .try_for_each(|own| protect(own.range.start, own.range.len(), own.protection & !without).map(drop))
+        };
+        let read = |page| {
+            let mut bytes = vec![0; PAGE];
+            space.peek(page, &mut bytes).ok().map(|()| bytes)
+        };
+        protect_all(libc::PROT_WRITE)?;
+        let (mut before, mut done) = (BTreeMap::new(), 0);
+        while done < steps {
+            if self.step()? {
+                done += 1;
+                continue;
+            }
+            let page = self.turn.address as usize / PAGE * PAGE;
+            let region = writable.iter().find(|own| (own.range.start..own.range.end).contains(&page));
+            let Some(region) =
+                region.filter(|_| self.turn.signal == libc::SIGSEGV as u64 && !before.contains_key(&page))
+            else {
+                break;
+            };
+            before.insert(page, read(page));
+            protect(page, PAGE, region.protection)?;
+        }
+        protect_all(0)?;
+        Ok(match before.iter().all(|(page, bytes)| read(*page) == *bytes) {
+            _ if done < steps => Probe::Stopped,
+            true => Probe::Repeats,
+            false => Probe::Works,
+        })
+    }
+}
+
+impl Process {
+    /// Runs a thread until it needs its kernel, or must let others run.
+    pub(super) fn take_turn(&self, context: &mut Context, turn: &mut Turn, spins: &mut Spins) -> Stop {
+        let (memory, turns) = (self.memory(), &self.kernel.executables.turns);
+        turns.update(|count| count + 1);
+        let Some(space) = &memory.space else { return Stop::Fault };
+        let mut cpu = Cpu { memory: &memory, space, context, turn };
+        self.run_turn(&mut cpu, turns.get(), spins)
+            .unwrap_or_else(|_| Stop::Broken("lost its real process; is the machine out of memory?".into()))
+    }
+
+    fn run_turn(&self, cpu: &mut Cpu<'_>, number: u64, spins: &mut Spins) -> Result<Stop> {
+        let (reporter, registers) = (&self.kernel.reporter, &cpu.context.registers);
+        // Under another plan the same number is another turn.
+        let cut = mix(number ^ mix(registers[RIP] ^ mix(registers[RSP] ^ mix(cpu.turn.clocks[0])))) >> 16;
+        if spins.rounds.is_none() && reporter.has_cut(cut) {
+            reporter.count("spin loops cut", 1);
+            spins.rounds = Some(0);
+        }
+        let too_large = || Stop::Broken(format!("uses more than {} GiB of real memory", MOST_MEMORY >> 30));
+        if number.is_multiple_of(MEMORY_EVERY) && cpu.space.resident() > MOST_MEMORY {
+            return Ok(too_large());
+        }
+        if let Some(round) = spins.rounds.filter(|round| *round < ROUNDS) {
+            spins.rounds = Some(round + 1);
+            for _ in 0..ROUND {
+                if !cpu.step()? {
+                    return Ok(stopped(cpu.turn, spins));
+                }
+            }
+            return Ok(Stop::Pause(FIRST_PAUSE * (1 << round)));
+        }
+        let limit = u64::from(self.settings.spin_limit) * TICKS_PER_SECOND;
+        let mut until = FIRST_PROBE;
+        while cpu.run(until)? {
+            // Only another thread, process or timer can end a loop.
+            let has_company =
+                self.exe().threads.borrow().len() > 1 || self.neighbours().len() > 1 || self.exe().timers.any();
+            let may_cut = has_company && spins.rounds.is_none();
+            let last = if may_cut { CUT_AFTER.min(limit) } else { limit };
+            match cpu.probe()? {
+                Probe::Stopped => break,
+                Probe::Repeats => {
+                    spins.pauses += 1;
+                    return Ok(Stop::Pause(FIRST_PAUSE * (1 << spins.pauses.min(DOUBLINGS))));
+                }
+                Probe::Works if cpu.space.resident() > MOST_MEMORY => return Ok(too_large()),
+                Probe::Works if until < last => until = (2 * until).min(last),
+                Probe::Works => {
+                    may_cut.then(|| reporter.needs_cut(cut));
+                    let limit = self.settings.spin_limit;
+                    return Ok(Stop::Broken(format!(
+                        "ran for {limit} s of CPU time without a system call; if that is real work, raise `spin_limit`"
+                    )));
+                }
+            }
+        }
+        Ok(stopped(cpu.turn, spins))
+    }
+}
+
+fn stopped(turn: &Turn, spins: &mut Spins) -> Stop {
+    *spins = Spins::default();
+    match turn.signal as i32 {
+        libc::SIGSYS => Stop::Call,
+        0 => Stop::Pause(Duration::from_nanos(1)),
+        _ => Stop::Fault,
+    }
+}

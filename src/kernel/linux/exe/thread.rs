@@ -1,0 +1,158 @@
+//! A thread of an executable: it runs until a system call or a fault, and the seed may preempt it there.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::{Poll, Waker};
+
+use stormglass_lab::base::TaskId;
+use stormglass_lab::rt::time::sleep;
+
+use super::signal::{Info, Pending};
+use super::spin::{Spins, Stop};
+use crate::Exit;
+use crate::linux::process::Process;
+use crate::linux::{Errno, Result};
+use crate::real::register::{ARGUMENTS, RAX, RIP};
+use crate::real::{self, Arg, Context, Turn};
+
+#[derive(Default)]
+pub struct Thread {
+    pub id: Cell<u32>,
+    task: Cell<Option<TaskId>>,
+    waker: RefCell<Option<Waker>>,
+    pub mask: Cell<u64>,
+    /// The mask to restore, while a call waits with another.
+    pub usual_mask: Cell<Option<u64>>,
+    pub pending: Pending,
+    /// The start and the length of its alternate stack.
+    pub stack: Cell<[u64; 2]>,
+    /// For each signal frame that may still be in use: its address, and the XSAVE area that it interrupted.
+    pub frames: RefCell<Vec<(u64, Vec<u8>)>>,
+    /// The address of a futex that is cleared when it ends.
+    pub clear_at_exit: Cell<u64>,
+}
+
+impl Thread {
+    pub fn new(id: u32) -> Self {
+        Self { id: Cell::new(id), ..Self::default() }
+    }
+
+    pub fn wake(&self) {
+        self.waker.borrow().iter().for_each(Waker::wake_by_ref);
+    }
+
+    pub fn abort(&self, process: &Process) {
+        self.task.take().into_iter().for_each(|task| process.kernel.world.abort(task));
+    }
+}
+
+impl Process {
+    pub(super) fn start_thread(self: &Rc<Self>, thread: Thread, context: Context) {
+        let (thread, process) = (Rc::new(thread), self.clone());
+        self.exe().threads.borrow_mut().insert(thread.id.get(), thread.clone());
+        let (own, mut work) = (thread.clone(), Box::pin(self.clone().run_thread(thread.clone(), context)));
+        let task = poll_fn(move |cx| {
+            let memory = process.memory();
+            let Some(space) = &memory.space else { return Poll::Ready(()) };
+            own.waker.borrow_mut().get_or_insert_with(|| cx.waker().clone());
+            process.exe().current.replace(own.clone());
+            space.enter(|| work.as_mut().poll(cx))
+        });
+        thread.task.set(real::spawn(&*self.kernel.world, "thread", task));
+    }
+
+    async fn run_thread(self: Rc<Self>, thread: Rc<Thread>, mut context: Context) {
+        let (scheduler, world, mut spins) = (&self.scheduler, &self.kernel.world, Spins::default());
+        let _alive = self.kernel.names.alive(self.thread_key(&thread));
+        loop {
+            self.handle_signals(&thread, &mut context);
+            if self.has_ended() {
+                return;
+            }
+            let mut turn = Turn { clocks: self.clocks(), thread: thread.id.get().into(), ..Turn::default() };
+            let stop = self.take_turn(&mut context, &mut turn, &mut spins);
+            scheduler.reading.update(|reading| reading.max(turn.clocks[0]));
+            match stop {
+                Stop::Call if context.registers[RAX] as i64 == libc::SYS_exit => {
+                    return self.end_thread(&thread, &context);
+                }
+                Stop::Call => self.serve(&thread, &mut context).await,
+                Stop::Fault => self.fault(&thread, &mut context, &turn),
+                Stop::Pause(time) => sleep(time).await,
+                Stop::Broken(why) => {
+                    self.kernel.reporter.mistake(format!("`{}` {why}", self.host_name()));
+                    self.end(Exit::Signal(libc::SIGKILL));
+                }
+            }
+            if self.has_ended() {
+                return;
+            }
+            scheduler.charge(world.now(), turn.readings as u32).await;
+            if self.exe().threads.borrow().len() > 1 && scheduler.preempts() {
+                scheduler.preempt(world.now(), true).await;
+            }
+        }
+    }
+
+    /// Names a thread in the whole simulation, above the IDs of linked guests.
+    pub(super) fn thread_key(&self, thread: &Thread) -> u32 {
+        1 << 31 | self.id << 14 | thread.id.get() & 0x3fff
+    }
+
+    async fn serve(self: &Rc<Self>, thread: &Rc<Thread>, context: &mut Context) {
+        let (number, args) =
+            (context.registers[RAX] as i64, ARGUMENTS.map(|register| Arg::of(context.registers[register])));
+        self.kernel.names.calls(self.thread_key(thread), number);
+        let result = self.exe_call(thread, context, number, args).await;
+        if result == Err(Errno(libc::EINTR)) && self.restarts(thread, number, args) {
+            // Back to the `syscall` instruction, after the handler.
+            context.registers[RIP] -= 2;
+            return;
+        }
+        if result == Err(Errno(libc::EPIPE)) && raises_sigpipe(number, args) {
+            self.raise(Some(thread), Info::sent(libc::SIGPIPE, libc::SI_USER, self.pid));
+        }
+        if result != Err(Errno(libc::EINTR)) {
+            thread.usual_mask.take().inspect(|mask| thread.mask.set(*mask));
+        }
+        context.registers[RAX] = self.conclude(thread.id.get(), number, args, result) as u64;
+    }
+
+    /// Whether an interrupted call begins again, as signal(7) lists them.
+    fn restarts(&self, thread: &Thread, number: i64, [fd, _, _, limit, ..]: [Arg; 6]) -> bool {
+        use libc::*;
+        let reading =
+            [SYS_read, SYS_readv, SYS_accept, SYS_accept4, SYS_recvfrom, SYS_recvmsg, SYS_recvmmsg].contains(&number);
+        let writing =
+            [SYS_write, SYS_writev, SYS_connect, SYS_sendto, SYS_sendmsg, SYS_sendmmsg, SYS_sendfile].contains(&number);
+        let may = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl].contains(&number)
+            || number == SYS_futex && limit == Arg::ZERO
+            || (reading || writing) && self.files.get(fd).is_ok_and(|open| open.object.timeout(writing).is_none());
+        may && self.exe().signals.next_restarts(thread)
+    }
+
+    /// Clears the futex on which a thread is joined.
+    pub(super) fn release_thread(&self, thread: &Thread) -> Result {
+        let address = Arg::of(thread.clear_at_exit.take());
+        address.ptr().give(0u32).map(|_| self.wake_futex(address.size(), 1, u32::MAX))
+    }
+
+    fn end_thread(&self, thread: &Thread, context: &Context) {
+        let _ = self.release_thread(thread);
+        let mut threads = self.exe().threads.borrow_mut();
+        threads.remove(&thread.id.get());
+        if threads.is_empty() {
+            drop(threads);
+            self.end(Exit::Code(context.registers[ARGUMENTS[0]] as u8));
+        }
+    }
+}
+
+fn raises_sigpipe(number: i64, [_, _, c, d, ..]: [Arg; 6]) -> bool {
+    match number {
+        libc::SYS_sendto | libc::SYS_sendmmsg => d.int() & libc::MSG_NOSIGNAL == 0,
+        libc::SYS_sendmsg => c.int() & libc::MSG_NOSIGNAL == 0,
+        _ => true,
+    }
+}

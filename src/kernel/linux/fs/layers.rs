@@ -1,0 +1,227 @@
+//! What is at a path: a mount, the host's disk, or below the disk a generated file or the image. A change copies the file up to the disk,
+//! as overlayfs does.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
+use stormglass_lab::rt::backend::{FileKind, Files};
+use stormglass_lab::trace::Rolling;
+use stormglass_lab::world::disk::{Attributes, DiskId, FileId};
+
+use super::path::parent;
+use crate::container::{Source, below};
+use crate::image::tree::{Content, Entry};
+use crate::image::{Data, Opened};
+use crate::linux::descriptor::{Description, Device};
+use crate::linux::process::Process;
+use crate::linux::{Errno, Error, Kernel, Result, require};
+
+pub const MISSING: Error = Errno(libc::ENOENT);
+
+/// What is not on a disk.
+pub enum Fixed {
+    Directory,
+    Link(String),
+    File(Data),
+    Device(Device),
+    /// A descriptor that has no path.
+    Open(Rc<Description>),
+}
+
+pub struct Node {
+    pub id: FileId,
+    pub len: u64,
+    pub links: u32,
+    pub attributes: Attributes,
+    pub fixed: Option<Fixed>,
+}
+
+impl Node {
+    /// One of the `S_IF*` constants.
+    pub const fn kind(&self) -> u32 {
+        self.attributes.mode & S_IFMT
+    }
+
+    pub const fn is_directory(&self) -> bool {
+        self.kind() == S_IFDIR
+    }
+}
+
+impl Kernel {
+    pub(super) fn node(&self, id: FileId) -> Result<Node> {
+        let status = self.disks.status(id)?;
+        // An `rt` host sets no attributes.
+        let attributes = status.attributes.unwrap_or_else(|| {
+            let mut usual = Attributes::default();
+            usual.mode = if status.kind == FileKind::Dir { S_IFDIR | 0o755 } else { S_IFREG | 0o644 };
+            usual
+        });
+        Ok(Node { id, len: status.len, links: status.links, attributes, fixed: None })
+    }
+}
+
+impl Process {
+    /// A node that is not on a disk. Its inode follows from its path.
+    pub(super) fn fixed(&self, path: &str, fixed: Fixed, mode: u32, modified: u64) -> Node {
+        let (mut hash, mut attributes, time) =
+            (Rolling::default(), Attributes::default(), Duration::from_secs(modified));
+        hash.bytes(path.as_bytes());
+        (attributes.mode, attributes.accessed, attributes.modified, attributes.changed) = (mode, time, time, time);
+        let len = match &fixed {
+            Fixed::File(data) => data.len,
+            Fixed::Link(target) => target.len() as u64,
+            _ => 0,
+        };
+        let id = FileId { disk: DiskId(u32::MAX - 1 - self.host().0), inode: hash.digest().0 as usize >> 16 };
+        Node { id, len, links: 1, attributes, fixed: Some(fixed) }
+    }
+
+    pub(super) fn node_of(&self, path: &str, entry: &Entry) -> Node {
+        let (fixed, kind) = match &entry.content {
+            Content::Directory => (Fixed::Directory, S_IFDIR),
+            Content::Link(target) => (Fixed::Link(target.clone()), S_IFLNK),
+            Content::File(data) => (Fixed::File(data.clone()), S_IFREG),
+        };
+        let mut node = self.fixed(path, fixed, kind | entry.permissions, entry.modified);
+        node.attributes.owner = entry.owner;
+        node
+    }
+
+    /// The path on the host, and whether it is read-only. Files of the kubelet have none.
+    pub(super) fn on_disk<'p>(&self, path: &'p str) -> Option<(Cow<'p, str>, bool)> {
+        let container = &self.container;
+        match container.mount_of(path) {
+            Some((mount, rest)) => match &mount.source {
+                Source::Disk(directory) => Some((format!("{directory}{rest}").into(), mount.read_only)),
+                Source::Files(..) => None,
+            },
+            None => {
+                let on_disk =
+                    if container.root.is_empty() { path.into() } else { format!("{}{path}", container.root).into() };
+                Some((on_disk, container.read_only && below("/dev", path).is_none()))
+            }
+        }
+    }
+
+    fn disk_node(&self, path: &str) -> Result<Node> {
+        self.kernel.node(self.kernel.disks.find(self.host(), &self.on_disk(path).ok_or(MISSING)?.0)?)
+    }
+
+    /// What the disk hides, if it has this path too.
+    pub(super) fn lower(&self, path: &str) -> Option<Node> {
+        let found = match self.container.mount_of(path) {
+            Some((mount, rest)) => match &mount.source {
+                Source::Files(files, at) => {
+                    files.borrow().tree().get(&format!("{at}{rest}")).map(|entry| self.node_of(path, entry))
+                }
+                Source::Disk(_) => None,
+            },
+            None if self.container.state.removed.borrow().contains(path) => None,
+            None => {
+                let in_image = || Some(self.node_of(path, self.settings.image.as_ref()?.tree().get(path)?));
+                self.generated(path).or_else(in_image).or_else(|| self.usual(path))
+            }
+        };
+        found.or_else(|| self.container.names_in(path).next().map(|_| self.node_of(path, &Entry::directory())))
+    }
+
+    /// What is at a resolved path.
+    pub(in crate::linux) fn node_at(&self, path: &str) -> Result<Node> {
+        match self.disk_node(path) {
+            Err(MISSING) => self.lower(path).ok_or(MISSING),
+            other => other,
+        }
+    }
+
+    /// The names that a directory may have besides those on the disk.
+    pub(super) fn lower_names(&self, path: &str) -> BTreeSet<String> {
+        let mut names: BTreeSet<String> = self.container.names_in(path).map(String::from).collect();
+        match self.container.mount_of(path) {
+            Some((mount, rest)) => {
+                if let Source::Files(files, at) = &mount.source {
+                    names.extend(files.borrow().tree().names_in(&format!("{at}{rest}")).map(String::from));
+                }
+            }
+            None => {
+                names
+                    .extend(self.settings.image.iter().flat_map(|image| image.tree().names_in(path)).map(String::from));
+                names.extend(self.generated_names(path));
+            }
+        }
+        names.retain(|name| self.lower(&format!("{}/{name}", path.trim_end_matches('/'))).is_some());
+        names
+    }
+
+    /// The path on the host of a name that is about to change. Its directory is on the disk then.
+    pub(super) fn to_change(&self, path: &str) -> Result<String> {
+        let (on_disk, _) = self.on_disk(path).filter(|(_, read_only)| !read_only).ok_or(Errno(libc::EROFS))?;
+        if ["/proc", "/sys"].iter().any(|generated| below(generated, path).is_some())
+            && self.disk_node(parent(path)).is_err()
+        {
+            return Err(if self.lower(path).is_some() { Errno(libc::EACCES) } else { MISSING });
+        }
+        if self.container.mount_of(path).is_none() {
+            self.copy_up(parent(path))?;
+        }
+        Ok(on_disk.into())
+    }
+
+    /// Puts what is at a path on the disk, durably and in no time, unless it is there.
+    pub(super) fn copy_up(&self, path: &str) -> Result<Node> {
+        let node = self.node_at(path)?;
+        let content = match &node.fixed {
+            None => return Ok(node),
+            Some(Fixed::Directory) => None,
+            Some(Fixed::Link(target)) => Some(target.clone().into_bytes()),
+            Some(Fixed::File(data)) => Some(self.open_data(data)?.bytes(0, data.len)?),
+            Some(Fixed::Device(_) | Fixed::Open(_)) => return Err(Errno(libc::EPERM)),
+        };
+        if path != "/" && self.container.mount_of(path).is_none() {
+            self.copy_up(parent(path))?;
+        }
+        self.put(path, node.attributes, content.as_deref())
+    }
+
+    /// Makes a file, or without content a directory, durably and in no time.
+    pub(super) fn put(&self, path: &str, attributes: Attributes, content: Option<&[u8]>) -> Result<Node> {
+        let (disks, (on_disk, _)) = (&self.kernel.disks, self.on_disk(path).ok_or(Errno(libc::EROFS))?);
+        match content {
+            Some(content) => disks.create_node(self.host(), &on_disk, attributes, content).result?,
+            None => disks.create_dir(self.host(), &on_disk).result?,
+        }
+        let node = self.disk_node(path)?;
+        disks.set_attributes(node.id, attributes)?;
+        if content.is_some_and(|content| node.len != content.len() as u64) {
+            let _ = disks.remove_file(self.host(), &on_disk);
+            return Err(Errno(libc::ENOSPC));
+        }
+        disks.sync_end(disks.sync_dir_begin(self.host(), parent(&on_disk)).result?)?;
+        self.disk_node(path)
+    }
+
+    /// Hides the lower layers at a path whose name has gone.
+    pub(super) fn hide(&self, path: &str) {
+        if self.lower(path).is_some() {
+            self.container.state.removed.borrow_mut().insert(path.into());
+        }
+    }
+
+    /// A file of the image that has changed on the machine ends the test.
+    pub(super) fn open_data(&self, data: &Data) -> Result<Opened> {
+        Ok(data.open().inspect_err(|error| self.kernel.reporter.mistake(format!("cannot read the image: {error}")))?)
+    }
+
+    /// The content of a regular file, or the target of a link.
+    pub(in crate::linux) fn content(&self, node: &Node) -> Result<Opened> {
+        require(!node.is_directory(), libc::EISDIR)?;
+        match &node.fixed {
+            None => Ok(Opened::Memory(self.kernel.disks.content(node.id, |bytes| bytes.into())?)),
+            Some(Fixed::Link(target)) => Ok(Opened::Memory(target.as_bytes().into())),
+            Some(Fixed::File(data)) => self.open_data(data),
+            Some(_) => Err(Errno(libc::EACCES)),
+        }
+    }
+}

@@ -1,0 +1,381 @@
+//! The address space of a process. For an executable the simulator chooses every address; a linked guest maps into the simulator's own.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED};
+
+use super::descriptor::Description;
+use super::fs::{File, FixedFile, Mirror};
+use super::process::Process;
+use super::{Errno, INVALID, Result, Unsupported, require};
+use crate::image::Opened;
+use crate::real::{Arg, LIMIT, Mapping, Space};
+
+pub const PAGE: usize = 4096;
+/// `vm.mmap_min_addr`.
+const LOWEST: usize = 1 << 16;
+/// Mappings are placed downwards from here.
+const TOP: usize = 0x6fff_0000_0000;
+const NO_ROOM: super::Error = Errno(libc::ENOMEM);
+
+/// Real shared memory behind a mapping.
+#[derive(Clone)]
+struct Backing {
+    /// None for anonymous memory.
+    description: Option<Rc<Description>>,
+    mirror: Rc<Mirror>,
+    shared: bool,
+    /// The address that offset 0 would have.
+    base: usize,
+}
+
+impl Backing {
+    fn file(&self) -> Option<&File> {
+        self.description.as_ref()?.object_as()
+    }
+
+    /// A disk fault loses the stores, as a failed writeback does.
+    fn collect(&self) {
+        self.file().inspect(|file| _ = file.collect_mapped(0..u64::MAX));
+    }
+
+    fn allow_stores(&self, protection: i32) -> Result<()> {
+        if self.shared && protection & libc::PROT_WRITE != 0 {
+            require(self.description.as_ref().is_none_or(|open| open.allows(true)), libc::EACCES)?;
+            self.mirror.stored_to.set(true);
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone)]
+pub struct Region {
+    pub range: Mapping,
+    pub protection: i32,
+    /// For `/proc/self/maps`: a path or `[stack]`, and the address that offset 0 would have.
+    pub label: Option<(Rc<str>, usize)>,
+    backing: Option<Backing>,
+}
+
+#[derive(Default)]
+pub struct Memory {
+    /// None for a linked guest.
+    pub space: Option<Space>,
+    /// By their start.
+    regions: RefCell<BTreeMap<usize, Region>>,
+    pub heap_end: Cell<usize>,
+}
+
+impl Drop for Memory {
+    fn drop(&mut self) {
+        for region in self.regions.take().into_values() {
+            region.backing.inspect(Backing::collect);
+            let _ = self.space.is_none().then(|| region.range.change(libc::SYS_munmap, 0));
+        }
+    }
+}
+
+impl Memory {
+    pub fn new(space: Space) -> Self {
+        Self { space: Some(space), regions: RefCell::default(), heap_end: Cell::new(0) }
+    }
+
+    pub fn fork(&self) -> std::io::Result<Self> {
+        let space = self.space.as_ref().map(Space::fork).transpose()?;
+        Ok(Self { space, regions: self.regions.clone(), heap_end: self.heap_end.clone() })
+    }
+
+    /// In a copy of the simulator: parts from the original's stub and shared memory. `copied` lists the mirrors that have parted.
+    pub fn branch(&self, copied: &mut Vec<Rc<Mirror>>) -> std::io::Result<()> {
+        let Some(space) = &self.space else { return Ok(()) };
+        space.branch()?;
+        for Region { range, protection, backing, .. } in self.regions() {
+            let Some(Backing { mirror, base, .. }) = backing else { continue };
+            if !copied.iter().any(|known| Rc::ptr_eq(known, &mirror)) {
+                mirror.branch()?;
+                copied.push(mirror.clone());
+            }
+            let (flags, offset) = ((MAP_SHARED | MAP_FIXED) as usize, range.start.wrapping_sub(base));
+            space.map([range.start, range.len(), protection as usize, flags, 0, offset], &mirror.memory.borrow())?;
+        }
+        Ok(())
+    }
+
+    pub fn regions(&self) -> Vec<Region> {
+        self.regions.borrow().values().cloned().collect()
+    }
+
+    fn overlapping(&self, range: Mapping) -> Vec<Region> {
+        let regions = self.regions.borrow();
+        regions
+            .range(..range.end)
+            .rev()
+            .map(|(_, own)| own)
+            .take_while(|own| own.range.end > range.start)
+            .cloned()
+            .collect()
+    }
+
+    fn with_region<R>(&self, address: usize, look: impl FnOnce(&Region) -> Option<R>) -> Option<R> {
+        look(
+            self.regions
+                .borrow()
+                .range(..=address)
+                .next_back()
+                .map(|(_, own)| own)
+                .filter(|own| own.range.end > address)?,
+        )
+    }
+
+    pub fn region_at(&self, address: usize) -> Option<Region> {
+        self.with_region(address, |region| Some(region.clone()))
+    }
+
+    /// The mirror's ID and the offset, if other processes may map this address too.
+    pub fn shared_at(&self, address: usize) -> Option<(u32, usize)> {
+        self.with_region(address, |region| {
+            region.backing.as_ref().filter(|own| own.shared).map(|own| (own.mirror.id, address.wrapping_sub(own.base)))
+        })
+    }
+
+    fn is_mapped(&self, range: Mapping) -> bool {
+        let within = |own: &Region| own.range.end.min(range.end) - own.range.start.max(range.start);
+        self.overlapping(range).iter().map(within).sum::<usize>() == range.len()
+    }
+
+    /// Takes a range out of the regions, and returns its parts.
+    fn take(&self, range: Mapping) -> Vec<Region> {
+        let (mut parts, mut regions) = (self.overlapping(range), self.regions.borrow_mut());
+        for part in &mut parts {
+            let Mapping { start, end } = part.range;
+            regions.remove(&start);
+            for (start, end) in [(start, range.start), (range.end, end)].into_iter().filter(|(start, end)| start < end)
+            {
+                regions.insert(start, Region { range: Mapping { start, end }, ..part.clone() });
+            }
+            part.range = Mapping { start: start.max(range.start), end: end.min(range.end) };
+        }
+        parts
+    }
+
+    /// Forgets a range that is no longer mapped.
+    fn remove(&self, range: Mapping) {
+        self.take(range).iter().filter_map(|part| part.backing.as_ref()).for_each(Backing::collect);
+    }
+
+    fn insert(&self, region: Region) {
+        self.remove(region.range);
+        let mut regions = self.regions.borrow_mut();
+        // Heaps grow in small steps.
+        let plain = |own: &Region| own.label.is_none() && own.backing.is_none() && own.protection == region.protection;
+        match regions.range_mut(..region.range.start).next_back() {
+            Some((_, below)) if below.range.end == region.range.start && plain(below) && plain(&region) => {
+                below.range.end = region.range.end
+            }
+            _ => drop(regions.insert(region.range.start, region)),
+        }
+    }
+
+    /// The highest free range below `top`.
+    fn find_room(&self, len: usize, top: usize) -> Result<Mapping> {
+        let mut end = top;
+        for own in self.regions.borrow().range(..top).rev().map(|(_, own)| own.range) {
+            if end.saturating_sub(own.end) >= len {
+                break;
+            }
+            end = own.start;
+        }
+        end.checked_sub(len).filter(|start| *start >= LOWEST).map(|start| Mapping { start, end }).ok_or(NO_ROOM)
+    }
+
+    pub fn is_free(&self, range: Mapping) -> bool {
+        range.start >= LOWEST && range.end <= LIMIT && self.overlapping(range).is_empty()
+    }
+
+    /// Where an executable's mapping goes.
+    fn place(&self, wanted: Mapping, flags: i32) -> Result<Mapping> {
+        if flags & (MAP_FIXED | libc::MAP_FIXED_NOREPLACE) != 0 {
+            require(wanted.start.is_multiple_of(PAGE), libc::EINVAL)?;
+            require(wanted.start >= LOWEST && wanted.end <= LIMIT, libc::ENOMEM)?;
+            return require(flags & MAP_FIXED != 0 || self.is_free(wanted), libc::EEXIST).map(|()| wanted);
+        }
+        let start = wanted.start / PAGE * PAGE;
+        let hinted = Some(Mapping { start, end: start + wanted.len() }).filter(|range| self.is_free(*range));
+        hinted
+            .map_or_else(|| self.find_room(wanted.len(), if flags & libc::MAP_32BIT == 0 { TOP } else { 1 << 31 }), Ok)
+    }
+
+    /// Maps zeros, or a private copy of a file from an offset, into an executable.
+    pub fn map_private(
+        &self,
+        range: Mapping,
+        protection: i32,
+        file: Option<(&Opened, u64)>,
+        label: Option<&str>,
+    ) -> Result<()> {
+        let space = self.space.as_ref().ok_or(INVALID)?;
+        let args = |flags: i32, offset: u64| {
+            let flags = flags | MAP_PRIVATE | MAP_FIXED | MAP_NORESERVE;
+            [range.start, range.len(), protection as usize, flags as usize, usize::MAX, offset as usize]
+        };
+        match file {
+            None => space.call(libc::SYS_mmap, args(MAP_ANONYMOUS, 0))?,
+            Some((file, offset)) => {
+                let (real, start) = file.mappable()?;
+                space.map(args(0, start.saturating_add(offset)), &real)?
+            }
+        };
+        let base = range.start.wrapping_sub(file.map_or(0, |(_, offset)| offset as usize));
+        self.insert(Region { range, protection, label: label.map(|label| (label.into(), base)), backing: None });
+        Ok(())
+    }
+
+    /// `mprotect`, `madvise` or `munmap`, on the machine.
+    fn change(&self, number: i64, range: Mapping, how: i32) -> Result {
+        let Some(space) = &self.space else { return range.change(number, how) };
+        require(range.end <= LIMIT, libc::EINVAL)?;
+        space.call(number, [range.start, range.len(), how as usize, 0, 0, 0])
+    }
+
+    pub fn unmap(&self, range: Mapping) -> Result {
+        self.change(libc::SYS_munmap, range, 0).inspect(|_| self.remove(range))
+    }
+
+    fn remap(&self, space: &Space, old: Mapping, wanted: Mapping, flags: i32) -> Result<Mapping> {
+        require(flags & !(libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED) == 0 && wanted.len() > 0, libc::EINVAL)?;
+        require(self.is_mapped(old) && old.len() > 0, libc::EFAULT)?;
+        let grown = Mapping { start: old.start, end: old.start.saturating_add(wanted.len()) };
+        let new = match flags {
+            _ if flags & libc::MREMAP_FIXED != 0 => self.place(wanted, MAP_FIXED)?,
+            _ if grown.end <= old.end || self.is_free(Mapping { start: old.end, end: grown.end }) => grown,
+            0 => return Err(NO_ROOM),
+            _ => self.find_room(wanted.len(), TOP)?,
+        };
+        let flags = if new.start == old.start { 0 } else { libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED };
+        space.call(libc::SYS_mremap, [old.start, old.len(), new.len(), flags as usize, new.start, 0]).map(|_| new)
+    }
+}
+
+impl Process {
+    pub(super) fn memory(&self) -> Rc<Memory> {
+        self.memory.borrow().clone()
+    }
+
+    pub(super) fn mmap(&self, args: [Arg; 6]) -> Result {
+        let ([at, len, protection, flags, fd, offset], memory) = (args, self.memory());
+        let (protection, flags, offset) = (protection.int(), flags.int(), offset.size());
+        let (shared, mut backing, mut path) = (flags & MAP_SHARED != 0, None, None);
+        require(
+            len.size() > 0 && offset.is_multiple_of(PAGE) && flags & (MAP_SHARED | MAP_PRIVATE) != 0,
+            libc::EINVAL,
+        )?;
+        require(len.size() < LIMIT && flags & libc::MAP_HUGETLB == 0, libc::ENOMEM)?;
+        let placed = memory.space.is_some().then(|| memory.place(Mapping::named(at, len), flags)).transpose()?;
+        if flags & MAP_ANONYMOUS == 0 {
+            let description = self.files.get(fd)?;
+            require(description.allows(false), libc::EACCES)?;
+            path.clone_from(&description.path);
+            if let Some((fixed, range)) = description.object_as::<FixedFile>().zip(placed) {
+                require(!shared || protection & libc::PROT_WRITE == 0, libc::EACCES)?;
+                return memory
+                    .map_private(range, protection, Some((&fixed.data, offset as u64)), path.as_deref())
+                    .map(|()| range.start);
+            }
+            let file: &File = description.object_as().ok_or(Errno(libc::ENODEV))?;
+            if let Some(range) = placed.filter(|_| !shared) {
+                // A copy, so that a branch of the simulation need not share it.
+                let copy = file.copy(offset, range.len())?;
+                return memory.map_private(range, protection, Some((&copy, 0)), path.as_deref()).map(|()| range.start);
+            }
+            backing = Some(Backing { mirror: file.mirror_to_map()?, description: Some(description), shared, base: 0 });
+        } else if let Some(range) = placed {
+            if !shared {
+                return memory.map_private(range, protection, None, None).map(|()| range.start);
+            }
+            let mirror = Mirror::anonymous(self.kernel.next_id(), offset + range.len())?;
+            backing = Some(Backing { mirror, description: None, shared, base: 0 });
+        }
+        backing.iter().try_for_each(|backing| backing.allow_stores(protection))?;
+        let range = {
+            let file = backing.as_ref().map(|backing| backing.mirror.memory.borrow());
+            match (&memory.space, placed, file.as_deref()) {
+                (Some(space), Some(range), Some(file)) => {
+                    let flags = (MAP_SHARED | MAP_FIXED) as usize;
+                    space.map([range.start, range.len(), protection as usize, flags, 0, offset], file).map(|_| range)?
+                }
+                (.., file) => Mapping::map(args, file)?,
+            }
+        };
+        let base = range.start.wrapping_sub(offset);
+        let (label, backing) =
+            (path.map(|path| (path.into(), base)), backing.map(|backing| Backing { base, ..backing }));
+        memory.insert(Region { range, protection, label, backing });
+        Ok(range.start)
+    }
+
+    pub(super) fn mremap(&self, args: [Arg; 6]) -> Result {
+        let (old, memory) = (Mapping::named(args[0], args[1]), self.memory());
+        let region = memory.region_at(old.start);
+        let new = match &memory.space {
+            None => Mapping::remap(args)?,
+            Some(space) => {
+                let at = if args[3].int() & libc::MREMAP_FIXED == 0 { Arg::ZERO } else { args[4] };
+                memory.remap(space, old, Mapping::named(at, args[2]), args[3].int())?
+            }
+        };
+        memory.remove(old);
+        let mut region = region.unwrap_or(Region { range: new, protection: 0, label: None, backing: None });
+        let bases =
+            region.backing.iter_mut().map(|own| &mut own.base).chain(region.label.iter_mut().map(|(_, base)| base));
+        bases.for_each(|base| *base = base.wrapping_add(new.start).wrapping_sub(old.start));
+        memory.insert(Region { range: new, ..region });
+        Ok(new.start)
+    }
+
+    pub(super) fn mprotect(&self, range: Mapping, protection: i32) -> Result {
+        let memory = self.memory();
+        require(memory.space.is_none() || memory.is_mapped(range), libc::ENOMEM)?;
+        let parts = memory.overlapping(range);
+        parts
+            .iter()
+            .filter_map(|part| part.backing.as_ref())
+            .try_for_each(|backing| backing.allow_stores(protection))?;
+        memory.change(libc::SYS_mprotect, range, protection)?;
+        memory.take(range).into_iter().for_each(|part| memory.insert(Region { protection, ..part }));
+        Ok(0)
+    }
+
+    pub(super) fn madvise(&self, range: Mapping, advice: i32) -> Result {
+        let memory = self.memory();
+        match advice {
+            libc::MADV_DONTNEED => memory.change(libc::SYS_madvise, range, advice),
+            // The machine must not decide what is kept.
+            libc::MADV_FREE if memory.space.is_some() => memory.change(libc::SYS_madvise, range, libc::MADV_DONTNEED),
+            libc::MADV_REMOVE => Err(Unsupported("MADV_REMOVE")),
+            // As on an older kernel.
+            libc::MADV_WIPEONFORK if memory.space.is_some() => Err(INVALID),
+            // The others are hints.
+            _ => Ok(0),
+        }
+    }
+
+    /// Every page counts as resident.
+    pub(super) fn mincore(&self, range: Mapping, into: crate::real::Ptr) -> Result {
+        require(range.start.is_multiple_of(PAGE), libc::EINVAL)?;
+        require(self.memory().is_mapped(range), libc::ENOMEM)?;
+        into.write_bytes(&vec![1; range.len() / PAGE]).map(|()| 0)
+    }
+
+    /// Differs: it syncs the whole file, not only the range.
+    pub(super) async fn msync(&self, range: Mapping, flags: i32) -> Result {
+        require(range.start.is_multiple_of(PAGE), libc::EINVAL)?;
+        let parts = self.memory().overlapping(range);
+        let synced = |backing: &&Backing| backing.shared && flags & libc::MS_SYNC != 0;
+        for file in parts.iter().filter_map(|part| part.backing.as_ref().filter(synced)?.file()) {
+            file.sync().await?;
+        }
+        Ok(0)
+    }
+}

@@ -1,0 +1,155 @@
+//! The kernel of guests: each system call as a function on the world's engine and disks. It has no unsafe code.
+//!
+//! It follows Linux on x86-64. What it lacks is [`Error::Unsupported`]: that fails the test by name, and never reaches the machine.
+
+mod calls;
+mod descriptor;
+mod epoll;
+mod exe;
+mod fs;
+mod futex;
+mod io;
+mod memory;
+mod names;
+mod output;
+mod pipe;
+mod process;
+mod schedule;
+mod socket;
+mod system;
+mod temper;
+mod time;
+mod wait;
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use stormglass_lab::Sim;
+use stormglass_lab::base::HostId;
+use stormglass_lab::sim::Reporter;
+use stormglass_lab::world::disk::Disks;
+use stormglass_lab::world::engine::World;
+
+pub use self::Error::{Errno, Unsupported};
+pub use self::process::{Body, Process, Program};
+pub use self::socket::encode_address;
+use crate::container::Container;
+use crate::reports::Reports;
+
+/// Why a system call failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Error {
+    Errno(i32),
+    /// The simulator lacks this part of the call.
+    Unsupported(&'static str),
+}
+
+pub type Result<T = usize> = std::result::Result<T, Error>;
+
+const AGAIN: Error = Errno(libc::EAGAIN);
+const INVALID: Error = Errno(libc::EINVAL);
+
+impl From<std::io::Error> for Error {
+    fn from(error: std::io::Error) -> Self {
+        Errno(error.raw_os_error().unwrap_or(libc::EIO))
+    }
+}
+
+impl Error {
+    /// What the program is told.
+    pub const fn errno(self) -> i32 {
+        match self {
+            Errno(errno) => errno,
+            Unsupported(_) => libc::ENOSYS,
+        }
+    }
+}
+
+impl From<Error> for std::io::Error {
+    fn from(error: Error) -> Self {
+        Self::from_raw_os_error(error.errno())
+    }
+}
+
+/// `Err(Errno(errno))` unless the condition holds.
+pub const fn require(condition: bool, errno: i32) -> Result<()> {
+    if condition { Ok(()) } else { Err(Errno(errno)) }
+}
+
+/// What the guests of one simulation share.
+pub struct Kernel {
+    pub world: Rc<dyn World>,
+    disks: Rc<Disks>,
+    pub reporter: Reporter,
+    /// The last ID given to a thread or an open file.
+    last_id: Cell<u32>,
+    futexes: futex::Futexes,
+    locks: fs::Locks,
+    mirrors: fs::Mirrors,
+    unix_sockets: socket::UnixNames,
+    output: output::Transcripts,
+    pub names: names::ThreadNames,
+    groups: socket::Groups,
+    /// What the processes of each host see, unless they have their own.
+    containers: RefCell<BTreeMap<HostId, Rc<Container>>>,
+    executables: exe::Executables,
+    reports: Rc<Reports>,
+}
+
+impl Kernel {
+    /// The kernel of this thread's simulation.
+    ///
+    /// # Errors
+    /// Why guests cannot run here.
+    pub fn of(sim: &Sim) -> std::result::Result<Rc<Self>, String> {
+        thread_local!(static KERNEL: OnceCell<Rc<Kernel>> = const { OnceCell::new() });
+        if !sim.is_alone() {
+            return Err("guests run only in a simulation from `seeds(..)`, which has a process to itself".into());
+        }
+        let reports = || {
+            let reports = Rc::new(Reports::default());
+            let checked = reports.clone();
+            sim.reporter().at_finish(move |reporter| checked.check(reporter));
+            reports
+        };
+        let names = || {
+            let names = names::ThreadNames::default();
+            let listed = names.clone();
+            sim.reporter().list_threads(move || listed.lines());
+            names
+        };
+        let new = || Self {
+            names: names(),
+            world: sim.lab().world.clone(),
+            disks: sim.lab().disks.clone(),
+            reporter: sim.reporter(),
+            last_id: Cell::new(1),
+            futexes: futex::Futexes::default(),
+            locks: fs::Locks::default(),
+            mirrors: fs::Mirrors::default(),
+            unix_sockets: socket::UnixNames::default(),
+            output: output::Transcripts::default(),
+            groups: socket::Groups::default(),
+            containers: RefCell::default(),
+            executables: exe::Executables::new(sim.chance("executables")),
+            reports: reports(),
+        };
+        Ok(KERNEL.with(|kernel| kernel.get_or_init(|| Rc::new(new())).clone()))
+    }
+
+    pub fn next_id(&self) -> u32 {
+        self.last_id.update(|id| id + 1);
+        self.last_id.get()
+    }
+
+    /// Sets what the host's later processes see, unless they have their own.
+    pub fn set_container(&self, host: HostId, container: Rc<Container>) {
+        self.containers.borrow_mut().insert(host, container);
+    }
+
+    /// What the guests of a host have printed.
+    pub fn output(&self, host: &str) -> String {
+        self.output.of(|id: HostId| self.world.host_name(id) == host)
+    }
+}

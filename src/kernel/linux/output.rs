@@ -1,0 +1,94 @@
+//! Standard output and standard error: each line goes to the log of its host.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use stormglass_lab::base::HostId;
+use stormglass_lab::trace::Kind;
+
+use super::descriptor::Object;
+use super::process::Process;
+use super::{Errno, Result};
+use crate::settings::Tail;
+
+/// A longer line is logged in parts.
+const LONGEST_LINE: usize = 64 << 10;
+
+#[derive(Clone, Copy)]
+pub enum Output {
+    Standard,
+    Error,
+}
+
+impl Object for Output {
+    fn read(&self, _: &Process, _: &mut [u8]) -> Result {
+        Err(Errno(libc::EBADF))
+    }
+
+    fn write(&self, process: &Process, bytes: &[u8]) -> Result {
+        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let mut line = process.lines.0[*self as usize].borrow_mut();
+            line.extend_from_slice(piece);
+            let complete = piece.ends_with(b"\n") || line.len() >= LONGEST_LINE;
+            drop(line);
+            if complete {
+                process.flush_line(*self);
+            }
+        }
+        Ok(bytes.len())
+    }
+
+    fn mode(&self) -> u32 {
+        libc::S_IFIFO | 0o600
+    }
+}
+
+/// The unfinished line of each output.
+#[derive(Default)]
+pub struct Lines([RefCell<Vec<u8>>; 2]);
+
+/// What each host has printed.
+#[derive(Default)]
+pub struct Transcripts(RefCell<BTreeMap<HostId, Tail>>);
+
+impl Transcripts {
+    pub fn of(&self, is_host: impl Fn(HostId) -> bool) -> String {
+        self.0.borrow().iter().filter(|(host, _)| is_host(**host)).map(|(_, tail)| tail.text()).collect()
+    }
+}
+
+/// A line without the escape sequences that colour it.
+fn plain(line: &str) -> String {
+    let mut parts = line.split("\x1b[");
+    let first = parts.next().into_iter();
+    first.chain(parts.map(|part| part.split_once('m').map_or(part, |(_, rest)| rest))).collect()
+}
+
+impl Process {
+    fn flush_line(&self, output: Output) {
+        let line = self.lines.0[output as usize].take();
+        if line.is_empty() {
+            return;
+        }
+        let line = String::from_utf8_lossy(&line);
+        if let Some(capture) = &self.settings.capture {
+            [&capture.streams[output as usize], &capture.both].into_iter().for_each(|tail| tail.push(&line));
+            if capture.quiet {
+                return;
+            }
+        }
+        self.kernel.output.0.borrow_mut().entry(self.host()).or_default().push(&line);
+        let message = plain(line.trim_end_matches(['\n', '\r']));
+        // Loggers put the level among the first words.
+        let is_level = |level: &&str| {
+            message.split([' ', '[', ']']).filter(|word| !word.is_empty()).take(3).any(|word| word == *level)
+        };
+        let level = ["ERROR", "WARN", "DEBUG", "TRACE"].into_iter().find(is_level).unwrap_or("INFO");
+        let target = ["stdout", "stderr"][output as usize].into();
+        self.record(Kind::Log { level, target, message });
+    }
+
+    pub fn flush_lines(&self) {
+        [Output::Standard, Output::Error].into_iter().for_each(|output| self.flush_line(output));
+    }
+}

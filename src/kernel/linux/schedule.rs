@@ -1,0 +1,70 @@
+//! When a thread gives way to the others, and how much simulated time its work takes.
+
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
+
+use stormglass_lab::base::{SimTime, Stream};
+use stormglass_lab::rt::time::sleep;
+
+use super::temper::Temper;
+
+/// The simulated time that a call takes, and an allocation or a reading of the clock.
+const CALL: Duration = Duration::from_micros(1);
+const STEP: Duration = Duration::from_nanos(50);
+/// A process waits once it has used so much time without waiting.
+const SLICE: Duration = Duration::from_millis(1);
+/// Linux's default timer slack.
+const SLACK: Duration = Duration::from_micros(50);
+
+pub struct Scheduler {
+    pub chance: RefCell<Stream>,
+    /// One turn in so many is cut short.
+    calm: u64,
+    pub temper: Temper,
+    /// The latest reading of the monotonic clock, in nanoseconds.
+    pub reading: Cell<u64>,
+    /// How late its timeouts end.
+    pub(super) slack: Duration,
+    busy_until: Cell<SimTime>,
+}
+
+impl Scheduler {
+    pub(super) fn new(mut chance: Stream, temper: Stream, has_slack: bool) -> Self {
+        Self {
+            calm: 2 << chance.below(6),
+            chance: chance.into(),
+            temper: Temper::new(temper),
+            reading: Cell::new(0),
+            slack: if has_slack { SLACK } else { Duration::ZERO },
+            busy_until: Cell::default(),
+        }
+    }
+
+    /// Whether a turn is cut short.
+    pub fn preempts(&self) -> bool {
+        self.chance.borrow_mut().below(self.calm) == 0
+    }
+
+    /// Lets the other threads run for 16 ns to 65 µs.
+    pub async fn give_way(&self) {
+        let pause = 16 << self.chance.borrow_mut().below(13);
+        sleep(Duration::from_nanos(pause)).await;
+    }
+
+    /// As [`Self::give_way`], or for as long as a busy machine takes.
+    pub async fn preempt(&self, now: SimTime, has_rivals: bool) {
+        match self.temper.delay(now).filter(|_| has_rivals) {
+            Some(delay) => sleep(delay).await,
+            None => self.give_way().await,
+        }
+    }
+
+    /// Counts the time of a call and of the steps before it. Without it, a loop of calls would stop the clock.
+    pub async fn charge(&self, now: SimTime, steps: u32) {
+        self.busy_until.update(|until| until.max(now) + CALL + STEP * steps);
+        let owed = self.busy_until.get().since(now);
+        if owed > SLICE {
+            sleep(owed).await;
+        }
+    }
+}

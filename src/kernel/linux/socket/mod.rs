@@ -1,0 +1,272 @@
+//! The system calls of sockets, over four protocols.
+
+mod address;
+mod dns;
+mod interfaces;
+mod messages;
+mod options;
+mod tcp;
+mod udp;
+mod unix;
+
+use std::rc::Rc;
+use std::task::Waker;
+use std::time::Duration;
+
+use libc::{AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_STREAM};
+use stormglass_lab::rt::net::lookup_host;
+use stormglass_lab::world::engine::glass::net::{Ctx, Net};
+
+use self::address::Address;
+pub use self::address::encode_address;
+pub use self::dns::NAME_SERVER;
+use self::options::Options;
+pub use self::udp::Groups;
+pub use self::unix::UnixNames;
+use super::descriptor::{Description, Object};
+use super::io::{Buffers, Wait};
+use super::process::Process;
+use super::{Errno, Kernel, Result, Unsupported, require};
+use crate::real::{Arg, Ptr};
+
+const SOCKET_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
+const NOT_SUPPORTED: super::Error = Errno(libc::EOPNOTSUPP);
+
+/// What a protocol does. A call that would block fails with `EAGAIN`.
+trait Protocol {
+    fn events(&self, waker: &Waker) -> i32;
+    fn bind(&self, process: &Process, address: Address, options: &Options) -> Result<()>;
+    /// Starts to connect; `EINPROGRESS` if that takes time.
+    fn connect(&self, process: &Process, address: Address, options: &Options) -> Result<()>;
+    /// How connecting has ended.
+    fn connected(&self) -> Result<()> {
+        Ok(())
+    }
+    fn listen(&self, _backlog: u32) -> Result<()> {
+        Err(NOT_SUPPORTED)
+    }
+    fn is_listening(&self) -> bool {
+        false
+    }
+    fn accept(&self) -> Result<(Rc<dyn Protocol>, Address)> {
+        Err(NOT_SUPPORTED)
+    }
+    fn send(&self, process: &Process, bytes: &[u8], to: Option<Address>) -> Result;
+    /// Returns the length, of the whole datagram if it is one, and the sender.
+    fn receive(&self, into: &mut [u8], peek: bool) -> Result<(usize, Option<Address>)>;
+    fn available(&self) -> usize;
+    fn shutdown(&self, reading: bool, writing: bool) -> Result<()>;
+    fn address(&self, of_peer: bool) -> Result<Address>;
+    /// `SO_ERROR`.
+    fn take_error(&self) -> i32 {
+        0
+    }
+    /// Joins or leaves a multicast group.
+    fn join(&self, _group: std::net::Ipv4Addr, _joins: bool) -> Result<()> {
+        Err(NOT_SUPPORTED)
+    }
+    /// Lets the options take effect.
+    fn apply(&self, _options: &Options) {}
+}
+
+struct Socket {
+    domain: i32,
+    kind: i32,
+    options: Options,
+    protocol: Rc<dyn Protocol>,
+}
+
+impl Object for Socket {
+    fn events(&self, waker: &Waker) -> i32 {
+        self.protocol.events(waker)
+    }
+
+    fn read(&self, _: &Process, into: &mut [u8]) -> Result {
+        self.protocol.receive(into, false).map(|(len, _)| len.min(into.len()))
+    }
+
+    fn write(&self, process: &Process, bytes: &[u8]) -> Result {
+        self.protocol.send(process, bytes, None)
+    }
+
+    fn available(&self) -> Result {
+        Ok(self.protocol.available())
+    }
+
+    fn timeout(&self, writing: bool) -> Option<Duration> {
+        self.options.timeout(writing)
+    }
+
+    fn mode(&self) -> u32 {
+        libc::S_IFSOCK | 0o777
+    }
+}
+
+impl Description {
+    fn socket(&self) -> Result<&Socket> {
+        self.object_as().ok_or(Errno(libc::ENOTSOCK))
+    }
+}
+
+impl Kernel {
+    /// Acts on the network. A dead process reaches it no more: the engine has closed its sockets, or the power is gone.
+    pub(super) fn net<R>(&self, act: impl FnOnce(&mut Net, &mut Ctx<'_>) -> Result<R>) -> Result<R> {
+        let glass = self.world.as_glass().filter(|_| self.world.alive());
+        glass.ok_or(Errno(libc::ENETDOWN))?.network(act)
+    }
+
+    fn tell_net(&self, act: impl FnOnce(&mut Net, &mut Ctx<'_>)) -> Result<()> {
+        self.net(|net, cx| {
+            act(net, cx);
+            Ok(())
+        })
+    }
+}
+
+impl Process {
+    fn add_socket(&self, domain: i32, kind: i32, protocol: Rc<dyn Protocol>, options: Options) -> Result {
+        self.files
+            .add(Socket { domain, kind: kind & !SOCKET_FLAGS, options, protocol }, kind & SOCKET_FLAGS | libc::O_RDWR)
+    }
+
+    pub fn socket(&self, domain: i32, kind: i32, protocol: i32) -> Result {
+        let protocol: Rc<dyn Protocol> = match (domain, kind & !SOCKET_FLAGS, protocol) {
+            (AF_INET | AF_INET6, SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Rc::new(tcp::Tcp::new(self, domain)),
+            (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Rc::new(udp::Udp::new(self, domain)),
+            (AF_UNIX, kind @ (SOCK_STREAM | SOCK_DGRAM), 0) => unix::Unix::new(kind),
+            (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Rc::new(interfaces::Netlink::default()),
+            _ => return Err(Unsupported("a protocol other than TCP, UDP and Unix streams and datagrams")),
+        };
+        self.add_socket(domain, kind, protocol, Options::default())
+    }
+
+    pub fn socketpair(&self, domain: i32, kind: i32, into: Ptr) -> Result {
+        require(domain == AF_UNIX, libc::EOPNOTSUPP)?;
+        if !matches!(kind & !SOCKET_FLAGS, SOCK_STREAM | SOCK_DGRAM) {
+            return Err(Unsupported("SOCK_SEQPACKET, which starts a child process"));
+        }
+        let [one, other] =
+            unix::Unix::pair(kind & !SOCKET_FLAGS).map(|end| self.add_socket(domain, kind, end, Options::default()));
+        into.write([one? as i32, other? as i32]).map(|()| 0)
+    }
+
+    pub async fn bind(&self, fd: Arg, address: Ptr, len: i32) -> Result {
+        let description = self.files.get(fd)?;
+        let socket = description.socket()?;
+        socket.protocol.bind(self, Address::read(address, len, socket.domain)?, &socket.options)?;
+        socket.protocol.apply(&socket.options);
+        Ok(0)
+    }
+
+    pub fn listen(&self, fd: Arg, backlog: i32) -> Result {
+        /// `net.core.somaxconn`. Linux queues one more than it is asked for.
+        const MOST: u32 = 4096;
+        self.files.get(fd)?.socket()?.protocol.listen((backlog as u32).min(MOST) + 1).map(|()| 0)
+    }
+
+    pub async fn accept(&self, fd: Arg, address: Ptr, len: Ptr, flags: i32) -> Result {
+        let description = self.files.get(fd)?;
+        let socket = description.socket()?;
+        let wait = Wait { what: "a connection", ..Wait::READ };
+        let (protocol, peer) = self.block_on(&description, wait, || socket.protocol.accept()).await?;
+        peer.write(address, len, socket.domain)?;
+        protocol.apply(&socket.options);
+        self.add_socket(socket.domain, socket.kind | flags, protocol, socket.options.clone())
+    }
+
+    pub async fn connect(&self, fd: Arg, address: Ptr, len: i32) -> Result {
+        let description = self.files.get(fd)?;
+        let socket = description.socket()?;
+        let started = socket.protocol.connect(self, Address::read(address, len, socket.domain)?, &socket.options);
+        socket.protocol.apply(&socket.options);
+        if !matches!(started, Err(Errno(libc::EINPROGRESS | libc::EALREADY))) || description.has(libc::O_NONBLOCK) {
+            return started.map(|()| 0);
+        }
+        match self
+            .block_on(&description, Wait { what: "a handshake", ..Wait::WRITE }, || socket.protocol.connected())
+            .await
+        {
+            Err(super::AGAIN) => Err(Errno(libc::EINPROGRESS)),
+            ended => ended.map(|()| 0),
+        }
+    }
+
+    pub fn shutdown(&self, fd: Arg, how: i32) -> Result {
+        require((libc::SHUT_RD..=libc::SHUT_RDWR).contains(&how), libc::EINVAL)?;
+        self.files.get(fd)?.socket()?.protocol.shutdown(how != libc::SHUT_WR, how != libc::SHUT_RD).map(|()| 0)
+    }
+
+    pub fn socket_name(&self, fd: Arg, of_peer: bool, into: Ptr, len: Ptr) -> Result {
+        let description = self.files.get(fd)?;
+        let socket = description.socket()?;
+        socket.protocol.address(of_peer)?.write(into, len, socket.domain).map(|()| 0)
+    }
+
+    pub async fn sendto(&self, fd: Arg, buffers: Buffers, flags: i32, to: Ptr, len: i32) -> Result {
+        let description = self.files.get(fd)?;
+        let socket = description.socket()?;
+        if flags & !(libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL | libc::MSG_MORE | libc::MSG_EOR | libc::MSG_CONFIRM) != 0
+        {
+            return Err(Unsupported("these flags"));
+        }
+        let to = to.given().map(|to| Address::read(to, len, socket.domain)).transpose()?;
+        let send = |done: usize| buffers.gather(|bytes| socket.protocol.send(self, &bytes[done..], to.clone()));
+        self.transfer(&description, Wait { never: flags & libc::MSG_DONTWAIT != 0, ..Wait::WRITE }, buffers.len(), send)
+            .await
+    }
+
+    /// Returns the length, of the whole datagram if it is one, and the sender.
+    async fn receive(
+        &self,
+        fd: Arg,
+        buffers: &Buffers,
+        flags: i32,
+        from: Ptr,
+        len: Ptr,
+    ) -> Result<(usize, Option<Address>)> {
+        let description = self.files.get(fd)?;
+        let socket = description.socket()?;
+        if flags & (libc::MSG_OOB | libc::MSG_ERRQUEUE) != 0 {
+            return Err(Unsupported("these flags"));
+        }
+        let (peek, mut sender) = (flags & libc::MSG_PEEK != 0, None);
+        let wanted =
+            if flags & libc::MSG_WAITALL != 0 && socket.kind == SOCK_STREAM && !peek { buffers.len() } else { 0 };
+        let step = |done| {
+            buffers.scatter(done, |into| {
+                let (count, address) = socket.protocol.receive(into, peek)?;
+                sender = address;
+                Ok(count)
+            })
+        };
+        let count = self
+            .transfer(&description, Wait { never: flags & libc::MSG_DONTWAIT != 0, ..Wait::READ }, wanted, step)
+            .await?;
+        match &sender {
+            Some(sender) => sender.write(from, len, socket.domain)?,
+            None => from.given().map_or(Ok(()), |_| len.write(0u32))?,
+        }
+        Ok((count, sender))
+    }
+
+    pub async fn recvfrom(&self, fd: Arg, buffers: Buffers, flags: i32, from: Ptr, len: Ptr) -> Result {
+        let (count, _) = self.receive(fd, &buffers, flags, from, len).await?;
+        Ok(if flags & libc::MSG_TRUNC == 0 { count.min(buffers.len()) } else { count })
+    }
+
+    /// Writes at most `room` addresses of a name; there are none for an unknown name.
+    pub async fn look_up(&self, name: &str, into: Ptr, room: usize) -> Result {
+        if name == self.hostname() || self.container.aliases.iter().any(|alias| alias == name) {
+            return into.write(self.address()?.to_bits()).map(|()| 1);
+        }
+        let found = match lookup_host(&format!("{name}:0")).await {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+            other => other?,
+        };
+        let addresses = found.iter().filter_map(|address| match address {
+            std::net::SocketAddr::V4(address) => Some(address.ip().to_bits()),
+            std::net::SocketAddr::V6(_) => None,
+        });
+        addresses.take(room).try_fold(0, |count, address| into.add(4 * count).write(address).map(|()| count + 1))
+    }
+}

@@ -1,0 +1,233 @@
+//! TCP sockets, on the engine's connections.
+
+use std::cell::Cell;
+use std::net::{IpAddr, SocketAddr};
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
+use stormglass_lab::io::ReadBuf;
+use stormglass_lab::rt::backend::SocketKey;
+use stormglass_lab::world::engine::glass::net::{Ctx, Net, Owner, Readiness, TcpOptions};
+
+use super::address::{Address, wildcard};
+use super::{Options, Protocol};
+use crate::linux::pipe::when;
+use crate::linux::process::Process;
+use crate::linux::wait::WaitQueue;
+use crate::linux::{AGAIN, Errno, INVALID, Kernel, Result, require};
+
+#[derive(Clone, Copy)]
+enum State {
+    New,
+    Bound(SocketKey),
+    Listening(SocketKey),
+    /// Connecting, connected or dead.
+    Stream(SocketKey),
+}
+
+pub struct Tcp {
+    kernel: Rc<Kernel>,
+    owner: Owner,
+    domain: i32,
+    state: Cell<State>,
+    /// The address that the program bound.
+    bound: Cell<Option<IpAddr>>,
+    read_shut: Cell<bool>,
+    tuned: Cell<bool>,
+    queue: WaitQueue,
+    /// The waker of `queue`.
+    waker: Waker,
+}
+
+impl Tcp {
+    pub fn new(process: &Process, domain: i32) -> Self {
+        Self::with(process.kernel.clone(), process.owner, domain, State::New)
+    }
+
+    fn with(kernel: Rc<Kernel>, owner: Owner, domain: i32, state: State) -> Self {
+        let (queue, state) = (WaitQueue::default(), Cell::new(state));
+        let (bound, read_shut, tuned) = Default::default();
+        Self { kernel, owner, domain, state, bound, read_shut, tuned, waker: queue.waker(), queue }
+    }
+
+    fn key(&self) -> Option<SocketKey> {
+        match self.state.get() {
+            State::New => None,
+            State::Bound(key) | State::Listening(key) | State::Stream(key) => Some(key),
+        }
+    }
+
+    fn stream(&self, errno: i32) -> Result<SocketKey> {
+        if let State::Stream(key) = self.state.get() { Ok(key) } else { Err(Errno(errno)) }
+    }
+
+    /// It also asks the engine to wake the queue at the next change.
+    fn readiness(&self, key: SocketKey) -> Readiness {
+        self.kernel.net(|net, _| Ok(net.readiness(key, &self.waker))).unwrap_or_default()
+    }
+
+    fn poll<T>(
+        &self,
+        poll: impl FnOnce(&mut Net, &mut Ctx<'_>, &mut Context<'_>) -> Poll<std::io::Result<T>>,
+    ) -> Result<T> {
+        self.kernel.net(|net, cx| match poll(net, cx, &mut Context::from_waker(&self.waker)) {
+            Poll::Ready(result) => Ok(result?),
+            Poll::Pending => Err(AGAIN),
+        })
+    }
+}
+
+impl Drop for Tcp {
+    fn drop(&mut self) {
+        let _ = self.kernel.net(|net, cx| Ok(self.key().map(|key| net.close(cx, key))));
+    }
+}
+
+impl Protocol for Tcp {
+    fn events(&self, waker: &Waker) -> i32 {
+        self.queue.add(waker);
+        let now = match self.state.get() {
+            State::New | State::Bound(_) => return EPOLLOUT | EPOLLHUP,
+            State::Listening(key) => return when(self.readiness(key).waiting > 0, EPOLLIN),
+            State::Stream(key) => self.readiness(key),
+        };
+        let (read_closed, write_closed) =
+            (now.read_closed || now.dead || self.read_shut.get(), now.write_closed || now.dead);
+        when(now.waiting > 0, EPOLLIN)
+            | when(read_closed, EPOLLIN | EPOLLRDHUP)
+            | when(now.writable || write_closed, EPOLLOUT)
+            | when(read_closed && write_closed, EPOLLHUP)
+            | when(now.failed, EPOLLERR)
+    }
+
+    fn bind(&self, _: &Process, address: Address, options: &Options) -> Result<()> {
+        require(self.key().is_none(), libc::EINVAL)?;
+        let address = address.inet(libc::EADDRNOTAVAIL)?;
+        let bind =
+            |net: &mut Net| net.bind(self.owner, options.binding(address)).map_err(|error| options.bind_error(error));
+        self.state.set(State::Bound(self.kernel.net(|net, _| bind(net))?));
+        self.bound.set(Some(address.ip()));
+        Ok(())
+    }
+
+    fn connect(&self, _: &Process, address: Address, _: &Options) -> Result<()> {
+        let to = address.inet(libc::ENETUNREACH)?;
+        match self.state.get() {
+            State::New | State::Bound(_) => {}
+            State::Stream(key) if self.readiness(key).connecting => return Err(Errno(libc::EALREADY)),
+            State::Stream(_) => return self.connected().and(Err(Errno(libc::EISCONN))),
+            State::Listening(_) => return Err(Errno(libc::EISCONN)),
+        }
+        let key = self.kernel.net(|net, cx| Ok(net.connect_from(cx, self.owner, self.key(), to)?))?;
+        self.state.set(State::Stream(key));
+        self.readiness(key);
+        Err(Errno(libc::EINPROGRESS))
+    }
+
+    fn connected(&self) -> Result<()> {
+        let key = self.stream(libc::ENOTCONN)?;
+        let ended = self.poll(|net, _, context| net.poll_connected(key, context));
+        if ended.is_err_and(|error| error != AGAIN) {
+            // The socket may try again.
+            self.kernel.tell_net(|net, cx| net.close(cx, key))?;
+            self.state.set(State::New);
+        }
+        ended
+    }
+
+    fn listen(&self, backlog: u32) -> Result<()> {
+        let key = match self.state.get() {
+            State::New => self.kernel.net(|net, _| Ok(net.bind(self.owner, wildcard(self.domain))?))?,
+            State::Bound(key) | State::Listening(key) => key,
+            State::Stream(_) => return Err(INVALID),
+        };
+        self.state.set(State::Listening(key));
+        self.kernel.tell_net(|net, cx| net.set_backlog(cx, key, backlog))?;
+        self.readiness(key);
+        Ok(())
+    }
+
+    fn is_listening(&self) -> bool {
+        matches!(self.state.get(), State::Listening(_))
+    }
+
+    fn accept(&self) -> Result<(Rc<dyn Protocol>, Address)> {
+        let State::Listening(key) = self.state.get() else { return Err(INVALID) };
+        let (key, peer) = self.poll(|net, cx, context| net.poll_accept(cx, key, context))?;
+        Ok((Rc::new(Self::with(self.kernel.clone(), self.owner, self.domain, State::Stream(key))), Address::Inet(peer)))
+    }
+
+    fn send(&self, _: &Process, bytes: &[u8], _: Option<Address>) -> Result {
+        let key = self.stream(libc::EPIPE)?;
+        require(!self.readiness(key).connecting, libc::EAGAIN)?;
+        let sent = self.poll(|net, cx, context| net.poll_write(cx, key, context, bytes))?;
+        if sent < bytes.len() {
+            // An edge-triggered program waits for room now.
+            self.readiness(key);
+        }
+        Ok(sent)
+    }
+
+    fn receive(&self, into: &mut [u8], peek: bool) -> Result<(usize, Option<Address>)> {
+        let key = self.stream(libc::ENOTCONN)?;
+        if peek && self.available() > 0 {
+            return self.kernel.net(|net, _| Ok((net.peek(key, into), None)));
+        }
+        let mut buffer = ReadBuf::new(into);
+        match self.poll(|net, cx, context| net.poll_read(cx, key, context, &mut buffer)) {
+            Err(AGAIN) if self.read_shut.get() => Ok((0, None)),
+            read => read.map(|()| (buffer.filled().len(), None)),
+        }
+    }
+
+    fn available(&self) -> usize {
+        self.stream(0).map_or(0, |key| self.readiness(key).waiting as usize)
+    }
+
+    fn shutdown(&self, reading: bool, writing: bool) -> Result<()> {
+        if let State::Listening(key) = self.state.get() {
+            if reading {
+                // It wakes those who accept.
+                self.kernel.tell_net(|net, cx| net.close(cx, key))?;
+                self.state.set(State::New);
+                self.queue.wake();
+            }
+            return Ok(());
+        }
+        let key = self.stream(libc::ENOTCONN)?;
+        require(!self.readiness(key).dead, libc::ENOTCONN)?;
+        self.read_shut.update(|shut| shut || reading);
+        if writing {
+            self.kernel.net(|net, cx| Ok(net.shutdown(cx, key)?))?;
+        }
+        self.queue.wake();
+        Ok(())
+    }
+
+    fn address(&self, of_peer: bool) -> Result<Address> {
+        let address = match (self.state.get(), of_peer) {
+            (State::Stream(key), true) => self.kernel.net(|net, _| Ok(net.peer(key)?))?,
+            (_, true) => return Err(Errno(libc::ENOTCONN)),
+            (State::New, _) => wildcard(self.domain),
+            (State::Stream(key), _) => self.kernel.net(|net, _| Ok(net.local(key)?))?,
+            (State::Bound(key) | State::Listening(key), _) => {
+                let own = self.kernel.net(|net, _| Ok(net.local(key)?))?;
+                SocketAddr::new(self.bound.get().unwrap_or(own.ip()), own.port())
+            }
+        };
+        Ok(Address::Inet(address))
+    }
+
+    fn take_error(&self) -> i32 {
+        self.stream(0).and_then(|key| self.kernel.net(|net, _| Ok(net.take_error(key)))).ok().flatten().unwrap_or(0)
+    }
+
+    fn apply(&self, options: &Options) {
+        let (Ok(key), options) = (self.stream(0), options.tcp()) else { return };
+        if self.tuned.get() || options != TcpOptions::default() {
+            self.tuned.set(true);
+            let _ = self.kernel.tell_net(|net, cx| net.set_options(cx, key, options));
+        }
+    }
+}

@@ -1,0 +1,31 @@
+// The memory that a stub shares with the simulator. `Channel` in ../space.rs has the same layout.
+typedef unsigned long word;
+
+enum { SIMULATOR, STUB };
+enum { RUN, CALL, MAP, FORK };
+enum { MOST_READINGS = 200, READING_NS = 50, NS = 1000000000 };
+
+struct channel {
+    unsigned turn, sleeps[2], order;
+    word args[7], result, simulator, parent;
+    word signal, code, address, clocks[2], readings, ticks, stop_at, thread;
+    word float_len, fs, registers[18];
+    char path[64];
+    _Alignas(64) char floats[16384];
+};
+
+#define CHANNEL ((struct channel *)0x700001000000)
+
+// The index of a clock in `clocks`; -1 if only the simulator can read it now.
+static inline int clock_index(word id) {
+    if (CHANNEL->readings >= MOST_READINGS || id > 7 || id == 2 || id == 3) return -1;
+    return id == 0 || id == 5;
+}
+
+// Each reading is later than the last.
+static inline word read_clock(int index) {
+    CHANNEL->readings++;
+    CHANNEL->clocks[0] += READING_NS;
+    CHANNEL->clocks[1] += READING_NS;
+    return CHANNEL->clocks[index];
+}

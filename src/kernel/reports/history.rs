@@ -1,0 +1,342 @@
+//! The operations of clients, in Jepsen's terms, and their two checks: registers are linearizable, and what was added to a set stays.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::rc::Rc;
+
+use serde::Deserialize;
+use serde_json::Value;
+use stormglass_lab::history::{History, Model, Open, Operation};
+use stormglass_lab::sim::Reporter;
+
+use super::{UNCHECKED, UNDECIDED};
+
+/// Values that a message shows.
+const SHOWN: usize = 5;
+const NOTHING: &str = "null";
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Line {
+    #[serde(rename = "type")]
+    stage: Stage,
+    f: Option<Function>,
+    #[serde(default)]
+    process: Value,
+    #[serde(default)]
+    key: Value,
+    #[serde(default, deserialize_with = "present")]
+    value: Option<Value>,
+    /// For the reader of the program's own log.
+    #[serde(default, rename = "error")]
+    _error: Value,
+}
+
+fn present<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Value>, D::Error> {
+    Value::deserialize(from).map(Some)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Stage {
+    Invoke,
+    Ok,
+    /// It had no effect, and never will.
+    Fail,
+    /// Nobody knows.
+    Info,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Function {
+    Read,
+    Write,
+    Cas,
+    Add,
+    List,
+}
+
+/// Keys and values are JSON texts.
+#[derive(Clone)]
+enum Action {
+    Read,
+    Write(String),
+    Cas(String, String),
+    Add(String),
+    List,
+}
+
+#[derive(Clone)]
+struct Call {
+    key: String,
+    action: Action,
+    /// The check needs to know that before it places the call.
+    failed: Rc<Cell<bool>>,
+    number: usize,
+}
+
+impl fmt::Debug for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let key = &self.key;
+        match &self.action {
+            Action::Read => write!(f, "read {key}"),
+            Action::Write(value) => write!(f, "write {key} = {value}"),
+            Action::Cas(old, new) => write!(f, "cas {key} from {old} to {new}"),
+            Action::Add(value) => write!(f, "add {value} to {key}"),
+            Action::List => write!(f, "list {key}"),
+        }
+    }
+}
+
+#[derive(Clone, PartialEq)]
+enum Answer {
+    Done,
+    Failed,
+    Value(String),
+}
+
+impl fmt::Debug for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Done => "ok",
+            Self::Failed => "fail",
+            Self::Value(value) => value,
+        })
+    }
+}
+
+/// One register, which starts as `null`. Calls on sets pass through it, so that the timeline shows them.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Register(String);
+
+impl Model for Register {
+    type Call = Call;
+    type Answer = Answer;
+
+    fn apply(&mut self, call: &Call) -> Answer {
+        match &call.action {
+            _ if call.failed.get() => return Answer::Failed,
+            Action::Read => return Answer::Value(self.0.clone()),
+            Action::Cas(old, _) if *old != self.0 => return Answer::Failed,
+            Action::Write(new) | Action::Cas(_, new) => self.0.clone_from(new),
+            Action::Add(_) | Action::List => {}
+        }
+        Answer::Done
+    }
+
+    fn key(call: &Call) -> String {
+        let alone = call.failed.get() || matches!(call.action, Action::Add(_) | Action::List);
+        if alone { format!("#{}", call.number) } else { call.key.clone() }
+    }
+}
+
+#[derive(Default)]
+struct Client {
+    number: u64,
+    open: Option<(Function, Call, Open<Call, Answer>)>,
+}
+
+#[derive(Default)]
+pub struct Operations {
+    history: History<Call, Answer>,
+    count: usize,
+    /// By program and `process`.
+    clients: BTreeMap<(u32, String), Client>,
+    /// By the number of a `list`: its answer.
+    lists: BTreeMap<usize, Vec<String>>,
+}
+
+impl Operations {
+    pub fn add(&mut self, program: u32, line: Value) -> Result<(), String> {
+        let Line { stage, f, process, key, value, .. } = Line::deserialize(line).map_err(|error| error.to_string())?;
+        let number = self.clients.len() as u64;
+        let client = self.clients.entry((program, process.to_string())).or_insert(Client { number, open: None });
+        let value = || value.as_ref().ok_or("it needs a `value`");
+        if stage == Stage::Invoke {
+            if client.open.is_some() {
+                return Err(
+                    "the last `invoke` of its `process` has no `ok`, `fail` or `info`; give each thread its own".into(),
+                );
+            }
+            let function = f.ok_or("an `invoke` needs an `f`")?;
+            let action = match function {
+                Function::Read => Action::Read,
+                Function::List => Action::List,
+                Function::Write => Action::Write(value()?.to_string()),
+                Function::Add => Action::Add(value()?.to_string()),
+                Function::Cas => match value()?.as_array().map(Vec::as_slice) {
+                    Some([old, new]) => Action::Cas(old.to_string(), new.to_string()),
+                    _ => return Err("the `value` of a `cas` is `[OLD, NEW]`".into()),
+                },
+            };
+            let call = Call { key: key.to_string(), action, failed: Rc::default(), number: self.count };
+            self.count += 1;
+            client.open = Some((function, call.clone(), self.history.call(client.number, call)));
+            return Ok(());
+        }
+        let (function, call, open) = client.open.take().ok_or("no `invoke` of its `process` came before it")?;
+        let key = (!key.is_null()).then(|| key.to_string());
+        if f.is_some_and(|f| f != function) || key.is_some_and(|key| key != *call.key) {
+            return Err("its `f` or `key` is not that of its `invoke`".into());
+        }
+        call.failed.set(stage == Stage::Fail);
+        match (stage, function) {
+            (Stage::Info | Stage::Invoke, _) => {}
+            (Stage::Fail, _) => open.returned(Answer::Failed),
+            (Stage::Ok, Function::Read) => open.returned(Answer::Value(value()?.to_string())),
+            (Stage::Ok, Function::List) => {
+                let values = value()?.as_array().ok_or("the `value` of a `list` is an array")?;
+                self.lists.insert(call.number, values.iter().map(ToString::to_string).collect());
+                open.returned(Answer::Done);
+            }
+            (Stage::Ok, _) => open.returned(Answer::Done),
+        }
+        Ok(())
+    }
+
+    pub fn check(&self, reporter: &Reporter) {
+        match self.verdict() {
+            Ok(counts) => counts.into_iter().for_each(|(what, count)| reporter.count(what, count)),
+            Err(Problem::Violated(what)) => reporter.fail(what),
+            Err(Problem::Open(why)) => reporter.mistake(why),
+        }
+    }
+
+    fn verdict(&self) -> Result<[(&'static str, u64); 2], Problem> {
+        let all = self.history.operations();
+        let linearizable = self.history.check(&Register(NOTHING.into()));
+        if let Err(wrong) = linearizable.as_ref().map_err(|wrong| (wrong.undecided, wrong.to_string()))
+            && !wrong.0
+        {
+            return Err(Problem::Violated(wrong.1));
+        }
+        let of_sets = || all.iter().filter(|one| matches!(one.call.action, Action::Add(_) | Action::List));
+        let sets: BTreeSet<&String> = of_sets().map(|one| &one.call.key).collect();
+        let mut problems: Vec<Problem> = sets
+            .iter()
+            .filter_map(|key| self.check_set(key, &Vec::from_iter(of_sets().filter(|one| one.call.key == **key))).err())
+            .collect();
+        if let Err(wrong) = linearizable {
+            problems.push(Problem::Open(format!(
+                "{UNDECIDED}{} has too many operations without an answer; use more keys",
+                wrong.key
+            )));
+        }
+        let succeeded = |action: fn(&Action) -> bool| {
+            all.iter().filter(|one| action(&one.call.action) && is_ok(one)).count() as u64
+        };
+        let called = |action: fn(&Action) -> bool| all.iter().any(|one| action(&one.call.action));
+        let on_register: fn(&Action) -> bool = |action| !matches!(action, Action::Add(_) | Action::List);
+        let (reads, writes) = (
+            succeeded(|action| matches!(action, Action::Read)),
+            succeeded(|action| matches!(action, Action::Write(_) | Action::Cas(..))),
+        );
+        if called(on_register) && (reads == 0 || writes == 0) {
+            problems.push(Problem::Open(format!("{UNCHECKED}{reads} reads and {writes} writes succeeded")));
+        }
+        let counts = [("operations", all.len() as u64), ("operations succeeded", succeeded(|_| true))];
+        problems.into_iter().min_by_key(|problem| matches!(problem, Problem::Open(_))).map_or(Ok(counts), Err)
+    }
+
+    /// A list has every value whose `add` succeeded before it began, or that an earlier list had; and only values that may have been added.
+    fn check_set(&self, key: &str, all: &[&Operation<Call, Answer>]) -> Result<(), Problem> {
+        let adds = || {
+            all.iter()
+                .filter_map(|one| if let Action::Add(value) = &one.call.action { Some((*one, value)) } else { None })
+        };
+        let lists = || all.iter().filter_map(|one| Some((*one, self.lists.get(&one.call.number)?)));
+        let some = |values: &BTreeSet<&String>| {
+            Vec::from_iter(values.iter().take(SHOWN).map(|value| value.as_str())).join(", ")
+        };
+        for (list, values) in lists() {
+            let values: BTreeSet<&String> = values.iter().collect();
+            let acknowledged =
+                adds().filter(|(add, _)| is_ok(add) && add.returned < list.called).map(|(_, value)| value);
+            let seen = lists().filter(|(other, _)| other.returned < list.called).flat_map(|(_, values)| values);
+            let lost: BTreeSet<&String> = acknowledged.chain(seen).filter(|value| !values.contains(value)).collect();
+            if !lost.is_empty() {
+                let (count, at) = (lost.len(), list.at);
+                return Err(Problem::Violated(format!(
+                    "acknowledged writes were lost\n  the list of {key} at {at:.6} lacks {count}: {}",
+                    some(&lost)
+                )));
+            }
+            let possible =
+                adds().filter(|(add, _)| !add.call.failed.get() && add.called < list.returned).map(|(_, value)| value);
+            let strange = &values - &possible.collect();
+            if !strange.is_empty() {
+                let what = "a list has values that were never added";
+                return Err(Problem::Violated(format!(
+                    "{what}\n  the list of {key} at {:.6} has {}",
+                    list.at,
+                    some(&strange)
+                )));
+            }
+        }
+        match adds().filter(|(add, _)| is_ok(add)).map(|(add, _)| add.returned).max() {
+            None => Err(Problem::Open(format!("{UNCHECKED}no `add` to {key} succeeded"))),
+            Some(last) if lists().any(|(list, _)| list.called > last) => Ok(()),
+            Some(_) => Err(Problem::Open(format!("{UNCHECKED}no `list` of {key} succeeded after the last `add`"))),
+        }
+    }
+}
+
+fn is_ok(operation: &Operation<Call, Answer>) -> bool {
+    operation.answer.as_ref().is_some_and(|answer| *answer != Answer::Failed)
+}
+
+#[derive(Debug)]
+enum Problem {
+    Violated(String),
+    /// The history shows nothing.
+    Open(String),
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Each step is `PROCESS TYPE F [VALUE]`.
+    fn judge(steps: &str) -> String {
+        let mut operations = Operations::default();
+        for step in steps.split("; ") {
+            let words: Vec<&str> = step.split(' ').collect();
+            let mut line = json!({"process": words[0], "type": words[1], "f": words[2], "key": "k"});
+            words.get(3).inspect(|value| line["value"] = value.parse().unwrap());
+            if let Err(why) = operations.add(1, line) {
+                return why;
+            }
+        }
+        format!("{:?}", operations.verdict())
+    }
+
+    #[test]
+    fn each_check_fires_and_only_then() {
+        let (written, added) = ("a invoke write 1; a ok write", "a invoke add 1; a ok add");
+        for (before, after, want) in [
+            (written, "b invoke read; b ok read 1", "Ok("),
+            (written, "b invoke read; b ok read null", "no linearization"),
+            (written, "a invoke write 2; a info write; b invoke read; b ok read 1; b invoke read; b ok read 2", "Ok("),
+            (written, "a invoke write 2; a fail write; b invoke read; b ok read 2", "no linearization"),
+            (written, "a invoke cas [1,2]; a ok cas; b invoke read; b ok read 2", "Ok("),
+            (written, "a invoke cas [5,2]; a ok cas; b invoke read; b ok read 2", "no linearization"),
+            (written, "b invoke read; b info read", "0 reads and 1 writes"),
+            (written, "b invoke read; b ok read", "needs a `value`"),
+            (written, "b ok read 1", "no `invoke`"),
+            (written, "b invoke read; b invoke read", "give each thread its own"),
+            (added, "a invoke add 2; a info add; b invoke list; b ok list [1]", "Ok("),
+            (added, "b invoke list; b ok list []", "were lost"),
+            (added, "a invoke add 2; b invoke list; b ok list [1,2]; b invoke list; b ok list [1]", "were lost"),
+            (added, "a invoke add 2; a fail add; b invoke list; b ok list [1,2]", "never added"),
+            (added, "b invoke list; a invoke add 2; a ok add; b ok list [1]", "after the last `add`"),
+            ("a invoke add 1; a info add", "b invoke list; b ok list []", "no `add`"),
+        ] {
+            let said = judge(&format!("{before}; {after}"));
+            assert!(said.contains(want), "{after}: {said}");
+        }
+    }
+}

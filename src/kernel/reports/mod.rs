@@ -1,0 +1,55 @@
+//! What a program in any language tells the harness: JSON lines, written to files that the kernel provides.
+
+mod assertions;
+mod history;
+
+use std::cell::RefCell;
+
+use serde_json::Value;
+use stormglass_lab::sim::Reporter;
+
+use self::history::Operations;
+
+/// The variables that name those files.
+pub(crate) const VARIABLES: [(&str, &str); 3] = [
+    ("STORMGLASS_HISTORY", "/dev/stormglass/history"),
+    ("ANTITHESIS_SDK_LOCAL_OUTPUT", "/dev/stormglass/sdk.jsonl"),
+    ("ANTITHESIS_OUTPUT_DIR", "/dev/stormglass"),
+];
+
+/// How the mistake begins of a history that shows nothing.
+pub const UNCHECKED: &str = "nothing was checked: ";
+/// How that of a history begins which is too hard to check.
+pub const UNDECIDED: &str = "the history is undecided: ";
+
+/// Which file a line was written to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Topic {
+    History,
+    Assertions,
+}
+
+#[derive(Default)]
+pub(crate) struct Reports(RefCell<Operations>);
+
+impl Reports {
+    /// Takes a line of a program on `host`. `program` is the same for all its processes.
+    pub fn add(&self, topic: Topic, (host, program): (&str, u32), line: &[u8], reporter: &Reporter) {
+        if line.trim_ascii().is_empty() {
+            return;
+        }
+        let value = serde_json::from_slice::<Value>(line).map_err(|error| error.to_string());
+        let (taken, what) = match topic {
+            Topic::History => (value.and_then(|value| self.0.borrow_mut().add(program, value)), "an operation"),
+            Topic::Assertions => (value.and_then(|value| assertions::add(&value)), "an assertion"),
+        };
+        if let Err(why) = taken {
+            reporter.mistake(format!("`{host}` reported {what} that cannot be used: {why}; see docs/executables.md"));
+        }
+    }
+
+    /// Judges the operations, once all clients have ended.
+    pub fn check(&self, reporter: &Reporter) {
+        self.0.borrow().check(reporter);
+    }
+}

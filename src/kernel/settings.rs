@@ -1,0 +1,140 @@
+//! What a process starts with, whether it is a linked guest or an executable.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use stormglass_lab::base::lock;
+use stormglass_lab::sim::mistake;
+
+use crate::Image;
+use crate::container::Container;
+
+/// Of an output at least so many of the last bytes are kept.
+const KEPT: usize = 1 << 20;
+
+#[derive(Clone)]
+pub struct Settings {
+    /// Of an executable, the first is its name.
+    pub args: Vec<String>,
+    pub environment: BTreeMap<String, String>,
+    pub files: BTreeMap<String, Rc<[u8]>>,
+    pub directory: String,
+    pub hostname: Option<String>,
+    pub cpus: u32,
+    /// In seconds.
+    pub spin_limit: u32,
+    pub allowed: BTreeSet<String>,
+    pub strace: bool,
+    /// As the mount option: each change of a directory is durable when its call returns.
+    pub dirsync: bool,
+    /// User and group.
+    pub user: [u32; 2],
+    pub image: Option<Image>,
+    /// Without it, the process shares its host's.
+    pub container: Option<Rc<Container>>,
+    /// Whether it is process 1 of that container.
+    pub init: bool,
+    pub capture: Option<Rc<Capture>>,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            args: Vec::new(),
+            environment: BTreeMap::new(),
+            files: BTreeMap::new(),
+            directory: "/".into(),
+            hostname: None,
+            cpus: 4,
+            dirsync: false,
+            spin_limit: 10,
+            allowed: BTreeSet::new(),
+            strace: std::env::var_os("STORMGLASS_STRACE").is_some_and(|value| !value.is_empty()),
+            user: [0; 2],
+            image: None,
+            container: None,
+            init: false,
+            capture: None,
+        }
+    }
+}
+
+fn without_nul(text: String) -> String {
+    if text.contains('\0') { mistake("an argument or a variable of a guest contains NUL") } else { text }
+}
+
+/// An absolute path without `.` and empty names.
+///
+/// # Errors
+/// If it is relative, or has `..`.
+pub fn absolute(path: &str) -> Result<String, String> {
+    let names: Vec<&str> = path.split('/').filter(|name| !name.is_empty() && *name != ".").collect();
+    if !path.starts_with('/') || names.contains(&"..") || path.contains('\0') {
+        return Err(format!("{path:?} must be an absolute path without `..`"));
+    }
+    Ok(format!("/{}", names.join("/")))
+}
+
+impl Settings {
+    pub fn add_args(&mut self, args: impl IntoIterator<Item: Into<String>>) {
+        self.args.extend(args.into_iter().map(|arg| without_nul(arg.into())));
+    }
+
+    pub fn set_variable(&mut self, name: String, value: String) {
+        self.environment.insert(without_nul(name), without_nul(value));
+    }
+
+    pub fn add_file(&mut self, path: &str, content: &[u8]) {
+        self.files.insert(absolute(path).unwrap_or_else(|why| mistake(&why)), content.into());
+    }
+
+    pub fn set_directory(&mut self, path: &str) {
+        self.directory = absolute(path).unwrap_or_else(|why| mistake(&why));
+    }
+
+    pub fn set_hostname(&mut self, name: String) {
+        self.hostname = Some(without_nul(name));
+    }
+
+    pub fn set_cpus(&mut self, cpus: u32) {
+        if !(1..=64).contains(&cpus) {
+            mistake(&format!("a guest has 1 to 64 CPUs, not {cpus}"));
+        }
+        self.cpus = cpus;
+    }
+
+    pub fn set_spin_limit(&mut self, limit: Duration) {
+        self.spin_limit = u32::try_from(limit.as_secs()).unwrap_or(u32::MAX).max(1);
+    }
+}
+
+/// The end of a text that grows. Clones are one text.
+#[derive(Default, Clone)]
+pub struct Tail(Arc<Mutex<String>>);
+
+impl Tail {
+    pub fn push(&self, more: &str) {
+        let mut text = lock(&self.0);
+        text.push_str(more);
+        if text.len() > 2 * KEPT {
+            let start = text.floor_char_boundary(text.len() - KEPT);
+            text.drain(..start);
+        }
+    }
+
+    pub fn text(&self) -> String {
+        lock(&self.0).clone()
+    }
+}
+
+/// What a process and its children have printed.
+#[derive(Default)]
+pub struct Capture {
+    /// Standard output, and standard error.
+    pub streams: [Tail; 2],
+    pub both: Tail,
+    /// Whether it stays out of the host's log.
+    pub quiet: bool,
+}

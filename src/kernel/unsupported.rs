@@ -1,0 +1,38 @@
+//! Stands in for the kernel on platforms where guests cannot run.
+
+use std::rc::Rc;
+
+use stormglass_lab::Sim;
+use stormglass_lab::base::{HostId, Seed};
+
+use crate::Exit;
+use crate::container::Container;
+use crate::settings::Settings;
+
+pub enum Kernel {}
+
+impl Kernel {
+    pub fn of(_: &Sim) -> Result<Rc<Self>, String> {
+        Err("guests need Linux 5.11 or later on x86-64, and a dynamically linked glibc".into())
+    }
+
+    pub fn output(&self, _: &str) -> String {
+        match *self {}
+    }
+
+    pub fn set_container(&self, _: HostId, _: Rc<Container>) {
+        match *self {}
+    }
+
+    pub fn reseed(&self, _: Seed) {
+        match *self {}
+    }
+
+    pub fn fork(&self) -> std::io::Result<Option<std::process::ExitStatus>> {
+        match *self {}
+    }
+
+    pub async fn execute(self: Rc<Self>, _: Settings) -> (Exit, bool) {
+        match *self {}
+    }
+}

@@ -1,0 +1,240 @@
+//! One simulation with its trace, log and report, and what came of it. Tests use it, and so do scenarios of executables.
+
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::cause;
+use crate::base::{Seed, SimTime, visible_line};
+use crate::harness::report::page::{Summary, Violation, page};
+use crate::harness::report::timeline::Timeline;
+use crate::harness::search::probe::{Feedback, Probe};
+use crate::harness::variation::Branch;
+use crate::markers;
+use crate::rt::interpose;
+pub use crate::sim::machine::Machine;
+use crate::sim::planned::Planned;
+pub use crate::sim::tally::StormTally;
+pub use crate::sim::tell::MISTAKE;
+use crate::sim::tell::{fail, mistake};
+use crate::sim::{Sim, TEST};
+use crate::trace::written::Both;
+use crate::trace::{Event, Kind, Recorder};
+use crate::world::engine::{EngineKind, Plan};
+
+/// A run starts again for so many cuts at most.
+pub const MOST_CUTS: usize = 32;
+
+/// What came of a run.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the names say it")]
+pub struct Answer {
+    pub trace_hash: String,
+    pub ended: SimTime,
+    /// For each kind of the test's own faults: how often it was injected, and how often it had an effect.
+    pub acted: BTreeMap<String, (u64, u64)>,
+    pub reached: BTreeMap<String, u64>,
+    pub declared: BTreeSet<String>,
+    /// The steps of its storms, and their times.
+    pub(super) steps: Vec<Planned>,
+    pub times: Vec<Duration>,
+    pub storms: StormTally,
+    /// When it failed, and the message.
+    pub failure: Option<(SimTime, String)>,
+    /// The signature of that failure.
+    pub signature: Option<String>,
+    pub warnings: BTreeSet<String>,
+    pub counts: BTreeMap<String, u64>,
+    pub machine: Machine,
+    pub cuts: Vec<u64>,
+    /// With one, the run shows nothing, and must start again with that cut too.
+    pub needed_cut: Option<u64>,
+    pub(super) feedback: Option<Feedback>,
+}
+
+impl Answer {
+    /// The steps of its storms, as a plan has them.
+    pub fn steps(&self) -> Vec<Value> {
+        self.steps.iter().cloned().map(Value::from).collect()
+    }
+}
+
+/// The line of a plan's step, and the hosts that it names.
+///
+/// # Errors
+/// Why it is no step.
+pub fn read_step(step: &Value) -> Result<(String, Vec<String>), String> {
+    let mut step = Planned::try_from(step.clone())?;
+    let (line, target) = (super::plan::line(&step), step.target().cloned());
+    match step.hosts_mut() {
+        (None, _) if target.is_some() => Err("it needs Kubernetes".into()),
+        (from, to) => Ok((line, from.into_iter().chain(to).map(|host| host.clone()).collect())),
+    }
+}
+
+/// The payload of a panic.
+pub type Panic = Box<dyn Any + Send>;
+
+/// Needs a new thread, whose hash keys and other thread-local randomness then follow from the seed.
+pub struct Session {
+    /// The simulation.
+    pub sim: Sim,
+    acted: BTreeMap<&'static str, (u64, u64)>,
+    operations: Vec<markers::Shown>,
+}
+
+impl Session {
+    /// `show` gets each line of the log.
+    pub fn new(seed: Seed, trace: Option<Box<dyn Write>>, report: bool, show: impl Fn(String) + 'static) -> Self {
+        Self::varied(seed, trace, report, None, show)
+    }
+
+    #[expect(clippy::disallowed_types, reason = "its keys are to come from the seed")]
+    pub(super) fn varied(
+        seed: Seed,
+        trace: Option<Box<dyn Write>>,
+        report: bool,
+        variation: Option<Vec<Branch>>,
+        show: impl Fn(String) + 'static,
+    ) -> Self {
+        cause::watch();
+        interpose::begin(seed);
+        let timeline = Timeline::default();
+        let trace: Option<Box<dyn Write>> = match (trace, report) {
+            (Some(file), true) => Some(Box::new(Both(file, timeline.trace()))),
+            (None, true) => Some(timeline.trace()),
+            (file, false) => file,
+        };
+        let probe = variation.is_some().then(Probe::default);
+        let trace = Recorder::new(trace).tapped(probe.as_ref().map(Probe::tap));
+        let mut sim = match Sim::new(EngineKind::Glass, Plan { seed, trace, ..Plan::default() }) {
+            Ok(sim) => sim,
+            Err(error) => fail(&error.to_string()),
+        };
+        (sim.timeline, sim.alone) = (timeline, true);
+        sim.storms.borrow_mut().variation = variation.unwrap_or_default();
+        sim.storms.borrow_mut().probe = probe;
+        markers::with(|notes| notes.operations = report.then(Vec::new));
+        listen(&sim, show);
+        // The first hash map of a thread asks for random keys: here the world answers.
+        sim.run(async { std::hint::black_box(std::hash::RandomState::new()) });
+        Self { sim, acted: BTreeMap::new(), operations: Vec::new() }
+    }
+
+    /// Cuts these spin loops of executables.
+    pub fn cut(&self, cuts: &[u64]) {
+        self.sim.reporter.add_cuts(cuts);
+    }
+
+    /// From now on this seed draws the storms, unless `steps` replace them.
+    pub fn reseed(&mut self, seed: Seed, steps: Option<&[Value]>) {
+        let read = |step: &Value| Planned::try_from(step.clone()).unwrap_or_else(|why| mistake(&why));
+        self.sim.reseed(seed);
+        self.sim.storms.borrow_mut().replay = steps.map(|steps| steps.iter().map(read).collect());
+    }
+
+    /// Marks the start of a phase in the report.
+    pub fn phase(&self, name: &str) {
+        self.sim.timeline.phase(self.sim.lab().now(), name.into());
+    }
+
+    /// Waits for the clients, and runs the last checks.
+    ///
+    /// # Errors
+    /// How the test failed.
+    pub fn finish(&mut self) -> Result<(), Panic> {
+        catch_unwind(AssertUnwindSafe(|| self.acted = self.sim.finish()))
+    }
+
+    /// Ends the trace. `panic` is how the test failed.
+    pub fn conclude(&mut self, panic: Option<&Panic>) -> Answer {
+        let sim = &self.sim;
+        let (world, storms) = (&sim.lab().world, sim.storms.take());
+        let (notes, (cuts, needed_cut)) = (markers::with(std::mem::take).unwrap_or_default(), sim.reporter.cuts());
+        let at = sim.failed_at.get().or(notes.contradiction).unwrap_or(sim.lab().now());
+        let failure = panic.map(|panic| (at, message(&**panic)));
+        let answer = Answer {
+            trace_hash: world.digest().to_string(),
+            ended: sim.lab().now(),
+            acted: self.acted.iter().map(|(kind, counts)| ((*kind).to_owned(), *counts)).collect(),
+            reached: notes.reached.iter().map(|(name, (_, count))| ((*name).to_owned(), *count)).collect(),
+            declared: super::sweep::markers().into_iter().map(String::from).collect(),
+            feedback: storms.probe.map(|probe| {
+                notes.reached.iter().for_each(|(name, (at, count))| probe.marker(*at, name, *count));
+                probe.finish(world.events())
+            }),
+            steps: storms.steps,
+            times: storms.times,
+            storms: storms.tally,
+            signature: failure.as_ref().map(|(at, message)| cause::signature(sim, *at, message)),
+            failure,
+            warnings: sim.reporter.take_warnings(),
+            counts: sim.reporter.counts(),
+            machine: sim.reporter.machine(),
+            cuts,
+            needed_cut,
+        };
+        if let Err(error) = world.finish_trace() {
+            mistake(&format!("cannot write the trace: {error}"));
+        }
+        self.operations = notes.operations.unwrap_or_default();
+        answer
+    }
+
+    /// The HTML report of a run that is concluded. `again` is the command that repeats it.
+    pub fn page(&self, answer: &Answer, (name, seed): (&str, u64), verdict: &str, again: &str) -> String {
+        let (sim, mut evidence) = (&self.sim, Vec::new());
+        for (number, operation) in self.operations.iter().enumerate() {
+            let lane = operation.host.map_or_else(|| TEST.into(), |host| sim.lab().world.host_name(host));
+            let asker = format!("client {} operation {number}", operation.client);
+            evidence.extend(operation.evidence.then(|| asker.clone()));
+            let answer = operation.answer.as_ref().map(|(at, answer)| (*at, answer.as_str()));
+            sim.timeline.operation(&lane, asker, (operation.call.0, &operation.call.1), answer);
+        }
+        let summary = Summary {
+            scenario: name.into(),
+            seed: seed.to_string(),
+            verdict: verdict.into(),
+            as_declared: answer.failure.is_none(),
+            trace: answer.trace_hash.clone(),
+            again: again.into(),
+            ended: answer.ended,
+            violations: answer
+                .failure
+                .iter()
+                .map(|(at, message)| Violation::new(Some(*at), "failure", message))
+                .collect(),
+            evidence,
+        };
+        page(sim.timeline.clone(), &summary)
+    }
+}
+
+fn message(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().map(ToString::to_string);
+    text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a message".into())
+}
+
+fn listen(sim: &Sim, show: impl Fn(String) + 'static) {
+    let names = sim.names();
+    let listener = move |event: &Event| {
+        let names = names.borrow();
+        let host = event.host.and_then(|host| names.get(host.0 as usize)).map_or("", String::as_str);
+        cause::observe(host, &event.kind);
+        let text = match &event.kind {
+            Kind::Boot(_, name) if name == TEST => return,
+            Kind::Boot(_, name) => format!("starts {name}"),
+            Kind::Log { level, target, message } => format!("{level} {target}: {}", visible_line(message)),
+            Kind::Harness { what, text } => format!("{what} {}", visible_line(text)),
+            _ => return,
+        };
+        show(format!("{:>10.6} {host:<8} {text}", event.at.elapsed().as_secs_f64()));
+    };
+    sim.lab().world.listen(Box::new(listener));
+}

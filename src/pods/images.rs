@@ -1,0 +1,107 @@
+//! The images that a test has registered, and the processes that they start.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::time::Duration;
+
+use stormglass_guest::lab::rt::time::sleep;
+use stormglass_guest::lab::sim::mistake;
+use stormglass_guest::{Exit, Guest, Sim};
+use stormglass_kernel::linux::Kernel;
+use stormglass_kernel::settings::Settings;
+use stormglass_kube::kube::runtime::ContainerSpec;
+
+pub type Process = Pin<Box<dyn Future<Output = Exit>>>;
+
+type Start = dyn Fn(&Sim, Guest) -> Process;
+
+pub enum Program {
+    Linked(Guest, Box<Start>),
+    /// Its arguments are those for a container without `command` and `args`.
+    Executable(Settings),
+}
+
+pub struct Image {
+    pub program: Program,
+    pub may_crash: bool,
+}
+
+/// By name.
+#[derive(Default)]
+pub struct Images(pub BTreeMap<String, Image>);
+
+impl Images {
+    pub fn of(&self, spec: &ContainerSpec) -> &Image {
+        let name = spec.image.split('@').next().unwrap_or_default();
+        let untagged = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(name, _)| name);
+        self.0.get(&spec.image).or_else(|| self.0.get(untagged)).unwrap_or_else(|| {
+            let how = "register it with `cluster.register` or `cluster.register_executable`";
+            mistake(&format!("pod {} runs the image `{}`; {how}", spec.pod, spec.image))
+        })
+    }
+}
+
+pub fn kernel(sim: &Sim) -> std::rc::Rc<Kernel> {
+    Kernel::of(sim).unwrap_or_else(|why| mistake(&why))
+}
+
+fn execute(sim: &Sim, settings: Settings) -> Process {
+    let process = kernel(sim).execute(settings);
+    Box::pin(async move {
+        match process.await {
+            // A JVM and a shell exit with 128 and the signal's number.
+            (Exit::Code(143), true) => Exit::Signal(15),
+            (exit, _) => exit,
+        }
+    })
+}
+
+impl Image {
+    /// What a container of it starts with, before its mounts.
+    pub fn settings(&self, spec: &ContainerSpec) -> Settings {
+        let mut settings = match &self.program {
+            Program::Executable(settings) => settings.clone(),
+            Program::Linked(guest, _) => guest.clone().parts().0.clone(),
+        };
+        match settings.image.as_ref().map(|image| image.command()) {
+            None => settings.add_args(spec.command.iter().skip(1)),
+            Some(_) if !spec.command.is_empty() => settings.args.clone_from(&spec.command),
+            Some([entrypoint, usual]) if !spec.args.is_empty() && settings.args == [entrypoint, usual].concat() => {
+                settings.args = entrypoint.into()
+            }
+            Some(_) => {}
+        }
+        settings.add_args(&spec.args);
+        spec.working_dir.iter().for_each(|directory| settings.set_directory(directory));
+        settings
+    }
+
+    pub fn start(&self, sim: &Sim, spec: &ContainerSpec, settings: Settings) -> Process {
+        let Program::Linked(guest, start) = &self.program else { return execute(sim, settings) };
+        let mut guest = if self.may_crash { guest.clone().may_panic() } else { guest.clone() };
+        let (own, name) = guest.parts();
+        (*own, *name) = (settings, spec.command.first().cloned());
+        start(sim, guest)
+    }
+}
+
+/// Another process in a container. An image that is a Rust function has only `sleep` and `true`.
+pub fn exec(sim: &Sim, settings: Settings) -> Process {
+    if settings.image.is_some() {
+        return execute(sim, settings);
+    }
+    let program = settings.args.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let seconds = match (program, settings.args.get(1..).unwrap_or_default()) {
+        ("true", _) => Some(0.0),
+        ("sleep", [seconds]) => seconds.parse().ok(),
+        _ => None,
+    };
+    let Some(time) = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()) else {
+        let advice = "and its image is a Rust function; register the real programs with `cluster.register_executable`";
+        mistake(&format!("a probe, a hook or `kubectl exec` runs `{program}` in a container, {advice}"))
+    };
+    Box::pin(async move {
+        sleep(time).await;
+        Exit::Code(0)
+    })
+}

@@ -1,0 +1,243 @@
+//! A pod on its node: a host of the simulation, on which each container is a guest with its own root and mounts.
+
+use std::rc::Rc;
+
+use serde_json::Value;
+use stormglass_guest::lab::base::{HostId, ProcessId};
+use stormglass_guest::lab::rt::backend;
+use stormglass_guest::lab::rt::chan::oneshot;
+use stormglass_guest::lab::sim::{Client, fail};
+use stormglass_guest::{Exit, Sim};
+use stormglass_kernel::container::{Container as View, Source};
+use stormglass_kernel::settings::{Capture, Settings, Tail};
+use stormglass_kube::kube::runtime::{self, ContainerId, ContainerSpec, ExecOutput, ExitReason};
+
+use crate::fields::check_container;
+use crate::images::{self, Image, Process};
+use crate::node::Node;
+use crate::plane::{Plane, list, text};
+use crate::restarts::Restarts;
+use crate::volumes::{self, Known, Volumes};
+
+pub const KILLED: i32 = 128 + 9;
+const SIGTERM: i32 = 15;
+
+/// A command beside a container's first process.
+struct Command {
+    client: Client<Exit>,
+    capture: Rc<Capture>,
+    answer: oneshot::Sender<ExecOutput>,
+}
+
+struct Container {
+    id: ContainerId,
+    client: Client<Exit>,
+    may_crash: bool,
+    settings: Settings,
+    view: Rc<View>,
+    /// The volume of each of the view's first mounts.
+    volumes: Vec<String>,
+    commands: Vec<Command>,
+}
+
+/// A sandbox that has a host.
+pub struct Pod {
+    /// The name of its host.
+    pub name: String,
+    pub host: HostId,
+    pub node: Node,
+    pub volumes: Volumes,
+    /// As it was when the sandbox got its host.
+    object: Value,
+    containers: Vec<Container>,
+    restarts: Restarts,
+    started: u32,
+}
+
+/// What a container needs of its cluster.
+pub struct Surroundings<'a> {
+    pub image: &'a Image,
+    pub known: &'a mut Known,
+    /// Of the Services.
+    pub variables: Vec<(String, String)>,
+    pub log: Tail,
+}
+
+const fn code_of(exit: Option<Exit>) -> i32 {
+    match exit {
+        Some(Exit::Code(code)) => code as i32,
+        Some(Exit::Signal(signal)) => 128 + signal,
+        _ => KILLED,
+    }
+}
+
+/// Tells the kubelet of a container's end.
+pub fn report(sim: &Sim, node: &Node, container: &ContainerId, code: i32, reason: ExitReason) {
+    let exit = runtime::Exit { code, reason, finished: sim.lab().world.wall(), message: String::new() };
+    if let Some(container) = node.base.state().container(container) {
+        container.record.exit.get_or_insert(exit);
+    }
+    node.base.bump();
+}
+
+impl Pod {
+    pub fn new(name: String, host: HostId, node: Node, object: Value) -> Self {
+        Self {
+            name,
+            host,
+            node,
+            volumes: Volumes::new(host),
+            object,
+            containers: Vec::new(),
+            restarts: Restarts::default(),
+            started: 0,
+        }
+    }
+
+    pub fn process_of(&self, id: &ContainerId) -> Option<ProcessId> {
+        self.containers.iter().find(|container| container.id == *id).map(|container| container.client.process())
+    }
+
+    pub fn kill(&self, sim: &Sim) {
+        self.containers.iter().for_each(|container| sim.lab().world.kill(container.client.process()));
+    }
+
+    /// Tells the kubelet of the commands and the containers that have ended.
+    pub fn settle(&mut self, sim: &Sim) {
+        let world = &sim.lab().world;
+        for container in &mut self.containers {
+            // A command ends with its container, or when a probe has given up.
+            let runs = world.running(container.client.process());
+            container
+                .commands
+                .iter()
+                .filter(|own| !runs || own.answer.is_closed())
+                .for_each(|own| world.kill(own.client.process()));
+            for Command { client, capture, answer } in
+                container.commands.extract_if(.., |own| !world.running(own.client.process()))
+            {
+                let [stdout, stderr] = capture.streams.each_ref().map(Tail::text);
+                let _ = answer.send(ExecOutput { code: code_of(client.take()), stdout, stderr });
+            }
+        }
+        for container in self.containers.extract_if(.., |container| !world.running(container.client.process())) {
+            let (exit, out_of_memory) = (container.client.take(), container.view.out_of_memory.get());
+            if let Some(exit) =
+                exit.filter(|exit| !container.may_crash && ![Exit::Code(0), Exit::Signal(SIGTERM)].contains(exit))
+            {
+                let how = match container.settings.capture.as_ref().filter(|_| container.settings.image.is_some()) {
+                    _ if out_of_memory => "it used more than its memory limit".into(),
+                    Some(capture) => capture.failure(exit),
+                    None => exit.to_string(),
+                };
+                let what = format!("ended at {:.3} with an error: {how}", sim.lab().now());
+                if !sim.excuses(container.client.process(), &what) {
+                    fail(&format!("`{}` {what}", self.name));
+                }
+            }
+            let reason = match code_of(exit) {
+                0 => ExitReason::Completed,
+                _ if out_of_memory => ExitReason::OomKilled,
+                _ => ExitReason::Error,
+            };
+            report(sim, &self.node, &container.id, code_of(exit), reason);
+        }
+    }
+
+    /// Shows its containers what has changed in ConfigMaps and Secrets. A `subPath` keeps the old file.
+    pub fn refresh(&mut self, plane: &Plane) {
+        self.volumes.refresh(plane, &self.object);
+        for (mount, volume) in
+            self.containers.iter().flat_map(|container| container.view.mounts.iter().zip(&container.volumes))
+        {
+            if let Source::Files(files, part) = &mount.source
+                && part.is_empty()
+            {
+                files.replace(self.volumes.files(volume));
+            }
+        }
+    }
+
+    fn run(&self, sim: &Sim, process: Process) -> Client<Exit> {
+        let domain = format!("{}.svc.cluster.local", text(&self.object["metadata"]["namespace"]));
+        sim.start_client(&self.name, async move {
+            backend::search(&domain);
+            process.await
+        })
+    }
+
+    fn view(&mut self, sim: &Sim, spec: &ContainerSpec, settings: &Settings, known: &mut Known) -> Option<View> {
+        let (own, namespace, image) = (&self.object["spec"], &spec.pod.namespace, settings.image.as_ref());
+        let mounts = spec.mounts.iter().map(|mount| self.volumes.mount(sim, &self.node, known, mount, image));
+        let mut mounts: Vec<_> = mounts.collect::<Option<_>>()?;
+        mounts.extend((own["automountServiceAccountToken"] != false).then(|| volumes::account(namespace, image)));
+        // The only container of a pod has the host's root, where the lab's own programs find its files.
+        let alone = list(&own["containers"]).len() + list(&own["initContainers"]).len() == 1;
+        self.started += 1;
+        let root = if alone { String::new() } else { format!("/.roots/{}-{}", spec.name, self.started) };
+        volumes::make_directories(sim, self.host, &root);
+        let search = [format!("{namespace}.svc.cluster.local"), "svc.cluster.local".into(), "cluster.local".into()];
+        let aliases = own["subdomain"]
+            .as_str()
+            .zip(settings.hostname.as_ref())
+            .map(|(domain, name)| format!("{name}.{domain}.{}", search[0]));
+        let (aliases, memory_limit) = (aliases.into_iter().collect(), spec.resources.memory_limit);
+        Some(View {
+            root,
+            read_only: spec.read_only_root,
+            mounts,
+            aliases,
+            search: search.into(),
+            memory_limit,
+            ..View::default()
+        })
+    }
+
+    /// None if it cannot start now.
+    pub fn start(&mut self, sim: &Sim, id: ContainerId, spec: &ContainerSpec, around: Surroundings<'_>) -> Option<()> {
+        let Surroundings { image, known, variables, log } = around;
+        self.settle(sim);
+        if self.containers.is_empty() {
+            let _ = sim.lab().disks.wipe(sim.machine(&self.name).1);
+        }
+        let mut settings = image.settings(spec);
+        settings.set_hostname(self.node.base.state().hostnames.get(&spec.sandbox).cloned()?);
+        let links = variables.into_iter().filter(|_| self.object["spec"]["enableServiceLinks"] != false);
+        links
+            .chain(spec.env.iter().map(|own| (own.name.clone(), own.value.clone())))
+            .for_each(|(name, value)| settings.set_variable(name, value));
+        settings.user =
+            check_container(sim, &self.object, &spec.name, settings.image.is_some()).unwrap_or(settings.user);
+        let view = Rc::new(self.view(sim, spec, &settings, known)?);
+        (settings.container, settings.capture) =
+            (Some(view.clone()), Some(Rc::new(Capture { both: log, ..Capture::default() })));
+        images::kernel(sim).set_container(self.host, view.clone());
+        self.restarts.note(sim, &self.name, &spec.name);
+        let client = self.run(sim, image.start(sim, spec, Settings { init: true, ..settings.clone() }));
+        sim.container_starts(&self.name, client.process(), self.volumes.on_disks());
+        let volumes = spec.mounts.iter().map(|mount| mount.volume.clone()).collect();
+        self.containers.push(Container {
+            id,
+            client,
+            may_crash: image.may_crash,
+            settings,
+            view,
+            volumes,
+            commands: Vec::new(),
+        });
+        Some(())
+    }
+
+    /// Runs a command in a container. Without the container, `answer` is dropped.
+    pub fn exec(&mut self, sim: &Sim, id: &ContainerId, args: Vec<String>, answer: oneshot::Sender<ExecOutput>) {
+        let Some(index) =
+            self.containers.iter().position(|own| own.id == *id && sim.lab().world.running(own.client.process()))
+        else {
+            return;
+        };
+        let capture = Rc::new(Capture { quiet: true, ..Capture::default() });
+        let settings = Settings { args, capture: Some(capture.clone()), ..self.containers[index].settings.clone() };
+        let client = self.run(sim, images::exec(sim, settings));
+        self.containers[index].commands.push(Command { client, capture, answer });
+    }
+}
