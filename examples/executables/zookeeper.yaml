@@ -14,11 +14,22 @@ image:
       - /usr/share/java/slf4j-simple.jar
       - /usr/share/java/snappy-java.jar
     python3: [/usr/bin/python3, /usr/lib/python3.*]
-    coreutils: [/bin/sync]
+    coreutils: [/bin/head, /bin/rm, /bin/sync]
+    dash: [/bin/sh]
     python3-kazoo: [/usr/lib/python3/dist-packages/kazoo, /usr/lib/python3/dist-packages/six.py]
 files:
   /client/workload.py: {from: workload.py}
   /client/main.py: {from: zookeeper_client.py}
+  /start.sh: |
+    # A crash can leave a new log without its header, and then ZooKeeper does not start (ZOOKEEPER-2332).
+    for log in /data/version-2/log.*; do
+      [ -e "$log" ] && magic=$(head -c 4 "$log") && [ "$magic" != ZKLG ] && rm -v "$log"
+    done
+    # The -XX options make each start cheaper.
+    exec /usr/lib/jvm/java-17-openjdk-amd64/bin/java -Xmx256m \
+      -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote \
+      -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
+      org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zoo.cfg
   /etc/zoo.cfg: |
     tickTime=500
     initLimit=10
@@ -33,18 +44,7 @@ env: {MEMBERS: n1 n2 n3}
 
 servers:
   - hosts: [n1, n2, n3]
-    command:
-      - /usr/lib/jvm/java-17-openjdk-amd64/bin/java
-      - -Xmx256m
-      # These make each start cheaper.
-      - -XX:TieredStopAtLevel=1
-      - -XX:+UseSerialGC
-      - -XX:+UnlockDiagnosticVMOptions
-      - -XX:-BytecodeVerificationRemote
-      - -cp
-      - /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar
-      - org.apache.zookeeper.server.quorum.QuorumPeerMain
-      - /etc/zoo.cfg
+    command: [sh, /start.sh]
     files: {/data/myid: $(NUMBER)}
     # ZooKeeper syncs no directory. Without this, a power loss can undo the rename of an epoch file, or take a new log.
     dirsync: true
@@ -54,7 +54,8 @@ setup:
   - {hosts: [n1, n2, n3], command: [sync]}
 
 for: 30s
-storm: {}
+# After a passing disk error, a member has a hole in its log, and loses writes when it restarts (ZOOKEEPER-4882).
+storm: {without: [disk_error, disk_full]}
 clients:
   - {hosts: [c1], command: [python3, /client/main.py, load]}
 checks:

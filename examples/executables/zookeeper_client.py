@@ -4,8 +4,9 @@ import logging
 import os
 from typing import Any
 
-import workload
 from kazoo.client import KazooClient  # type: ignore[import-not-found]
+
+import workload
 
 TIMEOUT = 2
 logging.disable(logging.WARNING)

@@ -1,5 +1,6 @@
 //! `run`, `check`, `hunt`, `shrink` and `explain` for scenarios of executables.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -25,6 +26,10 @@ pub fn with(named: &[String], timeout: Duration, command: impl FnOnce(&[Named]) 
     let first = own.first()?.clone();
     let ended = match others.iter().find(|path| !super::scenario::is_manifest(path)) {
         Some(other) => Err(format!("{first} is a scenario of executables, and {other} is not; use a command for each")),
+        None if own.iter().map(|path| Path::new(path).file_stem()).collect::<BTreeSet<_>>().len() < own.len() => {
+            Err("two scenarios have the same file name, and would share a failure folder; use a command for each"
+                .into())
+        }
         None => {
             let load = |path: String| Ok(Named { pool: Pool::new(Scenario::load(Path::new(&path))?, timeout), path });
             own.into_iter().map(load).collect::<Result<Vec<_>, String>>().and_then(|all| command(&all))
@@ -173,6 +178,9 @@ fn run_one(named: &Named, args: &run::Args) -> Ended {
     if let Some(path) = args.report.as_ref().filter(taken).or(args.write_plan.as_ref().filter(|path| path.exists())) {
         return Err(format!("{} already exists; choose another name", path.display()));
     }
+    if let Some(path) = args.trace.as_ref().filter(|path| Scenario::is_at(path)) {
+        return Err(format!("{} is a scenario; choose another name for the trace", path.display()));
+    }
     let seed = named.seed(args.seed);
     let perfetto = args.trace_format == TraceFormat::Perfetto;
     let outputs =
@@ -213,6 +221,13 @@ pub fn check(all: &[Named], args: &check::Args) -> Ended {
         bar.finish_and_clear();
         if let Some(refused) = outcomes.iter().find(|outcome| outcome.verdict == Verdict::BadInput) {
             return Err(format!("{}: {}", named.path, refused.message));
+        }
+        if let Some(early) = outcomes
+            .iter()
+            .find(|run| !run.has_booted() && !run.trace_hash().is_empty() && run.verdict != Verdict::Nondeterministic)
+        {
+            os::out(&format!("{}vacuous: it fails before the faults begin\n", early.text(named.name(), true)));
+            return Ok(Verdict::Vacuous.exit_code());
         }
         // A run without a trace shows nothing.
         let failed: Vec<_> = outcomes

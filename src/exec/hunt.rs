@@ -142,7 +142,12 @@ impl Hunted {
 
     /// Runs that pass prove nothing without faults that act, or without the markers that they must reach.
     fn check_coverage(&mut self, scenario: &Scenario) {
-        let missed = scenario.must_reach.iter().filter(|name| self.markers.get(*name).is_none_or(|runs| *runs == 0));
+        let always = self.markers.keys().filter(|name| name.starts_with(stormglass_kernel::reports::ALWAYS));
+        let missed = scenario
+            .must_reach
+            .iter()
+            .chain(always)
+            .filter(|name| self.markers.get(*name).is_none_or(|runs| *runs == 0));
         let missed = missed.map(|name| format!("none of {} runs reached {name:?}", self.runs));
         let idle = (scenario.storm.is_some() && self.storms.effective == 0)
             .then(|| "no fault had an effect; raise `for`, and use the servers meanwhile".into());

@@ -55,7 +55,6 @@ pub struct Outcome {
     pub message: String,
     /// The faults, and the last lines of the programs' output.
     pub(crate) log: Vec<String>,
-    /// Whether `setup` had ended.
     pub(crate) booted: bool,
     pub(crate) answer: Answer,
 }
@@ -70,9 +69,23 @@ impl Outcome {
         &self.answer.trace_hash
     }
 
+    /// Whether `setup` had ended.
+    pub const fn has_booted(&self) -> bool {
+        self.booted
+    }
+
+    /// What two runs of one seed must agree on.
+    pub(crate) fn result(&self) -> impl PartialEq {
+        (self.trace_hash(), self.verdict, &self.message, &self.answer.counts, &self.answer.reached)
+    }
+
     /// The name of its failure folder; none after a pass.
     pub fn signature(&self) -> Option<String> {
-        let own = self.answer.signature.as_ref().map(|own| own.trim_start_matches("mistake-in-the-test-").to_owned());
+        let own = self
+            .answer
+            .signature
+            .as_ref()
+            .map(|own| own.trim_start_matches("mistake-in-the-").trim_start_matches("test-").to_owned());
         (self.verdict != Verdict::Pass).then(|| own.unwrap_or_else(|| self.verdict.to_string().replace(' ', "-")))
     }
 

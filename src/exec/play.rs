@@ -29,6 +29,11 @@ const SLICE: Duration = Duration::from_millis(50);
 const LINES: usize = 20;
 const WIDTH: usize = 200;
 
+thread_local! {
+    /// No Rust code of the user runs here, so a panic is the harness's own.
+    static PANICKED: Cell<bool> = const { Cell::new(false) };
+}
+
 pub const fn boot_of(seed: u64) -> u64 {
     seed / SEEDS_PER_BOOT
 }
@@ -80,6 +85,7 @@ impl<'s> Play<'s> {
     pub fn new(scenario: &'s Scenario, image: Image, seed: u64, trace: Option<Box<dyn Write>>, report: bool) -> Self {
         let log = Rc::new(RefCell::new(Log::default()));
         let into = log.clone();
+        std::panic::set_hook(Box::new(|_| PANICKED.set(true)));
         let session = Session::new(Seed(boot_of(seed)), trace, report, move |line| into.borrow_mut().add(line));
         Self { scenario, image, session, log, booted: false, verdict: Cell::new(None) }
     }
@@ -199,7 +205,16 @@ impl<'s> Play<'s> {
     }
 
     pub fn conclude(&mut self, seed: u64, panic: Option<&Panic>) -> Outcome {
-        let mut answer = self.session.conclude(panic);
+        let panicked = PANICKED.get();
+        // It fails if the trace cannot be written.
+        let mut answer = match catch_unwind(AssertUnwindSafe(|| self.session.conclude(panic))) {
+            Ok(answer) => answer,
+            Err(why) => {
+                let why =
+                    why.downcast_ref::<String>().map_or("the run has no result", |why| why.trim_start_matches(MISTAKE));
+                return Outcome::without_run(seed, Verdict::BadInput, why.into());
+            }
+        };
         answer.warnings.extend(answer.machine.differences(&self.scenario.machine));
         let said = answer.failure.as_ref().map(|(_, message)| message.as_str());
         let (verdict, message) = match said.map(|said| (said, said.strip_prefix(MISTAKE))) {
@@ -211,6 +226,7 @@ impl<'s> Play<'s> {
                 (Verdict::Vacuous, "none of the steps had an effect; use the hosts while the faults last")
             }
             None => (Verdict::Pass, ""),
+            Some((said, _)) if panicked => (Verdict::Crash, said),
             Some((_, Some(why))) if why.starts_with(UNCHECKED) => (Verdict::Vacuous, why),
             Some((_, Some(why))) if why.starts_with(UNDECIDED) => (Verdict::OverBudget, why),
             Some((_, Some(why))) => (Verdict::BadInput, why),

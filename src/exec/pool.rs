@@ -166,7 +166,7 @@ impl Pool {
             return first;
         }
         let second = self.run(seed, &Outputs::default());
-        if second.trace_hash().is_empty() || second.trace_hash() == first.trace_hash() {
+        if second.trace_hash().is_empty() || second.result() == first.result() {
             return second;
         }
         let traces = ["left", "right"].map(|side| files::scratch(&format!("{seed}-{side}.trace")));
@@ -186,7 +186,8 @@ impl Pool {
                 "two more runs without a fork were equal".into()
             }
         };
-        let message = format!("two runs differ: {} and {}\n{detail}", first.trace_hash(), second.trace_hash());
+        let [left, right] = [&first, &second].map(|run| format!("{} ({})", run.trace_hash(), run.verdict));
+        let message = format!("two runs differ: {left} and {right}\n{detail}");
         let mut outcome = Outcome { verdict: Verdict::Nondeterministic, message, log: Vec::new(), ..first };
         outcome.answer.signature = None;
         outcome

@@ -49,7 +49,7 @@ pub struct Scenario {
     /// For how long the clients and the faults go on.
     #[serde(rename = "for")]
     pub(crate) lasting: Span,
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(default, skip_serializing_if = "is_default", deserialize_with = "storm")]
     pub(crate) storm: Option<Storm>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) machine: Machine,
@@ -110,13 +110,30 @@ pub(crate) struct Program {
     pub within: Option<Span>,
 }
 
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Storm {
     #[serde(default, skip_serializing_if = "is_default")]
     pub only: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub without: Vec<String>,
+}
+
+/// The key alone asks for a storm too.
+fn storm<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Storm>, D::Error> {
+    Option::deserialize(from).map(|storm| Some(storm.unwrap_or_default()))
+}
+
+/// An error of the parser, in the user's terms.
+fn plain(error: &str) -> String {
+    let terms = [
+        ("expected sequence start", "expected a list, such as [a, b],"),
+        ("expected mapping start", "expected keys and values, such as {key: value},"),
+        ("cannot deserialize null into string; use Option<String>", "a value is missing; write \"\" for an empty text"),
+        ("invalid u32", "expected a number"),
+        (", there are no fields", ""),
+    ];
+    terms.iter().fold(error.into(), |text, (term, words)| text.replace(term, words))
 }
 
 fn read(path: &Path) -> Result<String, String> {
@@ -154,8 +171,8 @@ impl Scenario {
     pub fn load(path: &Path) -> Result<Self, String> {
         let failed = |why: String| format!("{}: {why}", path.display());
         // A snippet could show a secret.
-        let mut scenario: Self =
-            serde_saphyr::from_str(&read(path)?).map_err(|error| failed(error.without_snippet().to_string()))?;
+        let mut scenario: Self = serde_saphyr::from_str(&read(path)?)
+            .map_err(|error| failed(plain(&error.without_snippet().to_string())))?;
         let folder = std::path::absolute(path).map_err(|error| failed(error.to_string()))?.with_file_name("");
         let Sources { directory, archive, paths, packages, copy } = &mut scenario.image;
         let sources = directory
@@ -170,7 +187,10 @@ impl Scenario {
             .flatten();
         for text in programs.flat_map(|program| program.files.values_mut()).chain(scenario.files.values_mut()) {
             if let Text::From { from } = text {
-                *text = Text::Inline(read(&folder.join(from)).map_err(failed)?);
+                *text = Text::Inline(
+                    read(&folder.join(from))
+                        .map_err(|why| failed(format!("{why}; `image.copy` takes any file or directory")))?,
+                );
             }
         }
         scenario.validate().map_err(failed).map(|()| scenario)
@@ -197,6 +217,7 @@ impl Scenario {
             "for: write a time from 1ms to 24h".into()
         })?;
         self.files.keys().chain(image.copy.keys()).try_for_each(|path| absolute(path).map(drop))?;
+        require(self.storm.is_none() || self.steps.is_none(), || "give `storm` or `steps`, not both".into())?;
         if let Some(Storm { only: Some(only), without }) = &self.storm {
             require(without.is_empty(), || "storm: give `only` or `without`, not both".into())?;
             require(!only.is_empty(), || {
@@ -212,7 +233,9 @@ impl Scenario {
         let mut at = Duration::ZERO;
         for (step, number) in self.steps.iter().flatten().zip(1..) {
             let (_, named) = read_step(step).map_err(|why| {
-                format!("steps, entry {number}: {why}; `--write-plan` shows how the steps of a storm are written")
+                // The list that follows is that of other tests.
+                let why = plain(if why.starts_with("unknown variant") { "there is no such step" } else { &why });
+                format!("steps, entry {number}: {why}; docs/executables.md lists the steps")
             })?;
             if let Some(unknown) = named.iter().find(|name| *name != "test" && !hosts.contains(name)) {
                 return Err(format!(
@@ -308,7 +331,7 @@ impl Scenario {
     }
 
     pub(crate) fn with_steps(&self, steps: Vec<Value>) -> Self {
-        Self { steps: Some(steps), ..self.clone() }
+        Self { storm: None, steps: Some(steps), ..self.clone() }
     }
 
     /// YAML, with one line for each step.

@@ -135,6 +135,9 @@ impl Executable {
 
     /// Lets the unsupported uses of a system call, such as `"inotify_init1"`, fail with `ENOSYS` without failing the test.
     pub fn allow_unsupported(mut self, call: &str) -> Self {
+        if call.parse::<syscalls::Sysno>().is_err() {
+            mistake(&format!("allow_unsupported: there is no system call {call:?}; use the name that the error gave"));
+        }
         self.settings.allowed.insert(call.into());
         self
     }

@@ -5,7 +5,6 @@ use stormglass_guest::Sim;
 
 use crate::network::is_tcp;
 use crate::plane::{Plane, json_of, list, text};
-use crate::policies::governs;
 
 /// Fields of a pod's spec that have no effect.
 const IDLE: [&str; 5] = ["dnsConfig", "hostIPC", "hostPID", "setHostnameAsFQDN", "shareProcessNamespace"];
@@ -27,7 +26,7 @@ pub fn check_objects(sim: &Sim, plane: &Plane) {
             warn(format!("Service `{name}` has a UDP port, so it has no address: its name resolves to its pods"))
         });
     }
-    for (name, _) in all("networkpolicies").filter(|(_, policy)| governs(policy, "Egress")) {
+    for (name, _) in all("networkpolicies") {
         warn(format!("NetworkPolicy `{name}` does not stop DNS or other UDP"));
     }
     if ["rolebindings", "clusterrolebindings"].into_iter().flat_map(all).next().is_some() {
@@ -35,8 +34,8 @@ pub fn check_objects(sim: &Sim, plane: &Plane) {
     }
 }
 
-/// The user and the group of a container, if the manifest names one. Warns of what has no effect on it.
-pub fn check_container(sim: &Sim, pod: &Value, name: &str, executable: bool) -> Option<[u32; 2]> {
+/// The user and the group of a container, which are `usual` unless the manifest names them. Warns of what has no effect on it.
+pub fn check_container(sim: &Sim, pod: &Value, name: &str, executable: bool, usual: [u32; 2]) -> Option<[u32; 2]> {
     let spec = &pod["spec"];
     let own = containers(spec).find(|own| text(&own["name"]) == name)?;
     let context = |key: &str| {
@@ -51,10 +50,11 @@ pub fn check_container(sim: &Sim, pod: &Value, name: &str, executable: bool) -> 
     let reporter = sim.reporter();
     idle.filter(|(_, set)| *set)
         .for_each(|(key, _)| reporter.warn(format!("container `{name}`: `{key}` has no effect")));
-    if ["runAsUser", "runAsNonRoot", "capabilities", "seccompProfile", "sysctls"].iter().any(|key| is_set(context(key)))
-    {
+    let mut keys = [own, spec].into_iter().flat_map(|of| of["securityContext"].as_object()).flat_map(|all| all.keys());
+    if keys.any(|key| key != "readOnlyRootFilesystem") {
         reporter
-            .warn(format!("container `{name}`: `securityContext` refuses no call, except writes to a read-only root"));
+            .warn(format!("container `{name}`: `securityContext` only sets the user, the group and a read-only root"));
     }
-    context("runAsUser").as_u64().map(|user| [user as u32, context("runAsGroup").as_u64().unwrap_or(0) as u32])
+    let [user, group] = ["runAsUser", "runAsGroup"].map(|key| context(key).as_u64().map(|id| id as u32));
+    Some([user.unwrap_or(usual[0]), group.or(user.map(|_| 0)).unwrap_or(usual[1])])
 }

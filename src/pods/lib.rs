@@ -143,7 +143,7 @@ impl<'s> Cluster<'s> {
     /// # Errors
     /// What kubectl prints when it fails.
     pub fn kubectl(&self, command: &str) -> Result<String, String> {
-        self.sim.run_on(plane::USER, self.plane.kubectl(command, ""))
+        self.checked(self.sim.run_on(plane::USER, self.plane.kubectl(command, "")))
     }
 
     /// As [`Self::kubectl`], for words that have spaces, such as `["exec", "db-0", "--", "sh", "-c", "ls /data"]`.
@@ -151,6 +151,14 @@ impl<'s> Cluster<'s> {
     /// # Errors
     /// What kubectl prints when it fails.
     pub fn kubectl_args(&self, args: impl IntoIterator<Item: Into<String>>) -> Result<String, String> {
-        self.sim.run_on(plane::USER, self.plane.kubectl_words(args.into_iter().map(Into::into).collect(), ""))
+        self.checked(
+            self.sim.run_on(plane::USER, self.plane.kubectl_words(args.into_iter().map(Into::into).collect(), "")),
+        )
+    }
+
+    /// Warns of what a command may have added.
+    fn checked<T>(&self, answer: T) -> T {
+        fields::check_objects(self.sim, &self.plane);
+        answer
     }
 }

@@ -206,8 +206,8 @@ impl Pod {
         links
             .chain(spec.env.iter().map(|own| (own.name.clone(), own.value.clone())))
             .for_each(|(name, value)| settings.set_variable(name, value));
-        settings.user =
-            check_container(sim, &self.object, &spec.name, settings.image.is_some()).unwrap_or(settings.user);
+        settings.user = check_container(sim, &self.object, &spec.name, settings.image.is_some(), settings.user)
+            .unwrap_or(settings.user);
         let view = Rc::new(self.view(sim, spec, &settings, known)?);
         (settings.container, settings.capture) =
             (Some(view.clone()), Some(Rc::new(Capture { both: log, ..Capture::default() })));

@@ -51,7 +51,7 @@ fn means(entry: &Value, port: u16, pod: Option<&Value>) -> bool {
 }
 
 /// Whether a policy is about `Ingress` or `Egress`, with the API server's default.
-pub fn governs(policy: &Value, direction: &str) -> bool {
+fn governs(policy: &Value, direction: &str) -> bool {
     match list(&policy["spec"]["policyTypes"]) {
         [] => direction == "Ingress" || !list(&policy["spec"]["egress"]).is_empty(),
         types => types.iter().any(|own| own == direction),

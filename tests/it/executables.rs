@@ -98,6 +98,15 @@ fn clients_report_by_exit_code_history_and_assertions() {
         (history(&[write, ok, read, r#"{"type":"ok","value":1}"#]), "", 0, "0 failed"),
         (history(&[write, ok, read, r#"{"type":"ok","value":null}"#]), "", 10, "no linearization"),
         (history(&[write, r#"{"type":"info"}"#, read, r#"{"type":"info"}"#]), "", 13, "vacuous"),
+        (": >> $STORMGLASS_HISTORY".into(), "", 13, "the history is empty"),
+        (format!("printf %s '{}' >> $ANTITHESIS_SDK_LOCAL_OUTPUT", sdk[sdk.len() - 1]), "", 10, "balance is positive"),
+        (
+            format!("echo '{}' >> $ANTITHESIS_SDK_LOCAL_OUTPUT", sdk[2].replace(r#""hit": true"#, r#""hit": false"#)),
+            "",
+            13,
+            "always: balance",
+        ),
+        ("sleep 1".into(), "storm:", 0, "faults planned"),
         (history(&["{no json"]), "", 2, "cannot be used"),
         (assertions(sdk.len() - 1), "must_reach: [retried]", 0, "0 failed"),
         (assertions(sdk.len() - 1), "must_reach: [timed out]", 13, "timed out"),
@@ -106,6 +115,17 @@ fn clients_report_by_exit_code_history_and_assertions() {
         let told = Place::of_client(&script, more).exits(code, "run s.yaml --seeds 0..1");
         assert!(told.contains(words), "{script}: {told}");
     }
+}
+
+#[test]
+fn runs_that_differ_only_in_data_have_different_traces() {
+    let hash = |script| Place::of_client(script, "").exits(0, "run s.yaml --quiet").lines().last().unwrap().to_owned();
+    assert_ne!(hash("echo 1 > /file"), hash("echo 2 > /file"));
+}
+
+#[test]
+fn a_check_of_a_scenario_that_does_not_boot_is_vacuous() {
+    Place::of_client("true", "setup: [{hosts: [a], command: [sh, -c, exit 1]}]").exits(13, "check s.yaml");
 }
 
 #[test]
@@ -121,6 +141,11 @@ fn bad_input_is_refused_with_its_place() {
             "",
             "there is no host \"dbx\"",
         ),
+        ("for: 30s", "for: 30s\nsteps: []", "", "`storm` or `steps`"),
+        ("for: 30s", "for: 30s\nallow_unsupported: [inotify]", "", "no system call"),
+        ("[sh, /server.sh]", "sh", "", "expected a list"),
+        ("", "", " --trace s.yaml", "is a scenario"),
+        ("", "", " --trace /dev/full", "cannot write the trace"),
         ("", "", " --engine live", "--engine does not apply"),
         ("", "", " goosefs-leader-crash", "use a command for each"),
     ] {

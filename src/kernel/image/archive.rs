@@ -15,6 +15,7 @@ use super::{Config, Data, Opened, memory_file};
 
 /// Bytes of an archive, and of its layers together.
 const LARGEST: u64 = 4 << 30;
+const LONGEST_PATH: usize = 4096;
 const LARGEST_JSON: u64 = 16 << 20;
 /// Indexes within indexes.
 const DEEPEST: usize = 4;
@@ -45,6 +46,9 @@ fn unpack(from: impl Read, tree: &mut Tree, pack: &Arc<File>) -> io::Result<()> 
     for member in tar::Archive::new(from).entries()? {
         tree.require_room()?;
         let mut member = member?;
+        if member.path_bytes().len().max(member.link_name_bytes().map_or(0, |name| name.len())) > LONGEST_PATH {
+            return Err(invalid(format!("it has a path of more than {LONGEST_PATH} bytes")));
+        }
         let path = tree.resolve(&String::from_utf8_lossy(&member.path_bytes()), false);
         let target =
             member.link_name_bytes().map(|name| String::from_utf8_lossy(&name).into_owned()).unwrap_or_default();

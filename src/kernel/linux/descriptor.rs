@@ -12,7 +12,7 @@ use super::output::Output;
 use super::process::Process;
 use super::{Errno, INVALID, Result, Unsupported, require};
 use crate::real::{Arg, Ptr};
-use crate::reports::Topic;
+use crate::reports::{self, Topic};
 
 /// `RLIMIT_NOFILE`.
 pub const LIMIT: i32 = 65_536;
@@ -148,11 +148,10 @@ pub enum Device {
 }
 
 impl Device {
-    pub fn open(self, files: &Table, flags: i32, path: String) -> Result {
-        match self {
-            Self::Report(topic) => files.add_at(Report(topic, RefCell::default()), flags, Some(path)),
-            device => files.add_at(device, flags, Some(path)),
-        }
+    pub fn open(self, process: &Process, flags: i32, path: String) -> Result {
+        let Self::Report(topic) = self else { return process.files.add_at(self, flags, Some(path)) };
+        process.kernel.reports.note_open(topic);
+        process.files.add_at(Report(topic, RefCell::default()), flags, Some(path))
     }
 }
 
@@ -195,7 +194,7 @@ impl Object for Report {
         let kernel = &process.kernel;
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.1.borrow_mut().extend_from_slice(piece);
-            if piece.ends_with(b"\n") {
+            if reports::is_complete(&self.1.borrow()) {
                 let (line, host, program) = (self.1.take(), process.host_name(), process.owner.process.0);
                 process.body.in_world(&mut || kernel.reports.add(self.0, (&host, program), &line, &kernel.reporter));
             }

@@ -149,14 +149,28 @@ impl Process {
     }
 
     /// `write`, `pwrite` and their vectored forms.
+    /// Adds the first `count` bytes to the kernel's checksum.
+    pub(super) fn note_written(&self, bytes: &[u8], count: usize) {
+        if self.settings.image.is_some() {
+            self.kernel.written.update(|sum| crc32c::crc32c_append(sum, &bytes[..count.min(bytes.len())]));
+        }
+    }
+
     pub async fn write(&self, fd: Arg, buffers: Buffers, offset: Option<Arg>) -> Result {
         let description = self.files.get(fd)?;
         require(description.allows(true), libc::EBADF)?;
         if let Some(file) = description.object_as::<File>() {
-            return file.write_from(&buffers, offset, description.flags.get()).await;
+            return file.write_from(self, &buffers, offset, description.flags.get()).await;
         }
         require(offset.is_none(), libc::ESPIPE)?;
-        let write = |done: usize| buffers.gather(|bytes| description.object.write(self, &bytes[done..]));
+        let write = |done: usize| {
+            buffers.gather(|bytes| {
+                description
+                    .object
+                    .write(self, &bytes[done..])
+                    .inspect(|count| self.note_written(&bytes[done..], *count))
+            })
+        };
         self.transfer(&description, Wait::WRITE, buffers.len(), write).await
     }
 }

@@ -271,6 +271,8 @@ impl Process {
             len.size() > 0 && offset.is_multiple_of(PAGE) && flags & (MAP_SHARED | MAP_PRIVATE) != 0,
             libc::EINVAL,
         )?;
+        let offset = if flags & MAP_ANONYMOUS == 0 { offset } else { 0 };
+        require(offset < 1 << 62, libc::EOVERFLOW)?;
         require(len.size() < LIMIT && flags & libc::MAP_HUGETLB == 0, libc::ENOMEM)?;
         let placed = memory.space.is_some().then(|| memory.place(Mapping::named(at, len), flags)).transpose()?;
         if flags & MAP_ANONYMOUS == 0 {
@@ -365,7 +367,11 @@ impl Process {
     pub(super) fn mincore(&self, range: Mapping, into: crate::real::Ptr) -> Result {
         require(range.start.is_multiple_of(PAGE), libc::EINVAL)?;
         require(self.memory().is_mapped(range), libc::ENOMEM)?;
-        into.write_bytes(&vec![1; range.len() / PAGE]).map(|()| 0)
+        let pages = range.len() / PAGE;
+        (0..pages)
+            .step_by(PAGE)
+            .try_for_each(|done| into.add(done).write_bytes(&[1; PAGE][..PAGE.min(pages - done)]))
+            .map(|()| 0)
     }
 
     /// Differs: it syncs the whole file, not only the range.

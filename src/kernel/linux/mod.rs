@@ -95,6 +95,8 @@ pub struct Kernel {
     containers: RefCell<BTreeMap<HostId, Rc<Container>>>,
     executables: exe::Executables,
     reports: Rc<Reports>,
+    /// A checksum of all that executables have written and sent. Events have only the lengths.
+    written: Cell<u32>,
 }
 
 impl Kernel {
@@ -134,6 +136,7 @@ impl Kernel {
             containers: RefCell::default(),
             executables: exe::Executables::new(sim.chance("executables")),
             reports: reports(),
+            written: Cell::new(0),
         };
         Ok(KERNEL.with(|kernel| kernel.get_or_init(|| Rc::new(new())).clone()))
     }

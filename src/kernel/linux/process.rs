@@ -199,8 +199,11 @@ impl Process {
             let call = format!("`{name}`{}{part}{which}", if part.is_empty() { "" } else { " with " });
             self.tell("unsupported", call.clone());
             if !self.settings.allowed.contains(&name) {
+                let program =
+                    self.settings.image.as_ref().map(|_| format!(" It was running {}.", self.program.borrow().path));
+                let program = program.unwrap_or_default();
                 self.kernel.reporter.mistake(format!(
-                    "`{host}` called {call}, which is not simulated. If the program can do without it, \
+                    "`{host}` called {call}, which is not simulated.{program} If the program can do without it, \
                      `allow_unsupported({name:?})`, or `allow_unsupported: [{name}]` in a scenario, lets the call fail with ENOSYS"
                 ));
             }

@@ -41,7 +41,7 @@ impl Process {
             if soft < old[0]
                 && [libc::RLIMIT_AS, libc::RLIMIT_CPU, libc::RLIMIT_DATA, libc::RLIMIT_FSIZE].contains(&resource)
             {
-                return Err(Unsupported("a lower limit"));
+                return Err(Unsupported("a lower limit on memory, CPU time or file size"));
             }
             (resource == libc::RLIMIT_NOFILE).then(|| self.files.limit.set(soft.min(LIMIT as u64) as i32));
             self.limits.borrow_mut().insert(resource, new);
@@ -53,6 +53,17 @@ impl Process {
     pub fn lacks(&self, feature: &str, errno: i32) -> Result {
         self.kernel.reporter.warn(format!("`{}` was told that its file system has no {feature}", self.host_name()));
         Err(super::Errno(errno))
+    }
+
+    /// Root has the capabilities that Docker grants. None is checked.
+    pub(super) fn capget(&self, header: Ptr, into: Ptr) -> Result {
+        const VERSION: u32 = 0x2008_0522;
+        if header.read::<u32>()? != VERSION {
+            header.write(VERSION)?;
+            return require(into.given().is_none(), libc::EINVAL).map(|()| 0);
+        }
+        let own = if self.user.get()[0] == 0 { 0xa804_25fb_u32 } else { 0 };
+        into.give([own, own, 0, 0, 0, 0])
     }
 
     pub fn sysinfo(&self, into: Ptr) -> Result {

@@ -42,7 +42,10 @@ pub fn add(line: &Value) -> Result<(), String> {
         Kind::Reachability => (true, !must_hit),
     };
     if must_hit {
-        let name = markers::declare_text(&message);
+        let name = markers::declare_text(&format!(
+            "{}{message}",
+            if matches!(assert_type, Kind::Always) { super::ALWAYS } else { "" }
+        ));
         (hit && reached).then(|| markers::reach(name));
     }
     if hit && violated {

@@ -140,6 +140,8 @@ struct Client {
 
 #[derive(Default)]
 pub struct Operations {
+    /// Whether a program has opened the history.
+    pub expected: bool,
     history: History<Call, Answer>,
     count: usize,
     /// By program and `process`.
@@ -233,8 +235,16 @@ impl Operations {
             succeeded(|action| matches!(action, Action::Read)),
             succeeded(|action| matches!(action, Action::Write(_) | Action::Cas(..))),
         );
-        if called(on_register) && (reads == 0 || writes == 0) {
-            problems.push(Problem::Open(format!("{UNCHECKED}{reads} reads and {writes} writes succeeded")));
+        if called(on_register) && !reads_a_write(&all) {
+            let advice = "raise `for`, or write and read in `checks`";
+            problems.push(Problem::Open(format!(
+                "{UNCHECKED}no key was read after a write\n  {reads} reads and {writes} writes succeeded; {advice}"
+            )));
+        }
+        if self.expected && all.is_empty() {
+            problems.push(Problem::Open(format!(
+                "{UNCHECKED}the history is empty\n  a program opened it; flush each line"
+            )));
         }
         let counts = [("operations", all.len() as u64), ("operations succeeded", succeeded(|_| true))];
         problems.into_iter().min_by_key(|problem| matches!(problem, Problem::Open(_))).map_or(Ok(counts), Err)
@@ -283,6 +293,19 @@ impl Operations {
     }
 }
 
+/// Whether a read succeeded on a key on which a write had succeeded before.
+fn reads_a_write(all: &[Operation<Call, Answer>]) -> bool {
+    let mut written = BTreeMap::new();
+    for write in all.iter().filter(|one| is_ok(one) && matches!(one.call.action, Action::Write(_) | Action::Cas(..))) {
+        written
+            .entry(&write.call.key)
+            .and_modify(|first| *first = write.returned.min(*first))
+            .or_insert(write.returned);
+    }
+    let mut reads = all.iter().filter(|one| is_ok(one) && matches!(one.call.action, Action::Read));
+    reads.any(|read| written.get(&read.call.key).is_some_and(|first| *first < read.called))
+}
+
 fn is_ok(operation: &Operation<Call, Answer>) -> bool {
     operation.answer.as_ref().is_some_and(|answer| *answer != Answer::Failed)
 }
@@ -325,6 +348,7 @@ mod tests {
             (written, "a invoke cas [1,2]; a ok cas; b invoke read; b ok read 2", "Ok("),
             (written, "a invoke cas [5,2]; a ok cas; b invoke read; b ok read 2", "no linearization"),
             (written, "b invoke read; b info read", "0 reads and 1 writes"),
+            ("b invoke read; b ok read null", written, "no key was read after a write"),
             (written, "b invoke read; b ok read", "needs a `value`"),
             (written, "b ok read 1", "no `invoke`"),
             (written, "b invoke read; b invoke read", "give each thread its own"),

@@ -22,6 +22,12 @@ pub const UNCHECKED: &str = "nothing was checked: ";
 /// How that of a history begins which is too hard to check.
 pub const UNDECIDED: &str = "the history is undecided: ";
 
+/// Bytes of one line.
+const LONGEST: usize = 16 << 20;
+
+/// How the marker of an `always` begins, which some run must reach.
+pub const ALWAYS: &str = "always: ";
+
 /// Which file a line was written to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Topic {
@@ -29,12 +35,25 @@ pub(crate) enum Topic {
     Assertions,
 }
 
+/// Whether a line can be judged now. The last one may lack its newline.
+pub(crate) fn is_complete(line: &[u8]) -> bool {
+    let whole = || serde_json::from_slice::<serde::de::IgnoredAny>(line).is_ok();
+    line.ends_with(b"\n") || line.len() > LONGEST || line.trim_ascii_end().ends_with(b"}") && whole()
+}
+
 #[derive(Default)]
 pub(crate) struct Reports(RefCell<Operations>);
 
 impl Reports {
+    pub fn note_open(&self, topic: Topic) {
+        self.0.borrow_mut().expected |= topic == Topic::History;
+    }
+
     /// Takes a line of a program on `host`. `program` is the same for all its processes.
     pub fn add(&self, topic: Topic, (host, program): (&str, u32), line: &[u8], reporter: &Reporter) {
+        if line.len() > LONGEST {
+            return reporter.mistake(format!("`{host}` reported a line of more than {} MiB", LONGEST >> 20));
+        }
         if line.trim_ascii().is_empty() {
             return;
         }

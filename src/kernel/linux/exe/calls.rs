@@ -108,6 +108,9 @@ impl Process {
             SYS_getresuid | SYS_getresgid => [a, b, c]
                 .into_iter()
                 .try_fold(0, |_, into| into.ptr().give(self.user.get()[usize::from(number == SYS_getresgid)])),
+            SYS_capget => self.capget(a.ptr(), b.ptr()),
+            // As on a processor without protection keys.
+            SYS_pkey_alloc => Err(Errno(ENOSPC)),
             SYS_setgroups | SYS_sched_getscheduler => Ok(0),
             SYS_sched_getparam => b.ptr().give(0u32),
             SYS_sched_get_priority_min | SYS_sched_get_priority_max => Ok(0),

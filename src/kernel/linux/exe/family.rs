@@ -250,8 +250,8 @@ impl Process {
     pub(super) async fn waitid(&self, [kind, id]: [i32; 2], info: Ptr, options: i32, usage: Ptr) -> Result {
         let number = match kind as u32 {
             libc::P_ALL => -1,
-            libc::P_PID => id,
-            libc::P_PGID => -id,
+            libc::P_PID if id > 0 => id,
+            libc::P_PGID if id >= 0 => -id,
             _ => return Err(INVALID),
         };
         let child = self.reap(|child| self.means(number, child), options).await?;

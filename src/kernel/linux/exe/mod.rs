@@ -95,7 +95,12 @@ impl Kernel {
                 process.upgrade().inspect(|process| process.raise(None, Info::sent(libc::SIGTERM, libc::SI_USER, 0)));
             });
         }
-        (process.wait().await, asked.get())
+        let exit = process.wait().await;
+        // So that two runs which differ only in data have different traces.
+        if !process.settings.capture.as_ref().is_some_and(|capture| capture.quiet) {
+            process.tell("exits", format!("{exit}; checksum of all writes {:08x}", self.written.get()));
+        }
+        (exit, asked.get())
     }
 
     fn new_process(self: &Rc<Self>, settings: Rc<Settings>, parent: Option<&Rc<Process>>) -> Rc<Process> {
@@ -193,7 +198,7 @@ impl Process {
             Ok(context) => self.start_thread(Thread::new(self.pid), context),
             Err(error) => {
                 let why = match error {
-                    Errno(libc::ENOENT) => "it, its interpreter or its loader is not in the image".into(),
+                    Errno(libc::ENOENT) => "the image lacks it, the interpreter of its `#!` line, or its loader; add that to the image's `paths`".into(),
                     Errno(libc::ENOEXEC) => "it is no program for Linux on x86-64, and no script with `#!`".into(),
                     other => io::Error::from(other).to_string(),
                 };

@@ -12,7 +12,7 @@ use super::directory::Directory;
 use super::layers::{Fixed, MISSING};
 use super::path::Place;
 use crate::image::Opened;
-use crate::linux::descriptor::{Description, Object, Report};
+use crate::linux::descriptor::{Description, Device, Object, Report};
 use crate::linux::io::{Buffers, Wait};
 use crate::linux::process::Process;
 use crate::linux::{Errno, INVALID, Kernel, Result, Unsupported, require};
@@ -64,8 +64,10 @@ impl File {
         self.kernel.finish(timed.ok_or(INVALID)?).await
     }
 
-    pub async fn write_from(&self, buffers: &Buffers, offset: Option<Arg>, flags: i32) -> Result {
-        self.finish_write(buffers.gather(|bytes| self.begin_write(bytes, offset, flags))?, flags).await
+    pub async fn write_from(&self, process: &Process, buffers: &Buffers, offset: Option<Arg>, flags: i32) -> Result {
+        let begin =
+            |bytes: &[u8]| self.begin_write(bytes, offset, flags).inspect(|_| process.note_written(bytes, bytes.len()));
+        self.finish_write(buffers.gather(begin)?, flags).await
     }
 
     async fn write(&self, bytes: &[u8], offset: Option<Arg>, flags: i32) -> Result {
@@ -189,9 +191,13 @@ impl Process {
             }
             Ok(node) => {
                 require(flags & O_DIRECTORY == 0, libc::ENOTDIR)?;
-                require(node.kind() != libc::S_IFLNK, libc::ELOOP)?;
+                if node.kind() == libc::S_IFLNK {
+                    // Only its path is used.
+                    require(flags & libc::O_PATH != 0, libc::ELOOP)?;
+                    return self.files.add_at(Device::Null, flags, Some(path));
+                }
                 match &node.fixed {
-                    Some(Fixed::Device(device)) => return device.open(&self.files, flags, path),
+                    Some(Fixed::Device(device)) => return device.open(self, flags, path),
                     Some(Fixed::Open(description)) => return self.files.share(description.clone(), flags),
                     Some(Fixed::File(data)) if !writes => {
                         let file = FixedFile { data: self.open_data(data)?, offset: Cell::new(0) };

@@ -83,11 +83,14 @@ const USUAL: &[(&str, Made)] = &[
     ("/etc/group", Made::Text("root:x:0:\n")),
     ("/etc/nsswitch.conf", Made::Text("passwd: files\ngroup: files\nhosts: files dns\n")),
     ("/etc/passwd", Made::Text("root:x:0:0:root:/root:/bin/sh\n")),
+    ("/root", Made::Directory),
+    ("/run", Made::Directory),
+    ("/var/tmp", Made::Directory),
 ];
 
 /// In `/proc/PID`.
-const OF_PROCESS: [&str; 12] =
-    ["cmdline", "comm", "cwd", "exe", "fd", "limits", "maps", "mounts", "stat", "statm", "status", "task"];
+const OF_PROCESS: [&str; 13] =
+    ["cmdline", "comm", "cwd", "exe", "fd", "limits", "maps", "mountinfo", "mounts", "stat", "statm", "status", "task"];
 
 impl Process {
     fn hosts(&self) -> String {
@@ -164,6 +167,7 @@ impl Process {
         let name: String = program.path.rsplit('/').next()?.chars().take(15).collect();
         let (parent, threads) = (self.parent_pid(), self.thread_ids().len());
         let link = |target: &str| Some(self.node_of(path, &Entry::link(target.into())));
+        let mounts = ["/"].into_iter().chain(self.container.mounts.iter().map(|mount| &*mount.at));
         let text = match names {
             [] | ["fd" | "task"] => return Some(self.node_of(path, &Entry::directory())),
             ["task", thread, rest @ ..] if self.thread_ids().contains(&thread.parse().ok()?) => {
@@ -184,9 +188,9 @@ impl Process {
                 format!("Limit Soft Limit Hard Limit Units\nMax open files            {LIMIT}  {LIMIT}  files\n")
             }
             ["maps"] => self.maps(),
-            ["mounts"] => {
-                let mounts = ["/"].into_iter().chain(self.container.mounts.iter().map(|mount| &*mount.at));
-                mounts.map(|at| format!("/dev/vda {at} ext4 rw 0 0\n")).collect()
+            ["mounts"] => mounts.map(|at| format!("/dev/vda {at} ext4 rw 0 0\n")).collect(),
+            ["mountinfo"] => {
+                mounts.zip(1..).map(|(at, id)| format!("{id} 1 0:{id} / {at} rw - ext4 /dev/vda rw\n")).collect()
             }
             // Memory and CPU time are not measured: they would differ between runs.
             ["stat"] => format!(

@@ -210,7 +210,14 @@ impl Process {
             return Err(Unsupported("these flags"));
         }
         let to = to.given().map(|to| Address::read(to, len, socket.domain)).transpose()?;
-        let send = |done: usize| buffers.gather(|bytes| socket.protocol.send(self, &bytes[done..], to.clone()));
+        let send = |done: usize| {
+            buffers.gather(|bytes| {
+                socket
+                    .protocol
+                    .send(self, &bytes[done..], to.clone())
+                    .inspect(|count| self.note_written(&bytes[done..], *count))
+            })
+        };
         self.transfer(&description, Wait { never: flags & libc::MSG_DONTWAIT != 0, ..Wait::WRITE }, buffers.len(), send)
             .await
     }

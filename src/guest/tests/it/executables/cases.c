@@ -118,6 +118,7 @@ static void children(void) {
     if (!(child = fork())) abort();
     SHOW(status_of(child));
     SHOW(wait(NULL));
+    SHOW(waitid(P_PGID, 1u << 31, NULL, WEXITED));
     SHOW(kill(child, 0));
 }
 
@@ -172,6 +173,8 @@ static void files(void) {
     SHOW(symlink("file", "link"));
     SHOW(stat("link", &status) + status.st_size + (status.st_mode & 0700));
     SHOW(mkdir("link", 0700));
+    SHOW(fstat(open("link", O_PATH | O_NOFOLLOW), &status) + S_ISLNK(status.st_mode));
+    SHOW(mmap(NULL, 4096, PROT_READ, MAP_SHARED | MAP_ANONYMOUS, -1, -4096) != MAP_FAILED);
     SHOW(open("file/below", O_RDONLY));
     if (!fork()) lseek(file, 100, SEEK_SET), _exit(0);
     wait(NULL);
