@@ -200,6 +200,8 @@ fn judged(case: &Case, folder: &Path) -> Option<String> {
 }
 
 fn all_pass(kubernetes: bool) {
+    // Kubernetes has every case.
+    assert!(!cases(true).is_empty(), "STORMGLASS_CASE names no case; write a kind of fault, such as disk_stall");
     let cases = cases(kubernetes);
     let folder = folder(kubernetes);
     let (next, wrong) = (AtomicUsize::new(0), Mutex::new(Vec::new()));

@@ -78,6 +78,8 @@ struct Large {
 }
 
 pub(super) struct Heap {
+    /// Whether the running process has a memory limit. Counting would use up the steps of a search for locks.
+    pub counts: Cell<bool>,
     start: Cell<usize>,
     used: Cell<usize>,
     /// Counts allocations and releases.
@@ -91,6 +93,7 @@ pub(super) struct Heap {
 impl Heap {
     pub const fn new() -> Self {
         Self {
+            counts: Cell::new(false),
             start: Cell::new(0),
             used: Cell::new(0),
             uses: Cell::new(0),
@@ -155,8 +158,10 @@ impl Heap {
             self.free[class].set(unsafe { *(at as *const usize) });
         }
         let block = (at + HEADER).next_multiple_of(align);
-        Image::current()
-            .inspect(|image| image.allocated[usize::from(whole >= LARGE)].update(|bytes| bytes + whole as u64));
+        if self.counts.get() {
+            Image::current()
+                .inspect(|image| image.allocated[usize::from(whole >= LARGE)].update(|bytes| bytes + whole as u64));
+        }
         // SAFETY: the header and `size` bytes lie within the allocation, which is `align` larger than `size`.
         unsafe {
             if whole >= LARGE {
@@ -228,9 +233,11 @@ impl Heap {
         unsafe {
             let (class, at) = Self::header(block);
             let whole = size_of_class(class);
-            Image::current().inspect(|image| {
-                image.allocated[usize::from(whole >= LARGE)].update(|bytes| bytes.saturating_sub(whole as u64))
-            });
+            if self.counts.get() {
+                Image::current().inspect(|image| {
+                    image.allocated[usize::from(whole >= LARGE)].update(|bytes| bytes.saturating_sub(whole as u64))
+                });
+            }
             if whole >= LARGE {
                 Self::large(at).owner.set(null());
                 let selector = cpu.selector.as_ptr().replace(0);

@@ -9,7 +9,7 @@ use super::spin::{Probe, STEP, on_step};
 use super::{Cpu, Request, heap, trap};
 
 /// Instructions of the program after which a search ends, and as many in one call of a library.
-const LONGEST: u32 = 2000;
+const LONGEST: u32 = 3000;
 
 #[derive(Clone, Copy)]
 pub(super) struct Search {

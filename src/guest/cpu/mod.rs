@@ -307,6 +307,11 @@ pub fn install(alone: bool) -> Result<(), String> {
     Ok(())
 }
 
+/// Sets whether the running process's allocations are added up.
+pub fn count_allocations(counts: bool) {
+    cpu().heap.counts.set(counts);
+}
+
 /// Sets the CPU seconds that a thread may run without a system call.
 pub fn set_spin_limit(seconds: u32) {
     cpu().watchdog.limit.set(seconds.saturating_mul(spin::TICKS_PER_SECOND));

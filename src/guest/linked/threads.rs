@@ -88,6 +88,7 @@ impl Linked {
                     return Poll::Pending;
                 }
                 cpu::set_spin_limit(process.settings.spin_limit);
+                cpu::count_allocations(process.container.memory_limit.is_some());
                 if process.has_ended() { Poll::Pending } else { process.image.enter(|| serve.as_mut().poll(cx)) }
             })
             .await;

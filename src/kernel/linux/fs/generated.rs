@@ -71,7 +71,6 @@ const MACHINE: &[(&str, Made)] = &[
     ("/proc/sys/kernel/hostname", Made::Of(|process| process.hostname() + "\n")),
     ("/proc/sys/kernel/osrelease", Made::Of(|_| format!("{RELEASE}\n"))),
     ("/proc/sys/net/core/somaxconn", Made::Text("4096\n")),
-    ("/proc/sys/vm/overcommit_memory", Made::Text("1\n")),
     ("/proc/uptime", Made::Of(|process| format!("{:.2} 0.00\n", process.clock(false).as_secs_f64()))),
     ("/sys/devices/system/cpu/online", Made::Of(cpus)),
     ("/sys/devices/system/cpu/possible", Made::Of(cpus)),
@@ -83,6 +82,8 @@ const USUAL: &[(&str, Made)] = &[
     ("/etc/group", Made::Text("root:x:0:\n")),
     ("/etc/nsswitch.conf", Made::Text("passwd: files\ngroup: files\nhosts: files dns\n")),
     ("/etc/passwd", Made::Text("root:x:0:0:root:/root:/bin/sh\n")),
+    // mimalloc would read it at each start of a linked guest.
+    ("/proc/sys/vm/overcommit_memory", Made::Text("1\n")),
     ("/root", Made::Directory),
     ("/run", Made::Directory),
     ("/var/tmp", Made::Directory),
