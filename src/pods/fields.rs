@@ -4,7 +4,7 @@ use serde_json::Value;
 use stormglass_guest::Sim;
 
 use crate::network::is_tcp;
-use crate::plane::{Plane, json_of, list, text};
+use crate::plane::{Plane, list, text};
 
 /// Fields of a pod's spec that have no effect.
 const IDLE: [&str; 5] = ["dnsConfig", "hostIPC", "hostPID", "setHostnameAsFQDN", "shareProcessNamespace"];
@@ -19,7 +19,7 @@ fn containers(spec: &Value) -> impl Iterator<Item = &Value> {
 
 /// Looks at all that was applied.
 pub fn check_objects(sim: &Sim, plane: &Plane) {
-    let all = |kind: &str| plane.objects(kind).into_iter().map(|object| (object.key.name.clone(), json_of(&object)));
+    let all = |kind: &str| plane.objects(kind).into_iter().map(|object| (object.key.name.clone(), object.to_value()));
     let warn = |what: String| sim.reporter().warn(what);
     for (name, service) in all("services").filter(|(_, service)| service["spec"]["clusterIP"] != "None") {
         (!is_tcp(&service)).then(|| {

@@ -9,7 +9,7 @@ use stormglass_guest::Sim;
 use stormglass_guest::lab::base::lock;
 use stormglass_kube::kube::store::Object;
 
-use crate::plane::{Plane, json_of, list, text};
+use crate::plane::{Plane, list, text};
 use crate::policies::Policies;
 
 /// The addresses of Services follow this one, as in kubeadm's default range.
@@ -81,7 +81,7 @@ impl Network {
         }
         self.seen = all.concat();
         let [services, slices, policies, pods, namespaces] =
-            all.map(|objects| Vec::from_iter(objects.iter().map(|object| json_of(object))));
+            all.map(|objects| Vec::from_iter(objects.iter().map(|object| object.to_value())));
         self.set_services(sim, services);
         let mut table = BTreeMap::new();
         for (service, address) in &self.services {

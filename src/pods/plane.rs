@@ -30,11 +30,6 @@ pub fn storage_class() -> String {
     class.to_string()
 }
 
-/// An object as JSON.
-pub fn json_of(object: &Object) -> Value {
-    serde_json::from_slice(object.json()).unwrap_or_default()
-}
-
 /// The items of a JSON array; none of anything else.
 pub fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -117,7 +112,7 @@ impl Plane {
         let all = self.objects(kind);
         all.iter()
             .find(|object| object.key.namespace == namespace && object.key.name == name)
-            .map_or(Value::Null, |object| json_of(object))
+            .map_or(Value::Null, |object| object.to_value())
     }
 
     /// The objects of a kind, such as `pods`.
