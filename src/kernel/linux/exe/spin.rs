@@ -21,7 +21,7 @@ const TICKS_PER_SECOND: u64 = 50;
 const FIRST_PROBE: u64 = 2;
 /// The longest cycle, in instructions.
 const LONGEST: usize = 500;
-/// A turn of so many ticks gets a cut. Real work seldom takes that long.
+/// A turn of so many ticks gets a cut, or one of a fifth of a higher `spin_limit`. Real work seldom takes that long.
 const CUT_AFTER: u64 = 2 * TICKS_PER_SECOND;
 /// A cut has so many rounds of so many instructions. The pauses between them double, and come to 8 s.
 const ROUNDS: u32 = 17;
@@ -210,7 +210,7 @@ impl Process {
             let has_company =
                 self.exe().threads.borrow().len() > 1 || self.neighbours().len() > 1 || self.exe().timers.any();
             let may_cut = has_company && spins.rounds.is_none();
-            let last = if may_cut { CUT_AFTER.min(limit) } else { limit };
+            let last = if may_cut { CUT_AFTER.max(limit / 5).min(limit) } else { limit };
             match cpu.probe()? {
                 Probe::Stopped => break,
                 Probe::Repeats => {

@@ -135,6 +135,8 @@ impl Process {
             (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Rc::new(udp::Udp::new(self, domain)),
             (AF_UNIX, kind @ (SOCK_STREAM | SOCK_DGRAM), 0) => unix::Unix::new(kind),
             (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Rc::new(interfaces::Netlink::default()),
+            // As without CAP_NET_RAW. Java's `isReachable` then tries TCP.
+            (AF_INET | AF_INET6, libc::SOCK_RAW, _) => return Err(Errno(libc::EPERM)),
             _ => return Err(Unsupported("a protocol other than TCP, UDP and Unix streams and datagrams")),
         };
         self.add_socket(domain, kind, protocol, Options::default())

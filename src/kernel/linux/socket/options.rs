@@ -36,6 +36,7 @@ const KNOWN: &[(Name, usize, i32)] = &[
     ((SOL_SOCKET, SO_REUSEADDR), 1, 0),
     ((SOL_SOCKET, SO_REUSEPORT), 1, 0),
     ((SOL_SOCKET, SO_BROADCAST), 1, 0),
+    ((SOL_SOCKET, SO_PRIORITY), 1, 0),
     ((IPPROTO_TCP, TCP_NODELAY), 1, 0),
     ((IPPROTO_TCP, TCP_QUICKACK), 1, 1),
     ((IPPROTO_TCP, TCP_CORK), 1, 0),
