@@ -112,6 +112,9 @@ pub(super) struct Delete {
     pub cascade: String,
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub wait: bool,
+    /// Such as `30s`, `2m`; 0s waits without end.
+    #[arg(long, default_value = "0s")]
+    pub timeout: String,
     #[arg(long)]
     pub ignore_not_found: bool,
 }

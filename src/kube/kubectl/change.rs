@@ -5,11 +5,12 @@ use serde_json::{Value, json};
 
 use super::args::{Delete, Marks, Scale, Which};
 use super::target::{NO_NAME, name_of, namespace_of, singular, title};
+use super::wait::span;
 use super::{Files, Kubectl, KubectlError, Print};
 use crate::kube::client::ApiError;
 use crate::kube::kind::KindId;
 use crate::kube::release::Release;
-use crate::rt::time::{Duration, sleep};
+use crate::rt::time::{Duration, Instant, sleep};
 
 /// Between two looks at an object that is to become something.
 pub(super) const POLL: Duration = Duration::from_millis(500);
@@ -71,6 +72,7 @@ impl Kubectl {
             "orphan" => "Orphan",
             other => return Err(usage(format!("invalid cascade value ({other})"))),
         };
+        let limit = span(&delete.timeout).ok_or_else(|| usage(format!("invalid duration \"{}\"", delete.timeout)))?;
         let mut options = json!({"kind": "DeleteOptions", "apiVersion": "v1", "propagationPolicy": policy});
         let grace = delete.grace_period.or(delete.force.then_some(0)).filter(|grace| *grace >= 0);
         if grace == Some(0) && !delete.force {
@@ -98,7 +100,7 @@ impl Kubectl {
                     let told = entry.namespaced && self.release >= Release(34);
                     let place = if told { format!(" from {namespace} namespace") } else { String::new() };
                     print(&format!("{} \"{name}\" {how}{place}\n", singular(entry)));
-                    going.push((path, uid));
+                    going.push((path, uid, format!("{}/{name}", entry.plural)));
                 }
                 Err(error) if delete.ignore_not_found && error.is_not_found() => {}
                 Err(error @ ApiError::Status(_)) => failed.push(error),
@@ -106,10 +108,14 @@ impl Kubectl {
             }
         }
         if delete.wait {
-            for (path, uid) in going {
+            let since = Instant::now();
+            for (path, uid, name) in going {
                 while let Some(object) = self.look(path.clone()).await? {
                     if object.pointer("/metadata/uid") != uid.as_ref() {
                         break;
+                    }
+                    if !limit.is_zero() && since.elapsed() >= limit {
+                        return Err(usage(format!("timed out waiting for the condition on {name}")));
                     }
                     sleep(POLL).await;
                 }

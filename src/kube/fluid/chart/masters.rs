@@ -9,6 +9,7 @@ use super::blueprint::Blueprint;
 use super::pods::{self, container, field, metadata, own_volumes, template};
 use super::properties::JOURNAL;
 use crate::kube::fluid::flavor::Flavor;
+use crate::kube::fluid::profile::WorkerSet;
 
 /// Variable with the file that a master begins from if its journal is empty.
 pub const JOURNAL_BACKUP: &str = "JOURNAL_BACKUP";
@@ -67,9 +68,12 @@ pub fn set(b: &Blueprint) -> Value {
         "replicas": b.masters,
         "serviceName": if b.flavor == Flavor::Jindo { "jindofs-master" } else { name.as_str() },
         "selector": { "matchLabels": pods::selector(b, "master") },
-        "updateStrategy": { "type": "OnDelete" },
         "template": pod,
     });
+    // Differs: Fluid's charts name no strategy, so they have RollingUpdate with the GooseFS document's version too.
+    if b.profile.workers == WorkerSet::DaemonSet {
+        spec["updateStrategy"] = json!({ "type": "OnDelete" });
+    }
     if b.profile.parallel_masters && b.flavor != Flavor::Jindo {
         spec["podManagementPolicy"] = "Parallel".into();
     }

@@ -67,7 +67,11 @@ fn container(container: &Value, volumes: &[Value], at: &str, errors: &mut Vec<Fi
         }
         errors.extend(port_number(&format!("{at}.ports[{index}].containerPort"), &port["containerPort"]));
     }
-    for (index, mount) in items(container.get("volumeMounts")).iter().enumerate() {
+    let mounts = items(container.get("volumeMounts"));
+    for (index, mount) in mounts.iter().enumerate() {
+        if mounts[..index].iter().any(|other| other["mountPath"] == mount["mountPath"]) {
+            errors.push(wrong(&format!("{at}.volumeMounts[{index}].mountPath"), &mount["mountPath"], "must be unique"));
+        }
         if !volumes.iter().any(|volume| volume["name"] == mount["name"]) {
             let (field, message) =
                 (format!("{at}.volumeMounts[{index}].name"), format!("Not found: {}", mount["name"]));
