@@ -1,5 +1,6 @@
 //! Debian's etcd as a StatefulSet. It needs the packages `etcd-server` and `etcd-client`.
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#![expect(clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 use std::time::Duration;
 
@@ -8,13 +9,39 @@ use stormglass_pods::guest::{Executable, Image, seeds};
 
 const SEC: Duration = Duration::from_secs(1);
 
+fn etcd() -> Executable {
+    let image = Image::from_paths(["/usr/bin/etcd", "/usr/bin/etcdctl"]);
+    Executable::new(&image.expect("apt-get install etcd-server etcd-client"), ["etcd"])
+}
+
+#[test]
+fn a_grpc_probe_passes_only_for_a_service_that_is_serving() {
+    let etcd = etcd();
+    seeds(0..1).shrink_for(Duration::ZERO).run(|sim| {
+        let cluster = Cluster::new(sim, 1);
+        cluster.register_executable("etcd", etcd.clone());
+        for (name, service) in [("known", ""), ("unknown", "other")] {
+            cluster.apply(&format!(
+                "{{apiVersion: v1, kind: Pod, metadata: {{name: {name}}}, spec: {{containers: [{{name: etcd, image: etcd, \
+                 command: [etcd, '--listen-client-urls=http://0.0.0.0:2379', '--advertise-client-urls=http://localhost:2379'], \
+                 readinessProbe: {{grpc: {{port: 2379, service: '{service}'}}, periodSeconds: 1}}}}]}}}}"
+            ));
+        }
+        sim.run_for(10 * SEC);
+        for (pod, ready) in [("known", "1/1"), ("unknown", "0/1")] {
+            let line = cluster.kubectl(&format!("get pod {pod}"))?;
+            assert!(line.contains(ready) && line.contains("Running"), "{line}");
+        }
+        Ok::<_, String>(())
+    });
+}
+
 #[test]
 fn it_keeps_its_keys_through_a_taint_a_drain_and_a_restore() {
-    let image =
-        Image::from_paths(["/usr/bin/etcd", "/usr/bin/etcdctl"]).expect("apt-get install etcd-server etcd-client");
+    let etcd = etcd();
     seeds(0..1).shrink_for(Duration::ZERO).run(|sim| {
         let cluster = Cluster::new(sim, 4);
-        cluster.register_executable("etcd", Executable::new(&image, ["etcd"]));
+        cluster.register_executable("etcd", etcd.clone());
         cluster.apply(include_str!("../../../examples/executables/manifests/etcd.yaml"));
         let settle = |seconds: u32| {
             sim.run_for(seconds * SEC);
