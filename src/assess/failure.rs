@@ -26,6 +26,7 @@ impl Failure {
     pub const VOLUME_RESTORED: &str = "volume-restored";
     pub const ZONE_LOSS: &str = "zone-loss";
     pub const DRAIN: &str = "drain";
+    pub const ROLLING_DRAIN: &str = "rolling-drain";
     pub const STORE_OUTAGE: &str = "under-store-outage";
     pub const STORM: &str = "storm";
     pub const NONE: &str = "no-failure";
@@ -45,6 +46,8 @@ impl Failure {
             Self::new("master-pod-deleted", "the leader's pod is deleted", json!([{"delete_pod": "leader"}])),
             Self::new("node-power-loss", "the leader's node loses power", json!([{"power_loss": "leader"}])),
             Self::new(Self::DRAIN, "the leader's node is drained", json!([{"drain": "leader"}])),
+            // Its steps depend on the nodes.
+            Self::new(Self::ROLLING_DRAIN, "every node is drained in turn, as in an upgrade", json!([])),
             Self::new("taint", "the leader's node gets a NoExecute taint", json!([{"taint": "leader"}])),
             Self::new(Self::ZONE_LOSS, "the leader's zone loses power", json!([{"power_loss": "zone/leader"}])),
             Self::new("worker-loss", "a worker's node loses power", json!([{"power_loss": "worker"}])),

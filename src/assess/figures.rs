@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::{Failure, Setup};
+use super::{Failure, Setup, conclusion};
 use crate::deployment::kubernetes::DRAIN_HELD_UP;
 use crate::oracle::{LossKind, Verdict};
 use crate::outcome::Outcome;
 use crate::outcome::outage::{Access, Outage, Spread};
+use crate::scenario::profile::Profile;
 
 /// All figures.
 #[derive(Debug, Serialize)]
@@ -24,6 +25,9 @@ pub struct Assessment {
 #[derive(Debug, Serialize)]
 pub struct Configuration {
     pub files: Vec<String>,
+    pub conclusion: Vec<String>,
+    /// Whether the model of this runtime was held against recordings of the real one.
+    pub calibrated: bool,
     pub assumptions: Vec<String>,
     pub failures: Vec<Row>,
 }
@@ -37,11 +41,15 @@ pub struct Row {
     pub skipped: Option<&'static str>,
     /// The runs that count: they ended, and their fault had an effect.
     pub runs: usize,
+    /// Cold reads, which ask a master to open their file.
     pub reads: Option<Spread>,
+    /// Reads of a file whose metadata the client has cached.
+    pub warm_reads: Option<Spread>,
     pub writes: Option<Spread>,
     /// Each run's longest stall of reads, and of writes.
     pub read_stalls_ms: Vec<u64>,
     pub write_stalls_ms: Vec<u64>,
+    pub warm_read_stalls_ms: Vec<u64>,
     pub losses: Vec<Lost>,
     /// What else explains the figures.
     pub notes: Vec<String>,
@@ -83,11 +91,33 @@ pub struct Limits {
     pub no_loss: bool,
 }
 
+impl Configuration {
+    pub fn new(setup: &Setup, failures: Vec<Row>) -> Self {
+        let (profile, mut conclusion) =
+            (setup.scenario.profile(), conclusion::of(&failures, setup.scenario.spec.workload.writes()));
+        conclusion.push(String::from(match profile {
+            Some(Profile::Alluxio29) => {
+                "The failover of masters and workers is calibrated against real Alluxio 2.9.0 with its default timeouts, on a slow \
+                 machine. Other timeouts, Kubernetes, FUSE and the under-stores are not."
+            }
+            Some(Profile::Alluxio27) => {
+                "These figures are not calibrated: they use the timers of Alluxio 2.9 for Alluxio 2.7."
+            }
+            Some(Profile::GooseFs) => {
+                "These figures are not calibrated: they use the timers of Alluxio 2.9 for GooseFS."
+            }
+            None => "These figures are not calibrated: they are those of our own cache, and no JindoFS was measured.",
+        }));
+        let (files, assumptions) = (setup.files.clone(), setup.assumptions.clone());
+        Self { files, conclusion, calibrated: profile == Some(Profile::Alluxio29), assumptions, failures }
+    }
+}
+
 impl Assessment {
     pub fn new(configurations: Vec<Configuration>) -> Self {
-        let method = "These figures come from Stormglass's model of the cache, Kubernetes and Fluid, with upstream's timeouts. \
-                      No upstream code runs, and processes start faster than a JVM does. An outage is the longest time in a run \
-                      for which one client's reads, or its writes, were not served.";
+        let method = "These figures come from Stormglass's model of the cache, Kubernetes and Fluid; no upstream code runs. An outage is \
+                      the longest time in a run for which one client's reads, or its writes, were not served. A cold read asks a \
+                      master to open its file, and a warm one has cached the answer.";
         Self { method, configurations }
     }
 
@@ -109,7 +139,8 @@ impl Row {
             ..Self::default()
         };
         // A budget that holds up a drain, and a warm cache that needs no under-store, are results too.
-        let may_miss = [Failure::STORM, Failure::DRAIN, Failure::STORE_OUTAGE].contains(&&*failure.name);
+        let may_miss =
+            [Failure::STORM, Failure::DRAIN, Failure::ROLLING_DRAIN, Failure::STORE_OUTAGE].contains(&&*failure.name);
         let struck = |outcome: &Outcome| may_miss || outcome.faults.iter().any(|fault| fault.effects > 0);
         let ended = |outcome: &Outcome| {
             !matches!(outcome.verdict, Verdict::Vacuous | Verdict::OverBudget) && !outcome.phases.is_empty()
@@ -125,9 +156,18 @@ impl Row {
             row.problems.push(Problem { verdict: Verdict::Vacuous, what, replay: first.reproduce(program) });
         }
         let outages = |access| counted.iter().filter_map(move |outcome| Outage::of(outcome, access));
-        [row.reads, row.writes] = Access::ALL.map(|access| Spread::of(outages(access)));
-        [row.read_stalls_ms, row.write_stalls_ms] =
-            Access::ALL.map(|access| outages(access).map(|outage| outage.longest_stall_ms).collect());
+        let kinds = [Access::Read, Access::Write, Access::WarmRead];
+        [row.reads, row.writes, row.warm_reads] = kinds.map(|access| Spread::of(outages(access)));
+        [row.read_stalls_ms, row.write_stalls_ms, row.warm_read_stalls_ms] =
+            kinds.map(|access| outages(access).map(|outage| outage.longest_stall_ms).collect());
+        for (what, stalls) in [("cold reads", &row.read_stalls_ms), ("writes", &row.write_stalls_ms)] {
+            row.notes.extend(
+                conclusion::two_groups(stalls).map(|groups| format!("the stalls of {what} fall into {groups}")),
+            );
+        }
+        if failure.name == Failure::STORM {
+            row.notes.push("a storm runs our own cache, which fails over faster than upstream".into());
+        }
         row.runs = counted.len();
         let held_up = counted.iter().filter(|outcome| outcome.notes.iter().any(|note| note == DRAIN_HELD_UP)).count();
         row.notes.extend((held_up > 0).then(|| format!("in {held_up} of {} runs {DRAIN_HELD_UP}", row.runs)));

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use super::tidy;
 use crate::kube::csi::disk::DISK_DRIVER;
 use crate::kube::fluid::api::{DatasetSpec, Manifest};
 use crate::scenario::chaos::is_chaos;
@@ -23,14 +24,72 @@ pub struct Manifests {
     /// The first pair is assessed.
     pub(super) pairs: Vec<(Found<Manifest<DatasetSpec>>, Found<RuntimeManifest>)>,
     objects: Vec<Value>,
+    /// By path, the files that scenarios cannot refer to: their objects, tidied and without credentials.
+    pub(super) copies: BTreeMap<String, Vec<Value>>,
+    /// What was left out or made up, for the report.
+    pub(super) notes: Vec<String>,
+}
+
+/// What tidying has done so far.
+#[derive(Default)]
+struct Tidied {
+    changes: usize,
+    /// The objects that were left out, by why.
+    skipped: BTreeMap<&'static str, Vec<String>>,
+    keys_made_up: bool,
+}
+
+impl Tidied {
+    /// The document and its object as they are assessed; none if it is left out.
+    fn take(&mut self, document: Document, datasets: &[&str]) -> Result<Option<(Document, Value)>, Diagnostic> {
+        let written: Value = document.parse_manifest()?;
+        let name = format!("{} {}", written["kind"], written["metadata"]["name"]).replace('"', "");
+        if let Some(why) = tidy::why_skipped(&written, datasets) {
+            self.changes += 1;
+            self.skipped.entry(why).or_default().push(name);
+            return Ok(None);
+        }
+        let mut object = written.clone();
+        tidy::as_written(&mut object);
+        self.keys_made_up |= object["kind"] == "Dataset" && tidy::add_keys(&mut object);
+        if object == written {
+            return Ok(Some((document, object)));
+        }
+        self.changes += 1;
+        let mut shown = object.clone();
+        tidy::mask(&mut shown);
+        let text = serde_saphyr::to_string(&shown).unwrap_or_default();
+        Ok(Some((Document::whole(&format!("{} ({name}, as it is assessed)", document.path), text), object)))
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let skipped = self.skipped.iter().map(|(why, names)| format!("skipped, because {why}: {}", names.join(", ")));
+        let keys = self
+            .keys_made_up
+            .then(|| "a bucket without keys is reached with the node's role; made-up keys stand for it".into());
+        skipped.chain(keys).collect()
+    }
 }
 
 impl Manifests {
-    /// Reads the files.
+    /// Reads the files as they are.
     ///
     /// # Errors
     /// Mistakes of form, each with its place.
     pub fn read(paths: &[String], read: Reader<'_>) -> Result<Self, LoadError> {
+        Self::read_with(paths, read, None)
+    }
+
+    /// As [`Self::read`], for exports and Helm output too. `is_file` tells which paths can be read again.
+    pub fn read_tidily(paths: &[String], read: Reader<'_>, is_file: &dyn Fn(&str) -> bool) -> Result<Self, LoadError> {
+        Self::read_with(paths, read, Some(is_file))
+    }
+
+    fn read_with(
+        paths: &[String],
+        read: Reader<'_>,
+        is_file: Option<&dyn Fn(&str) -> bool>,
+    ) -> Result<Self, LoadError> {
         let (mut files, mut found) = (Vec::new(), Objects::new(true));
         for path in paths {
             let unread = |why| Diagnostic {
@@ -49,15 +108,35 @@ impl Manifests {
             Document::whole(path, text.clone()).objects().iter().try_for_each(|part| found.look(part))?;
         }
         files.sort_by_key(|(_, text)| !objects_in(text).iter().any(|object| object["kind"] == "Namespace"));
+        let all = Vec::from_iter(files.iter().flat_map(|(_, text)| objects_in(text)));
+        let datasets = all.iter().filter(|object| object["kind"] == "Dataset");
+        let datasets = Vec::from_iter(datasets.filter_map(|object| object["metadata"]["name"].as_str()));
+        let (mut tidied, mut objects, mut copies) = (Tidied::default(), Vec::new(), BTreeMap::new());
         for (path, text) in &files {
-            Document::whole(path, text.clone()).objects().into_iter().try_for_each(|part| found.add(part))?;
+            let written = Document::whole(path, text.clone()).objects();
+            let Some(is_file) = is_file else {
+                written.into_iter().try_for_each(|part| found.add(part))?;
+                objects.extend(objects_in(text));
+                continue;
+            };
+            let (changes, from) = (tidied.changes, objects.len());
+            for part in written {
+                let Some((part, object)) = tidied.take(part, &datasets)? else { continue };
+                found.add(part)?;
+                objects.push(object);
+            }
+            if tidied.changes > changes || !is_file(path) {
+                let mut own = objects[from..].to_vec();
+                own.iter_mut().for_each(tidy::mask);
+                own.sort_by_key(|object| object["kind"] != "Namespace");
+                copies.insert(path.clone(), own);
+            }
         }
         let pairs = found.pairs(&Document::whole(&paths.join(", "), String::new()))?;
         for (_, runtime) in &pairs {
             none(tell(&runtime.document, check::pods(&runtime.object)))?;
         }
-        let objects = files.iter().flat_map(|(_, text)| objects_in(text)).collect();
-        Ok(Self { files, experiments, pairs, objects })
+        Ok(Self { files, experiments, pairs, objects, copies, notes: tidied.notes() })
     }
 
     /// The first dataset and its runtime, with the files for their Secrets. It has no nodes and no steps.
@@ -108,7 +187,7 @@ impl Manifests {
                 spec.mounts.iter().flat_map(|mount| &mount.encrypt_options).chain(&spec.shared_encrypt_options)
             {
                 let from = &option.value_from.secret_key_ref;
-                secrets.entry((&metadata.namespace, &from.name)).or_default().insert(&from.key, "made-up-by-assess");
+                secrets.entry((&metadata.namespace, &from.name)).or_default().insert(&from.key, tidy::MADE_UP);
             }
             claims.extend(
                 items(&runtime.object.spec()["volumes"]).filter_map(claim_of).map(|name| (&metadata.namespace, name)),

@@ -2,11 +2,13 @@
 //!
 //! Nothing here runs, reads or prints anything.
 
+mod conclusion;
 mod failure;
 mod figures;
 mod manifests;
 mod nodes;
 mod setup;
+mod tidy;
 mod why_lost;
 
 pub use failure::Failure;

@@ -12,13 +12,14 @@ use crate::scenario::diagnostic::Diagnostic;
 use crate::scenario::kubernetes::FluidVersion;
 use crate::scenario::load::{self, tell};
 use crate::scenario::mounts::{is_writable, on_file_server};
+use crate::scenario::profile::{self, Profile};
 use crate::scenario::{LoadError, ManifestSource, Scenario, Span, Spec, text};
 use crate::stack::ufs::access::Access;
 use crate::stack::ufs::bucket::{BucketUrl, Scheme};
 
 /// Files in each under-store: enough that reads are both cold and warm.
 const FILES: u32 = 64;
-/// Seconds of load before the failure, by seed. They cover Fluid's round of 90 s, on which a remount waits.
+/// Seconds of load before the failure, by seed. They cover Fluid's round of 90 s, on which a remount may wait.
 const LEAD_TIMES: [u64; 5] = [10, 28, 46, 64, 82];
 /// The pod that uses a FUSE mount.
 const POD: &str = "assess-client";
@@ -72,7 +73,10 @@ impl Setup {
         let inline = |object: &Value| json!({"inline": serde_saphyr::to_string(object).unwrap_or_default()});
         let files: BTreeMap<String, String> =
             manifests.files.iter().map(|(path, text)| (relative(path), text.clone())).collect();
-        let own = manifests.files.iter().map(|(path, _)| json!(relative(path)));
+        let own = manifests.files.iter().flat_map(|(path, _)| match manifests.copies.get(path) {
+            Some(objects) => objects.iter().map(inline).collect(),
+            None => vec![json!(relative(path))],
+        });
         let sources: Vec<Value> =
             first.into_iter().map(inline).chain(own).chain(last.into_iter().map(inline)).collect();
         let (workload, clients) = workload(&dataset.spec.mounts, &dataset.spec.access_modes, choices);
@@ -111,7 +115,11 @@ impl Setup {
         base.under_stores = stores.into_values().filter_map(|store| serde_json::from_value(store).ok()).collect();
         let read =
             |path: &str| files.get(path).map(|text| text.clone().into_bytes()).ok_or_else(|| "no such file".to_owned());
-        let scenario = load::parse(&format!("{}.yaml", base.name), text::text(&text::value(&base)), &read)?;
+        let mut written = text::value(&base);
+        if let Some(own) = Profile::installed(runtime, choices.fluid) {
+            written[profile::KEY] = json!(own);
+        }
+        let scenario = load::parse(&format!("{}.yaml", base.name), text::text(&written), &read)?;
         let zones: BTreeSet<&str> = nodes.iter().map(|node| &*node.zone).collect();
         let labels: BTreeSet<String> =
             nodes.iter().flat_map(|node| &node.labels).map(|(key, value)| format!("{key}={value}")).collect();
@@ -144,7 +152,11 @@ impl Setup {
         ];
         Ok(Self {
             files: manifests.files.iter().map(|(path, _)| path.clone()).collect(),
-            assumptions: assumptions.into_iter().flatten().chain(scenario.notes.iter().cloned()).collect(),
+            assumptions: assumptions
+                .into_iter()
+                .flatten()
+                .chain([&manifests.notes[..], &scenario.notes].concat())
+                .collect(),
             scenario,
             base,
             master_claim: manifests.master_claim(),
@@ -168,8 +180,15 @@ impl Setup {
             let mut steps = vec![json!({"wait": lead})];
             steps.extend(super::manifests::items(&failure.steps).cloned());
             let lasting = self.lasting.max(failure.duration.unwrap_or(self.lasting));
+            let drained = if failure.name == Failure::ROLLING_DRAIN { &self.base.nodes[..] } else { &[] };
+            steps.extend(
+                drained
+                    .iter()
+                    .flat_map(|node| [json!({"drain": {"target": node, "for": lasting}}), json!({"wait": lasting})]),
+            );
             steps.push(json!({"wait": lasting}));
-            all["limits"]["time"] = json!(Span(self.base.limits.time.0 - self.lasting.0 + lasting.0));
+            let longer = lasting.0 * (1 + drained.len() as u32) - self.lasting.0;
+            all["limits"]["time"] = json!(Span(self.base.limits.time.0 + longer));
             if let Some(file) = &failure.file {
                 all["kubernetes"]["files"] = json!([file]);
             }

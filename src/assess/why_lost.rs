@@ -50,16 +50,22 @@ impl Setup {
         let runtime = &self.scenario.runtime;
         let spec = runtime.spec();
         let place = match (&self.master_claim, runtime.flavor()) {
-            (Some(claim), _) => {
+            (Some(claim), Flavor::Jindo | Flavor::Alluxio) => {
                 format!("the journal is not safe on the claim {claim}: check that its directory lies on that mount")
             }
+            (_, Flavor::GooseFs) if runtime.masters() == 1 => {
+                "the journal is on the pod's emptyDir, and Fluid gives GooseFS no other volume; three masters survive the loss of one pod".into()
+            }
+            (_, Flavor::GooseFs) => "each journal is on its pod's emptyDir, and Fluid gives GooseFS no other volume".into(),
             _ if items(&spec["master"]["volumeMounts"]).next().is_some() => {
                 "`master.volumeMounts` puts the journal on no claim".into()
             }
             (None, Flavor::Jindo) => {
                 "`namespace.meta-dir` defaults to the first tier of the master's node; put it on a claim".into()
             }
-            (None, _) => "the journal is on the pod's emptyDir; mount a claim at /journal".into(),
+            (None, _) => "each journal is on its pod's emptyDir; with one master, add a claim to `volumes`, mount it at /metadata in \
+                          `master.volumeMounts`, and set `alluxio.master.journal.folder` to /metadata/journal"
+                .into(),
         };
         format!("`master.replicas` is {}, and {place}", runtime.masters())
     }

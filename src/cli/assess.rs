@@ -1,7 +1,7 @@
 //! `stormglass assess`: the outage and the data loss of a configuration, for a standard set of failures.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, RangedU64ValueParser};
@@ -12,7 +12,7 @@ use super::{BAD_INPUT, UNWRITTEN, os, scenario};
 use crate::assess::{Choices, Failure, Limits, Manifests, Setup};
 use crate::oracle::Verdict;
 use crate::report::table::render;
-use crate::report::{assess as report, assess_page, run};
+use crate::report::{assess as report, assess_page, ci, run};
 use crate::scenario::kubernetes::FluidVersion;
 use crate::scenario::{LoadError, Span};
 use crate::search::assess::{Request, Stopped, replace};
@@ -26,6 +26,7 @@ Examples:
   stormglass assess dataset.yaml runtime.yaml
   stormglass assess dataset.yaml three-masters.yaml --against dataset.yaml one-master.yaml
   stormglass assess cache.yaml --max-outage 30s --fail-on data-loss --format junit > assess.xml
+  helm template . | stormglass assess -
   stormglass assess cache.yaml --only zone-loss --for 10m --nodes 9";
 
 /// Most seeds of one failure: their outcomes are kept in memory.
@@ -35,8 +36,8 @@ const SEEDS_MAX: usize = 1000;
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Files with a Dataset, its runtime, and any Secrets, claims or other objects. A file of Chaos Mesh experiments
-    /// becomes one more failure.
+    /// Files or folders with a Dataset, its runtime, and any Secrets, claims or other objects; `-` is standard input. A file of
+    /// Chaos Mesh experiments becomes one more failure.
     #[arg(required = true, value_name = "MANIFEST")]
     manifests: Vec<String>,
     /// All files of another configuration, to compare on the same nodes and seeds.
@@ -173,6 +174,14 @@ pub fn run(args: &Args) -> u8 {
                 .filter(|table| table.title == "pending pods")
                 .for_each(|table| os::err(&render(table, 2)));
             os::err_painted(&run::ending(&outcome, &os::program(), os::err_paint()));
+            let mut case = ci::Case::of(&outcome, &os::program());
+            let (kind, text) = (Verdict::Vacuous.to_string(), "the cache does not work even without a failure".into());
+            case.failure.get_or_insert(ci::Failure { kind, text, again: outcome.reproduce(&os::program()) });
+            match args.format {
+                Format::Junit => os::out(&ci::junit(&[case])),
+                Format::Markdown => os::out(&ci::markdown(&[case])),
+                Format::Text | Format::Json => {}
+            }
             return if outcome.as_declared() { Verdict::Vacuous } else { outcome.verdict }.exit_code();
         }
     };
@@ -191,11 +200,48 @@ pub fn run(args: &Args) -> u8 {
     assessment.exit_code()
 }
 
+/// The files that the arguments stand for. A folder may also hold a chart's values, a kustomization, and the scenarios in `--out`.
+fn files(named: &[String]) -> Result<Vec<String>, String> {
+    let is_manifest = |path: &String| {
+        let text = os::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        let has_key = |text: &str, key: &str| text.lines().any(|line| line.starts_with(key));
+        text.is_err()
+            || text
+                .is_ok_and(|text| text.contains("apiVersion") && text.contains("metadata") && !has_key(&text, "steps:"))
+    };
+    let own = |name: &String| match os::yaml_files(name) {
+        _ if name == "-" => Ok(vec!["/dev/stdin".into()]),
+        Err(_) => Ok(vec![name.clone()]),
+        Ok(all) => {
+            let (found, others): (Vec<_>, Vec<_>) = all.into_iter().partition(is_manifest);
+            if let Some(first) = others.first() {
+                os::err(&format!("note: {} of the files in {name} hold no manifests, such as {first}\n", others.len()));
+            }
+            if found.is_empty() { Err(format!("{name} holds no YAML file with manifests")) } else { Ok(found) }
+        }
+    };
+    named.iter().map(own).collect::<Result<Vec<_>, _>>().map(|all| all.concat())
+}
+
+/// Whether another process can read it too.
+fn is_file(path: &str) -> bool {
+    !["/dev/std", "/dev/fd/", "/proc/"].iter().any(|own| path.starts_with(own))
+        && (!os::exists(path) || Path::new(path).is_file())
+}
+
 /// The configurations and their experiments; prints what is wrong with them.
 fn setups(args: &Args) -> Option<(Vec<Setup>, Vec<Failure>)> {
     let sets = [&args.manifests, &args.against].into_iter().filter(|paths| !paths.is_empty());
-    let read: Result<Vec<Manifests>, LoadError> = sets.map(|paths| Manifests::read(paths, &os::read)).collect();
+    let sets: Vec<Vec<String>> = os::or_error(sets.map(|named| files(named)).collect())?;
+    let read: Result<Vec<Manifests>, LoadError> =
+        sets.iter().map(|paths| Manifests::read_tidily(paths, &os::read, &is_file)).collect();
     let all = read.map_err(|error| scenario::print(&error)).ok()?;
+    if all.iter().flat_map(|manifests| &manifests.experiments).any(|(path, _)| !is_file(path)) {
+        os::err(
+            "error: each run reads the Chaos Mesh experiments again, so they cannot come from a pipe; save them to a file\n",
+        );
+        return None;
+    }
     let fewest = all.iter().map(Manifests::fewest_nodes).max()?;
     let nodes = args.nodes.or(all.iter().map(|manifests| manifests.usual_nodes(args.zones)).max())?;
     if nodes < fewest {

@@ -51,6 +51,8 @@ pub struct Args {
     /// Wall-clock seconds after which one run is killed.
     #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
     patience: u64,
+    #[command(flatten)]
+    pub upstream: super::upstream::Flag,
 }
 
 /// What came of one seed.

@@ -26,6 +26,9 @@ pub fn with(named: &[String], timeout: Duration, command: impl FnOnce(&[Named]) 
     let first = own.first()?.clone();
     let ended = match others.iter().find(|path| !super::scenario::is_manifest(path)) {
         Some(other) => Err(format!("{first} is a scenario of executables, and {other} is not; use a command for each")),
+        None if crate::outcome::upstream::chosen().is_some() => {
+            Err(format!("{first} is a scenario of executables, which names its own programs; leave out --upstream"))
+        }
         None if own.iter().map(|path| Path::new(path).file_stem()).collect::<BTreeSet<_>>().len() < own.len() => {
             Err("two scenarios have the same file name, and would share a failure folder; use a command for each"
                 .into())

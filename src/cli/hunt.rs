@@ -84,6 +84,8 @@ pub struct Args {
     /// Print no progress.
     #[arg(long, short)]
     pub quiet: bool,
+    #[command(flatten)]
+    pub upstream: super::upstream::Flag,
 }
 
 impl Args {

@@ -48,6 +48,8 @@ mod schema;
 
 mod real;
 
+mod upstream;
+
 pub mod shell;
 
 use std::process::ExitCode;
@@ -83,6 +85,7 @@ Examples:
   stormglass run goosefs-leader-crash --seeds 0..100
   stormglass check goosefs-leader-crash --seeds 0..20
   stormglass run examples/executables/etcd.yaml --seed 7
+  stormglass run alluxio-leader-crash --upstream alluxio --seed 7
   stormglass hunt --for 10m
   stormglass shrink failures/stale-read
   stormglass up --mount ./mnt";
@@ -154,6 +157,16 @@ pub(crate) fn exit_code() -> u8 {
 
 /// Runs a subcommand; gives its exit code.
 fn carry_out(command: Command) -> u8 {
+    let upstream = match &command {
+        Command::Run(run::Args { upstream, .. })
+        | Command::Check(check::Args { upstream, .. })
+        | Command::Hunt(hunt::Args { upstream, .. })
+        | Command::Shrink(shrink::Args { upstream, .. }) => Some(upstream),
+        _ => None,
+    };
+    if upstream.is_some_and(|flag| !flag.choose()) {
+        return BAD_INPUT;
+    }
     match command {
         Command::Run(args) => run::run(&args),
         Command::Assess(args) => assess::run(&args),

@@ -18,9 +18,9 @@ use crate::base::planted::Bugs;
 use crate::harness::search::files;
 use crate::harness::variation::Branch;
 use crate::oracle::Verdict;
-use crate::outcome::Outcome;
 use crate::outcome::progress::{self, Progress, Silent};
 use crate::outcome::totals::Totals;
+use crate::outcome::{Outcome, upstream};
 use crate::report::brief::brief;
 use crate::report::page::{self, Film};
 use crate::report::{ci, run as report};
@@ -105,6 +105,8 @@ pub struct Args {
     // With `--format json` instead, it is for the child processes of a hunt.
     #[arg(long, value_name = "JSON", conflicts_with = "seeds")]
     pub variation: Option<String>,
+    #[command(flatten)]
+    pub upstream: super::upstream::Flag,
 }
 
 /// How outcomes are printed.
@@ -156,6 +158,10 @@ pub fn run(args: &Args) -> u8 {
         return BAD_INPUT;
     }
     if let ([scenario], Some(variation)) = (&*scenarios, &args.variation) {
+        if upstream::chosen().is_some() && args.write_plan.is_none() {
+            os::err("error: real Alluxio gives no feedback for a corpus; leave out --corpus and --variation\n");
+            return BAD_INPUT;
+        }
         return varied(scenario, variation, args);
     }
     match (&*scenarios, args.seeds) {
@@ -171,6 +177,7 @@ pub fn run(args: &Args) -> u8 {
 /// As [`available`], where the engine may also be the live one.
 pub fn can_run(engine: EngineKind, scenario: &Scenario) -> bool {
     match engine {
+        _ if upstream::chosen().is_some() => super::upstream::takes(scenario, engine),
         EngineKind::Live => os::or_error(runner::live::refusal(scenario).map_or(Ok(()), Err)).is_some(),
         simulator => available(simulator),
     }
@@ -187,7 +194,7 @@ pub fn available(engine: EngineKind) -> bool {
 
 fn one(scenario: &Scenario, args: &Args) -> u8 {
     let seed = args.seed.or(scenario.spec.seed).unwrap_or_default();
-    let unwritten = args.write_plan.as_deref().filter(|_| args.variation.is_none());
+    let unwritten = args.write_plan.as_deref().filter(|_| args.variation.is_none() && !super::upstream::is_restarted());
     if let Some(Err(why)) = unwritten.map(|path| write_plan(scenario, seed, &[], path)) {
         os::err(&format!("error: {why}\n"));
         return BAD_INPUT;
@@ -209,7 +216,13 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
         (trace, film) => trace.or(film),
     };
     let options = Options { seed, engine: args.engine, trace };
-    let outcome = if args.engine == EngineKind::Live {
+    let outcome = if let Some(directory) = upstream::chosen() {
+        let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
+        let mut film = film.clone().map_or_else(|| Box::new(Silent) as Box<dyn Progress>, |film| Box::new(film));
+        let ran = super::upstream::run(directory, scenario, options, &mut progress::Both(&mut *progress, &mut *film));
+        let Some(outcome) = os::or_error(ran) else { return BAD_INPUT };
+        FailOn::apply(args.fail_on, outcome)
+    } else if args.engine == EngineKind::Live {
         let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
         let Some(outcome) = os::or_error(runner::live::run(scenario, seed, &mut *progress)) else { return BAD_INPUT };
         FailOn::apply(args.fail_on, outcome)

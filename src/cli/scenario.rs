@@ -4,6 +4,7 @@ use super::os;
 use crate::scenario::{LoadError, Scenario, load, planted};
 use crate::search::source;
 pub use crate::search::source::{FOLDER, is_manifest};
+use crate::world::engine::EngineKind;
 
 /// Folders in it that are looked through too.
 const FOLDERS: [&str; 5] = ["storms", "regress", "hazards", "planted", "transcripts"];
@@ -25,7 +26,7 @@ pub fn open(named: &str) -> Option<Scenario> {
                 ));
                 None
             }
-            _ => Some(scenario),
+            _ => super::upstream::takes(&scenario, EngineKind::Glass).then_some(scenario),
         },
         Err(error) => {
             print(&error);

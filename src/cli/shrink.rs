@@ -29,6 +29,8 @@ pub struct Args {
     /// Output file.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    #[command(flatten)]
+    pub upstream: super::upstream::Flag,
 }
 
 /// Shrinks; gives the exit code.
@@ -63,6 +65,11 @@ pub fn run(args: &Args) -> u8 {
     }
     let told =
         format!("{signature}: {before} steps before, {after} now; {runs} runs in {} s", began.elapsed().as_secs());
-    os::out(&format!("{told}\nreproduce: {} run {}\n", os::program(), out.display()));
+    os::out(&format!(
+        "{told}\nreproduce: {} run {}{}\n",
+        os::program(),
+        out.display(),
+        crate::outcome::upstream::flag()
+    ));
     0
 }

@@ -10,6 +10,7 @@ pub(crate) mod progress;
 pub(crate) mod redact;
 pub(crate) mod signature;
 pub(crate) mod totals;
+pub(crate) mod upstream;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -243,7 +244,8 @@ impl Outcome {
             other => format!(" --engine {other}"),
         };
         let plant = self.plant.as_ref().map(|bug| format!(" --plant {}", shell_word(bug))).unwrap_or_default();
-        format!("{} run {} --seed {}{engine}{plant}", shell_word(program), shell_word(&self.path), self.seed)
+        let (program, path) = (shell_word(program), shell_word(&self.path));
+        format!("{program} run {path} --seed {}{engine}{plant}{}", self.seed, upstream::flag())
     }
 }
 

@@ -10,7 +10,9 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::base::{SimTime, lock};
-use crate::outcome::Outcome;
+use crate::oracle::FaultEffect;
+use crate::oracle::deadlines::SHORT;
+use crate::outcome::{Outcome, Table};
 use crate::rt::backend::tell;
 use crate::stack::fuse::Errno;
 use crate::trace::Kind;
@@ -20,15 +22,19 @@ use crate::trace::Kind;
 pub(crate) enum Access {
     Read,
     Write,
+    /// A read of a file whose metadata the client has cached.
+    WarmRead,
 }
 
 impl Access {
+    /// Those that every client may make.
     pub const ALL: [Self; 2] = [Self::Read, Self::Write];
 
     pub const fn name(self) -> &'static str {
         match self {
             Self::Read => "read",
             Self::Write => "write",
+            Self::WarmRead => "warm_read",
         }
     }
 
@@ -120,6 +126,8 @@ struct Stall {
 struct State {
     stalls: BTreeMap<(String, Access), Stall>,
     outages: BTreeMap<Access, Outage>,
+    /// The stalls that were longer than [`SHORT`], from when until when.
+    long: Vec<(Access, SimTime, SimTime)>,
 }
 
 /// Follows the calls of all clients, and writes them to the trace.
@@ -164,7 +172,7 @@ impl Stalls {
     pub fn exit(&self, client: &str, done: bool) {
         trace(client, format_args!("exits"));
         let mut state = lock(&self.0);
-        for access in Access::ALL {
+        for access in Access::ALL.into_iter().chain([Access::WarmRead]) {
             if state.stalls.remove(&(client.into(), access)).is_some_and(|stall| stall.failing && done) {
                 state.outages.entry(access).or_default().unrecovered += 1;
             }
@@ -192,19 +200,39 @@ impl Stalls {
         }
         counters
     }
+
+    /// For each fault, the longest stalls that ended after it and began before the next. A stall of up to [`SHORT`] counts as 0.
+    pub fn by_fault(&self, faults: &[FaultEffect], ended: SimTime) -> Option<Table> {
+        let state = lock(&self.0);
+        let open = || state.stalls.iter().map(|((_, access), stall)| (*access, stall.since, ended));
+        let row = |(number, fault): (usize, &FaultEffect)| {
+            let next = faults.get(number + 1).map_or(ended, |next| next.at);
+            let longest = |access| {
+                let all = state.long.iter().copied().chain(open());
+                let own = all.filter(|(kind, from, until)| *kind == access && *until >= fault.at && *from < next);
+                let longest = own.map(|(_, from, until)| until.since(from)).max().unwrap_or_default();
+                format!("{:.1} s", longest.as_secs_f64())
+            };
+            vec![fault.fault.clone(), format!("{:.1} s", fault.at), longest(Access::Read), longest(Access::Write)]
+        };
+        let (columns, rows) =
+            (["FAULT", "AT", "READS", "WRITES"].map(String::from).into(), faults.iter().enumerate().map(row).collect());
+        (!faults.is_empty()).then(|| Table { title: "longest stalls".into(), columns, rows })
+    }
 }
 
 impl Drop for Call<'_> {
     fn drop(&mut self) {
         let ending = self.served.map_or("is abandoned", |served| if served { "is served" } else { "fails" });
         trace(&self.key.0, format_args!("{} {ending}", self.key.1.name()));
-        let State { stalls, outages } = &mut *lock(&self.stalls.0);
+        let State { stalls, outages, long } = &mut *lock(&self.stalls.0);
         let (Some(stall), outage, now) =
             (stalls.get_mut(&self.key), outages.entry(self.key.1).or_default(), (self.now)())
         else {
             return;
         };
         outage.stalled(now.since(stall.since));
+        long.extend((now.since(stall.since) > SHORT).then_some((self.key.1, stall.since, now)));
         outage.calls += u64::from(self.served.is_some());
         outage.failed += u64::from(self.served == Some(false));
         stall.pending -= 1;

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::Paint;
 use super::ci::{self, Case};
 use super::table::{render, table};
-use crate::assess::{Assessment, Row};
+use crate::assess::{Assessment, Configuration, Row};
 use crate::base::visible_line;
 use crate::harness::report::junit::markup;
 use crate::oracle::LossKind;
@@ -14,6 +14,7 @@ use crate::outcome::outage::Spread;
 
 /// What `+` after a time means.
 pub(super) const LOWER_BOUND: &str = "+ a client had not recovered when the run ended; the time is a lower bound";
+const CONCLUSION: &str = "conclusion";
 /// Problems of one row that are listed.
 const LISTED: usize = 3;
 
@@ -40,7 +41,9 @@ pub(super) fn rows(assessment: &Assessment) -> Vec<(String, usize, &Row)> {
 }
 
 pub(super) fn has_lower_bounds(assessment: &Assessment) -> bool {
-    rows(assessment).iter().any(|(.., row)| row.reads.iter().chain(&row.writes).any(|spread| spread.unrecovered > 0))
+    rows(assessment).iter().any(|(.., row)| {
+        row.reads.iter().chain(&row.writes).chain(&row.warm_reads).any(|spread| spread.unrecovered > 0)
+    })
 }
 
 /// The table of outages.
@@ -64,15 +67,23 @@ pub(super) fn figures(assessment: &Assessment) -> Table {
         let lost = if lost.is_empty() { "none".into() } else { lost.join(", ") };
         let (failed, lost) =
             if row.runs == 0 { ("-".into(), "-".into()) } else { (format!("{failed} of {calls}"), lost) };
-        vec![name, row.runs.to_string(), times(row.reads), times(row.writes), failed, lost]
+        vec![name, row.runs.to_string(), times(row.reads), times(row.warm_reads), times(row.writes), failed, lost]
     };
-    let columns =
-        ["FAILURE", "RUNS", "READS MEDIAN / P95 / MAX", "WRITES MEDIAN / P95 / MAX", "FAILED CALLS", "RUNS WITH LOSS"];
-    table("outages", &columns, rows(assessment).into_iter().map(line).collect())
+    let columns = ["FAILURE", "RUNS", "COLD READS", "WARM READS", "WRITES", "FAILED CALLS", "RUNS WITH LOSS"];
+    table("outages: median / p95 / max", &columns, rows(assessment).into_iter().map(line).collect())
 }
 
 /// A titled list whose items may end in a command.
 pub(super) type Section = (String, Vec<(String, Option<String>)>);
+
+/// What each configuration comes to.
+pub(super) fn conclusions(assessment: &Assessment) -> Vec<Section> {
+    let section = |(number, own): (usize, &Configuration)| {
+        let title = format!("{CONCLUSION} {}", letter(assessment, number));
+        (title.trim_end().to_owned(), own.conclusion.iter().map(|line| (line.clone(), None)).collect())
+    };
+    assessment.configurations.iter().enumerate().map(section).collect()
+}
 
 /// What was assumed for each configuration.
 pub(super) fn assumed(assessment: &Assessment) -> Vec<Section> {
@@ -123,7 +134,11 @@ pub fn text(assessment: &Assessment, paint: Paint) -> String {
     };
     let (failed, others): (Vec<Section>, Vec<Section>) =
         details(assessment).into_iter().partition(|(title, _)| title == "failed");
-    assumed(assessment).iter().chain(&others).for_each(|section| list(&mut out, section));
+    conclusions(assessment)
+        .iter()
+        .chain(&assumed(assessment))
+        .chain(&others)
+        .for_each(|section| list(&mut out, section));
     out += &render(&figures(assessment), 0);
     out.extend(has_lower_bounds(assessment).then(|| format!("{LOWER_BOUND}\n")));
     out.push('\n');
@@ -153,7 +168,8 @@ pub(super) fn html_sections(sections: &[Section]) -> String {
         format!("<li>{}{}</li>\n", markup(&visible_line(line)), command.unwrap_or_default())
     };
     let section = |(title, lines): &Section| {
-        let open = if matches!(&**title, "failed" | "data loss") { " open" } else { "" };
+        let open =
+            if matches!(&**title, "failed" | "data loss") || title.starts_with(CONCLUSION) { " open" } else { "" };
         format!(
             "<details{open}><summary>{}</summary><ul>\n{}</ul></details>\n",
             markup(&visible_line(title)),
@@ -169,7 +185,8 @@ pub fn markdown(assessment: &Assessment) -> String {
     let bound = if has_lower_bounds(assessment) { format!("<p>{LOWER_BOUND}</p>\n") } else { String::new() };
     let sections = html_sections(&[assumed(assessment), details(assessment)].concat());
     format!(
-        "### stormglass assess: {result}\n\n{}{bound}{sections}\n{}\n",
+        "### stormglass assess: {result}\n\n{}{}{bound}{sections}\n{}\n",
+        html_sections(&conclusions(assessment)),
         html_table(&figures(assessment)),
         assessment.method
     )

@@ -3,7 +3,8 @@
 use std::fmt::Write;
 
 use super::assess::{
-    LOWER_BOUND, assumed, details, figures, has_lower_bounds, html_sections, html_table, letter, rows, seconds,
+    LOWER_BOUND, assumed, conclusions, details, figures, has_lower_bounds, html_sections, html_table, letter, rows,
+    seconds,
 };
 use crate::assess::Assessment;
 use crate::harness::report::junit::markup;
@@ -29,9 +30,10 @@ pub fn page(assessment: &Assessment) -> String {
     sections.reverse();
     format!(
         "{HEAD}<html lang=\"en\">\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
-         <title>stormglass assess</title>\n<style>{}</style>\n<h1>Outage and data loss by failure</h1>\n{names}\
+         <title>stormglass assess</title>\n<style>{}</style>\n<h1>Outage and data loss by failure</h1>\n{names}{}\
          <p class=\"faint\">{}</p>\n<div class=\"plots\">{plots}</div>\n<div class=\"wide\">{}</div>\n<p class=\"faint\">{bound}</p>\n{}{}</html>\n",
         include_str!("assess.css"),
+        html_sections(&conclusions(assessment)),
         assessment.method,
         html_table(&figures(assessment)),
         html_sections(&sections),
@@ -90,7 +92,11 @@ fn plot(assessment: &Assessment, access: Access) -> Option<String> {
         }
         marks += "</g>\n";
     }
-    let (title, width, height) = (format!("Longest stall of {}s", access.name()), LABELS + AXIS + 30.0, bottom + 24);
+    let (title, width, height) = (
+        format!("Longest stall of {}", if access == Access::Read { "cold reads" } else { "writes" }),
+        LABELS + AXIS + 30.0,
+        bottom + 24,
+    );
     any.then(|| {
         format!(
             "<figure><figcaption>{title} <span class=\"faint\">one dot per run, and the median</span></figcaption>\n\

@@ -63,7 +63,8 @@ impl Case {
         let case = |name: String, failure| Self { group: "hunt".into(), name, failure };
         let failed = campaign.failures.iter().map(|(name, (count, scenario, seed))| {
             let text = format!("{count} storms failed with this signature, first {scenario} with seed {seed}");
-            let again = format!("{program} run {}", shell_word(&format!("{folder}/{name}/{name}.yaml")));
+            let plan = shell_word(&format!("{folder}/{name}/{name}.yaml"));
+            let again = format!("{program} run {plan}{}", crate::outcome::upstream::flag());
             case(name.clone(), Some(Failure { kind: name.clone(), text, again }))
         });
 

@@ -54,7 +54,9 @@ fn readme(name: &str, outcome: &Outcome, program: &str) -> String {
     let (program, plan) = (shell_word(&program), shell_word(&format!("{name}.yaml")));
     // A backtick would end the code span.
     let scenario = visible_line(&outcome.scenario).replace('`', "'");
-    let mut out = format!("```sh\n{program} run {plan}\n```\n\nreproduces the failure when run in this folder. ");
+    let upstream = crate::outcome::upstream::flag();
+    let mut out =
+        format!("```sh\n{program} run {plan}{upstream}\n```\n\nreproduces the failure when run in this folder. ");
     let _ = write!(out, "It came from `{}`, seed {}, and ended as: {}.\n\n", scenario, outcome.seed, outcome.verdict);
     let stuck = Stuck::of(outcome).map(|stuck| stuck.to_string());
     for text in stuck.into_iter().chain(outcome.violations.iter().take(3).map(ToString::to_string)) {

@@ -104,6 +104,7 @@ impl Workload {
             }
             outside.into_iter().for_each(|outside| _ = load.outside.set(outside));
         }
+        load.warm.store(scenario.profile().is_some(), std::sync::atomic::Ordering::Relaxed);
         Self {
             lives,
             load,
@@ -133,6 +134,7 @@ impl Workload {
             block_size: self.block_size,
             local_host: beside.map(|worker| cluster.members[worker].plan.name.clone()),
             attr_bound: self.attr_bound,
+            times: cluster.programs().behaviour.data_times(),
             ..FuseOptions::default()
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! boot -> safety (the steps, under load) -> heal -> converge -> serve -> settle, then the record for the oracles.
 //!
-//! This file, `steps` and `expect` serve every [`System`]. `live` has the real processes; the other files are the simulated cache.
+//! This file, `steps` and `expect` serve every [`System`]. `live` has our real processes, and `upstream` real Alluxio; the other files are the simulated cache.
 
 #[cfg(test)]
 mod app_tests;
@@ -35,6 +35,7 @@ mod feedback;
 pub(crate) mod live;
 pub(crate) mod prompt;
 mod start;
+pub(crate) mod upstream;
 pub(crate) mod watch;
 
 use std::collections::BTreeMap;

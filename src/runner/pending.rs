@@ -132,7 +132,16 @@ impl Runner<'_, Simulated<'_>> {
     fn unregistered(&self) -> Option<Wait> {
         let leader = &self.cluster.members[self.watch.leader()?];
         let (live, safe_mode) = leader.observer.look(|facts| (facts.live_workers, facts.safe_mode));
-        let (name, workers) = (&leader.plan.name, self.cluster.of(Role::Worker).len());
+        let (name, runtime) = (&leader.plan.name, &self.scenario.runtime);
+        // The user may have scaled the runtime in.
+        let object = self.object(
+            &format!("{}runtimes", runtime.flavor().word()),
+            &runtime.metadata().namespace,
+            &runtime.metadata().name,
+        );
+        let wanted =
+            object.and_then(|object| object.at("spec.replicas")?.as_u64()).map_or(usize::MAX, |count| count as usize);
+        let workers = self.cluster.of(Role::Worker).len().min(wanted);
         // A worker whose pod went to another node is counted until the masters miss it.
         let mut effects = self.faults.ledger.entries.iter().map(|entry| &entry.effect);
         if live < workers

@@ -13,6 +13,7 @@ use crate::oracle::judge::{assess, times};
 use crate::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord};
 use crate::outcome::{Escapes, LEADER_CHANGES, Outcome, STATUS_COMPARED, Table, crossing};
 use crate::rt::interpose;
+use crate::scenario::profile::{PROMOTION, Profile, STREAM_TIMEOUT};
 use crate::scenario::target::Role;
 use crate::scenario::{ExpectedVerdict, Parameters, Scenario, features};
 use crate::stack::observe::Role as Raft;
@@ -167,6 +168,8 @@ impl Runner<'_, Simulated<'_>> {
             outcome.counters.insert(LEADER_CHANGES.into(), changes.count() as u64);
         }
         outcome.tables.extend(missing::table(record));
+        let stalls = &self.system.workload.recorder().stalls;
+        outcome.tables.extend(self.scenario.profile().and_then(|_| stalls.by_fault(&record.faults, self.now())));
         let (getrandom, clock) = interpose::end();
         outcome.escapes = Escapes { getrandom, clock };
         outcome.events = self.system.lab.world.events();
@@ -246,9 +249,11 @@ pub(crate) fn bounds(scenario: &Scenario, masters: usize) -> Bounds {
     let (client, chosen) = (&parameters.client, choice(scenario, masters, parameters.disk.sync.max.0));
     // A lone master cannot tell an old journal from the latest: it waits for a worker that can, until safe mode ends.
     let doubt = if masters == 1 { parameters.master.safe_mode.0 } else { Duration::ZERO };
+    let start_up = scenario.profile().map_or(Duration::ZERO, |_| Profile::master_start_up(masters == 1) + PROMOTION);
+    let stream = scenario.profile().map_or(Duration::ZERO, |_| STREAM_TIMEOUT);
     Bounds {
-        leader: chosen + doubt,
-        operation: client.retry_budget.0 + client.request_timeout.0,
+        leader: chosen + doubt + start_up,
+        operation: client.retry_budget.0 + client.request_timeout.0 + stream,
         staleness: client.attribute_cache.0 + REST,
         ..Bounds::default()
     }

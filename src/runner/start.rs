@@ -15,7 +15,9 @@ use crate::outcome::progress::Progress;
 use crate::outcome::{Outcome, redact};
 use crate::rt::interpose;
 use crate::rt::log::WorldLog;
+use crate::scenario::profile::PROMOTION;
 use crate::scenario::{self, Scenario};
+use crate::stack::imitation;
 use crate::storm;
 use crate::trace::{Recorder, Tap};
 use crate::world::engine::{Budget, EngineKind, Plan, Schedule, build};
@@ -86,6 +88,7 @@ fn go(
     };
     let spec = &scenario.spec;
     let _lowered = thresholds::lower(spec.parameters.low_thresholds.iter().map(|low| low.0));
+    let _imitation = scenario.profile().map(|_| imitation::begin(PROMOTION));
     let schedule = match spec.parameters.schedule {
         scenario::params::Schedule::Random => Schedule::Seeded,
         scenario::params::Schedule::Fifo => Schedule::Fifo,

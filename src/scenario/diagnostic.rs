@@ -41,7 +41,34 @@ impl Place {
     pub fn of(source: &str, line: usize, column: usize) -> Self {
         let text = source.lines().nth(line.saturating_sub(1)).unwrap_or("").to_string();
         let rest: Vec<char> = text.chars().skip(column.saturating_sub(1)).collect();
-        Self { line, column: column.max(1), length: token(&rest).max(1), text }
+        let shown = Self::shown(source, line).unwrap_or(text.len());
+        let star = |(at, c): (usize, char)| if at < shown || c == ' ' { c } else { '*' };
+        Self { line, column: column.max(1), length: token(&rest).max(1), text: text.char_indices().map(star).collect() }
+    }
+
+    /// How many bytes of a line come before the values of a Secret, if it has any. It goes by the layout, for the YAML may be broken.
+    fn shown(source: &str, line: usize) -> Option<usize> {
+        let indent = |text: &str| text.len() - text.trim_start().len();
+        let values = |text: &str| {
+            let is_key = |(at, _): &(usize, &str)| !text[..*at].ends_with(char::is_alphanumeric);
+            ["stringData:", "data:"]
+                .into_iter()
+                .find_map(|key| text.match_indices(key).find(is_key))
+                .map(|(at, key)| at + key.len())
+        };
+        let lines = Vec::from_iter(source.lines().take(line));
+        let (own, above) = lines.split_last().filter(|_| source.contains("Secret"))?;
+        let mut depth = indent(own);
+        let mut parents = above.iter().rev().filter(|text| {
+            let is_parent = !text.trim().is_empty() && !text.trim_start().starts_with('#') && indent(text) < depth;
+            depth = if is_parent { indent(text) } else { depth };
+            is_parent
+        });
+        match parents.position(|text| values(text).is_some()) {
+            None => values(own),
+            Some(0) => Some(own.find(':').map_or(0, |colon| colon + 1)),
+            Some(_) => Some(0),
+        }
     }
 }
 

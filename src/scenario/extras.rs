@@ -5,6 +5,7 @@
 use serde_json::Value;
 
 use super::planted::released;
+use super::profile::{self, Profile};
 use super::{ExpectedVerdict, Scenario, Spec, text};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
@@ -13,6 +14,8 @@ use crate::base::planted::Bugs;
 const BUGS: &str = "\0planted";
 /// Present if the verdict is [`AS_WRITTEN`].
 const WRITTEN: &str = "\0written";
+/// The name of its [`Profile`].
+const PROFILE: &str = "\0profile";
 /// `by_budget` for a file that has a `seed` and is not the plan of a storm.
 pub(super) const AS_WRITTEN: &str = "by_budget_as_written";
 
@@ -20,6 +23,7 @@ impl Scenario {
     /// Takes these values from the parsed file.
     pub(super) fn read_extras(&mut self, file: &Value) {
         self.plant(file["planted"].as_str().and_then(|names| names.parse().ok()));
+        self.files.extend(file[profile::KEY].as_str().map(|name| (PROFILE.into(), format!("#{name}"))));
         self.files.extend((file["verdict"] == AS_WRITTEN).then(|| (WRITTEN.into(), "#".into())));
     }
 
@@ -34,6 +38,11 @@ impl Scenario {
             self.files.insert(WRITTEN.into(), "#".into());
         }
         self.spec.seed = Some(seed);
+    }
+
+    /// The upstream release that the cache behaves like.
+    pub(crate) fn profile(&self) -> Option<Profile> {
+        serde_json::from_value(self.files.get(PROFILE)?.strip_prefix('#')?.into()).ok()
     }
 
     /// The planted bugs, if it has any.
@@ -55,6 +64,9 @@ impl Scenario {
         let mut value = text::value(spec);
         if let Some(bugs) = self.bugs() {
             value["planted"] = bugs.to_string().into();
+        }
+        if let Some(own) = self.profile() {
+            value[profile::KEY] = serde_json::json!(own);
         }
         if spec.verdict == ExpectedVerdict::ByBudget && self.files.contains_key(WRITTEN) {
             value["verdict"] = AS_WRITTEN.into();

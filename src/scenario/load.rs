@@ -12,6 +12,7 @@ use super::check::{self, Problem};
 use super::diagnostic::Diagnostic;
 use super::manifest::ManifestSource;
 use super::objects::Objects;
+use super::profile::{self, Profiled};
 use super::yaml::{Document, text_of};
 use super::{Scenario, Spec, mounts, properties, tachyon};
 
@@ -52,7 +53,11 @@ pub fn load(path: &str, read: Reader<'_>) -> Result<Scenario, LoadError> {
 /// As [`load`].
 pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, LoadError> {
     let document = Document::whole(path, text);
-    let mut spec: Spec = document.parse()?;
+    let whole = document.parse::<Value>().unwrap_or_default();
+    let Profiled(mut spec, profile) = match whole.get(profile::KEY) {
+        Some(_) => document.parse()?,
+        None => Profiled(document.parse()?, None),
+    };
     none(tell(&document, check::size(&spec)))?;
     let (objects, files) = read_all(path, &document, &spec, read)?;
     transcripts(&spec, &files).map_err(|mistake| Diagnostic { path: beside(path, &mistake.path), ..mistake })?;
@@ -78,7 +83,6 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
     let mut problems = check::spec(path, &spec);
     let (dataset, runtime) = &pairs[0];
     let mut written = Vec::new();
-    let whole = document.parse::<Value>().unwrap_or_default();
     leaves(&whole, "", &mut written);
     let is_written = |pointer: &str| written.iter().any(|own| own == pointer);
     // Plans of earlier releases leave out a root of /work.
@@ -88,7 +92,9 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
         &dataset.object.spec,
         is_plan || is_written("/workload/root"),
     ));
-    let set = properties::adopt(&runtime.object, &mut spec.parameters, |own| is_written(&format!("/parameters{own}")));
+    let set = properties::adopt((&runtime.object, profile), &mut spec.parameters, |own| {
+        is_written(&format!("/parameters{own}"))
+    });
     let set = set.map_err(|problems| LoadError(tell(&runtime.document, problems)))?;
     if let Some(storm) = &mut spec.storm {
         written.extend(set.iter().map(|own| format!("/parameters{own}")));
@@ -109,6 +115,11 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
         notes,
     };
     scenario.read_extras(&whole);
+    scenario.notes.extend(scenario.ignored_properties());
+    if profile.is_some() && (scenario.spec.storm.is_some() || scenario.spec.tachyon.is_some()) {
+        let message = "a storm and Tachyon are judged by what our own cache promises".into();
+        problems.push(Problem { place: profile::KEY.into(), message, help: "leave `profile` out".into() });
+    }
     problems.extend(check::planted(&scenario));
     problems.extend(check::names(&scenario));
     problems.extend(check::credentials(&scenario));

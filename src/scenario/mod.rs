@@ -48,6 +48,7 @@ pub mod load;
 pub(crate) mod documents;
 pub(crate) mod mounts;
 pub(crate) mod objects;
+pub(crate) mod profile;
 pub(crate) mod properties;
 
 pub mod schema;

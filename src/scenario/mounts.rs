@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::profile::Profile;
 use super::world::{Credentials, KeyPair, UnderStore};
 use super::{Scenario, Workload};
 use crate::base::Secret;
@@ -79,7 +80,9 @@ impl Scenario {
             let from = &option.value_from.secret_key_ref;
             Some((option.name.clone(), Secret::new(secrets.get(&from.name)?.get(&from.key)?)))
         });
-        MountOptions { options, secrets: secrets.collect() }
+        let mut all = MountOptions { options, secrets: secrets.collect() };
+        Profile::add_write_type(self.profile(), &mut all);
+        all
     }
 
     /// The keys of the dataset's mount on a bucket.

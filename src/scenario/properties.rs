@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::check::{self, Problem};
-use super::{Parameters, RuntimeManifest, Span};
+use super::profile::Profile;
+use super::{Parameters, RuntimeManifest, Scenario, Span};
 use crate::stack::wire::property::{bytes, duration};
 
 /// Reads a property's text as a parameter's value.
@@ -60,10 +61,11 @@ pub(crate) struct Setting {
 /// # Errors
 /// The property that cannot be read, and what to write.
 pub(crate) fn settings<'a>(
+    profile: Option<Profile>,
     get: impl Fn(&str) -> Option<&'a str>,
 ) -> Result<Vec<Setting>, (&'static str, &'static str)> {
     let mut found = BTreeMap::new();
-    for (property, parameter, (read, help)) in TABLE {
+    for (property, parameter, (read, help)) in TABLE.into_iter().filter(|(name, ..)| !Profile::ignores(profile, name)) {
         let Some(text) = get(property).filter(|_| property != CACHE_TIME || get(CACHE_ENABLED) != Some("false")) else {
             continue;
         };
@@ -93,9 +95,10 @@ fn try_applied(parameters: &Parameters, settings: &[Setting]) -> Option<Paramete
 }
 
 /// The parameters without what the runtime sets: the defaults of the images, which other runtimes use too.
-pub(crate) fn image_defaults(parameters: &Parameters, runtime: &RuntimeManifest) -> Parameters {
+pub(crate) fn image_defaults(scenario: &Scenario) -> Parameters {
+    let (parameters, runtime) = (&scenario.spec.parameters, &scenario.runtime);
     let (spec, defaults) = (runtime.spec(), json!(Parameters::default()));
-    let mut own = settings(|name| Some(find(runtime, &spec, name)?.1)).unwrap_or_default();
+    let mut own = settings(scenario.profile(), |name| Some(find(runtime, &spec, name)?.1)).unwrap_or_default();
     own.iter_mut().for_each(|setting| setting.value = defaults.pointer(setting.parameter).cloned().unwrap_or_default());
     applied(parameters, &own)
 }
@@ -113,7 +116,7 @@ fn find<'a>(runtime: &RuntimeManifest, spec: &'a Value, name: &str) -> Option<(S
 /// # Errors
 /// Properties that are malformed, that contradict the scenario, or that no cluster can run with.
 pub(super) fn adopt(
-    runtime: &RuntimeManifest,
+    (runtime, profile): (&RuntimeManifest, Option<Profile>),
     parameters: &mut Parameters,
     written: impl Fn(&str) -> bool,
 ) -> Result<Vec<&'static str>, Vec<Problem>> {
@@ -122,7 +125,7 @@ pub(super) fn adopt(
         let (place, text) = find(runtime, &spec, property).unwrap_or_default();
         Problem { place, message: format!("`{property}` is `{text}`: {what}"), help: help.into() }
     };
-    let own = settings(|name| Some(find(runtime, &spec, name)?.1))
+    let own = settings(profile, |name| Some(find(runtime, &spec, name)?.1))
         .map_err(|(property, help)| vec![problem(property, "invalid value", help)])?;
     let before = parameters.clone();
     *parameters = applied(&before, &own);
@@ -154,7 +157,8 @@ mod tests {
             let text = ["7777", "true"].into_iter().find(|text| read(text).is_some()).unwrap();
             let runtime = json!({"spec": {"properties": {format!("alluxio.{property}"): text}}});
             assert_eq!(judge("AlluxioRuntime", &runtime), Judged::default(), "{property}");
-            let set = applied(&Parameters::default(), &settings(|name| (name == property).then_some(text)).unwrap());
+            let set =
+                applied(&Parameters::default(), &settings(None, |name| (name == property).then_some(text)).unwrap());
             assert_ne!(json!(set).pointer(parameter), json!(Parameters::default()).pointer(parameter), "{property}");
         }
     }

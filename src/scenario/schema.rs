@@ -3,6 +3,7 @@
 use schemars::generate::SchemaSettings;
 
 use super::Spec;
+use super::profile::{self, Profile};
 
 /// The schema (draft 2020-12) as text, ending with a line feed. Kept in `scenarios/schema.json`.
 pub fn schema() -> String {
@@ -14,6 +15,11 @@ pub fn schema() -> String {
             "type": "string",
             "const": super::extras::AS_WRITTEN,
         }));
+    }
+    let mut profile = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<Profile>();
+    ["$schema", "title"].into_iter().for_each(|key| drop(profile.remove(key)));
+    if let Some(serde_json::Value::Object(keys)) = schema.get_mut("properties") {
+        keys.insert(profile::KEY.into(), profile.into());
     }
     // Field docs are written with line breaks of the source.
     schemars::transform::transform_subschemas(&mut unwrap_lines, &mut schema);

@@ -5,9 +5,10 @@ use serde_json::{Map, Value, json};
 use super::{Limits, Parameters, Spec, Workload};
 
 /// The keys in the order in which people write them.
-const ORDER: [&str; 16] = [
+const ORDER: [&str; 17] = [
     "name",
     "about",
+    "profile",
     "nodes",
     "kubernetes",
     "manifests",

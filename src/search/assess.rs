@@ -62,8 +62,9 @@ impl Request<'_> {
         let key = path.to_string_lossy().into_owned();
         if !written.contains_key(&key) {
             let spec = saved_as(&spec, "here.yaml", &path);
-            replace(&path, HEAD, &format!("{HEAD}{}", storm::text(&spec)))
-                .map_err(|error| Stopped::Unwritten(path, error))?;
+            // A storm is judged by what our own cache promises, so it has no profile.
+            let text = if spec.storm.is_some() { storm::text(&spec) } else { setup.scenario.text_with(&spec) };
+            replace(&path, HEAD, &format!("{HEAD}{text}")).map_err(|error| Stopped::Unwritten(path, error))?;
             written.insert(key.clone(), Scenario { path: key.clone(), spec, ..setup.scenario.clone() });
         }
         Ok(key)
@@ -109,11 +110,7 @@ impl Request<'_> {
                     .collect();
                 Row::of(setup, failure, &own, if number == 0 { self.limits } else { Limits::default() }, &program())
             };
-            Configuration {
-                files: setup.files.clone(),
-                assumptions: setup.assumptions.clone(),
-                failures: self.failures.iter().map(row).collect(),
-            }
+            Configuration::new(setup, self.failures.iter().map(row).collect())
         };
         Ok(Assessment::new(self.setups.iter().enumerate().map(configuration).collect()))
     }

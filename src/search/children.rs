@@ -72,6 +72,7 @@ fn start(
             .map(ToString::to_string)
             .into();
     args.extend(more);
+    args.extend(crate::outcome::upstream::chosen().map(|directory| format!("--upstream={directory}")));
     if let Some(trace) = trace {
         args.extend(["--trace".into(), trace.to_string_lossy().into_owned()]);
     }

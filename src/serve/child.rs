@@ -29,6 +29,13 @@ fn this_program() -> io::Result<Command> {
     Ok(command)
 }
 
+/// Sends a signal to a child that has not ended. Returns whether it was there to get it.
+#[doc(hidden)]
+pub fn send(child: &mut std::process::Child, signal: Signal) -> bool {
+    child.try_wait().is_ok_and(|ended| ended.is_none())
+        && rustix::process::kill_process(Pid::from_child(child), signal).is_ok()
+}
+
 impl Child {
     /// Starts `stormglass ARGS`, which appends to `log`.
     ///
@@ -58,7 +65,7 @@ impl Child {
 
     /// Whether it was there to get it.
     pub fn signal(&mut self, signal: Signal) -> bool {
-        self.ended().is_none() && rustix::process::kill_process(Pid::from_child(&self.process), signal).is_ok()
+        send(&mut self.process, signal)
     }
 
     /// Asks it to end, and waits so long. Returns whether it ended well.

@@ -9,6 +9,8 @@ pub mod journal;
 pub mod client;
 pub mod fuse;
 pub mod master;
+#[doc(hidden)]
+pub mod imitation;
 pub mod observe;
 mod path_locks;
 #[doc(hidden)]

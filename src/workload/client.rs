@@ -12,7 +12,7 @@ use super::plan::LoadSpec;
 use super::programs::{Program, edits};
 use super::record::Recorder;
 use super::user::User;
-use crate::base::lock;
+use crate::base::{Stream, lock};
 use crate::oracle::FinalTree;
 use crate::oracle::client_errors::ClientError;
 use crate::oracle::deadlines::SHORT;
@@ -30,6 +30,8 @@ pub struct Load {
     stopped: AtomicBool,
     /// Clients begin no step meanwhile.
     pub(crate) paused: AtomicBool,
+    /// Readers also read a file whose metadata they have cached.
+    pub(crate) warm: AtomicBool,
     pub(crate) errors: Mutex<Vec<ClientError>>,
     running: AtomicU32,
     begun: AtomicU64,
@@ -48,6 +50,7 @@ impl Load {
             recorder,
             stopped: AtomicBool::new(false),
             paused: AtomicBool::new(false),
+            warm: AtomicBool::new(false),
             errors: Mutex::default(),
             running: AtomicU32::new(0),
             begun: AtomicU64::new(0),
@@ -156,11 +159,21 @@ pub(crate) async fn run_with(
     let client = Arc::new(FileSystemClient::audited(client, load.recorder.audit(number)));
     let user = User::new(&load, number, mount(client));
     let program = load.spec.program(number);
-    let mut stream = chance::stream("workload");
+    let stream = chance::stream("workload");
     user.mounted().await;
     if let Err(errno) = program.set_up(&user).await {
         tracing::debug!(client = number, %errno, "not set up");
     }
+    if program == Program::Reads && load.warm.load(Ordering::Relaxed) {
+        let warm = user.read_warm(chance::stream("warm reads"));
+        futures_util::future::join(work(&load, &user, program, stream), warm).await;
+    } else {
+        work(&load, &user, program, stream).await;
+    }
+}
+
+async fn work(load: &Load, user: &User<'_>, program: Program, mut stream: Stream) {
+    let number = user.number();
     while !load.over() {
         sleep(stream.duration(load.spec.think.0, load.spec.think.1)).await;
         if load.over() {
@@ -172,7 +185,7 @@ pub(crate) async fn run_with(
         }
         load.begun.fetch_add(1, Ordering::Relaxed);
         let from = load.recorder.now();
-        if let Err(errno) = program.step(&user, &mut stream).await {
+        if let Err(errno) = program.step(user, &mut stream).await {
             *lock(&load.failed).entry(errno).or_default() += 1;
             let error =
                 ClientError { client: number, program: program.name(), errno, from, until: load.recorder.now() };

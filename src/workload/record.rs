@@ -5,6 +5,7 @@
 //! `Stat`: it promises as much about the path. Requests that promise nothing about the namespace are left out.
 
 mod objects;
+mod unindexed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};

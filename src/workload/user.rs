@@ -237,6 +237,30 @@ impl<'a> User<'a> {
         self.call(Read, self.is_seeded(path), read).await
     }
 
+    /// Reads pieces of one stored file until the load ends. It stays open, so its blocks are known without a master, as they are to a
+    /// client of Alluxio that has cached the file's status. After an error it is opened again.
+    pub(super) async fn read_warm(&self, mut dice: base::Stream) {
+        let (Some(path), spec) = (dice.pick(&self.outside), self.spec()) else { return };
+        let mut open = None;
+        while !self.over() {
+            let read = async {
+                let file = match open.take() {
+                    Some(file) => file,
+                    None => CheckedFile::open(&self.fuse, self.recorder(), self.number, path).await?,
+                };
+                let read = file.read(0, dice.range(spec.read_size.0..=spec.read_size.1)).await;
+                if read.is_ok() {
+                    open = Some(file)
+                } else {
+                    file.close().await
+                }
+                read.map(drop)
+            };
+            let _counted = self.call(Access::WarmRead, true, read).await;
+            sleep(dice.duration(spec.think.0, spec.think.1)).await;
+        }
+    }
+
     /// A file from its beginning to its end.
     pub(super) async fn read_all(&self, path: &str) -> Result<(), Errno> {
         let open = CheckedFile::open(&self.fuse, self.recorder(), self.number, path);

@@ -2,7 +2,8 @@
 #![expect(clippy::disallowed_methods, reason = "a test writes manifests, and reads what the program wrote")]
 
 use std::collections::BTreeMap;
-use std::process::Output;
+use std::io::Write;
+use std::process::{Output, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -97,6 +98,159 @@ fn a_loss_names_its_setting_and_write_through_prevents_it() {
     assert!(page.contains("&lt;b&gt;.yaml") && !page.contains("<b>.yaml") && !page.contains("example-key"));
 }
 
+/// A dataset on a bucket, and a runtime of this kind with these fields.
+fn cache(kind: &str, mount: &str, fields: &str) -> String {
+    format!(
+        "{{apiVersion: data.fluid.io/v1alpha1, kind: Dataset, metadata: {{name: demo}}, spec: {{accessModes: [ReadWriteMany], mounts: [{mount}]}}}}\n---\n\
+         {{apiVersion: data.fluid.io/v1alpha1, kind: {kind}Runtime, metadata: {{name: demo}}, \
+         spec: {{replicas: 1, tieredstore: {{levels: [{{mediumtype: MEM, path: /dev/shm, quota: 1Gi}}]}}, {fields}}}}}\n"
+    )
+}
+
+const BUCKET: &str = "{name: demo, mountPoint: 's3://demo/', options: {fs.s3.endpoint: store.example.org}}";
+
+#[test]
+fn following_each_piece_of_advice_removes_the_loss() {
+    let claim = "volumes: [{name: meta, persistentVolumeClaim: {claimName: meta}}]";
+    let one_on_a_claim = |property: &str| {
+        format!(
+            "{claim}, master: {{replicas: 1, volumeMounts: [{{name: meta, mountPath: /metadata}}], properties: {{{property}: /metadata/journal}}}}"
+        )
+    };
+    let through = |prefix: &str| format!("properties: {{{prefix}.user.file.writetype.default: CACHE_THROUGH}}");
+    let (alluxio, goosefs, three) = (through("alluxio"), through("goosefs"), "master: {replicas: 3}");
+    let (kept, web) =
+        (one_on_a_claim("alluxio.master.journal.folder"), "{name: demo, mountPoint: 'https://web.example.org/'}");
+    let cache_only = BUCKET.replace("options: {", "options: {writePolicy: CACHE_ONLY, ");
+    let cases = [
+        (
+            "Alluxio",
+            "master-pod-deleted",
+            (BUCKET, alluxio.clone()),
+            "mount it at /metadata",
+            (BUCKET, format!("{alluxio}, {kept}")),
+        ),
+        (
+            "Alluxio",
+            "rolling-drain",
+            (BUCKET, alluxio.clone()),
+            "add a claim to `volumes`",
+            (BUCKET, format!("{alluxio}, {kept}")),
+        ),
+        ("Alluxio", "all-power-lost", (web, alluxio.clone()), "mount a bucket", (BUCKET, alluxio.clone())),
+        (
+            "GooseFS",
+            "all-power-lost",
+            (BUCKET, three.into()),
+            "set CACHE_THROUGH",
+            (BUCKET, format!("{goosefs}, {three}")),
+        ),
+        (
+            "GooseFS",
+            "master-pod-deleted",
+            (BUCKET, goosefs.clone()),
+            "three masters",
+            (BUCKET, format!("{goosefs}, {three}")),
+        ),
+        (
+            "Jindo",
+            "all-power-lost",
+            (BUCKET, String::new()),
+            "put it on a claim",
+            (BUCKET, one_on_a_claim("namespace.meta-dir")),
+        ),
+        (
+            "Jindo",
+            "all-power-lost",
+            (&cache_only, one_on_a_claim("namespace.meta-dir")),
+            "set WRITE_THROUGH",
+            (&cache_only.replace("CACHE_ONLY", "WRITE_THROUGH"), one_on_a_claim("namespace.meta-dir")),
+        ),
+    ];
+    for (kind, failure, before, advice, after) in cases {
+        let folder =
+            Folder::new(&[("a.yaml", &cache(kind, before.0, &before.1)), ("b.yaml", &cache(kind, after.0, &after.1))]);
+        let (code, rows) = folder
+            .assess(&format!("a.yaml --against b.yaml --only {failure} --clients 1 --writes --zones 1 --for 40s"));
+        let [lost, advised] = [0, 1].map(|side| &rows[side][0]);
+        assert!(lost["losses"].to_string().contains(advice), "{kind}, {failure}: {lost}");
+        assert_eq!(
+            (code, &advised["runs"], &advised["losses"][0]),
+            (Some(0), &1.into(), &Value::Null),
+            "{kind}, {failure}: {advised}"
+        );
+    }
+}
+
+#[test]
+fn a_second_mount_at_the_journal_is_refused() {
+    let fields = "volumes: [{name: meta, emptyDir: {}}], master: {volumeMounts: [{name: meta, mountPath: /journal}]}";
+    let output = Folder::new(&[("a.yaml", &cache("Alluxio", BUCKET, fields))]).run("assess a.yaml");
+    assert!(output.status.code() == Some(2) && text(&output.stderr).contains("master.journal.folder"), "{output:?}");
+}
+
+#[test]
+fn a_piped_export_is_assessed_without_its_other_objects_and_none_of_its_keys_is_written() {
+    let owner = "ownerReferences: [{apiVersion: data.fluid.io/v1alpha1, kind: Dataset, name: demo, uid: abc}]";
+    let mount = BUCKET.replace("options: {", "options: {aws.accessKeyId: the-key-id, aws.secretKey: hush-option, ");
+    let export = cache("Alluxio", &mount, "master: {replicas: 3}").replace(
+        "Runtime, metadata: {",
+        &format!("Runtime, status: {{masterPhase: Ready}}, metadata: {{uid: def, {owner}, "),
+    );
+    let others = [
+        "{apiVersion: v1, kind: Secret, metadata: {name: other}, stringData: {password: hush-secret}}",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: other}, data: {password: hush-map}}",
+        "{apiVersion: v1, kind: LimitRange, metadata: {name: limits}}",
+        "{apiVersion: v1, kind: Pod, metadata: {name: app}, spec: {containers: [{name: app, image: 'team/app:1'}]}}",
+        &format!(
+            "{{apiVersion: v1, kind: Service, metadata: {{name: demo-master-0, {owner}}}, spec: {{clusterIP: None}}}}"
+        ),
+    ];
+    let folder = Folder::new(&[]);
+    let mut child = program();
+    child.current_dir(&folder.0).args("assess - --only leader-killed --seeds 0..1 --clients 1".split(' '));
+    let mut child = child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    child.stdin.take().unwrap().write_all(format!("{export}---\n{}", others.join("\n---\n")).as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    let report = text(&output.stdout);
+    assert!(output.status.success() && report.starts_with("conclusion\n  The longest median stall"), "{output:?}");
+    for said in ["LimitRange limits", "Pod app", "Service demo-master-0", "calibrated against real Alluxio"] {
+        assert!(report.contains(said), "{said}: {report}");
+    }
+    let written = ["index.html", "a/no-failure.yaml", "a/leader-killed-after-10s.yaml"]
+        .map(|name| folder.read(&format!("assessment/{name}")));
+    assert!(
+        written.iter().chain([&report]).all(|text| !text.contains("hush") && !text.contains("the-key-id")),
+        "{written:?}"
+    );
+}
+
+#[test]
+fn an_error_in_a_secret_shows_none_of_its_values() {
+    for values in ["\n  a: hush\n  a: hush", "\n  a: hush: x", " {a: hush, a: hush}", "\n  a:\n    hush: x: y"] {
+        let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s}}\nstringData:{values}\n");
+        let output = Folder::new(&[("s.yaml", &secret)]).run("assess cache.yaml s.yaml");
+        let said = text(&output.stderr);
+        assert!(output.status.code() == Some(2) && said.contains("s.yaml:") && !said.contains("hush"), "{said}");
+    }
+}
+
+#[test]
+fn a_folder_with_other_files_can_be_assessed_twice() {
+    let folder = Folder::new(&[("values.yaml", "replicas: 3\n")]);
+    for _ in 0..2 {
+        let output = folder.run("assess . --only leader-killed --seeds 0..1 --clients 1 --for 10s");
+        assert!(output.status.success() && text(&output.stderr).contains("hold no manifests"), "{output:?}");
+    }
+}
+
+#[test]
+fn a_warm_read_needs_no_leader() {
+    let (_, rows) = Folder::new(&[]).assess("cache.yaml --only leader-killed --clients 1 --for 40s");
+    let stall = |kind: &str| rows[0][0][kind]["max_ms"].as_u64().unwrap();
+    assert!(stall("warm_reads") < 1_000 && stall("reads") > 15_000, "{}", rows[0]);
+}
+
 #[test]
 fn a_fuse_crash_ends_a_pods_reads_unless_fluid_recovers_the_mount() {
     for (flag, unrecovered) in [("", 1), (" --fuse-recovery", 0)] {
@@ -159,7 +313,6 @@ fn bad_manifests_are_refused_with_their_line_before_anything_runs() {
             "needs a `value`",
         ),
         (pod.into(), "other.yaml:6", "RFC 1123 label"),
-        ("apiVersion: v1\nkind: LimitRange\nmetadata: {name: a}".into(), "other.yaml:2", "leave it out"),
     ] {
         let folder = Folder::new(&[("other.yaml", &other)]);
         let output = folder.run("assess cache.yaml other.yaml");

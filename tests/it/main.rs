@@ -3,6 +3,7 @@
 
 mod assess;
 mod cache;
+mod calibration;
 mod cli;
 mod client;
 mod conformance;
@@ -44,6 +45,7 @@ mod single_master;
 mod stores;
 mod tidy;
 mod under_store;
+mod upstream;
 mod wide;
 mod worker;
 mod zookeeper;

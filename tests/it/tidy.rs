@@ -76,8 +76,8 @@ fn ten_durations_decide_a_storm() {
         WRITTEN_LIMIT FORMS_WITHIN NODES_WITHIN BOUND_WITHIN EVENTUALLY ASKED_FOR FINEST EVENTS_WITHIN \
         ROW_LAG BACK_OFF_MAX PODS_GO DATASET_CONVERGES MOUNTS_CONVERGE REGISTRATIONS_CONVERGE";
     let paths = ["src/oracle", "src/runner", "src/workload"].into_iter().flat_map(walk);
-    // A live run has no simulated clock, and is no storm.
-    let paths = paths.filter(|path| !path.starts_with("src/runner/live/"));
+    // A live run has no simulated clock, and is no storm. Real Alluxio has timers of its own.
+    let paths = paths.filter(|path| !path.starts_with("src/runner/live/") && !path.starts_with("src/runner/upstream/"));
     // A run replaces the default bounds in `record.rs`.
     for path in
         paths.filter(|path| !path.contains("test") && !path.ends_with("generated.rs") && path != "src/oracle/record.rs")

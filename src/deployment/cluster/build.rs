@@ -8,6 +8,7 @@ use super::{Cluster, Member, Programs};
 use crate::base::time::nanos;
 use crate::base::{HostId, Seed, Stream};
 use crate::deployment::kubernetes::{Ground, Kubernetes};
+use crate::kube::fluid::api::MediumType;
 use crate::scenario::target::Role;
 use crate::scenario::{self, PlannedHost, Scenario};
 use crate::stack::worker::store::blocks_dir;
@@ -82,8 +83,10 @@ fn member(lab: &Lab, scenario: &Scenario, plan: PlannedHost, clocks: &mut Stream
     let ip = address(plan.role, plan.index, 0);
     let host = lab.world.add_host(&plan.name, ip);
     lab.world.set_clock(host, clock(scenario, clocks));
-    // Tachyon's workers keep files in memory, and nothing else.
-    let memory = scenario.runtime.tachyon().is_some() && plan.role == Role::Worker;
+    // Tachyon's workers keep files in memory, and nothing else. So do Alluxio's, if all their tiers are MEM.
+    let all_mem = || scenario.runtime.tieredstore().levels.iter().all(|level| level.mediumtype == MediumType::Mem);
+    let memory = plan.role == Role::Worker
+        && (scenario.runtime.tachyon().is_some() || scenario.profile().is_some() && all_mem());
     let disk = || disk(lab, host, DiskConfig { volatile: memory, ..disk_config(scenario, disks) });
     let disk = matches!(plan.role, Role::Master | Role::Worker).then(disk);
     Member { disk, memory, ..Member::new(plan, host, ip) }

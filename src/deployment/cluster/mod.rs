@@ -9,6 +9,7 @@ mod directory;
 mod member;
 mod objects;
 mod pods;
+mod profiled;
 mod programs;
 mod servers;
 mod target;
@@ -22,6 +23,7 @@ use build::address;
 pub use build::{build, burst, latency, ratio};
 pub use member::{Life, Member};
 pub(crate) use objects::{Store, StoredObject};
+pub(crate) use profiled::Behaviour;
 pub(crate) use programs::JOURNAL_DIR;
 pub use programs::{
     JOURNAL_PORT, MASTER_PORT, Programs, WORKER_PORT, client_options, master_config, url_path, web_options,

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use super::Member;
 use super::servers::{StoreServer, servers};
+use super::{Behaviour, Member};
 use crate::rt::backend::BoxFuture;
 use crate::rt::{select2, signal};
 pub use crate::scenario::control::JOURNAL_PORT;
@@ -42,6 +42,7 @@ const MILLIONTHS_PER_PERMILLE: u32 = 1_000;
 /// Configurations of all programs.
 pub struct Programs {
     parameters: Parameters,
+    pub(crate) behaviour: Behaviour,
     members: BTreeMap<NodeId, Peer>,
     levels: Vec<LevelConfig>,
     servers: BTreeMap<String, StoreServer>,
@@ -71,6 +72,7 @@ impl Programs {
         let shared = scenario.runtime.tachyon().map(|tachyon| shared(tachyon, &scenario.spec.parameters, &servers));
         Self {
             parameters: scenario.spec.parameters.clone(),
+            behaviour: Behaviour(scenario.profile()),
             members: masters.map(|member| (node_id(member), peer(member))).collect(),
             levels: levels(scenario),
             stores: stores.iter().map(|store| (store.url.clone(), store.host().to_owned())).collect(),
@@ -136,7 +138,7 @@ impl Programs {
     /// How clients of the masters behave.
     pub fn client_options(&self) -> ClientOptions {
         let journal = self.shared.as_ref().map(|(journal, _)| journal.clone());
-        ClientOptions { journal, ..client_options(&self.parameters, self.master_addresses()) }
+        self.behaviour.client(ClientOptions { journal, ..client_options(&self.parameters, self.master_addresses()) })
     }
 
     /// How clients and workers reach under-stores.
@@ -147,8 +149,10 @@ impl Programs {
     /// The program of a member, for its next start.
     pub(super) fn program(&self, member: &Member) -> BoxFuture {
         match member.plan.role {
-            Role::Master => Box::pin(master(self.master(member), self.web_options(), member.observer.clone())),
-            Role::Worker => Box::pin(worker(self.worker(member))),
+            Role::Master => {
+                Box::pin(master(self.behaviour, self.master(member), self.web_options(), member.observer.clone()))
+            }
+            Role::Worker => Box::pin(worker(self.behaviour, self.worker(member))),
             // A mount waits for the clients that use it; the workload starts them on this host.
             Role::Fuse => Box::pin(async {
                 let _ = signal::terminated().await;
@@ -190,7 +194,7 @@ impl Programs {
             listen: SocketAddr::new(member.ip.into(), WORKER_PORT),
             masters: self.master_addresses(),
             levels: self.levels.clone(),
-            tuning: worker_tuning(&self.parameters),
+            tuning: self.behaviour.worker(&self.parameters, worker_tuning(&self.parameters)),
             web: self.web_options(),
         }
     }
@@ -302,20 +306,16 @@ pub fn url_path(url: &str) -> &str {
     after.find('/').map_or("/", |at| &after[at..])
 }
 
-async fn master(config: MasterConfig, web: WebOptions, observer: Arc<Observer>) {
-    let stop = async {
-        if signal::terminated().await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    };
-    let master = Master::new(config, server_stores(web), observer);
-    if let Err(error) = master.run_boxed(Box::pin(stop)).await {
+async fn master(behaviour: Behaviour, config: MasterConfig, web: WebOptions, observer: Arc<Observer>) {
+    let alone = config.members.len() == 1;
+    if let Err(error) = behaviour.run_master(Master::new(config, server_stores(web), observer), alone, false).await {
         tracing::error!(%error, "the master ends");
     }
 }
 
-async fn worker(config: WorkerConfig) {
+async fn worker(behaviour: Behaviour, config: WorkerConfig) {
     let run = async {
+        behaviour.start_worker().await;
         let stores = server_stores(config.web);
         if let Err(error) = Worker::run_with(config, stores).await {
             tracing::error!(%error, "the worker ends");

@@ -24,6 +24,7 @@ use std::sync::{Arc, Mutex};
 
 use self::desk::{Desk, Medium, Order};
 pub(crate) use self::images::cache::backup_file;
+pub(crate) use self::images::knows_image;
 use self::images::{FluidSetup, Images};
 pub use self::machine::{Container, Home, Lived, Machine, Part};
 use self::machine::{Identity, MachineTimes};

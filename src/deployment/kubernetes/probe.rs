@@ -20,6 +20,7 @@ use crate::rt::fs;
 use crate::rt::time::{Duration, timeout};
 use crate::rt::{Either, select2};
 use crate::scenario::mounts::on_file_server;
+use crate::scenario::profile::Profile;
 use crate::stack::client::FileSystemClient;
 use crate::stack::ufs::writable;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterRequest};
@@ -197,7 +198,8 @@ impl CacheProbe for ExecProbe {
             options.extend(access);
         }
         let secrets = secrets.into_iter().map(|(name, value)| (name, Secret::new(value))).collect();
-        let options = MountOptions { options, secrets };
+        let mut options = MountOptions { options, secrets };
+        Profile::add_write_type(self.images.behaviour.0, &mut options);
         // A web under-store cannot be written, whatever the dataset says.
         let read_only = read_only || !writable::is(&location);
         let is_subject = self.images.is_subject(&master.namespace, &master.name);

@@ -12,6 +12,7 @@ use crate::stack::client::{ClientOptions, FileSystemClient};
 use crate::stack::fuse::FuseOptions;
 use crate::stack::fuse::workers::Workers;
 use crate::stack::master::backup;
+use crate::stack::wire::master::Admin;
 use crate::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockInfo, FsError, FsResult, WorkerAddress};
 
@@ -39,13 +40,20 @@ impl ClientTool {
         Self { client: FileSystemClient::new(options), workers, launch }
     }
 
-    /// All files at or below `path`, in order.
-    async fn files(&self, path: &str) -> Result<Vec<String>, FsError> {
+    /// All files at or below `path`, in order. With `sync`, each directory is listed again in its under-store.
+    async fn files(&self, path: &str, sync: bool) -> Result<Vec<String>, FsError> {
         let (mut found, mut todo) = (Vec::new(), vec![path.to_owned()]);
         while let Some(path) = todo.pop() {
             if !self.client.stat(&path, self.client.deadline()).await?.dir {
                 found.push(path);
                 continue;
+            }
+            if sync {
+                match self.client.admin(Admin::Reload { path: path.clone() }, self.client.deadline()).await {
+                    // It lies on no under-store.
+                    Ok(()) | Err(FsError::Invalid(_)) => {}
+                    Err(error) => return Err(error),
+                }
             }
             let entries = self.client.list(&path, self.client.deadline()).await?;
             todo.extend(entries.into_iter().map(|entry| format!("{}/{}", path.trim_end_matches('/'), entry.name)));
@@ -118,7 +126,7 @@ impl CacheTool for ClientTool {
     }
 
     fn load_metadata<'a>(&'a self, path: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.files(path).await.map(drop).map_err(|error| failed("fs ls -R", error)) })
+        Box::pin(async move { self.files(path, true).await.map(drop).map_err(|error| failed("fs ls -R", error)) })
     }
 
     fn set_replication<'a>(&'a self, path: &'a str, _: u32) -> Answer<'a, ()> {
@@ -130,7 +138,7 @@ impl CacheTool for ClientTool {
 
     fn load<'a>(&'a self, path: &'a str, replication: u32) -> Answer<'a, ()> {
         Box::pin(async move {
-            for file in self.files(path).await.map_err(|error| failed("fs distributedLoad", error))? {
+            for file in self.files(path, false).await.map_err(|error| failed("fs distributedLoad", error))? {
                 let cached = self.cache(&file, replication as usize).await;
                 cached.map_err(|error| failed("fs distributedLoad", error))?;
             }

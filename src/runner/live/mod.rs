@@ -135,6 +135,7 @@ pub fn refusal(scenario: &Scenario) -> Option<String> {
             "it uses HDFS"
         }
         () if spec.under_stores.iter().any(UnderStore::is_directory) => "it has a directory as an under-store",
+        () if scenario.profile().is_some() => "it has a `profile`, and our real processes are our own cache",
         () if scenario.bugs().is_some() => "real processes have no planted bugs",
         () => return None,
     };

@@ -136,6 +136,18 @@ pub fn runtime(scenario: &Scenario) -> Vec<Problem> {
             "list its paths in one level",
         );
     }
+    let mounts = runtime.spec()["master"]["volumeMounts"].as_array().cloned().unwrap_or_default();
+    for (i, mount) in mounts.iter().enumerate().filter(|_| runtime.flavor() != Flavor::Jindo && !by_hand) {
+        let help = format!(
+            "mount it elsewhere, and set `{}master.journal.folder` to a directory in it",
+            runtime.flavor().prefix()
+        );
+        let (place, message) = (
+            format!("spec.master.volumeMounts.{i}.mountPath"),
+            "Fluid mounts /journal itself, and Kubernetes refuses a second mount there",
+        );
+        found.unless(mount["mountPath"] != "/journal", &place, message, &help);
+    }
     if direct {
         needs_kubernetes(&mut found, &runtime.spec(), fields::RUNTIME_ALONE);
     }

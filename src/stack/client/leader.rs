@@ -62,6 +62,7 @@ pub struct Leader {
 pub struct LeaderFinder {
     masters: Vec<Channel<MasterProtocol>>,
     times: LeaderTimes,
+    in_turn: bool,
     state: Mutex<State>,
     /// One caller asks at a time; the others wait for what it finds.
     asking: chan::Mutex<()>,
@@ -103,6 +104,7 @@ impl LeaderFinder {
         Self {
             masters: masters.into_iter().map(Channel::new).collect(),
             times,
+            in_turn: crate::stack::imitation::polls_in_turn(),
             state: Mutex::new(state),
             asking: chan::Mutex::new(()),
         }
@@ -188,6 +190,7 @@ impl LeaderFinder {
         let _turn = self.asking.lock().await;
         let (mut asking, mut silent) = (FuturesUnordered::new(), BTreeSet::new());
         let (mut to_ask, mut wait) = (self.round(), self.times.wait_base);
+        let patience = if self.in_turn { self.times.per_master } else { PATIENCE };
         loop {
             if let Some(leader) = self.current() {
                 return Ok(leader);
@@ -195,7 +198,7 @@ impl LeaderFinder {
             to_ask.retain(|i| !silent.contains(i));
             let next = (!to_ask.is_empty()).then(|| to_ask.remove(0));
             let until =
-                Instant::now() + next.map_or_else(|| lock(&self.state).chance.duration(wait / 2, wait), |_| PATIENCE);
+                Instant::now() + next.map_or_else(|| lock(&self.state).chance.duration(wait / 2, wait), |_| patience);
             if let Some(i) = next {
                 silent.insert(i);
                 asking.push(async move { (i, self.ask(&self.masters[i]).await) });
@@ -209,8 +212,8 @@ impl LeaderFinder {
                         (state.leader, state.last, state.lost) = (Some(leader.clone()), None, None);
                         return Ok(leader);
                     }
-                    Asked::Hint(hint) => self.ask_next(&mut to_ask, &hint),
-                    Asked::Nothing => {}
+                    Asked::Hint(hint) if !self.in_turn => self.ask_next(&mut to_ask, &hint),
+                    Asked::Hint(_) | Asked::Nothing => {}
                 }
                 if next == Some(i) {
                     break;
@@ -240,8 +243,8 @@ impl LeaderFinder {
 
     /// The masters in the order in which the next round asks them.
     fn round(&self) -> Vec<usize> {
-        let mut to_ask = order(self.masters.len(), |i| self.is_last(i));
-        if let Some(first) = lock(&self.state).first.take() {
+        let mut to_ask = order(self.masters.len(), |i| !self.in_turn && self.is_last(i));
+        if let Some(first) = lock(&self.state).first.take().filter(|_| !self.in_turn) {
             self.ask_next(&mut to_ask, &first);
         }
         to_ask

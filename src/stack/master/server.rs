@@ -31,6 +31,7 @@ use crate::rt::net::TcpListener;
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::rt::{Either, select2};
+use crate::stack::imitation;
 use crate::stack::observe::{Observer, Role};
 use crate::stack::ufs::{MountSource, Mounted, UfsFuture, UnderStore};
 use crate::stack::wire::rpc::{MasterProtocol, serve};
@@ -214,6 +215,9 @@ async fn take_office(service: Arc<Service>, term: u64) {
             return;
         }
         sleep(CONFIRM_RETRY).await;
+    }
+    if let Some(time) = imitation::promotion() {
+        sleep(time).await;
     }
     if let Some(term) = enter_office(&service, term) {
         let upgrade = OptionFuture::from(is_new.then(|| service.upgrade_new_group(&term)));

@@ -5,6 +5,7 @@
 //! scenario's parameters, which stand for the defaults of the image.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -19,14 +20,16 @@ use crate::kube::fluid::chart::JOURNAL_BACKUP;
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::runtime::ContainerSpec;
 use crate::rt::fs;
+use crate::rt::time::{Instant, sleep_until};
 use crate::rt::{Either, select2, signal};
 use crate::scenario::Parameters;
 use crate::scenario::properties::{applied, settings};
-use crate::stack::client::ClientOptions;
+use crate::stack::client::{ClientOptions, FileSystemClient};
 use crate::stack::fuse::FuseOptions;
 use crate::stack::master::raft::{NodeId, Peer};
 use crate::stack::master::{Master, MasterConfig};
 use crate::stack::observe::Observer;
+use crate::stack::wire::master::Change;
 use crate::stack::wire::{Medium, WorkerAddress};
 use crate::stack::worker::Worker;
 use crate::stack::worker::config::WorkerConfig;
@@ -35,6 +38,11 @@ use crate::stack::worker::store::{LevelConfig, blocks_dir};
 
 /// Election timeout of a master that is alone: Alluxio overrides its defaults with 500 ms to 1 s.
 const ALONE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(1));
+
+/// Of the startup probe in Fluid's chart.
+const PROBE_DELAY: Duration = Duration::from_secs(5);
+const PROBE_PERIOD: Duration = Duration::from_secs(20);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Linux's memory that looks like a directory, on every node.
 const MEMORY: &str = "/dev/shm";
@@ -128,8 +136,8 @@ impl Launch {
             return Ok(images.parameters.clone());
         }
         let properties = self.properties(flavor, role, "").await?;
-        let own =
-            settings(|name| properties.get(name)).map_err(|(name, help)| format!("invalid property {name}: {help}"))?;
+        let own = settings(images.behaviour.0, |name| properties.get(name))
+            .map_err(|(name, help)| format!("invalid property {name}: {help}"))?;
         Ok(applied(&images.parameters, &own))
     }
 
@@ -249,14 +257,35 @@ async fn master(
         (config.raft.election_min, config.raft.election_max) = ALONE;
     }
     config.init_from_backup = backup_file(&launch.spec).map(|file| launch.real(&file)).transpose()?;
-    let stop = async {
-        if signal::terminated().await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    };
     launch.log.write(&format!("{} master starts on {}\n", flavor.word(), bind.0));
     let master = Master::new(config, server_stores(web_options()), observer);
-    master.run_boxed(Box::pin(stop)).await.map_err(|error| error.to_string())
+    let life = images.behaviour.run_master(master, alone, images.scripted.is_some());
+    let pod = &launch.spec.pod;
+    let ended = match images.scripted.as_deref().filter(|_| alone && images.is_subject(&pod.namespace, &pod.name)) {
+        Some(mounts) => {
+            let own = ClientOptions { masters: vec![bind.0.to_string()], ..client_of(&images, flavor, &launch).await? };
+            let Either::Left(ended) = select2(life, startup_probe(own, mounts)).await;
+            ended
+        }
+        None => life.await,
+    };
+    ended.map_err(|error| error.to_string())
+}
+
+/// Fluid's `mount.sh` in the pod of a lone master, until it succeeds once.
+async fn startup_probe(master: ClientOptions, mounts: &[Change]) -> Infallible {
+    let (mut due, client) = (Instant::now() + PROBE_DELAY, FileSystemClient::new(master));
+    loop {
+        sleep_until(due).await;
+        let mut mounted = true;
+        for mount in mounts {
+            mounted &= client.change(mount.clone(), due + PROBE_TIMEOUT).await.answer().is_ok();
+        }
+        if mounted {
+            return std::future::pending().await;
+        }
+        due += PROBE_PERIOD;
+    }
 }
 
 fn java_levels(properties: &Properties) -> Result<Vec<(Level, Vec<String>)>, String> {
@@ -315,17 +344,20 @@ async fn worker(
     }
     let dirs = config_levels.iter().flat_map(|level: &LevelConfig| &level.paths);
     let _ = store.set(dirs.map(|dir| blocks_dir(dir)).collect());
-    let listen = launch.listen(port);
+    let (listen, parameters) = (launch.listen(port), launch.parameters(&images, flavor, "worker").await?);
     let config = WorkerConfig {
         address: WorkerAddress(listen.to_string()),
         listen,
         masters: launch.masters(flavor).await?,
         levels: config_levels,
-        tuning: worker_tuning(&launch.parameters(&images, flavor, "worker").await?),
+        tuning: images.behaviour.worker(&parameters, worker_tuning(&parameters)),
         web: web_options(),
     };
     launch.log.write(&format!("{} worker starts on {listen}\n", flavor.word()));
-    let run = async { Worker::run_with(config, server_stores(web_options())).await.map_err(|error| error.to_string()) };
+    let run = async {
+        images.behaviour.start_worker().await;
+        Worker::run_with(config, server_stores(web_options())).await.map_err(|error| error.to_string())
+    };
     match select2(run, signal::terminated()).await {
         Either::Left(ended) => ended.map(drop),
         Either::Right(_) => Ok(()),
@@ -337,7 +369,8 @@ async fn worker(
 /// # Errors
 /// The container does not know them.
 pub async fn client_of(images: &Images, flavor: Flavor, launch: &Launch) -> Result<ClientOptions, String> {
-    Ok(client_options(&launch.parameters(images, flavor, "fuse").await?, launch.masters(flavor).await?))
+    let own = client_options(&launch.parameters(images, flavor, "fuse").await?, launch.masters(flavor).await?);
+    Ok(images.behaviour.client(own))
 }
 
 async fn fuse(images: Arc<Images>, flavor: Flavor, launch: Launch) -> Result<(), String> {
@@ -349,6 +382,7 @@ async fn fuse(images: Arc<Images>, flavor: Flavor, launch: Launch) -> Result<(),
         block_size: parameters.master.block_size.get(),
         local_host: Some(launch.machine.id.ip.to_string()),
         attr_bound: parameters.client.attribute_cache.0,
+        times: images.behaviour.data_times(),
         ..FuseOptions::default()
     };
     let target = launch.on_node(point);

@@ -19,7 +19,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use super::machine::{Machine, Part, Spot, mount_of, on_node};
+use crate::deployment::cluster::Behaviour;
 use crate::kube::csi::mount::MountTable;
+use crate::kube::fluid::api::Mount;
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::fluid::images::{self as names, Program as Kind};
 use crate::kube::fluid::probe::Reads;
@@ -27,9 +29,11 @@ use crate::kube::runtime::{ContainerId, ContainerSpec, ExecOutput, Propagation};
 use crate::oracle::history::FIRST_MOUNT;
 use crate::rt::backend::{search, world_now};
 use crate::rt::signal;
+use crate::scenario::mounts::is_writable;
 use crate::scenario::properties::image_defaults;
 use crate::scenario::{Parameters, Scenario};
 use crate::stack::fuse::Errno;
+use crate::stack::wire::master::Change;
 use crate::workload::Recorder;
 
 pub use super::machine::Log;
@@ -113,10 +117,19 @@ pub async fn until_terminated() -> i32 {
     0
 }
 
+/// Whether the simulated registry has the image.
+pub(crate) fn knows_image(image: &str) -> bool {
+    let bare = image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(name, _)| name);
+    cache::flavor(image).is_some() || FLUID.contains(&bare) || app::known(image)
+}
+
 /// The registry of images.
 pub struct Images {
     /// Defaults of the cache's images.
     pub parameters: Parameters,
+    pub(crate) behaviour: Behaviour,
+    /// What Fluid's scripts mount in the pod of a lone master; none if it starts the masters without scripts.
+    scripted: Option<Vec<Change>>,
     /// The namespace and the names of the sets of the cache whose history is kept.
     subject: (String, [String; 3]),
     recorder: OnceLock<Arc<Recorder>>,
@@ -127,11 +140,20 @@ pub struct Images {
 impl Images {
     /// The images, with the scenario's parameters as their defaults.
     pub fn new(scenario: &Scenario) -> Self {
-        let parameters = image_defaults(&scenario.spec.parameters, &scenario.runtime);
+        let parameters = image_defaults(scenario);
+        let mount = |mount: &Mount| Change::Mount {
+            path: mount.path(),
+            url: mount.mount_point.clone(),
+            read_only: !is_writable(mount),
+            options: scenario.options_of(mount),
+        };
+        let scripted = scenario.profile().filter(|_| scenario.has_master_scripts());
         let (flavor, meta) = (scenario.runtime.flavor(), scenario.runtime.metadata());
         let sets = [flavor.master(&meta.name), flavor.worker(&meta.name), flavor.fuse(&meta.name)];
         Self {
             parameters,
+            behaviour: Behaviour(scenario.profile()),
+            scripted: scripted.map(|_| scenario.dataset.spec.mounts.iter().map(mount).collect()),
             subject: (meta.namespace.clone(), sets),
             recorder: OnceLock::new(),
             fluid: OnceLock::new(),
@@ -179,8 +201,7 @@ impl Images {
 
     /// Whether a registry has the image.
     pub fn known(&self, image: &str) -> bool {
-        let bare = image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(name, _)| name);
-        cache::flavor(image).is_some() || FLUID.contains(&bare) || app::known(image)
+        knows_image(image)
     }
 
     /// The program of a container.

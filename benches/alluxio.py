@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""Records real Alluxio in the cases of tests/recordings/, and prints the table of docs/alluxio.md.
+
+benches/alluxio.py PROGRAM [--upstream DIR --place live|simulated [CASE...]]
+"""
+
+import argparse
+import json
+import statistics
+import subprocess
+from pathlib import Path
+from typing import Any, NamedTuple
+
+FOLDER = Path(__file__).parent.parent / "tests/recordings/alluxio-2.9"
+RECORDINGS = FOLDER / "recordings.tsv"
+
+
+class Recording(NamedTuple):
+    """The stalls are in seconds, one for each fault."""
+
+    case: str
+    place: str
+    verdict: str
+    lost: str
+    reads: str
+    writes: str
+
+    def medians(self) -> str:
+        return " / ".join(f"{statistics.median(map(float, stalls.split())):.0f}" for stalls in (self.reads, self.writes))
+
+
+def of_outcome(place: str, outcome: dict[str, Any]) -> Recording:
+    rows = next(table["rows"] for table in outcome["tables"] if table["title"] == "longest stalls")
+    reads, writes = (" ".join(row[column].removesuffix(" s") for row in rows) for column in (2, 3))
+    lost = " ".join(dict.fromkeys(loss["kind"] for loss in outcome["coverage"]["losses"])) or "none"
+    return Recording(outcome["scenario"], place, outcome["verdict"], lost, reads, writes)
+
+
+def run(program: str, case: str, place: str, flags: list[str]) -> Recording:
+    command = [program, "run", str(FOLDER / f"{case}.yaml"), "--format", "json", "--quiet", *flags]
+    return of_outcome(place, json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout))
+
+
+def load() -> dict[tuple[str, str], Recording]:
+    recordings = (Recording(*line.split("\t")) for line in RECORDINGS.read_text().splitlines()[1:])
+    return {(own.case, own.place): own for own in recordings}
+
+
+def save(recording: Recording) -> None:
+    recordings = load() | {(recording.case, recording.place): recording}
+    RECORDINGS.write_text("".join("\t".join(line) + "\n" for line in [Recording._fields, *sorted(recordings.values())]))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program")
+    parser.add_argument("--upstream", help="record the cases on this Alluxio, in place of printing the table")
+    parser.add_argument("--place", choices=["live", "simulated"], default="live")
+    parser.add_argument("cases", nargs="*")
+    arguments = parser.parse_intermixed_args()
+    for case in arguments.cases or sorted(path.stem for path in FOLDER.glob("*.yaml")):
+        if arguments.upstream:
+            engine = "live" if arguments.place == "live" else "glass"
+            save(run(arguments.program, case, arguments.place, ["--upstream", arguments.upstream, "--engine", engine]))
+            continue
+        model, recorded = run(arguments.program, case, "model", []), load()
+        real = [recorded.get((case, place)) for place in ("live", "simulated")]
+        cells = [own.medians() + ("" if own.lost == "none" else f", loses {own.lost}") if own else "" for own in [model, *real]]
+        print(f"| `{case}` | {' | '.join(cells)} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,81 @@
+//! What an assessment comes to, in a few sentences.
+
+use std::collections::BTreeMap;
+
+use super::{Failure, Row};
+
+/// Stalls closer together than this are of one group.
+const APART_MS: u64 = 5000;
+
+fn seconds(millis: u64) -> String {
+    format!("{:.0} s", millis as f64 / 1000.0)
+}
+
+/// Says so if the stalls fall into two groups of at least two runs, with a gap between them that is wider than either.
+pub(super) fn two_groups(stalls: &[u64]) -> Option<String> {
+    let mut sorted = stalls.to_vec();
+    sorted.sort_unstable();
+    let cut = (1..sorted.len()).max_by_key(|cut| sorted[*cut] - sorted[cut - 1])?;
+    let (gap, groups) = (sorted[cut] - sorted[cut - 1], [&sorted[..cut], &sorted[cut..]]);
+    let is_group = |group: &&[u64]| group.len() >= 2 && group[group.len() - 1] - group[0] < gap;
+    let [low, high] =
+        groups.map(|own| format!("{} runs at {} to {}", own.len(), seconds(own[0]), seconds(own[own.len() - 1])));
+    (gap >= APART_MS && groups.iter().all(is_group)).then(|| format!("two groups, {low} and {high}"))
+}
+
+/// The worst stall, what is lost, and what to change. `writes` tells whether any client wrote.
+pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
+    let measured = || rows.iter().filter(|row| row.runs > 0);
+    let median =
+        |row: &Row| row.reads.iter().chain(&row.writes).map(|spread| spread.median_ms).max().unwrap_or_default();
+    // These two stall for as long as they last.
+    let failovers = measured().filter(|row| ![Failure::FUSE_CRASH, Failure::STORE_OUTAGE].contains(&&*row.name));
+    let worst = failovers.max_by_key(|row| median(row));
+    let stuck = measured().filter(|row| row.reads.iter().chain(&row.writes).any(|spread| spread.unrecovered > 0));
+    let mut lines = Vec::from_iter(stuck.map(|row| format!("After {}, some clients never recover.", row.name)));
+    lines.extend(worst.map(|row| {
+        format!(
+            "The longest median stall of cold reads or writes is {}, in {} ({}).",
+            seconds(median(row)),
+            row.name,
+            row.about
+        )
+    }));
+    let mut advice: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    measured()
+        .for_each(|row| row.losses.iter().for_each(|lost| advice.entry(&lost.cause).or_default().push(&row.name)));
+    let (lossy, all) = (measured().filter(|row| !row.losses.is_empty()).count(), measured().count());
+    lines.extend(match (lossy, writes) {
+        _ if all == 0 => None,
+        (0, true) => Some("No failure that was run loses data.".into()),
+        (_, true) => Some(format!("Data is lost in {lossy} of {all} failures.")),
+        (0, false) => Some("Nobody writes, so the under-stores have all data, and no failure loses any.".into()),
+        (_, false) => Some(format!("The journal is lost in {lossy} of {all} failures, but no file is: nobody writes.")),
+    });
+    lines.extend(advice.into_iter().filter(|_| writes).map(|(cause, names)| format!("{}: {cause}.", names.join(", "))));
+    let failed = Vec::from_iter(rows.iter().filter(|row| row.failures().next().is_some()).map(|row| &*row.name));
+    lines.extend((!failed.is_empty()).then(|| format!("The assessment fails for {}.", failed.join(", "))));
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_groups_need_a_wide_gap_and_two_runs_each() {
+        for (stalls, want) in [
+            (&[22, 51, 20, 55, 25][..], Some("two groups, 3 runs at 20 s to 25 s and 2 runs at 51 s to 55 s")),
+            (&[20, 22, 25, 55], None),
+            (&[10, 20, 30, 41, 50, 60], None),
+            (&[20, 20, 23, 23], None),
+            (&[], None),
+        ] {
+            assert_eq!(
+                two_groups(&Vec::from_iter(stalls.iter().map(|stall| stall * 1000))).as_deref(),
+                want,
+                "{stalls:?}"
+            );
+        }
+    }
+}

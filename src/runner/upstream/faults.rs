@@ -1,0 +1,301 @@
+//! Faults on real Alluxio. The registry's kinds reach its JVMs; a fault that cannot is skipped, with the reason.
+
+use std::any::Any;
+use std::sync::atomic::Ordering;
+
+use super::connection::SEQUENCE_BITS;
+use super::{Signal, Upstream, is_server, logs};
+use crate::base::{HostId, SimTime};
+use crate::deployment::cluster::{Cluster, Life};
+use crate::faults::{self, Faults};
+use crate::harness::inject::ledger::Ledger;
+use crate::harness::inject::{Aim, Begun, Injector, Ledgered, Part, Rule, Subject, Way};
+use crate::kube::fluid::api::VolumeType;
+use crate::oracle::deadlines::{REST, SHORT};
+use crate::oracle::fault_ledger::Effect;
+use crate::outcome::progress::FaultNews;
+use crate::runner::Runner;
+use crate::scenario::profile::GRACE;
+use crate::scenario::{Fault, Role, Scenario};
+use crate::world::disk::DiskId;
+use crate::world::lab::Lab;
+
+/// The JVMs as faults reach them.
+pub struct Site<'a, 'p> {
+    system: &'a mut Upstream<'p>,
+    cluster: &'a mut Cluster,
+    faults: &'a mut Faults,
+    scenario: &'a Scenario,
+    /// The fault that begins now.
+    cause: String,
+}
+
+/// The end of a deleted pod: its member, and the fault.
+struct PodGoes(usize, String);
+
+impl Site<'_, '_> {
+    /// Notes whose blocks a worker has. Alluxio never syncs a block.
+    fn expose_blocks(&mut self, member: usize, cause: &str) {
+        if self.cluster.members[member].plan.role == Role::Worker {
+            let (files, now) = (self.system.place.files(member), self.now());
+            let blocks = files.iter().filter_map(|path| path.rsplit('/').next()?.parse::<u64>().ok());
+            self.system.exposed.extend(blocks.map(|block| (block >> SEQUENCE_BITS, (cause.to_owned(), now))));
+        }
+    }
+
+    /// As the kubelet does it: SIGTERM, and SIGKILL after the grace period. Then a new pod starts, with new `emptyDir` volumes.
+    fn delete_pods(&mut self, members: &[usize]) -> Begun {
+        let mut parts = Vec::new();
+        for &member in members {
+            let ignored = self.cluster.members[member].plan.role == Role::Master && self.scenario.has_master_scripts();
+            if !ignored {
+                self.terminate(member);
+            }
+            let until = self.now() + if ignored { GRACE } else { SHORT };
+            let goes = PodGoes(member, self.cause.clone());
+            parts.push(Part::for_good(member, Some(until), |subject| subject.finish(Box::new(goes))));
+        }
+        Begun::at_once("pods deleted", members.len() as u64).with(parts)
+    }
+
+    fn replace_pod(&mut self, PodGoes(member, cause): PodGoes) {
+        self.kill(member, self.generation(member));
+        let (runtime, now) = (&self.scenario.runtime, self.now());
+        let is_master = self.cluster.members[member].plan.role == Role::Master;
+        let on_empty_dir = match is_master {
+            true => !self.scenario.journal_is_on_a_volume(),
+            false => runtime.tieredstore().levels.iter().any(|level| level.volume_type == VolumeType::EmptyDir),
+        };
+        if on_empty_dir {
+            self.expose_blocks(member, &cause);
+            self.system.place.wipe(member);
+            self.cluster.members[member].storage += 1;
+            self.system.blank.extend(is_master.then_some(member));
+        }
+        if on_empty_dir && is_master && self.system.blank.len() * 2 > runtime.masters() as usize {
+            self.system.journals_lost.push((cause, now));
+            self.system.clients.life.fetch_add(1, Ordering::Relaxed);
+        }
+        self.system.restarts.insert(member, now + SHORT);
+    }
+}
+
+impl Subject for Site<'_, '_> {
+    fn injector(&self) -> &Injector {
+        &self.faults.injector
+    }
+
+    fn lab(&self) -> Option<&Lab> {
+        self.system.place.lab()
+    }
+
+    fn now(&self) -> SimTime {
+        self.system.place.now()
+    }
+
+    fn name(&self, member: usize) -> String {
+        self.cluster.members[member].plan.name.clone()
+    }
+
+    fn host(&self, member: usize) -> HostId {
+        self.cluster.members[member].host
+    }
+
+    fn disks(&self, member: usize) -> Vec<DiskId> {
+        Vec::from_iter(self.cluster.members[member].disk)
+    }
+
+    fn runs(&self, member: usize) -> bool {
+        self.cluster.members[member].running()
+    }
+
+    fn generation(&self, member: usize) -> u64 {
+        self.cluster.members[member].incarnation.into()
+    }
+
+    fn kill(&mut self, member: usize, generation: u64) -> u64 {
+        if self.generation(member) != generation || !self.runs(member) {
+            return 0;
+        }
+        self.cluster.set_life(member, Life::Stopped);
+        if self.scenario.spec.kubernetes.is_some() {
+            self.system.restarts.insert(member, self.now() + SHORT);
+        }
+        self.system.place.signal(member, Signal::Kill)
+    }
+
+    fn terminate(&mut self, member: usize) -> u64 {
+        let asked = self.system.place.signal(member, Signal::Terminate);
+        self.cluster.members[member].ending |= asked > 0;
+        asked
+    }
+
+    fn freeze(&mut self, member: usize) -> bool {
+        let frozen =
+            self.cluster.members[member].life == Life::Up && self.system.place.signal(member, Signal::Stop) > 0;
+        if frozen {
+            self.cluster.set_life(member, Life::Frozen);
+        }
+        frozen
+    }
+
+    fn thaw(&mut self, member: usize, generation: u64) -> u64 {
+        if (self.generation(member), self.cluster.members[member].life) != (generation, Life::Frozen) {
+            // It ended before it could go on.
+            return 1;
+        }
+        self.cluster.set_life(member, Life::Up);
+        self.system.place.signal(member, Signal::Continue)
+    }
+
+    fn power_loss(&mut self, member: usize) -> u64 {
+        if self.cluster.members[member].life == Life::Dark {
+            return 0;
+        }
+        self.expose_blocks(member, &self.cause.clone());
+        self.system.place.power_loss(member);
+        self.system.restarts.remove(&member);
+        self.cluster.set_life(member, Life::Dark);
+        1
+    }
+
+    fn start(&mut self, member: usize, generation: u64) {
+        if self.generation(member) != generation || self.runs(member) {
+            return;
+        }
+        self.system.restarts.remove(&member);
+        let own = &mut self.cluster.members[member];
+        (own.incarnation, own.ending, own.quit) = (own.incarnation + 1, false, false);
+        own.observer.replace(logs::at_start());
+        self.system.registered.remove(&member);
+        let has_jvm = is_server(own.plan.role) || (own.plan.role, own.plan.index) == (Role::Fuse, 0);
+        match has_jvm.then(|| self.system.place.start(member)) {
+            Some(Err(error)) => self.system.crashes.push(format!("{} cannot be started: {error}", own.plan.name)),
+            _ => self.cluster.set_life(member, Life::Up),
+        }
+    }
+
+    fn impose(&mut self, way: Way, fault: usize, rule: Rule) {
+        match self.system.place.lab() {
+            Some(lab) => faults::Site { lab, cluster: self.cluster, faults: self.faults }.impose(way, fault, rule),
+            None => _ = self.system.place.cut(way, true),
+        }
+    }
+
+    fn lift(&mut self, way: Way, fault: usize, rule: Rule) -> u64 {
+        match self.system.place.lab() {
+            Some(lab) => faults::Site { lab, cluster: self.cluster, faults: self.faults }.lift(way, fault, rule),
+            None => self.system.place.cut(way, false),
+        }
+    }
+
+    fn finish(&mut self, end: Box<dyn Any>) -> u64 {
+        if let Ok(goes) = end.downcast::<PodGoes>() {
+            self.replace_pod(*goes);
+        }
+        0
+    }
+}
+
+impl Ledgered for Site<'_, '_> {
+    type Effect = Effect;
+
+    fn ledger<R>(&mut self, change: impl FnOnce(&mut Ledger<Effect>) -> R) -> R {
+        change(&mut self.faults.ledger)
+    }
+}
+
+/// Why real Alluxio cannot suffer this fault.
+fn refusal(cluster: &Cluster, is_live: bool, fault: &Fault, aim: &Aim) -> Option<&'static str> {
+    let (fuses, role) = (cluster.of(Role::Fuse), |member: &usize| cluster.members[*member].plan.role);
+    let some_clients =
+        |side: &Vec<usize>| (1..fuses.len()).contains(&side.iter().filter(|member| fuses.contains(member)).count());
+    let has_jvm = |side: &Vec<usize>| side.iter().any(|member| is_server(role(member)) || role(member) == Role::Fuse);
+    let on_processes = matches!(
+        fault,
+        Fault::Kill(_) | Fault::Terminate(_) | Fault::Freeze(_) | Fault::PowerLoss(_) | Fault::DeletePod(_)
+    );
+    match fault {
+        Fault::Restart(restart) if restart.new_address => Some("a host keeps its address"),
+        _ if fault.is_remedy() => None,
+        _ if fault.action().is_none() && !on_processes => {
+            Some("it needs our own cache, its under-stores or Kubernetes")
+        }
+        _ if is_live && !on_processes && !matches!(fault, Fault::Partition(_)) => {
+            Some("live runs have signals, power losses and partitions only")
+        }
+        _ if fault.link().is_none() => {
+            (!aim.members.iter().all(|member| is_server(role(member)))).then_some("it can hit only masters and workers")
+        }
+        _ if some_clients(&aim.members) || some_clients(&aim.peers) => Some("all clients share one host"),
+        _ => (!has_jvm(&aim.members) || !has_jvm(&aim.peers)).then_some("only masters, workers and clients have links"),
+    }
+}
+
+impl<'p> Runner<'_, Upstream<'p>> {
+    pub(super) fn site(&mut self, cause: String) -> Site<'_, 'p> {
+        Site {
+            system: &mut self.system,
+            cluster: &mut self.cluster,
+            faults: &mut self.faults,
+            scenario: self.scenario,
+            cause,
+        }
+    }
+
+    pub(super) fn inject(&mut self, fault: &Fault) {
+        let aim = self.faults.aim(&self.cluster, fault, self.watch.last_leader(), &mut self.chance);
+        if let Some(why) = refusal(&self.cluster, self.system.place.lab().is_none(), fault, &aim) {
+            return self.skip(fault.to_string(), why);
+        }
+        faults::inject(&mut self.site(fault.to_string()), fault, &aim, |site, _| match fault {
+            Fault::DeletePod(_) => site.delete_pods(&aim.members),
+            _ => {
+                aim.members.iter().for_each(|&member| site.start(member, site.generation(member)));
+                Begun::default()
+            }
+        });
+        self.note_injected(fault, &aim.members);
+    }
+
+    pub(super) fn skip(&self, what: String, why: &str) {
+        self.faults.injector.skip(what, self.now(), why.into());
+    }
+
+    /// Ends the faults that are due, and starts the processes that are.
+    pub(super) fn expire(&mut self, now: SimTime) {
+        let injector = self.faults.injector.clone();
+        injector.unblock(&mut self.site(String::new()), now, false);
+        for (fault, hosts) in injector.expire(&mut self.site(String::new()), now) {
+            self.note_fault(&fault, &hosts, FaultNews::Ends);
+        }
+        let due = Vec::from_iter(self.system.restarts.iter().filter(|(_, at)| **at <= now).map(|(member, _)| *member));
+        let site = &mut self.site(String::new());
+        due.into_iter().for_each(|member| site.start(member, site.generation(member)));
+    }
+
+    /// Notes the JVMs that have ended. One that nobody asked to has crashed, unless its disk fails.
+    pub(super) fn notice_exits(&mut self, now: SimTime) {
+        for (index, how) in self.system.place.exits() {
+            self.cluster.set_life(index, Life::Stopped);
+            let member = &mut self.cluster.members[index];
+            let disk_fails = member.disk.is_some_and(|disk| self.faults.on_disk(disk));
+            member.quit = !member.ending && !disk_fails;
+            if member.quit {
+                self.system.crashes.push(format!("{} exited without a cause at {now:.3} s: {how}", member.plan.name));
+            }
+            self.system.excused_exits += usize::from(disk_fails && !member.ending);
+            if self.scenario.spec.kubernetes.is_some() || disk_fails {
+                self.system.restarts.insert(index, now + if disk_fails { REST } else { SHORT });
+            }
+        }
+    }
+
+    /// Ends every fault, and starts whatever does not run.
+    pub(super) fn heal_all(&mut self) {
+        let (injector, now, site) = (self.faults.injector.clone(), self.now(), &mut self.site(String::new()));
+        injector.end_parts(site, |_, _| true);
+        injector.unblock(site, now, true);
+        (0..site.cluster.members.len()).for_each(|member| site.start(member, site.generation(member)));
+    }
+}

@@ -1,0 +1,79 @@
+//! What the log of an Alluxio master tells of its role and its workers.
+
+use std::collections::BTreeSet;
+
+use crate::stack::observe::{MasterFacts, Role};
+
+/// The facts of a master that has just started. Ratis lets a member vote at once, even with an empty journal.
+pub fn at_start() -> MasterFacts {
+    MasterFacts { may_vote: true, last_log: Some(0), ..MasterFacts::default() }
+}
+
+/// The word after `before`, up to a space or a punctuation mark.
+fn after<'l>(line: &'l str, before: &str) -> Option<&'l str> {
+    line.split_once(before)?.1.trim_start().split([' ', ',', '(']).next()
+}
+
+/// Whether a master has taken a leader's configuration or leads itself, so that it has a journal again.
+pub fn has_joined(line: &str) -> bool {
+    line.contains(": set configuration ") || line.ends_with("AlluxioMasterProcess: Primary started")
+}
+
+/// Follows one line. A lone master has no terms; the number of its `start` stands for one.
+pub fn follow(line: &str, facts: &mut MasterFacts, workers: &mut BTreeSet<String>, start: u32) {
+    if let Some((_, change)) = line.split_once(": changes role from ") {
+        facts.term = after(change, " at term ").and_then(|term| term.parse().ok()).unwrap_or(facts.term);
+        facts.role = match after(change, " to ") {
+            Some("LEADER") => Role::Leader,
+            Some("CANDIDATE") => Role::Candidate,
+            _ => Role::Follower,
+        };
+        facts.serving = facts.serving.filter(|_| facts.role == Role::Leader);
+    } else if line.ends_with("AlluxioMasterProcess: Becoming a leader.") {
+        workers.clear();
+    } else if line.ends_with("AlluxioMasterProcess: Primary started") {
+        if facts.role == Role::Down {
+            (facts.role, facts.term) = (Role::Leader, start.into());
+        }
+        facts.serving = (facts.role == Role::Leader).then_some(facts.term);
+    } else if line.contains("DefaultBlockMaster: Worker successfully registered") || line.contains("registerWorker():")
+    {
+        workers.extend(after(line, "host=").map(String::from));
+    } else if line.contains(" without a heartbeat!") {
+        after(line, "host=").map(|host| workers.remove(host));
+    }
+    facts.live_workers = workers.len();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_master_serves_from_its_start_as_primary_until_it_steps_down() {
+        let (mut facts, mut workers) = (at_start(), BTreeSet::new());
+        let division = "INFO RaftServer$Division: m_20002@group-ABB3109A44C1: changes role from";
+        let address = "WorkerNetAddress{host=w-0, containerHost=, rpcPort=20030}";
+        for (line, want) in [
+            (format!("{division}      null to FOLLOWER at term 3 for startAsFollower"), (Role::Follower, 3, None, 0)),
+            (format!("{division} CANDIDATE to LEADER at term 4 for changeToLeader"), (Role::Leader, 4, None, 0)),
+            ("INFO AlluxioMasterProcess: Primary started".into(), (Role::Leader, 4, Some(4), 0)),
+            (
+                format!(
+                    "INFO DefaultBlockMaster: Worker successfully registered: MasterWorkerInfo{{id=1, workerAddress={address}"
+                ),
+                (Role::Leader, 4, Some(4), 1),
+            ),
+            (
+                format!(
+                    "ERROR DefaultBlockMaster: The worker 1({address}) timed out after 300001ms without a heartbeat!"
+                ),
+                (Role::Leader, 4, Some(4), 0),
+            ),
+            (format!("{division}    LEADER to FOLLOWER at term 5 for appendEntries"), (Role::Follower, 5, None, 0)),
+        ] {
+            follow(&line, &mut facts, &mut workers, 1);
+            assert_eq!((facts.role, facts.term, facts.serving, facts.live_workers), want, "{line}");
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! `--upstream DIR`: a scenario on real Alluxio, in the simulator or live, judged by the oracles of our own cache.
+//!
+//! | file | what |
+//! |---|---|
+//! | `installation` | the jars and the JDK |
+//! | `config` | the properties and the command of each JVM |
+//! | `simulated`, `live` | the two places where the JVMs run |
+//! | `logs` | what a master's log tells of its role |
+//! | `connection`, `Client.java` | one client of Alluxio, and its history |
+//! | `workload` | what the clients do, and the final scan |
+//! | `faults`, `phases`, `record` | faults; boot and recovery; the judgement |
+
+mod config;
+mod connection;
+mod faults;
+mod installation;
+mod live;
+mod logs;
+mod phases;
+mod record;
+mod simulated;
+mod workload;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+pub use self::installation::Installation;
+use self::workload::Clients;
+use super::{End, Options, Runner, SLICE, System};
+use crate::base::{HostId, SimTime};
+use crate::harness::inject::Way;
+use crate::outcome::Outcome;
+use crate::outcome::progress::Progress;
+use crate::outcome::redact::Redacted;
+use crate::rt::backend::BoxFuture;
+use crate::scenario::{Fault, Moment, Role, Run, RuntimeManifest, Scenario, Step};
+use crate::storm;
+use crate::workload::Recorder;
+use crate::world::disk::DiskId;
+use crate::world::engine::EngineKind;
+use crate::world::lab::Lab;
+
+const MOST_SERVERS: u32 = 12;
+const MOST_CLIENTS: usize = 50;
+/// Of the files in the under-stores together, which are written before the run.
+const MOST_STORED: u64 = 64 << 20;
+const LARGEST_FILE: u64 = 8 << 20;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Signal {
+    Kill,
+    Terminate,
+    Stop,
+    Continue,
+}
+
+/// Where the JVMs run. They are named by their members; the first FUSE member stands for the one JVM of all clients.
+trait Place {
+    fn now(&self) -> SimTime;
+    /// None if the processes are real.
+    fn lab(&self) -> Option<&Lab>;
+    /// A member's host, and the disk with its journal or its blocks.
+    fn machine(&self, member: usize) -> (HostId, Option<DiskId>);
+    fn pass(&mut self, time: Duration) -> Result<(), End>;
+    /// Runs a task of the harness on the clients' host.
+    fn spawn(&self, task: BoxFuture);
+
+    /// Gives the member's host power, and starts its JVM.
+    fn start(&mut self, member: usize) -> Result<(), String>;
+    /// Returns its effects.
+    fn signal(&mut self, member: usize, signal: Signal) -> u64;
+    fn power_loss(&mut self, member: usize);
+    /// The JVMs that have ended since the last call, each with how.
+    fn exits(&mut self) -> Vec<(usize, String)>;
+    /// The lines that were logged since the last call.
+    fn lines(&mut self) -> Vec<(usize, String)>;
+
+    /// The names of the files that hold a member's journal or blocks.
+    fn files(&self, member: usize) -> Vec<String>;
+    /// Removes them.
+    fn wipe(&mut self, member: usize);
+    /// Drops or passes the packets of a link between real processes. Returns how many it has dropped.
+    fn cut(&mut self, _way: Way, _dropped: bool) -> u64 {
+        0
+    }
+}
+
+/// Real Alluxio as the runner's system.
+struct Upstream<'p> {
+    place: &'p mut dyn Place,
+    clients: Arc<Clients>,
+    /// The workers that each master counts as live.
+    registered: BTreeMap<usize, BTreeSet<String>>,
+    /// When the kubelet starts a member again.
+    restarts: BTreeMap<usize, SimTime>,
+    /// The masters that have lost their journals, and have not heard from a leader since.
+    blank: BTreeSet<usize>,
+    /// The faults after which no majority of masters had a journal.
+    journals_lost: Vec<(String, SimTime)>,
+    /// The files, by Alluxio's container ID, of which a worker had a block when it lost its power or its volume.
+    exposed: BTreeMap<u64, (String, SimTime)>,
+    /// Exits of JVMs whose disks failed.
+    excused_exits: usize,
+    crashes: Vec<String>,
+}
+
+impl System for Upstream<'_> {
+    type Probe = Arc<AtomicBool>;
+
+    fn now(&self) -> SimTime {
+        self.place.now()
+    }
+
+    fn recorder(&self) -> &Recorder {
+        &self.clients.recorder
+    }
+
+    fn trace(&self, what: &'static str, text: String) {
+        if let Some(lab) = self.place.lab() {
+            lab.world.record(None, crate::trace::Kind::Harness { what, text });
+        }
+    }
+
+    fn boot(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.boot()
+    }
+
+    fn under_load(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.system.clients.begin();
+        runner.steps()
+    }
+
+    fn heal_and_recover(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.heal_and_recover()
+    }
+
+    fn advance(runner: &mut Runner<'_, Self>, until: SimTime) -> Result<(), End> {
+        while runner.now() < until {
+            let time = until.since(runner.now()).min(SLICE);
+            runner.system.place.pass(time)?;
+            runner.look()?;
+        }
+        Ok(())
+    }
+
+    fn strike(runner: &mut Runner<'_, Self>, fault: &Fault) {
+        runner.inject(fault);
+    }
+
+    fn await_moment(runner: &mut Runner<'_, Self>, moment: &Moment) -> Result<(), End> {
+        runner.skip(Step::Moment(moment.clone()).to_string(), "a trigger names an event of our own cache");
+        Ok(())
+    }
+
+    fn command(runner: &mut Runner<'_, Self>, run: &Run) -> Result<(), End> {
+        runner.skip(Step::Run(run.clone()).to_string(), "commands do not run on real Alluxio");
+        Ok(())
+    }
+
+    fn probe(runner: &Runner<'_, Self>) -> Option<Self::Probe> {
+        let ended = Arc::<AtomicBool>::default();
+        runner.system.place.spawn(Box::pin(runner.system.clients.clone().probe(ended.clone())));
+        Some(ended)
+    }
+
+    fn end_probe(&self, ended: Self::Probe) {
+        ended.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Why a scenario cannot run on real Alluxio, if it cannot.
+pub fn refusal(scenario: &Scenario, engine: EngineKind) -> Option<String> {
+    let (spec, runtime) = (&scenario.spec, &scenario.runtime);
+    let (workload, stored) = (&spec.workload, || spec.under_stores.iter().flat_map(|store| &store.files));
+    let mounts = Vec::from_iter(scenario.dataset.spec.mounts.iter().map(|mount| mount.path()));
+    let mut paths = stored().map(|file| &file.path).chain([&workload.root]).chain(&mounts);
+    let checks_output = |step: &Step| matches!(step, Step::Expect(expect) if expect.output.is_some() || expect.snapshots_installed.is_some());
+    let why = match () {
+        () if !matches!(engine, EngineKind::Glass | EngineKind::Live) => "the engine must be glass or live".into(),
+        () if !matches!(runtime, RuntimeManifest::Alluxio(_)) => "it needs an AlluxioRuntime".into(),
+        () if scenario.bugs().is_some() => "Alluxio has no planted bugs".into(),
+        () if spec.kubernetes.as_ref().is_some_and(|own| own.by_hand) => "its steps apply the manifests".into(),
+        () if spec.steps.iter().any(checks_output) => "a step expects the output of a command, or snapshots".into(),
+        () if !workload.has_clients() => "it has no clients, so nothing would be checked".into(),
+        () if workload.all().count() > MOST_CLIENTS => format!("it has more than {MOST_CLIENTS} clients"),
+        () if runtime.masters() + runtime.workers() > MOST_SERVERS => {
+            format!("it has more than {MOST_SERVERS} masters and workers")
+        }
+        () if stored().map(|file| file.size.get()).sum::<u64>() > MOST_STORED => {
+            format!("its under-stores hold more than {} MiB", MOST_STORED >> 20)
+        }
+        () if workload.file_size.max.get().max(workload.read_size.max.get()) > LARGEST_FILE => {
+            format!("its clients write or read more than {} MiB at once", LARGEST_FILE >> 20)
+        }
+        () if paths.any(|path| path.contains(char::is_control) || path.split('/').any(|part| part == "..")) => {
+            "a path has a control character or `..`".into()
+        }
+        () => return None,
+    };
+    Some(format!("{} cannot run on real Alluxio: {why}", spec.name))
+}
+
+/// What came of a run on real Alluxio.
+pub enum Ran {
+    Judged(Box<Outcome>),
+    /// A spin loop must be cut. The run shows nothing, and has to start again with these cuts.
+    NeedsCuts(Vec<u64>),
+}
+
+/// Runs a scenario that has no [`refusal`], once in a process. A live run needs a network namespace with only loopback.
+///
+/// # Errors
+/// If the JVMs cannot run on this machine, or make a system call that is not simulated.
+pub fn run(
+    scenario: &Scenario,
+    (installation, cuts): (&Installation, &[u64]),
+    Options { seed, engine, trace }: Options,
+    progress: &mut dyn Progress,
+) -> Result<Ran, String> {
+    let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
+    let scenario = plan.as_ref().unwrap_or(scenario);
+    let mut progress = Redacted::new(scenario, progress);
+    let trace = trace.map(|trace| progress.trace(trace));
+    let mut play = |place: &mut dyn Place, clock| {
+        let mut runner = Runner::upstream(place, clock, scenario, seed, &mut progress);
+        runner.outcome.engine = engine;
+        runner.outcome.notes.extend(config::notes(scenario, installation, engine));
+        runner.run()
+    };
+    let ran = match engine {
+        EngineKind::Live => Ran::Judged(Box::new(live::run(scenario, installation, &mut play)?)),
+        _ => simulated::run(scenario, (installation, cuts), (seed, trace), &mut play)?,
+    };
+    Ok(match ran {
+        Ran::Judged(outcome) => Ran::Judged(Box::new(progress.outcome(*outcome))),
+        again => again,
+    })
+}
+
+const fn is_server(role: Role) -> bool {
+    matches!(role, Role::Master | Role::Worker)
+}

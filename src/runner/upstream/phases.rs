@@ -1,0 +1,157 @@
+//! The boot and the recovery of real Alluxio.
+
+use std::net::Ipv4Addr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::workload::Clients;
+use super::{Place, Upstream, logs};
+use crate::base::{Seed, lock};
+use crate::deployment::cluster::{Cluster, Member, Programs};
+use crate::oracle::Due;
+use crate::outcome::progress::{Load, Progress};
+use crate::outcome::{Outcome, Phase};
+use crate::runner::{End, Runner, System};
+use crate::scenario::{Role, Scenario};
+use crate::workload::Clock;
+
+/// How long the cluster may take to form, and each stage of its recovery.
+const WITHIN: Duration = Duration::from_secs(300);
+/// How long the final scan may take.
+const SCAN: Duration = Duration::from_secs(1800);
+
+impl<'a, 'p> Runner<'a, Upstream<'p>> {
+    pub(super) fn upstream(
+        place: &'p mut dyn Place,
+        clock: Clock,
+        scenario: &'a Scenario,
+        seed: Seed,
+        progress: &'a mut dyn Progress,
+    ) -> Self {
+        let member = |(index, plan)| {
+            let (host, disk) = place.machine(index);
+            let mut member = Member::new(plan, host, Ipv4Addr::UNSPECIFIED);
+            member.disk = disk;
+            member
+        };
+        let members: Vec<Member> = scenario.hosts().into_iter().enumerate().map(member).collect();
+        let programs = Programs::new(scenario, &members);
+        let (registered, restarts, blank, journals_lost, exposed, excused_exits, crashes) = Default::default();
+        let clients = Clients::new(scenario, seed, clock);
+        let system =
+            Upstream { place, clients, registered, restarts, blank, journals_lost, exposed, excused_exits, crashes };
+        Self::of(system, Cluster::of_members(members, programs), scenario, seed, progress)
+    }
+
+    pub(super) fn run(mut self) -> Outcome {
+        let end = self.tell().err();
+        self.leave();
+        self.judged(end)
+    }
+
+    /// Takes in what has happened since the last look.
+    pub(super) fn look(&mut self) -> Result<(), End> {
+        let now = self.now();
+        for (index, line) in self.system.place.lines() {
+            let member = &self.cluster.members[index];
+            if member.plan.role == Role::Master {
+                let mut facts = member.observer.facts();
+                logs::follow(&line, &mut facts, self.system.registered.entry(index).or_default(), member.incarnation);
+                member.observer.replace(facts);
+                logs::has_joined(&line).then(|| self.system.blank.remove(&index));
+            }
+        }
+        self.notice_exits(now);
+        self.expire(now);
+        self.follow_leader(now, false);
+        self.follow_service(now);
+        let (recorder, limit) = (self.system.recorder(), self.scenario.spec.limits.time);
+        let events = self.system.place.lab().map_or(0, |lab| lab.world.events());
+        self.progress.on_time(now, Load { acked: recorder.acked(), open: recorder.pending() as u64, events });
+        if now.elapsed() > limit.0 {
+            Err(End::OverBudget(format!("the run is longer than `limits.time`, {limit}")))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// A leader serves, and counts every worker.
+    fn together(&self) -> bool {
+        let leader = self.watch.leader().and_then(|leader| self.cluster.facts(leader));
+        leader.is_some_and(|facts| facts.live_workers == self.cluster.of(Role::Worker).len())
+            && self.system.blank.is_empty()
+    }
+
+    pub(super) fn boot(&mut self) -> Result<(), End> {
+        self.enter(Phase::Boot);
+        self.heal_all();
+        let clients = self.system.clients.clone();
+        let count = clients.spec.programs.len() as u32;
+        (0..count).for_each(|number| self.system.place.spawn(Box::pin(clients.clone().run(number))));
+        let ready = |run: &Self| run.together() && clients.running.load(Ordering::Relaxed) == count;
+        if !self.wait_for(WITHIN, |run| ready(run) || !run.system.crashes.is_empty())? || !ready(self) {
+            return Err(End::Stuck("the cluster did not form".into()));
+        }
+        self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)
+    }
+
+    /// Waits for something that is due after the heal.
+    fn require(&mut self, wanted: &str, condition: impl Fn(&Self) -> bool) -> Result<bool, End> {
+        let (since, came) = (self.now(), self.wait_for(WITHIN, |run| condition(run))?);
+        let instead = (!came).then(|| format!("not within {WITHIN:?}"));
+        self.due.push(Due { step: None, wanted: wanted.into(), instead, since, at: self.now(), needs_core: true });
+        Ok(came)
+    }
+
+    pub(super) fn heal_and_recover(&mut self) -> Result<(), End> {
+        self.enter(Phase::Heal);
+        self.heal_all();
+        self.note_heal();
+        self.look()?;
+        self.enter(Phase::Converge);
+        if !self.require("the cluster is back together", Self::together)? {
+            return Ok(());
+        }
+        self.enter(Phase::Serve);
+        let (since, probe) = (self.now(), Upstream::probe(self));
+        self.require("changes are acknowledged again", |run| run.system.recorder().last_ack() > Some(since))?;
+        probe.into_iter().for_each(|probe| self.system.end_probe(probe));
+        self.enter(Phase::Settle);
+        let clients = self.system.clients.clone();
+        clients.stop();
+        let idle = |_: &mut Self| clients.running.load(Ordering::Relaxed) == 0 && clients.recorder.pending() == 0;
+        self.wait_for(self.bounds().operation + WITHIN, idle)?;
+        // A worker that has just started again counts as live before it has told which blocks it has.
+        self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)?;
+        if !self.scenario.spec.workload.final_checks.is_empty() {
+            self.skip("final_checks".into(), "commands do not run on real Alluxio");
+        }
+        self.check_data_path()?;
+        self.scan()
+    }
+
+    /// A read that fails breaks no rule of the history, so without this a cluster that serves only metadata would pass.
+    fn check_data_path(&mut self) -> Result<(), End> {
+        let ended = Arc::<AtomicBool>::default();
+        self.system.place.spawn(Box::pin(self.system.clients.clone().use_data_path(ended.clone())));
+        self.require("a new file and every stored file can be read", |_| ended.load(Ordering::Relaxed))?;
+        ended.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn scan(&mut self) -> Result<(), End> {
+        let (since, clients, scanned) = (self.now(), self.system.clients.clone(), Arc::new(Mutex::new(None)));
+        let into = scanned.clone();
+        self.system.place.spawn(Box::pin(async move {
+            let tree = clients.scan().await;
+            *lock(&into) = Some(tree);
+        }));
+        self.wait_for(SCAN, |_| lock(&scanned).is_some())?;
+        let scanned = lock(&scanned).take().unwrap_or_else(|| Err("it did not end".into()));
+        let (wanted, instead) = ("the final scan sees the whole tree".into(), scanned.as_ref().err().cloned());
+        self.due.push(Due { step: None, wanted, instead, since, at: self.now(), needs_core: true });
+        self.final_tree = scanned.ok();
+        Ok(())
+    }
+}

@@ -1,0 +1,154 @@
+//! Profiles: where an upstream release behaves otherwise than our own cache, the model can do as that release does.
+//!
+//! `tests/recordings/` has the runs of real Alluxio 2.9.0 that its figures are held against.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{DeserializeSeed, IntoDeserializer, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+use super::kubernetes::FluidVersion;
+use super::{RuntimeManifest, Scenario, Spec};
+use crate::oracle::model::within;
+use crate::stack::wire::MountOptions;
+
+/// The key in a scenario file.
+pub const KEY: &str = "profile";
+/// A pod's `terminationGracePeriodSeconds`, which Fluid leaves at its default.
+pub const GRACE: Duration = Duration::from_secs(30);
+/// How long a JVM takes to start. This and [`PROMOTION`] are work for the CPU, as recorded on two busy cores; a faster machine needs less.
+pub const START_UP: Duration = Duration::from_secs(7);
+/// From a master's election until it serves: it starts its services and its web server.
+pub const PROMOTION: Duration = Duration::from_secs(5);
+/// A client's calls have no deadline. gRPC's keepalive ends them: 30 s of silence, and 30 s for the ping.
+pub const KEEPALIVE: Duration = Duration::from_secs(60);
+/// `user.streaming.data.read.timeout` and `.write.timeout`. Connections to workers have no keepalive.
+pub const STREAM_TIMEOUT: Duration = Duration::from_secs(180);
+/// A lone master uses the UFS journal, and waits so long for other writers to end.
+const QUIET: Duration = Duration::from_secs(5);
+/// Properties that were removed before Alluxio 2.7.
+const REMOVED: [&str; 2] = ["master.embedded.journal.election.timeout", "master.embedded.journal.heartbeat.interval"];
+
+/// The upstream release whose failover, timeouts and defaults the cache takes on. Default: none; our cache is safer and faster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Profile {
+    /// Alluxio 2.9, which Fluid 1.0 installs. It is calibrated against recordings.
+    #[serde(rename = "alluxio-2.9")]
+    Alluxio29,
+    /// Alluxio 2.7, which Fluid 0.7 installs. Not calibrated.
+    #[serde(rename = "alluxio-2.7")]
+    Alluxio27,
+    /// GooseFS, taken to behave as Alluxio 2.9 does, with Fluid's defaults for GooseFS. Not calibrated.
+    #[serde(rename = "goosefs")]
+    GooseFs,
+}
+
+impl Profile {
+    /// The release that this Fluid installs for the runtime. Nothing is known of JindoFS.
+    pub const fn installed(runtime: &RuntimeManifest, fluid: FluidVersion) -> Option<Self> {
+        match (runtime, fluid) {
+            (RuntimeManifest::Alluxio(_), FluidVersion::V10) => Some(Self::Alluxio29),
+            (RuntimeManifest::Alluxio(_), _) => Some(Self::Alluxio27),
+            (RuntimeManifest::GooseFs(_), _) => Some(Self::GooseFs),
+            _ => None,
+        }
+    }
+
+    /// How long a master takes until it reads its journal.
+    pub fn master_start_up(alone: bool) -> Duration {
+        START_UP + if alone { QUIET } else { Duration::ZERO }
+    }
+
+    /// Whether a release ignores a property, which is named without its prefix.
+    pub fn ignores(profile: Option<Self>, property: &str) -> bool {
+        profile.is_some() && REMOVED.contains(&property)
+    }
+
+    /// Adds the write type that Fluid sets, unless the user has set one.
+    pub fn add_write_type(profile: Option<Self>, mount: &mut MountOptions) {
+        let is_set = MountOptions::WRITE_TYPE.iter().any(|name| mount.options.contains_key(*name));
+        if matches!(profile, Some(Self::Alluxio27 | Self::GooseFs)) && !is_set {
+            mount.options.insert(MountOptions::WRITE_TYPE[0].into(), "MUST_CACHE".into());
+        }
+    }
+}
+
+impl Scenario {
+    /// Whether Fluid starts the masters from its own scripts. The first has no `exec`, so the container ignores SIGTERM. With the second,
+    /// the startup probe of a lone master mounts the under-stores.
+    pub(crate) fn has_master_scripts(&self) -> bool {
+        let fluid = self.spec.kubernetes.as_ref().map(|kubernetes| kubernetes.fluid);
+        matches!((&self.runtime, fluid), (RuntimeManifest::Alluxio(_), Some(FluidVersion::V10)))
+    }
+
+    /// Whether the masters keep their journals on a volume that outlives their pods.
+    pub(crate) fn journal_is_on_a_volume(&self) -> bool {
+        let (spec, name) = (self.runtime.spec(), format!("{}master.journal.folder", self.runtime.flavor().prefix()));
+        let folder = [&spec["master"], &spec].into_iter().find_map(|part| part["properties"][&name].as_str());
+        let items = |list: &Value| list.as_array().cloned().unwrap_or_default();
+        let holds =
+            |mount: &&Value| folder.zip(mount["mountPath"].as_str()).is_some_and(|(folder, at)| within(folder, at));
+        items(&spec["master"]["volumeMounts"]).iter().filter(holds).any(|mount| {
+            items(&spec["volumes"]).iter().any(|volume| volume["name"] == mount["name"] && volume["emptyDir"].is_null())
+        })
+    }
+
+    /// The removed properties that its runtime sets, as a note for the report.
+    pub(super) fn ignored_properties(&self) -> Option<String> {
+        let (spec, prefix) = (self.runtime.spec(), self.runtime.flavor().prefix());
+        let is_set = |name: &String| [&spec, &spec["master"]].iter().any(|part| !part["properties"][name].is_null());
+        let set = Vec::from_iter(REMOVED.iter().map(|name| format!("{prefix}{name}")).filter(is_set));
+        self.profile()
+            .filter(|_| !set.is_empty())
+            .map(|_| format!("removed before Alluxio 2.7, and ignored: {}", set.join(", ")))
+    }
+}
+
+/// A scenario file with the key [`KEY`], which [`Spec`] cannot hold.
+pub(super) struct Profiled(pub Spec, pub Option<Profile>);
+
+/// The entries of a mapping but [`KEY`], whose value is kept.
+struct Without<'p, A>(A, &'p mut Option<Profile>);
+
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for Without<'_, A> {
+    type Error = A::Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, A::Error> {
+        match self.0.next_key::<String>()? {
+            Some(key) if key == KEY => {
+                *self.1 = Some(self.0.next_value()?);
+                self.0.next_key_seed(seed)
+            }
+            key => key.map(|key| seed.deserialize(key.into_deserializer())).transpose(),
+        }
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, A::Error> {
+        self.0.next_value_seed(seed)
+    }
+}
+
+impl<'de> Deserialize<'de> for Profiled {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Keys;
+
+        impl<'de> Visitor<'de> for Keys {
+            type Value = Profiled;
+
+            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str("a scenario")
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Profiled, A::Error> {
+                let mut profile = None;
+                let spec = Spec::deserialize(MapAccessDeserializer::new(Without(map, &mut profile)))?;
+                Ok(Profiled(spec, profile))
+            }
+        }
+
+        deserializer.deserialize_map(Keys)
+    }
+}

@@ -1,0 +1,29 @@
+//! What `--upstream` refuses before it starts a JVM. `.ci/nightly alluxio` runs real Alluxio.
+#![expect(clippy::disallowed_methods, reason = "a test makes a directory that looks like an installation")]
+
+use std::os::unix::fs::PermissionsExt;
+
+use crate::cli::{program, text};
+
+#[test]
+fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
+    let root = tempfile::tempdir().unwrap();
+    for file in ["lib/alluxio-core-server-master-2.9.0.jar", "jdk/bin/java", "jdk/bin/javac"] {
+        let path = root.path().join(file);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(&path, "#!/bin/sh\necho 'openjdk full version \"11.0.2\"' >&2\n").unwrap();
+        std::fs::set_permissions(path, PermissionsExt::from_mode(0o755)).unwrap();
+    }
+    for (line, directory, said) in [
+        ("run alluxio-leader-crash", "none", "examples/alluxio/assemble"),
+        ("check alluxio-leader-crash", "jdk", "no jar of Alluxio's master"),
+        ("run goosefs-leader-crash", "", "it needs an AlluxioRuntime"),
+        ("hunt alluxio-storm-on-kubernetes", "", "its steps apply the manifests"),
+        ("run alluxio-leader-crash --engine turmoil", "", "glass or live"),
+        ("run examples/executables/etcd.yaml", "", "leave out --upstream"),
+    ] {
+        let output =
+            program().args(line.split(' ')).arg("--upstream").arg(root.path().join(directory)).output().unwrap();
+        assert!(output.status.code() == Some(2) && text(&output.stderr).contains(said), "{line}: {output:?}");
+    }
+}
