@@ -25,8 +25,10 @@ class Recording(NamedTuple):
     reads: str
     writes: str
 
-    def medians(self) -> str:
-        return " / ".join(f"{statistics.median(map(float, stalls.split())):.0f}" for stalls in (self.reads, self.writes))
+    def cell(self) -> str:
+        medians = (statistics.median(map(float, stalls.split())) for stalls in (self.reads, self.writes))
+        lost = "" if self.lost == "none" else f", loses {self.lost}"
+        return " / ".join(f"{median:.0f}" for median in medians) + lost
 
 
 def of_outcome(place: str, outcome: dict[str, Any]) -> Recording:
@@ -65,7 +67,7 @@ def main() -> None:
             continue
         model, recorded = run(arguments.program, case, "model", []), load()
         real = [recorded.get((case, place)) for place in ("live", "simulated")]
-        cells = [own.medians() + ("" if own.lost == "none" else f", loses {own.lost}") if own else "" for own in [model, *real]]
+        cells = [own.cell() if own else "" for own in [model, *real]]
         print(f"| `{case}` | {' | '.join(cells)} |", flush=True)
 
 
