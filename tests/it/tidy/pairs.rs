@@ -36,8 +36,8 @@ pub fn orphans(sources: &[Source]) -> Vec<Finding> {
     sources.iter().filter(alone).map(|source| finding(&source.path, 1, what.into())).collect()
 }
 
-/// What stands behind a dependency that is there to switch features of it on, whoever uses it.
-const FOR_FEATURES: &str = "# for its features";
+/// What stands behind a dependency that is there to switch features of it on, or to pin it, whoever uses it.
+const FOR_OTHERS: [&str; 2] = ["# for its features", "# for its version"];
 
 /// Dependencies that no code of their package names.
 pub fn dependencies(path: &str, manifest: &str, packages: &[&str], sources: &[Source]) -> Vec<Finding> {
@@ -54,7 +54,7 @@ pub fn dependencies(path: &str, manifest: &str, packages: &[&str], sources: &[So
         else {
             continue;
         };
-        if line.ends_with(FOR_FEATURES) {
+        if FOR_OTHERS.iter().any(|comment| line.ends_with(comment)) {
             continue;
         }
         let name = name.trim_end_matches(".workspace");
