@@ -9,17 +9,16 @@ use stormglass_pods::guest::{Executable, Image, seeds};
 
 const SEC: Duration = Duration::from_secs(1);
 
-fn etcd() -> Executable {
-    let image = Image::from_paths(["/usr/bin/etcd", "/usr/bin/etcdctl"]);
-    Executable::new(&image.expect("apt-get install etcd-server etcd-client"), ["etcd"])
+fn image() -> Image {
+    Image::from_paths(["/usr/bin/etcd", "/usr/bin/etcdctl"]).expect("apt-get install etcd-server etcd-client")
 }
 
 #[test]
 fn a_grpc_probe_passes_only_for_a_service_that_is_serving() {
-    let etcd = etcd();
+    let image = image();
     seeds(0..1).shrink_for(Duration::ZERO).run(|sim| {
         let cluster = Cluster::new(sim, 1);
-        cluster.register_executable("etcd", etcd.clone());
+        cluster.register_executable("etcd", Executable::new(&image, ["etcd"]));
         for (name, service) in [("known", ""), ("unknown", "other")] {
             cluster.apply(&format!(
                 "{{apiVersion: v1, kind: Pod, metadata: {{name: {name}}}, spec: {{containers: [{{name: etcd, image: etcd, \
@@ -38,10 +37,10 @@ fn a_grpc_probe_passes_only_for_a_service_that_is_serving() {
 
 #[test]
 fn it_keeps_its_keys_through_a_taint_a_drain_and_a_restore() {
-    let etcd = etcd();
+    let image = image();
     seeds(0..1).shrink_for(Duration::ZERO).run(|sim| {
         let cluster = Cluster::new(sim, 4);
-        cluster.register_executable("etcd", etcd.clone());
+        cluster.register_executable("etcd", Executable::new(&image, ["etcd"]));
         cluster.apply(include_str!("../../../examples/executables/manifests/etcd.yaml"));
         let settle = |seconds: u32| {
             sim.run_for(seconds * SEC);
