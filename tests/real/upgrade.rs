@@ -1,4 +1,5 @@
 //! A cluster of an earlier release, named by `OLD_PROGRAM`, is upgraded one process at a time under load.
+#![expect(clippy::disallowed_macros, reason = "a test writes to its own output")]
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
