@@ -84,7 +84,7 @@ pub fn why_skipped(object: &Value, datasets: &[&str]) -> Option<&'static str> {
     }
 }
 
-/// Takes out what a server has added. A claim that was bound is bound anew.
+/// Removes the fields that the API server set, including a claim's binding.
 pub fn as_written(object: &mut Value) {
     let is_export = !object["metadata"]["uid"].is_null();
     let is_claim = object["kind"] == "PersistentVolumeClaim";

@@ -36,7 +36,7 @@ pub fn orphans(sources: &[Source]) -> Vec<Finding> {
     sources.iter().filter(alone).map(|source| finding(&source.path, 1, what.into())).collect()
 }
 
-/// What stands behind a dependency that is there to switch features of it on, or to pin it, whoever uses it.
+/// Comments that mark a dependency as listed only to enable its features or to pin its version.
 const FOR_OTHERS: [&str; 2] = ["# for its features", "# for its version"];
 
 /// Dependencies that no code of their package names.
