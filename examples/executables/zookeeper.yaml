@@ -48,6 +48,8 @@ servers:
     files: {/data/myid: $(NUMBER)}
     # ZooKeeper syncs no directory. Without this, a power loss can undo the rename of an epoch file, or take a new log.
     dirsync: true
+    # A new leader rewrites its snapshot in place, and does not sync it. After a power loss it would start from an older one, with a hole in its log.
+    auto_da_alloc: true
 setup:
   - {hosts: [admin], command: [python3, /client/main.py, wait]}
   # ZooKeeper does not sync its first snapshot, and cannot start without it.

@@ -105,6 +105,7 @@ impl<'s> Play<'s> {
         own = program.user.iter().fold(own, |own, id| own.user(*id, *id));
         own = program.cpus.iter().fold(own, |own, cpus| own.cpus(*cpus));
         own = if program.dirsync { own.dirsync() } else { own };
+        own = if program.auto_da_alloc { own.auto_da_alloc() } else { own };
         own = program.spin_limit.iter().fold(own, |own, limit| own.spin_limit(limit.0));
         scenario.allow_unsupported.iter().fold(own, |own, call| own.allow_unsupported(call))
     }

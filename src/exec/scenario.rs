@@ -107,6 +107,8 @@ pub(crate) struct Program {
     #[serde(default, skip_serializing_if = "is_default")]
     pub dirsync: bool,
     #[serde(default, skip_serializing_if = "is_default")]
+    pub auto_da_alloc: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
     pub within: Option<Span>,
 }
 

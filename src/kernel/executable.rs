@@ -133,6 +133,13 @@ impl Executable {
         self
     }
 
+    /// Writes a file back when it is closed after a truncation to nothing, or renamed over another, as ext4 does by default. Without it, a
+    /// power loss can leave neither the old content nor the new until the file is synced.
+    pub const fn auto_da_alloc(mut self) -> Self {
+        self.settings.auto_da_alloc = true;
+        self
+    }
+
     /// Lets the unsupported uses of a system call, such as `"inotify_init1"`, fail with `ENOSYS` without failing the test.
     pub fn allow_unsupported(mut self, call: &str) -> Self {
         if call.parse::<syscalls::Sysno>().is_err() {

@@ -29,6 +29,8 @@ pub struct Settings {
     pub strace: bool,
     /// As the mount option: each change of a directory is durable when its call returns.
     pub dirsync: bool,
+    /// As ext4's mount option: a file that replaces another is written back at its close or its rename.
+    pub auto_da_alloc: bool,
     /// User and group.
     pub user: [u32; 2],
     pub image: Option<Image>,
@@ -49,6 +51,7 @@ impl Default for Settings {
             hostname: None,
             cpus: 4,
             dirsync: false,
+            auto_da_alloc: false,
             spin_limit: 10,
             allowed: BTreeSet::new(),
             strace: std::env::var_os("STORMGLASS_STRACE").is_some_and(|value| !value.is_empty()),
@@ -122,6 +125,11 @@ impl Tail {
             let start = text.floor_char_boundary(text.len() - KEPT);
             text.drain(..start);
         }
+    }
+
+    /// Empties it.
+    pub fn take(&self) -> String {
+        std::mem::take(&mut *lock(&self.0))
     }
 
     pub fn text(&self) -> String {

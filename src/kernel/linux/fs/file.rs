@@ -30,6 +30,8 @@ pub struct File {
     /// Names this description to the locks.
     pub(super) token: u32,
     pub(super) offset: Cell<u64>,
+    /// Whether it is written back when it is closed.
+    pub(super) flushes: Cell<bool>,
 }
 
 impl Object for File {
@@ -44,6 +46,11 @@ impl Object for File {
 
 impl Drop for File {
     fn drop(&mut self) {
+        // A process that a fault ends closes nothing itself.
+        if self.flushes.get() && self.kernel.world.alive() {
+            let Timed { result, stalled, .. } = self.kernel.disks.sync_begin(self.key, false);
+            let _unreported = result.ok().filter(|_| stalled.is_none()).map(|sync| self.kernel.disks.sync_end(sync));
+        }
         self.kernel.locks.release_description(self.id, self.token);
         self.kernel.disks.close(self.key);
     }
@@ -170,8 +177,8 @@ impl Process {
         let flags = OpenFlags { read: true, write: true, append: false, truncate, create, create_new };
         let Timed { result, takes, stalled } = disks.open(self.host(), path, flags);
         let (kernel, token) = (self.kernel.clone(), self.kernel.next_id());
-        let result =
-            result.and_then(|key| Ok(File { kernel, key, id: disks.id_of(key)?, token, offset: Cell::new(0) }));
+        let (offset, flushes) = Default::default();
+        let result = result.and_then(|key| Ok(File { kernel, key, id: disks.id_of(key)?, token, offset, flushes }));
         Timed { result, takes, stalled }
     }
 
@@ -220,6 +227,7 @@ impl Process {
         match &opened.result {
             Ok(_) if !exists => self.note_created(&path, libc::S_IFREG, mode.int() as u32)?,
             Ok(file) if flags & O_TRUNC != 0 => {
+                file.flushes.set(self.settings.auto_da_alloc);
                 self.kernel.touch(file.id);
                 file.mirror_len()?;
             }
@@ -248,7 +256,9 @@ impl Process {
         if description.object_as::<Report>().is_some() {
             return Ok(0);
         }
-        description.writable_file(libc::EINVAL)?.set_len(len).await
+        let file = description.writable_file(libc::EINVAL)?;
+        file.flushes.update(|flushes| flushes || len == 0 && self.settings.auto_da_alloc);
+        file.set_len(len).await
     }
 
     pub async fn truncate(&self, place: Place, len: i64) -> Result {

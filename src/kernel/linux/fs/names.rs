@@ -83,6 +83,9 @@ impl Process {
         require(flags == 0 || self.node_at(&to).is_err(), libc::EEXIST)?;
         // As in overlayfs; `mv` then copies it.
         require(!self.lower(&from).is_some_and(|node| node.is_directory()), libc::EXDEV)?;
+        if self.settings.auto_da_alloc && self.node_at(&to).is_ok() {
+            let _not_a_file = self.open_file(&self.to_remove(&from)?, 0).result.map(|file| file.flushes.set(true));
+        }
         let timed = self.kernel.disks.rename(self.host(), &self.to_remove(&from)?, &self.to_remove(&to)?);
         if timed.result.is_ok() {
             self.touch_parent(&from);

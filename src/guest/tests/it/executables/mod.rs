@@ -41,7 +41,8 @@ fn case(name: &str) -> Executable {
 }
 
 fn shell(script: &str) -> Executable {
-    let paths = ["/bin/sh", "/bin/cat", "/bin/ls", "/bin/sleep", "/bin/sync", "/usr/bin/env", "/usr/bin/getent"];
+    let paths =
+        ["/bin/sh", "/bin/cat", "/bin/ls", "/bin/mv", "/bin/sleep", "/bin/sync", "/usr/bin/env", "/usr/bin/getent"];
     Executable::new(&Image::from_paths(paths).unwrap(), ["sh", "-c", script])
 }
 
@@ -113,6 +114,31 @@ fn a_new_file_needs_a_sync_of_its_directory() {
 #[test]
 fn with_dirsync_it_does_not() {
     seeds(0..4).run(|sim| a_new_file_survives(sim, Executable::dirsync));
+}
+
+/// Two synced files are replaced without a sync: one in place, and one by a rename. A third is new.
+fn after_a_power_loss(sim: &Sim, writer: fn(Executable) -> Executable, command: &str) -> Vec<String> {
+    let script = "[ -e /a ] || { echo old > /a; echo old > /b; sync; echo new > /a; echo new > /t; mv /t /b; echo new > /c; }; sleep 999";
+    let on = |number| {
+        let host = format!("db-{number}");
+        writer(shell(script).dirsync()).server(sim, &host);
+        sim.run_for(SEC);
+        sim.power_loss(&host).lasts(SEC);
+        sim.run_for(2 * SEC);
+        shell(command).run_on(sim, &host).stdout
+    };
+    (0..12).map(on).collect()
+}
+
+#[test]
+fn auto_da_alloc_keeps_the_files_that_replace_others_and_no_new_one() {
+    let (with, without): (fn(_) -> _, fn(_) -> _) = (Executable::auto_da_alloc, |writer| writer);
+    for (writer, file, kept) in [(with, "a", true), (with, "b", true), (with, "c", false), (without, "a", false)] {
+        seeds(0..1).run(|sim| {
+            let found = after_a_power_loss(sim, writer, &format!("cat /{file}"));
+            assert_eq!(found.iter().all(|content| content == "new\n"), kept, "{file}: {found:?}");
+        });
+    }
 }
 
 #[test]
