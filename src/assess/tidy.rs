@@ -88,6 +88,7 @@ pub fn why_skipped(object: &Value, datasets: &[&str]) -> Option<&'static str> {
 pub fn as_written(object: &mut Value) {
     let is_export = !object["metadata"]["uid"].is_null();
     let is_claim = object["kind"] == "PersistentVolumeClaim";
+    let has_generated_selector = object["kind"] == "Job" && object["spec"]["manualSelector"] != true;
     let mut remove = |pointer: &str, names: &[&str]| {
         if let Some(Value::Object(fields)) = object.pointer_mut(pointer) {
             fields.retain(|name, _| !names.contains(&name.as_str()));
@@ -102,6 +103,9 @@ pub fn as_written(object: &mut Value) {
     if is_export && is_claim {
         remove("/metadata", &["annotations"]);
         remove("/spec", &["volumeName"]);
+    }
+    if is_export && has_generated_selector {
+        remove("/spec", &["selector"]);
     }
 }
 

@@ -4,6 +4,8 @@
 //! in, the object completed. Every function may be applied again without effect. What needs other objects (a default
 //! storage class, a Service's address) is the store's admission.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::ByteString;
 use k8s_openapi::api::apps::v1::{
     DaemonSet, DaemonSetUpdateStrategy, Deployment, DeploymentStrategy, ReplicaSet, RollingUpdateDaemonSet,
@@ -12,12 +14,15 @@ use k8s_openapi::api::apps::v1::{
 };
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{
-    Container, Namespace, PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod, PodSpec, Probe,
-    ResourceRequirements, Secret, Service, Toleration,
+    Container, HTTPGetAction, Namespace, PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod,
+    PodSpec, Probe, ResourceRequirements, Secret, Service, Toleration, Volume,
 };
 use k8s_openapi::api::scheduling::v1::PriorityClass;
 use k8s_openapi::api::storage::v1::StorageClass;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+
+use crate::kube::matching::amount::canonicalize;
 
 /// How long pods stay on a node that is not ready or not reachable: kube-apiserver's
 /// `--default-not-ready-toleration-seconds` and `--default-unreachable-toleration-seconds`.
@@ -34,10 +39,30 @@ fn or<T>(field: &mut Option<T>, value: impl Into<T>) {
     field.get_or_insert_with(|| value.into());
 }
 
+/// As [`or`], for a field whose zero value Go cannot tell from none.
+fn or_zero<T: Default + PartialEq>(field: &mut Option<T>, value: impl Into<T>) {
+    field.take_if(|own| *own == T::default());
+    or(field, value);
+}
+
+fn amounts<const N: usize>(lists: [&mut Option<BTreeMap<String, Quantity>>; N]) {
+    lists.into_iter().flatten().flat_map(BTreeMap::values_mut).for_each(canonicalize);
+}
+
 /// A Pod. Its status is left alone: on creation the store resets it.
 pub fn pod(pod: &mut Pod) {
     let Some(spec) = &mut pod.spec else { return };
     pod_spec(spec);
+    // A template gets none of these.
+    or(&mut spec.enable_service_links, true);
+    spec.termination_grace_period_seconds =
+        spec.termination_grace_period_seconds.map(|grace| if grace < 0 { 1 } else { grace });
+    for container in spec.init_containers.iter_mut().flatten().chain(&mut spec.containers) {
+        container.resources.iter_mut().for_each(requests_from_limits);
+        for port in container.ports.iter_mut().flatten().filter(|_| spec.host_network == Some(true)) {
+            or_zero(&mut port.host_port, port.container_port);
+        }
+    }
     let tolerations = spec.tolerations.get_or_insert_default();
     for key in ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"] {
         tolerate(tolerations, key);
@@ -63,17 +88,25 @@ fn tolerate(tolerations: &mut Vec<Toleration>, key: &str) {
 
 /// The spec of a Pod or of a template.
 pub fn pod_spec(spec: &mut PodSpec) {
-    or(&mut spec.restart_policy, "Always");
+    or_zero(&mut spec.restart_policy, "Always");
     or(&mut spec.termination_grace_period_seconds, GRACE_SECONDS);
-    or(&mut spec.dns_policy, "ClusterFirst");
-    or(&mut spec.scheduler_name, "default-scheduler");
-    or(&mut spec.enable_service_links, true);
+    or_zero(&mut spec.dns_policy, "ClusterFirst");
+    or_zero(&mut spec.scheduler_name, "default-scheduler");
     spec.security_context.get_or_insert_default();
-    let host_network = spec.host_network == Some(true);
-    for one in spec.init_containers.iter_mut().flatten().chain(&mut spec.containers) {
-        container(one, host_network);
+    for flag in [&mut spec.host_network, &mut spec.host_pid, &mut spec.host_ipc] {
+        flag.take_if(|on| !*on);
     }
+    spec.init_containers.iter_mut().flatten().chain(&mut spec.containers).for_each(container);
     for volume in spec.volumes.iter_mut().flatten() {
+        if *volume == (Volume { name: volume.name.clone(), ..Volume::default() }) {
+            volume.empty_dir.get_or_insert_default();
+        }
+        // Only the amounts of resources are rounded.
+        let limit = volume.empty_dir.as_mut().and_then(|source| source.size_limit.as_mut());
+        limit.filter(|limit| !limit.0.ends_with(['u', 'n'])).map(canonicalize);
+        if let Some(source) = &mut volume.projected {
+            or(&mut source.default_mode, VOLUME_FILE_MODE);
+        }
         if let Some(source) = &mut volume.secret {
             or(&mut source.default_mode, VOLUME_FILE_MODE);
         }
@@ -86,28 +119,47 @@ pub fn pod_spec(spec: &mut PodSpec) {
     }
 }
 
-fn container(container: &mut Container, host_network: bool) {
+fn container(container: &mut Container) {
     let image = container.image.as_deref().unwrap_or_default();
     let name = image.rsplit('/').next().unwrap_or_default();
-    let latest = !image.contains('@') && name.split_once(':').is_none_or(|(_, tag)| tag == "latest");
-    or(&mut container.image_pull_policy, if latest { "Always" } else { "IfNotPresent" });
-    or(&mut container.termination_message_path, "/dev/termination-log");
-    or(&mut container.termination_message_policy, "File");
+    let (tagged, has_digest) = name.split_once('@').map_or((name, false), |(tagged, _)| (tagged, true));
+    let tag = tagged.split_once(':').map(|(_, tag)| tag);
+    let latest = is_reference(image) && tag.map_or(!has_digest, |tag| tag == "latest");
+    or_zero(&mut container.image_pull_policy, if latest { "Always" } else { "IfNotPresent" });
+    or_zero(&mut container.termination_message_path, "/dev/termination-log");
+    or_zero(&mut container.termination_message_policy, "File");
     let resources = container.resources.get_or_insert_default();
-    requests_from_limits(resources);
+    amounts([&mut resources.limits, &mut resources.requests]);
     for port in container.ports.iter_mut().flatten() {
-        or(&mut port.protocol, "TCP");
-        if host_network && port.host_port.is_none_or(|host| host == 0) {
-            port.host_port = Some(port.container_port);
-        }
+        or_zero(&mut port.protocol, "TCP");
     }
     let probes = [&mut container.liveness_probe, &mut container.readiness_probe, &mut container.startup_probe];
     probes.into_iter().flatten().for_each(probe);
+    let hooks = container.lifecycle.iter_mut().flat_map(|own| [&mut own.post_start, &mut own.pre_stop]);
+    hooks.flatten().filter_map(|hook| hook.http_get.as_mut()).for_each(http_get);
     for env in container.env.iter_mut().flatten() {
+        if let Some(field) = env.value_from.as_mut().and_then(|from| from.resource_field_ref.as_mut()) {
+            canonicalize(field.divisor.get_or_insert_with(|| Quantity("0".into())));
+        }
         if let Some(field) = env.value_from.as_mut().and_then(|from| from.field_ref.as_mut()) {
-            or(&mut field.api_version, "v1");
+            or_zero(&mut field.api_version, "v1");
         }
     }
+}
+
+/// Whether a name can be that of an image. Upstream takes any other for one with a tag.
+fn is_reference(image: &str) -> bool {
+    let path = image
+        .split_once('/')
+        .filter(|(host, _)| host.contains(['.', ':']) && !host.starts_with('.'))
+        .map_or(image, |(_, path)| path);
+    let (path, ends) =
+        (path.split([':', '@']).next().unwrap_or_default(), |c: char| c.is_ascii_lowercase() || c.is_ascii_digit());
+    let is_id = image.len() == 64 && image.chars().all(|c| c.is_ascii_hexdigit());
+    let is_name = |name: &str| {
+        name.starts_with(ends) && name.ends_with(ends) && name.chars().all(|c| ends(c) || "._-".contains(c))
+    };
+    !is_id && path.len() <= 247 && path.split('/').all(is_name)
 }
 
 fn requests_from_limits(resources: &mut ResourceRequirements) {
@@ -119,14 +171,16 @@ fn requests_from_limits(resources: &mut ResourceRequirements) {
 }
 
 fn probe(probe: &mut Probe) {
-    or(&mut probe.timeout_seconds, 1);
-    or(&mut probe.period_seconds, 10);
-    or(&mut probe.success_threshold, 1);
-    or(&mut probe.failure_threshold, 3);
-    if let Some(get) = &mut probe.http_get {
-        or(&mut get.path, "/");
-        or(&mut get.scheme, "HTTP");
-    }
+    or_zero(&mut probe.timeout_seconds, 1);
+    or_zero(&mut probe.period_seconds, 10);
+    or_zero(&mut probe.success_threshold, 1);
+    or_zero(&mut probe.failure_threshold, 3);
+    probe.http_get.iter_mut().for_each(http_get);
+}
+
+fn http_get(get: &mut HTTPGetAction) {
+    or_zero(&mut get.path, "/");
+    or_zero(&mut get.scheme, "HTTP");
 }
 
 /// A Deployment.
@@ -136,7 +190,7 @@ pub fn deployment(deployment: &mut Deployment) {
     or(&mut spec.revision_history_limit, 10);
     or(&mut spec.progress_deadline_seconds, 600);
     let strategy = spec.strategy.get_or_insert_with(DeploymentStrategy::default);
-    or(&mut strategy.type_, "RollingUpdate");
+    or_zero(&mut strategy.type_, "RollingUpdate");
     if strategy.type_.as_deref() == Some("RollingUpdate") {
         let rolling = strategy.rolling_update.get_or_insert_with(RollingUpdateDeployment::default);
         or(&mut rolling.max_unavailable, IntOrString::String("25%".into()));
@@ -156,11 +210,11 @@ pub fn replica_set(set: &mut ReplicaSet) {
 pub fn stateful_set(set: &mut StatefulSet) {
     let spec = &mut set.spec;
     or(&mut spec.replicas, 1);
-    or(&mut spec.pod_management_policy, "OrderedReady");
+    or_zero(&mut spec.pod_management_policy, "OrderedReady");
     or(&mut spec.revision_history_limit, 10);
     let strategy = spec.update_strategy.get_or_insert_with(StatefulSetUpdateStrategy::default);
     // A type that is written out gets no partition.
-    if strategy.type_.is_none() {
+    if strategy.type_.as_ref().is_none_or(String::is_empty) {
         strategy.type_ = Some("RollingUpdate".into());
         strategy.rolling_update.get_or_insert_with(RollingUpdateStatefulSetStrategy::default);
     }
@@ -172,8 +226,8 @@ pub fn stateful_set(set: &mut StatefulSet) {
     let retention = spec
         .persistent_volume_claim_retention_policy
         .get_or_insert_with(StatefulSetPersistentVolumeClaimRetentionPolicy::default);
-    or(&mut retention.when_deleted, "Retain");
-    or(&mut retention.when_scaled, "Retain");
+    or_zero(&mut retention.when_deleted, "Retain");
+    or_zero(&mut retention.when_scaled, "Retain");
     spec.template.spec.iter_mut().for_each(pod_spec);
     spec.volume_claim_templates.iter_mut().flatten().for_each(persistent_volume_claim);
 }
@@ -183,7 +237,7 @@ pub fn daemon_set(set: &mut DaemonSet) {
     let spec = &mut set.spec;
     or(&mut spec.revision_history_limit, 10);
     let strategy = spec.update_strategy.get_or_insert_with(DaemonSetUpdateStrategy::default);
-    or(&mut strategy.type_, "RollingUpdate");
+    or_zero(&mut strategy.type_, "RollingUpdate");
     if strategy.type_.as_deref() == Some("RollingUpdate") {
         let rolling = strategy.rolling_update.get_or_insert_with(RollingUpdateDaemonSet::default);
         or(&mut rolling.max_unavailable, IntOrString::Int(1));
@@ -202,6 +256,9 @@ pub fn job(job: &mut Job) {
     or(&mut spec.backoff_limit, 6);
     or(&mut spec.completion_mode, "NonIndexed");
     or(&mut spec.suspend, false);
+    if job.metadata.labels.as_ref().is_none_or(BTreeMap::is_empty) {
+        job.metadata.labels = spec.template.metadata.as_ref().and_then(|template| template.labels.clone());
+    }
     or(&mut spec.pod_replacement_policy, "TerminatingOrFailed");
     spec.template.spec.iter_mut().for_each(pod_spec);
 }
@@ -209,21 +266,28 @@ pub fn job(job: &mut Job) {
 /// A Service. Its address is given by the store's admission.
 pub fn service(service: &mut Service) {
     let Some(spec) = &mut service.spec else { return };
-    or(&mut spec.type_, "ClusterIP");
-    or(&mut spec.session_affinity, "None");
+    or_zero(&mut spec.type_, "ClusterIP");
+    or_zero(&mut spec.session_affinity, "None");
     or(&mut spec.internal_traffic_policy, "Cluster");
+    spec.external_traffic_policy.take_if(|policy| policy.is_empty());
+    if matches!(spec.type_.as_deref(), Some("NodePort" | "LoadBalancer")) {
+        or(&mut spec.external_traffic_policy, "Cluster");
+    }
+    if spec.type_.as_deref() == Some("LoadBalancer") {
+        or(&mut spec.allocate_load_balancer_node_ports, true);
+    }
     for port in spec.ports.iter_mut().flatten() {
-        or(&mut port.protocol, "TCP");
-        if port.target_port.is_none() {
-            port.target_port = Some(IntOrString::Int(port.port));
-        }
+        or_zero(&mut port.protocol, "TCP");
+        port.node_port.take_if(|number| *number == 0);
+        port.target_port.take_if(|target| *target == IntOrString::String(String::new()));
+        or_zero(&mut port.target_port, IntOrString::Int(port.port));
     }
     service.status.get_or_insert_default().load_balancer.get_or_insert_default();
 }
 
 /// A Secret: plain texts become data.
 pub fn secret(secret: &mut Secret) {
-    or(&mut secret.type_, "Opaque");
+    or_zero(&mut secret.type_, "Opaque");
     if let Some(texts) = secret.string_data.take() {
         let data = secret.data.get_or_insert_default();
         data.extend(texts.into_iter().map(|(key, text)| (key, ByteString(text.into_bytes()))));
@@ -233,8 +297,10 @@ pub fn secret(secret: &mut Secret) {
 /// A PersistentVolume.
 pub fn persistent_volume(volume: &mut PersistentVolume) {
     let Some(spec) = &mut volume.spec else { return };
-    or(&mut spec.persistent_volume_reclaim_policy, "Retain");
+    or_zero(&mut spec.persistent_volume_reclaim_policy, "Retain");
     or(&mut spec.volume_mode, "Filesystem");
+    amounts([&mut spec.capacity]);
+    spec.host_path.iter_mut().for_each(|source| or(&mut source.type_, ""));
     or(&mut volume.status.get_or_insert_default().phase, "Pending");
 }
 
@@ -242,6 +308,7 @@ pub fn persistent_volume(volume: &mut PersistentVolume) {
 pub fn persistent_volume_claim(claim: &mut PersistentVolumeClaim) {
     let spec = claim.spec.get_or_insert_with(PersistentVolumeClaimSpec::default);
     or(&mut spec.volume_mode, "Filesystem");
+    spec.resources.iter_mut().for_each(|resources| amounts([&mut resources.limits, &mut resources.requests]));
     or(&mut claim.status.get_or_insert_default().phase, "Pending");
 }
 
@@ -259,6 +326,7 @@ pub(super) fn priority_class(class: &mut PriorityClass) {
 /// A Namespace: active, and labelled with its name.
 pub fn namespace(namespace: &mut Namespace) {
     or(&mut namespace.status.get_or_insert_default().phase, "Active");
+    or(&mut namespace.spec.get_or_insert_default().finalizers, vec!["kubernetes".into()]);
     if let Some(name) = namespace.metadata.name.clone() {
         namespace.metadata.labels.get_or_insert_default().insert("kubernetes.io/metadata.name".into(), name);
     }

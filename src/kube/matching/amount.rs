@@ -15,6 +15,32 @@ pub fn milli(quantity: &Quantity) -> Option<i64> {
     parse(&quantity.0).map(|nanos| up(nanos, 1_000_000))
 }
 
+/// As [`milli`], of a quantity in an object.
+pub(crate) fn of_json(value: &serde_json::Value) -> Option<i64> {
+    parse(value.as_str()?).map(|nanos| up(nanos, 1_000_000))
+}
+
+/// Rounds an amount up to thousandths, and writes it as upstream does: with the largest suffix of its own kind that leaves a whole number.
+pub(crate) fn canonicalize(quantity: &mut Quantity) {
+    let (text, Some(mut number)) =
+        (&quantity.0, milli(quantity).filter(|milli| milli.unsigned_abs() < i64::MAX as u64))
+    else {
+        return;
+    };
+    let (binary, exponential) = (text.ends_with('i'), text.trim_end_matches('E').contains(['e', 'E']));
+    let (base, suffixes): (i64, &[&str]) = match () {
+        () if binary && number % 1000 == 0 && number.abs() >= 1024 * 1000 => {
+            number /= 1000;
+            (1024, &["", "Ki", "Mi", "Gi", "Ti", "Pi"])
+        }
+        () if exponential => (1000, &["e-3", "", "e3", "e6", "e9", "e12", "e15"]),
+        () => (1000, &["m", "", "k", "M", "G", "T", "P"]),
+    };
+    let steps = (1..suffixes.len() as u32).take_while(|steps| number % base.pow(*steps) == 0).count();
+    quantity.0 =
+        if number == 0 { "0".into() } else { format!("{}{}", number / base.pow(steps as u32), suffixes[steps]) };
+}
+
 fn up(nanos: i128, unit: i128) -> i64 {
     let floor = nanos.div_euclid(unit);
     let rounded = floor + i128::from(nanos.rem_euclid(unit) > 0);

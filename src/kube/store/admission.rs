@@ -5,11 +5,11 @@
 //! protection controller adds the finalizers of StorageObjectInUseProtection.
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use super::failure::{Refusal, forbidden};
+use super::failure::{FieldError, Refusal, forbidden, forbidden_field, invalid};
 use super::meta::Meta;
-use super::{Object, Selection, Store};
+use super::{Object, Selection, Store, validate};
 use crate::kube::kind::{Body, Kind};
 use crate::kube::matching::amount::whole;
 
@@ -25,14 +25,50 @@ pub(super) fn on_create(store: &mut Store, kind: &Kind, meta: &mut Meta, body: &
     match kind.kind.as_str() {
         "Pod" => {
             priority(store, body).map_err(|why| forbidden(kind, meta.name.as_deref().unwrap_or_default(), &why))?;
+            let is_set = |field: &str| body.get("spec").is_some_and(|spec| validate::is_set(&spec[field]));
+            if is_set("nodeName") && is_set("schedulingGates") {
+                let error =
+                    forbidden_field("spec.nodeName", "cannot be set until all schedulingGates have been cleared");
+                return Err(invalid(kind, meta.name.as_deref().unwrap_or_default(), &[error]));
+            }
             pod_status(body);
         }
         "PersistentVolumeClaim" => default_class(store, body),
         "Service" => address(store, body),
-        "Job" => job_selector(meta, body),
+        "Job" => {
+            job_selector(meta, body).map_err(|why| invalid(kind, meta.name.as_deref().unwrap_or_default(), &[why]))?
+        }
         _ => {}
     }
     Ok(())
+}
+
+pub(super) fn on_update(store: &Store, kind: &Kind, old: &Object, body: &mut Body) -> Result<(), Refusal> {
+    match kind.kind.as_str() {
+        "PersistentVolumeClaim" => return resize(store, kind, old, body),
+        "Service" => body.change("spec", |spec| keep_address(old.at("spec").unwrap_or(&Value::Null), spec)),
+        _ => {}
+    }
+    Ok(())
+}
+
+/// A Service keeps what it was given, and drops what its new type has no use for.
+fn keep_address(was: &Value, spec: &mut Value) {
+    for field in ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] {
+        if !validate::is_set(&spec[field]) && !was[field].is_null() {
+            spec[field] = was[field].clone();
+        }
+    }
+    if validate::is_outside(was) && !validate::is_outside(spec) {
+        let had =
+            |port: &Value| was["ports"].as_array().into_iter().flatten().any(|own| own["nodePort"] == port["nodePort"]);
+        for port in spec["ports"].as_array_mut().into_iter().flatten().filter(|port| had(port)) {
+            port.as_object_mut().map(|port| port.remove("nodePort"));
+        }
+        for field in ["externalTrafficPolicy", "allocateLoadBalancerNodePorts"] {
+            spec.as_object_mut().filter(|own| own.get(field) == was.get(field)).map(|own| own.remove(field));
+        }
+    }
 }
 
 /// A pod gets the priority of its class, or of the default class, and may not name another.
@@ -80,7 +116,7 @@ fn priority(store: &Store, body: &mut Body) -> Result<(), String> {
 }
 
 /// A bound claim may ask for more only if its class allows that.
-pub(super) fn resize(store: &Store, kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusal> {
+fn resize(store: &Store, kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusal> {
     let size =
         |body: &Body| whole(&Quantity(body.get("spec")?.pointer("/resources/requests/storage")?.as_str()?.to_owned()));
     let class = old
@@ -157,7 +193,13 @@ fn address(store: &mut Store, body: &mut Body) {
     body.change("spec", |spec| {
         spec["clusterIPs"] = json!([ip]);
         spec["clusterIP"] = ip.into();
-        for (field, usual) in [("ipFamilies", json!(["IPv4"])), ("ipFamilyPolicy", json!("SingleStack"))] {
+        // Nothing says which family the endpoints of such a Service have.
+        let (families, policy) =
+            match spec["clusterIP"] == "None" && spec["selector"].as_object().is_none_or(Map::is_empty) {
+                true => (json!(["IPv4", "IPv6"]), "RequireDualStack"),
+                false => (json!(["IPv4"]), "SingleStack"),
+            };
+        for (field, usual) in [("ipFamilies", families), ("ipFamilyPolicy", policy.into())] {
             if spec.get(field).is_none() {
                 spec[field] = usual;
             }
@@ -166,11 +208,15 @@ fn address(store: &mut Store, body: &mut Body) {
 }
 
 /// Unless it brings its own, a Job selects the pods that carry its uid.
-fn job_selector(meta: &Meta, body: &mut Body) {
+fn job_selector(meta: &mut Meta, body: &mut Body) -> Result<(), FieldError> {
     let own = |spec: &Value| !spec.is_object() || spec.get("manualSelector") == Some(&Value::Bool(true));
-    if body.get("spec").is_none_or(own) {
-        return;
+    let Some(spec) = body.get("spec").filter(|spec| !own(spec)) else { return Ok(()) };
+    if spec["selector"].as_object().is_some_and(|selector| !selector.is_empty()) {
+        return Err(forbidden_field("spec.selector", "`selector` is generated, unless `manualSelector` is true"));
     }
+    // Upstream's default shares the template's map, and so gets the generated labels too.
+    let template = spec["template"]["metadata"]["labels"].as_object().filter(|labels| !labels.is_empty());
+    let shares = template.is_some() && meta.labels.as_ref().is_some_and(|labels| json!(labels) == json!(template));
     let uid = meta.uid.clone().unwrap_or_default();
     let name = meta.name.clone().unwrap_or_default();
     let labels = [
@@ -185,4 +231,8 @@ fn job_selector(meta: &Meta, body: &mut Body) {
             spec["template"]["metadata"]["labels"][label] = json!(value);
         }
     });
+    if shares || meta.labels.is_none() {
+        meta.labels.get_or_insert_default().extend(labels.map(|(label, value)| (label.to_owned(), value.clone())));
+    }
+    Ok(())
 }

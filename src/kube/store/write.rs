@@ -102,7 +102,7 @@ impl Store {
             admitted.map_err(|why| denied(&why))?;
         }
         admission::on_create(self, kind, &mut meta, &mut body)?;
-        validate::labels(kind, &key.name, &meta)?;
+        validate::metadata(kind, &key.name, &meta)?;
         validate::object(kind, &key.name, &body)?;
         let object = self.put(kind_id, meta, body);
         self.count_budgets();
@@ -196,7 +196,7 @@ impl Store {
         &mut self,
         id: KindId,
         old: &Arc<Object>,
-        (mut meta, body): Parts,
+        (mut meta, mut body): Parts,
         part: Part,
     ) -> Result<Arc<Object>, Refusal> {
         let kinds = self.kinds.clone();
@@ -208,11 +208,13 @@ impl Store {
         }
         place(kind, &key.namespace, &mut meta)?;
         meta::carry_over(kind, old, &mut meta)?;
-        if meta.labels != old.meta.labels {
-            validate::labels(kind, &key.name, &meta)?;
+        if (&meta.labels, &meta.annotations, &meta.finalizers)
+            != (&old.meta.labels, &old.meta.annotations, &old.meta.finalizers)
+        {
+            validate::metadata(kind, &key.name, &meta)?;
         }
-        if part == Part::Whole && kind.kind == "PersistentVolumeClaim" {
-            admission::resize(self, kind, old, &body)?;
+        if part == Part::Whole {
+            admission::on_update(self, kind, old, &mut body)?;
         }
         let (meta, body) = match part {
             Part::Whole => whole(kind, old, meta, body)?,
@@ -293,7 +295,7 @@ pub fn vet(kind: &Kind, object: &Value) -> Result<(), Refusal> {
     if meta.generate_name.is_none() {
         validate::name(kind, name)?;
     }
-    validate::labels(kind, name, &meta)?;
+    validate::metadata(kind, name, &meta)?;
     validate::object(kind, name, &body)
 }
 

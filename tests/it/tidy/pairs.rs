@@ -27,7 +27,7 @@ pub fn orphans(sources: &[Source]) -> Vec<Finding> {
     let alone = |source: &&Source| {
         let path = source.path.trim_end_matches(".rs").trim_end_matches("/mod");
         let Some((folder, name)) = path.rsplit_once('/') else { return false };
-        let root = matches!(folder, "tests" | "benches" | "src/guest/tests" | "src/pods/tests")
+        let root = matches!(folder, "tests" | "benches" | "src/guest/tests" | "src/kube/tests" | "src/pods/tests")
             || matches!(name, "main" | "lib" | "build");
         let parents = ["/main.rs", "/lib.rs", "/mod.rs", ".rs"].map(|end| format!("{folder}{end}"));
         !root && !parents.iter().any(|parent| declared(parent, name)) && !by_path(&source.path)

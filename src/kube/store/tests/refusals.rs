@@ -91,6 +91,17 @@ fn what_does_not_fit_is_refused_in_upstreams_words() {
 }
 
 #[test]
+fn a_value_that_was_written_into_a_name_is_not_quoted() {
+    let header = json!({"httpGet": {"port": 80, "httpHeaders": [{"name": "Authorization: hush", "value": ""}]}});
+    for (field, value) in [("env", json!([{"name": "PASSWORD=hush"}])), ("livenessProbe", header)] {
+        let mut wrong = pod("p");
+        wrong["spec"]["containers"][0][field] = value;
+        let refusal = make(&mut store(StoreConfig::default()), "pods", wrong).unwrap_err();
+        assert!(refusal.message.contains(field) && !format!("{refusal:?}").contains("hush"), "{refusal:?}");
+    }
+}
+
+#[test]
 fn what_is_immutable_and_bound_stays() {
     let mut store = store(StoreConfig::default());
     let change = |store: &mut Store, word: &str, body: Value| {

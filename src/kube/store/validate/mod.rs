@@ -1,34 +1,58 @@
 //! The rules of kinds that a manifest easily breaks.
 //!
-//! Follows kubernetes `pkg/apis/*/validation`. Differs: it has the rules that bear on failover, storage and placement, and
-//! the common slips of names and numbers. A message never quotes a whole object.
+//! Follows kubernetes `pkg/apis/*/validation`, for the fields that are simulated. `tests/variations.rs` compares it with the real API
+//! server. Differs: only the common errors have upstream's exact words, and a message never quotes a whole object.
 
+mod kind_fields;
 mod pod;
+mod pod_fields;
+mod rules;
 mod text;
+mod update;
 
+use std::collections::BTreeSet;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use serde::Deserialize;
 use serde_json::Value;
 
+pub(super) use self::kind_fields::is_outside;
 use self::pod::pod_spec;
-use self::text::{LABEL, SUBDOMAIN, is_label, is_subdomain};
+pub(super) use self::rules::is_set;
+use self::text::{LABEL, QUALIFIED, SUBDOMAIN, is_label, is_qualified, is_subdomain};
+pub(super) use self::update::update;
 use super::failure::{FieldError, Refusal, forbidden_field, invalid, invalid_value, required};
 use super::meta::Meta;
-use super::object::Object;
 use super::schema;
 use crate::kube::kind::{Body, Kind};
+use crate::kube::matching::selector::{Labels, labels_match};
 
 /// The name of a new object.
 pub(super) fn name(kind: &Kind, name: &str) -> Result<(), Refusal> {
     let (fits, why) = match kind.kind.as_str() {
-        "Namespace" | "Service" => (is_label(name), LABEL),
+        "Service" if name.starts_with(|first: char| first.is_ascii_digit()) => {
+            (false, "a DNS-1035 label must start with a letter")
+        }
+        "Namespace" | "Service" | "StatefulSet" => (is_label(name), LABEL),
+        "PodDisruptionBudget" => {
+            (![".", ".."].contains(&name) && !name.contains(['/', '%']), "may not contain '/' or '%'")
+        }
         _ => (is_subdomain(name), SUBDOMAIN),
     };
     if fits { Ok(()) } else { Err(invalid(kind, name, &[invalid_value("metadata.name", name, why)])) }
 }
 
-/// The labels of a new or changed object.
-pub(super) fn labels(kind: &Kind, name: &str, meta: &Meta) -> Result<(), Refusal> {
+/// The labels, annotations and finalizers of a new or changed object.
+pub(super) fn metadata(kind: &Kind, name: &str, meta: &Meta) -> Result<(), Refusal> {
     let all = meta.labels.iter().flatten();
-    let errors: Vec<_> = all.filter_map(|(key, value)| text::label("metadata.labels", key, value)).collect();
+    let mut errors: Vec<_> = all.filter_map(|(key, value)| text::label("metadata.labels", key, value)).collect();
+    let annotations = meta.annotations.iter().flatten().filter(|(key, _)| !kind_fields::ANNOTATION.0(key));
+    errors.extend(annotations.map(|(key, _)| invalid_value("metadata.annotations", key, QUALIFIED.1)));
+    let is_standard = |name: &str| kind.custom || ["kubernetes", "orphan", "foregroundDeletion"].contains(&name);
+    let finalizers =
+        meta.finalizers.iter().flatten().filter(|own| !is_qualified(own) || !own.contains('/') && !is_standard(own));
+    let why = "name is neither a standard finalizer name nor is it fully qualified";
+    errors.extend(finalizers.map(|own| invalid_value("metadata.finalizers", own, why)));
     if errors.is_empty() { Ok(()) } else { Err(invalid(kind, name, &errors)) }
 }
 
@@ -37,7 +61,10 @@ pub(super) fn object(kind: &Kind, name: &str, body: &Body) -> Result<(), Refusal
     let mut errors = Vec::new();
     let spec = || body.get("spec");
     match kind.kind.as_str() {
-        "Pod" => pod_spec(spec(), "spec", &mut errors),
+        "Pod" => {
+            pod_spec(spec(), "spec", &mut errors);
+            spec().inspect(|spec| rules::check(spec, pod_fields::OF_POD_ALONE, "spec", &mut errors));
+        }
         "Deployment" => {
             template(spec(), &mut errors);
             strategy(spec(), &mut errors);
@@ -46,6 +73,7 @@ pub(super) fn object(kind: &Kind, name: &str, body: &Body) -> Result<(), Refusal
         "Job" => {
             let pod = spec().and_then(|spec| spec.pointer("/template/spec"));
             pod_spec(pod, "spec.template.spec", &mut errors);
+            errors.extend(spec().filter(|spec| !spec["selector"].is_null()).and_then(unselected));
             if pod.and_then(|pod| pod.get("restartPolicy")).is_none_or(|policy| policy == "Always") {
                 errors.push(wanting("spec.template.spec.restartPolicy", "valid values: [\"OnFailure\" \"Never\"]"));
             }
@@ -89,6 +117,10 @@ pub(super) fn object(kind: &Kind, name: &str, body: &Body) -> Result<(), Refusal
         let policy = spec().and_then(|spec| spec.get("podManagementPolicy"));
         errors.extend(one_of("spec.podManagementPolicy", policy, &["OrderedReady", "Parallel"]));
     }
+    let rules = kind_fields::of(&kind.kind);
+    if !kind.custom && !rules.is_empty() {
+        rules::check(&body.to_map().into(), rules, "", &mut errors);
+    }
     schema::check(kind, body, &mut errors);
     if errors.is_empty() { Ok(()) } else { Err(invalid(kind, name, &errors)) }
 }
@@ -124,7 +156,7 @@ fn service(spec: &Value, errors: &mut Vec<FieldError>) {
         errors.push(required("spec.ports"));
     }
     for (index, port) in ports.iter().enumerate() {
-        if ports.len() > 1 && port["name"].is_null() {
+        if ports.len() > 1 && !rules::is_set(&port["name"]) {
             errors.push(required(&format!("spec.ports[{index}].name")));
         }
         errors.extend(port_number(&format!("spec.ports[{index}].port"), &port["port"]));
@@ -155,29 +187,35 @@ fn wanting(field: &str, what: &str) -> FieldError {
     FieldError { message: format!("Required value: {what}"), ..required(field) }
 }
 
-/// The template's labels must satisfy the selector. A claim template may be mounted as if it were a volume.
+/// The template's labels must satisfy the selector.
+fn unselected(spec: &Value) -> Option<FieldError> {
+    let selector = LabelSelector::deserialize(&spec["selector"]).ok()?;
+    let labels = Labels::deserialize(&spec["template"]["metadata"]["labels"]).ok();
+    (!labels_match(&selector, labels.as_ref())).then(|| FieldError {
+        field: "spec.template.metadata.labels".into(),
+        reason: "FieldValueInvalid",
+        message: "Invalid value: `selector` does not match template `labels`".into(),
+    })
+}
+
+/// A claim template may be mounted as if it were a volume.
 fn template(spec: Option<&Value>, errors: &mut Vec<FieldError>) {
     let at = |path: &str| spec.and_then(|spec| spec.pointer(path));
-    let labels = at("/template/metadata/labels");
     let wanted = at("/selector/matchLabels").and_then(Value::as_object);
-    let matches = |(key, value): (&String, &Value)| labels.and_then(|labels| labels.get(key)) == Some(value);
     let expressions = at("/selector/matchExpressions").and_then(Value::as_array).is_some_and(|list| !list.is_empty());
     if wanted.is_none_or(serde_json::Map::is_empty) && !expressions {
         errors.push(required("spec.selector"));
-    } else if !wanted.into_iter().flatten().all(matches) {
-        errors.push(FieldError {
-            field: "spec.template.metadata.labels".into(),
-            reason: "FieldValueInvalid",
-            message: "Invalid value: `selector` does not match template `labels`".into(),
-        });
+    } else {
+        errors.extend(spec.and_then(unselected));
     }
-    for (key, value) in labels.and_then(Value::as_object).into_iter().flatten() {
+    for (key, value) in at("/template/metadata/labels").and_then(Value::as_object).into_iter().flatten() {
         errors.extend(text::label("spec.template.labels", key, value.as_str().unwrap_or_default()));
     }
     let mut pod = at("/template/spec").cloned().unwrap_or(Value::Null);
     let claims = at("/volumeClaimTemplates").and_then(Value::as_array).cloned().unwrap_or_default();
     if let Some(pod) = pod.as_object_mut().filter(|_| !claims.is_empty()) {
-        let named = claims.iter().map(|claim| serde_json::json!({"name": claim.pointer("/metadata/name")}));
+        let names = BTreeSet::from_iter(claims.iter().map(|claim| claim["metadata"]["name"].as_str()));
+        let named = names.into_iter().map(|name| serde_json::json!({"name": name}));
         let volumes = pod.entry("volumes").or_insert_with(|| Value::Array(Vec::new()));
         if let Some(volumes) = volumes.as_array_mut() {
             volumes.retain(|volume| claims.iter().all(|claim| claim["metadata"]["name"] != volume["name"]));
@@ -230,137 +268,6 @@ fn strategy(spec: Option<&Value>, errors: &mut Vec<FieldError>) {
             message: format!("Unsupported value: {other:?}: supported values: \"Recreate\", \"RollingUpdate\""),
         }),
     }
-}
-
-/// Fields that may not change.
-pub(super) fn update(kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusal> {
-    const NONE: Value = Value::Null;
-    // Of a ConfigMap or a Secret.
-    if old.body.get("immutable") == Some(&Value::Bool(true)) {
-        let fields = ["immutable", "data", "binaryData"].into_iter();
-        let changed = fields.filter(|field| old.body.field(field) != new.field(field));
-        let errors: Vec<_> =
-            changed.map(|field| forbidden_field(field, "field is immutable when `immutable` is set")).collect();
-        return if errors.is_empty() { Ok(()) } else { Err(invalid(kind, &old.key.name, &errors)) };
-    }
-    let fixed: &[&str] = match kind.kind.as_str() {
-        "StorageClass" => &["parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"],
-        "PriorityClass" => &["value", "preemptionPolicy"],
-        _ => &[],
-    };
-    if let Some(field) = fixed.iter().find(|field| old.body.field(field) != new.field(field)) {
-        let error =
-            wrong(field, new.get(field).filter(|value| !value.is_object()).unwrap_or(&NONE), "field is immutable");
-        return Err(invalid(kind, &old.key.name, &[error]));
-    }
-    if old.body.field("spec") == new.field("spec") {
-        return Ok(());
-    }
-    if kind.custom {
-        return object(kind, &old.key.name, new);
-    }
-    let change = match kind.kind.as_str() {
-        "Pod" => pod_change,
-        "StatefulSet" => stateful_set_change,
-        "DaemonSet" | "Deployment" | "ReplicaSet" => |was: &Value, is: &Value| immutable(was, is, &["selector"]),
-        "Job" => |was: &Value, is: &Value| immutable(was, is, &["template", "selector"]),
-        "PersistentVolumeClaim" => claim_change,
-        "Service" => service_change,
-        "PodDisruptionBudget" => |_: &Value, _: &Value| None,
-        // Nobody looks at what is in a lease.
-        _ => return Ok(()),
-    };
-    let (was, is) = (old.body.get("spec").unwrap_or(&NONE), new.get("spec").unwrap_or(&NONE));
-    match change(was, is) {
-        Some(error) => Err(invalid(kind, &old.key.name, &[error])),
-        None => object(kind, &old.key.name, new),
-    }
-}
-
-fn service_change(was: &Value, is: &Value) -> Option<FieldError> {
-    let address = is.get("clusterIP").filter(|address| **address != was["clusterIP"])?;
-    Some(wrong("spec.clusterIPs[0]", &Value::Array(vec![address.clone()]), "may not change once set"))
-}
-
-/// The first of these fields that changed.
-fn immutable(was: &Value, is: &Value, fields: &[&str]) -> Option<FieldError> {
-    let field = fields.iter().find(|field| was.get(field) != is.get(field))?;
-    let message = "Invalid value: field is immutable".to_owned();
-    Some(FieldError { field: format!("spec.{field}"), reason: "FieldValueInvalid", message })
-}
-
-fn stateful_set_change(was: &Value, is: &Value) -> Option<FieldError> {
-    let free = [
-        "replicas",
-        "ordinals",
-        "template",
-        "updateStrategy",
-        "revisionHistoryLimit",
-        "persistentVolumeClaimRetentionPolicy",
-        "minReadySeconds",
-    ];
-    differ(was, is, &free).then(|| {
-        let why = "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', \
-            'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and \
-            'minReadySeconds' are forbidden";
-        forbidden_field("spec", why)
-    })
-}
-
-/// Whether two specs differ in other than these fields.
-fn differ(was: &Value, is: &Value, free: &[&str]) -> bool {
-    let rest = |spec: &Value| {
-        let mut rest = spec.clone();
-        if let Some(fields) = rest.as_object_mut() {
-            free.iter().for_each(|field| drop(fields.remove(*field)));
-        }
-        rest
-    };
-    rest(was) != rest(is)
-}
-
-fn pod_change(was: &Value, is: &Value) -> Option<FieldError> {
-    let images = |spec: &Value| {
-        let mut spec = spec.clone();
-        for list in ["containers", "initContainers"] {
-            for container in spec.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten() {
-                container.as_object_mut().map(|container| container.remove("image"));
-            }
-        }
-        spec
-    };
-    let kept = |spec: &Value| spec.get("tolerations").and_then(Value::as_array).cloned().unwrap_or_default();
-    let now = kept(is);
-    let lost = kept(was).into_iter().any(|toleration| !now.contains(&toleration));
-    let free = ["tolerations", "activeDeadlineSeconds", "terminationGracePeriodSeconds", "schedulingGates"];
-    (lost || differ(&images(was), &images(is), &free)).then(|| {
-        let why = "pod updates may not change fields other than `spec.containers[*].image`,\
-            `spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing \
-            tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
-        forbidden_field("spec", why)
-    })
-}
-
-/// An unbound claim may be bound.
-fn claim_change(was: &Value, is: &Value) -> Option<FieldError> {
-    let bound = was.get("volumeName").and_then(Value::as_str).is_some_and(|volume| !volume.is_empty());
-    let storage = |spec: &Value| spec.pointer("/resources/requests/storage").cloned();
-    if bound && storage(was) != storage(is) {
-        // Differs: upstream takes more, and the volume grows if its class allows that.
-        return Some(forbidden_field("spec.resources.requests.storage", "volumes do not grow here"));
-    }
-    let mut free = vec!["resources", "volumeAttributesClassName"];
-    if !bound {
-        free.push("volumeName");
-    }
-    if was.get("storageClassName").is_none() {
-        free.push("storageClassName");
-    }
-    differ(was, is, &free).then(|| {
-        let why = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound \
-            claims";
-        forbidden_field("spec", why)
-    })
 }
 
 #[cfg(test)]

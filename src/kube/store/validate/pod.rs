@@ -1,11 +1,11 @@
 //! Rules for the spec of a pod or of a template: `ValidatePodSpec`.
 
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
+use super::pod_fields::{POD, REQUIRED};
 use super::text::{LABEL, is_label};
-use super::{at_least, items, one_of, port_number, wanting, wrong};
-use crate::kube::matching::amount::milli;
+use super::{at_least, items, one_of, port_number, rules, wanting, wrong};
+use crate::kube::matching::amount::of_json as amount;
 use crate::kube::store::failure::{FieldError, forbidden_field, required};
 
 pub(super) fn pod_spec(spec: Option<&Value>, path: &str, errors: &mut Vec<FieldError>) {
@@ -34,6 +34,7 @@ pub(super) fn pod_spec(spec: Option<&Value>, path: &str, errors: &mut Vec<FieldE
         toleration(one, &format!("{path}.tolerations[{index}]"), errors);
     }
     placement(spec, path, errors);
+    rules::check(spec, POD, path, errors);
 }
 
 /// A name that is there, well formed, and not among those `taken`.
@@ -98,7 +99,6 @@ fn container(container: &Value, volumes: &[Value], at: &str, errors: &mut Vec<Fi
 
 /// Amounts are well formed, and no request is above its limit.
 pub(super) fn resources(resources: &Value, at: &str, errors: &mut Vec<FieldError>) {
-    let amount = |value: &Value| milli(&Quantity(value.as_str()?.to_owned()));
     for bound in ["limits", "requests"] {
         for (name, value) in resources[bound].as_object().into_iter().flatten() {
             let limit = &resources["limits"][name];
@@ -141,7 +141,6 @@ fn toleration(toleration: &Value, at: &str, errors: &mut Vec<FieldError>) {
 
 /// Spread constraints and affinities.
 fn placement(spec: &Value, path: &str, errors: &mut Vec<FieldError>) {
-    const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
     let key = |term: &Value, at: &str| {
         term["topologyKey"]
             .as_str()
