@@ -85,6 +85,9 @@ pub trait Engine {
     fn tcp_poll_write(&self, stream: SocketKey, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>>;
     /// Half close: FIN after what was written.
     fn tcp_shutdown(&self, stream: SocketKey) -> io::Result<()>;
+    /// `TCP_USER_TIMEOUT`, if the engine has it.
+    #[doc(hidden)]
+    fn tcp_user_timeout(&self, _stream: SocketKey, _limit: Duration) {}
     /// The program let go of the socket (its `Drop`): FIN, or RST if unread bytes are left, as Linux does.
     fn tcp_close(&self, socket: SocketKey);
     /// Own address.

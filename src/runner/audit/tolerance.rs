@@ -66,8 +66,12 @@ impl Runner<'_, Simulated<'_>> {
         let servers = || {
             self.cluster.of(Role::Master).chain(self.cluster.of(Role::Worker)).map(|index| &self.cluster.members[index])
         };
+        // Alluxio's clients wait for a silent master for minutes, as the recordings `long-freeze` and `long-isolation` show.
+        let silence_is_calm = self.scenario.profile().is_none();
         self.faults.active().all(|entry| {
-            matches!(entry.effect.layer(), Some(Layer::Process | Layer::Scheduling | Layer::Power))
+            let layer = entry.effect.layer();
+            (layer == Some(Layer::Process)
+                || silence_is_calm && matches!(layer, Some(Layer::Scheduling | Layer::Power)))
                 && servers().any(|member| entry.effect.hits(&member.plan.name, member.host))
         })
     }

@@ -13,6 +13,7 @@ use crate::base::planted::{Bug, planted};
 use crate::base::{Stream, lock, sometimes};
 use crate::rt::chance;
 use crate::rt::time::{Duration, Instant, sleep_until};
+use crate::stack::imitation;
 use crate::stack::master::SharedJournal;
 use crate::stack::ufs::{MountSource, UfsError, UfsFuture, WebOptions};
 use crate::stack::wire::master::{
@@ -103,6 +104,8 @@ impl Replied {
 pub struct FileSystemClient {
     options: ClientOptions,
     finder: LeaderFinder,
+    /// Alluxio's client of the block master, and until when its list of workers is fresh.
+    block_service: Option<(Box<LeaderFinder>, Mutex<Option<Instant>>)>,
     audit: Arc<dyn Audit>,
     client: u64,
     next: AtomicU64,
@@ -118,8 +121,10 @@ impl FileSystemClient {
     /// As [`Self::new`]; `audit` is told of every call.
     pub fn audited(options: ClientOptions, audit: Arc<dyn Audit>) -> Self {
         let mut chance = chance::stream("client");
+        let finder = LeaderFinder::new(options.masters.clone(), options.leader);
         Self {
-            finder: LeaderFinder::new(options.masters.clone(), options.leader),
+            block_service: finder.of_another_service().map(|finder| (finder, Mutex::default())),
+            finder,
             options,
             audit,
             client: chance.bits(),
@@ -168,6 +173,9 @@ impl FileSystemClient {
         let mut attempts = 0;
         let reply = self.until(&request, deadline, &mut attempts).await;
         self.audit.ended(op, &request, attempts, &reply);
+        if matches!(request, MasterRequest::Stat { .. } | MasterRequest::Blocks { .. } | MasterRequest::Workers) {
+            self.imitate_worker_list().await;
+        }
         Replied { attempts, reply }
     }
 
@@ -272,6 +280,16 @@ impl FileSystemClient {
         match self.call(MasterRequest::Blocks { path: path.into() }, deadline).await.answer()? {
             MasterAnswer::Blocks { info, blocks } => Ok((info, blocks)),
             other => Err(nonsense(&other)),
+        }
+    }
+
+    /// Alluxio needs a fresh list of workers even to read a cached block.
+    async fn imitate_worker_list(&self) {
+        if let Some((service, fresh_until)) = &self.block_service
+            && lock(fresh_until).is_none_or(|until| until <= Instant::now())
+        {
+            *lock(fresh_until) = Some(Instant::now() + imitation::WORKER_LIST);
+            Box::pin(service.reach(self.options.budget)).await;
         }
     }
 

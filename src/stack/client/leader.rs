@@ -15,7 +15,8 @@ use futures_util::stream::FuturesUnordered;
 use crate::base::{Stream, lock};
 use crate::rt::chan;
 use crate::rt::chance;
-use crate::rt::time::{Duration, Instant, sleep_until, timeout_at};
+use crate::rt::time::{Duration, Instant, sleep, sleep_until, timeout_at};
+use crate::stack::imitation;
 use crate::stack::wire::master::{MasterAnswer, MasterRequest};
 use crate::stack::wire::rpc::{Channel, MasterProtocol, RpcError};
 use crate::stack::wire::{FsError, FsResult, Mark};
@@ -62,7 +63,6 @@ pub struct Leader {
 pub struct LeaderFinder {
     masters: Vec<Channel<MasterProtocol>>,
     times: LeaderTimes,
-    in_turn: bool,
     state: Mutex<State>,
     /// One caller asks at a time; the others wait for what it finds.
     asking: chan::Mutex<()>,
@@ -104,7 +104,6 @@ impl LeaderFinder {
         Self {
             masters: masters.into_iter().map(Channel::new).collect(),
             times,
-            in_turn: crate::stack::imitation::polls_in_turn(),
             state: Mutex::new(state),
             asking: chan::Mutex::new(()),
         }
@@ -188,9 +187,11 @@ impl LeaderFinder {
 
     async fn search(&self) -> FsResult<Leader> {
         let _turn = self.asking.lock().await;
+        if imitation::is_on() {
+            return Ok(Box::pin(self.search_in_turn()).await);
+        }
         let (mut asking, mut silent) = (FuturesUnordered::new(), BTreeSet::new());
         let (mut to_ask, mut wait) = (self.round(), self.times.wait_base);
-        let patience = if self.in_turn { self.times.per_master } else { PATIENCE };
         loop {
             if let Some(leader) = self.current() {
                 return Ok(leader);
@@ -198,7 +199,7 @@ impl LeaderFinder {
             to_ask.retain(|i| !silent.contains(i));
             let next = (!to_ask.is_empty()).then(|| to_ask.remove(0));
             let until =
-                Instant::now() + next.map_or_else(|| lock(&self.state).chance.duration(wait / 2, wait), |_| patience);
+                Instant::now() + next.map_or_else(|| lock(&self.state).chance.duration(wait / 2, wait), |_| PATIENCE);
             if let Some(i) = next {
                 silent.insert(i);
                 asking.push(async move { (i, self.ask(&self.masters[i]).await) });
@@ -207,13 +208,9 @@ impl LeaderFinder {
             while let Ok(Some((i, asked))) = timeout_at(until, asking.next()).await {
                 silent.remove(&i);
                 match asked {
-                    Asked::Leads(leader) => {
-                        let mut state = lock(&self.state);
-                        (state.leader, state.last, state.lost) = (Some(leader.clone()), None, None);
-                        return Ok(leader);
-                    }
-                    Asked::Hint(hint) if !self.in_turn => self.ask_next(&mut to_ask, &hint),
-                    Asked::Hint(_) | Asked::Nothing => {}
+                    Asked::Leads(leader) => return Ok(self.found(leader)),
+                    Asked::Hint(hint) => self.ask_next(&mut to_ask, &hint),
+                    Asked::Nothing => {}
                 }
                 if next == Some(i) {
                     break;
@@ -224,6 +221,65 @@ impl LeaderFinder {
                 self.redial_if_lost().await;
                 (to_ask, wait) = (self.round(), self.times.wait_cap.min(wait * 2));
             }
+        }
+    }
+
+    fn found(&self, leader: Leader) -> Leader {
+        let mut state = lock(&self.state);
+        (state.leader, state.last, state.lost) = (Some(leader.clone()), None, None);
+        leader
+    }
+
+    /// As `AbstractClient.connect`: it polls once for the leader's address, and again for the address of the configuration.
+    async fn search_in_turn(&self) -> Leader {
+        let (mut wait, mut polled) = (self.times.wait_base, false);
+        loop {
+            if let Some(leader) = self.current() {
+                return leader;
+            }
+            match self.poll_in_turn().await {
+                Some(leader) if polled => return self.found(leader),
+                Some(_) => polled = true,
+                None => {
+                    let pause = lock(&self.state).chance.duration(wait, wait + wait / 10);
+                    sleep(pause).await;
+                    self.redial_if_lost().await;
+                    wait = self.times.wait_cap.min(wait * 2);
+                }
+            }
+        }
+    }
+
+    async fn poll_in_turn(&self) -> Option<Leader> {
+        let timeout = self.times.per_master.min(imitation::UNACKNOWLEDGED);
+        for master in &self.masters {
+            let until = Instant::now() + imitation::silent_poll(timeout);
+            loop {
+                let asked = Instant::now();
+                match self.ask(master).await {
+                    Asked::Leads(leader) => return Some(leader),
+                    _ if asked.elapsed() < timeout || Instant::now() >= until => break,
+                    _ => {}
+                }
+            }
+        }
+        None
+    }
+
+    /// Under the [`imitation`], the finder for another service of the same masters.
+    pub(crate) fn of_another_service(&self) -> Option<Box<Self>> {
+        let masters = self.masters.iter().map(|master| master.address().to_owned());
+        imitation::is_on().then(|| Box::new(Self::new(masters, self.times)))
+    }
+
+    /// Waits until a leader answers, or until a search has found none in `budget`. A frozen one holds it until it thaws.
+    pub(crate) async fn reach(&self, budget: Duration) {
+        while let Ok(leader) = self.find(Instant::now() + budget).await {
+            let reply = leader.channel.call(MasterRequest::WhoLeads { seen: None }, imitation::HANDSHAKE).await;
+            if reply.is_ok_and(|reply| reply.result.is_ok()) {
+                return;
+            }
+            self.forget(&leader);
         }
     }
 
@@ -243,8 +299,8 @@ impl LeaderFinder {
 
     /// The masters in the order in which the next round asks them.
     fn round(&self) -> Vec<usize> {
-        let mut to_ask = order(self.masters.len(), |i| !self.in_turn && self.is_last(i));
-        if let Some(first) = lock(&self.state).first.take().filter(|_| !self.in_turn) {
+        let mut to_ask = order(self.masters.len(), |i| self.is_last(i));
+        if let Some(first) = lock(&self.state).first.take() {
             self.ask_next(&mut to_ask, &first);
         }
         to_ask

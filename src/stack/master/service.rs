@@ -15,6 +15,7 @@ use super::term::Term;
 use crate::base::planted::{Bug, planted};
 use crate::base::{lock, reachable, sometimes};
 use crate::rt::time::{self, Duration, Instant};
+use crate::stack::imitation;
 use crate::stack::observe::Observer;
 use crate::stack::ufs::UnderStore;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, PosixChange, is_staged};
@@ -80,6 +81,9 @@ impl Service {
                 Ok((0, self.who_leads()))
             }
             MasterRequest::Change { op, change: close @ Change::Complete { file, .. } } => {
+                if imitation::is_on() {
+                    term.past_safe_mode()?;
+                }
                 let done = self.change(term, op, close).await?;
                 self.written_through(term, file).await?;
                 Ok(done)
@@ -187,7 +191,7 @@ impl Service {
     /// now on nothing is answered, for whatever was would contradict what was acknowledged.
     async fn heard(&self, term: &Term, seen: Option<Mark>) -> FsResult<()> {
         let Some(seen) = seen else { return Ok(()) };
-        if planted(Bug::JournalRollbackUnnoticed) || self.judge(seen) != Standing::Lost {
+        if planted(Bug::JournalRollbackUnnoticed) || imitation::is_on() || self.judge(seen) != Standing::Lost {
             return Ok(());
         }
         // All that is committed is applied after this: what is missing still was lost.

@@ -54,6 +54,8 @@ pub(super) struct Session {
     address: WorkerAddress,
     store: Arc<Store>,
     finder: LeaderFinder,
+    /// Alluxio's worker commits blocks through another client than the one of its heartbeats.
+    commit_service: Option<Box<LeaderFinder>>,
     lone_master: bool,
     heartbeat: Duration,
     call: Duration,
@@ -70,10 +72,12 @@ pub(super) struct Session {
 
 impl Session {
     pub fn new(config: &WorkerConfig, store: Arc<Store>) -> Arc<Self> {
+        let finder = LeaderFinder::new(config.masters.clone(), config.tuning.leader);
         Arc::new(Self {
             address: config.address.clone(),
             store,
-            finder: LeaderFinder::new(config.masters.clone(), config.tuning.leader),
+            commit_service: finder.of_another_service(),
+            finder,
             lone_master: config.masters.len() == 1,
             heartbeat: config.tuning.heartbeat,
             call: config.tuning.master_call,
@@ -261,6 +265,9 @@ impl Session {
     /// # Errors
     /// The refusal.
     pub async fn commit_at_last(&self, block: BlockId, length: u64) -> FsResult<()> {
+        if let Some(service) = &self.commit_service {
+            Box::pin(service.reach(self.give_up_after)).await;
+        }
         loop {
             let standing = self.standing().await;
             if self.store.length(block) != Some(length) {

@@ -81,6 +81,14 @@ impl TcpStream {
         Self(Kind::World(Socket(key)))
     }
 
+    /// Sets `TCP_USER_TIMEOUT` on a simulated connection. A real one is left as it is.
+    #[doc(hidden)]
+    pub fn simulate_user_timeout(&self, limit: std::time::Duration) {
+        if let Kind::World(socket) = &self.0 {
+            with_engine(|e| e.tcp_user_timeout(socket.0, limit));
+        }
+    }
+
     /// Own address.
     ///
     /// # Errors

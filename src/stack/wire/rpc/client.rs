@@ -18,12 +18,13 @@ use tokio::io::AsyncReadExt;
 use super::frame::{self, Cutter};
 use super::link::Link;
 use super::transport::{Halves, Reader};
-use super::{FrameError, Protocol, RpcError, secure};
+use super::{FrameError, MasterProtocol, Protocol, RpcError, secure};
 use crate::base::lock;
 use crate::rt::chan;
 use crate::rt::net;
 use crate::rt::task::{self, JoinHandle};
 use crate::rt::time::{Duration, Instant, Sleep, sleep_until, timeout_at};
+use crate::stack::imitation;
 
 /// Room made for each read from the socket.
 pub(super) const READ_BYTES: usize = 4 << 10;
@@ -142,11 +143,14 @@ impl<P: Protocol> Channel<P> {
 
     async fn dial(&self, deadline: Instant) -> Result<Halves, RpcError> {
         let failed = |reason: String| RpcError::Connect { address: self.shared.address.clone(), reason };
+        let limit = (imitation::is_on() && P::NAME == MasterProtocol::NAME).then_some(imitation::UNACKNOWLEDGED);
+        let deadline = limit.map_or(deadline, |limit| deadline.min(Instant::now() + limit));
         let stream = match timeout_at(deadline, net::connect(&self.shared.address)).await {
             Err(_) => return Err(failed("no answer in time".into())),
             Ok(Err(error)) => return Err(failed(error.to_string())),
             Ok(Ok(stream)) => stream,
         };
+        limit.inspect(|limit| stream.simulate_user_timeout(*limit));
         Ok(match secure::installed() {
             None => Halves::plain(stream),
             Some(security) => match timeout_at(deadline, Box::pin(security.connect::<P>(stream))).await {

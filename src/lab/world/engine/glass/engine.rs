@@ -180,6 +180,11 @@ impl Engine for Glass {
         self.with_net(|net, ctx| net.shutdown(ctx, stream))
     }
 
+    fn tcp_user_timeout(&self, stream: SocketKey, limit: Duration) {
+        let options = super::net::TcpOptions { user_timeout: Some(limit), ..Default::default() };
+        self.with_net(|net, ctx| net.set_options(ctx, stream, options));
+    }
+
     fn tcp_close(&self, socket: SocketKey) {
         if self.asker().is_some() {
             self.with_net(|net, ctx| net.close(ctx, socket));
