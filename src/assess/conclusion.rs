@@ -23,11 +23,33 @@ pub(super) fn two_groups(stalls: &[u64]) -> Option<String> {
     (gap >= APART_MS && groups.iter().all(is_group)).then(|| format!("two groups, {low} and {high}"))
 }
 
+/// The longer of the median stalls of cold reads and of writes.
+fn median(row: &Row) -> u64 {
+    row.reads.iter().chain(&row.writes).map(|spread| spread.median_ms).max().unwrap_or_default()
+}
+
+/// The failures in which one of two configurations is worse: only it loses data, or it stalls longer by a quarter and by [`APART_MS`].
+pub(crate) fn comparison(a: &[Row], b: &[Row]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (letter, own, other) in [("A", a, b), ("B", b, a)] {
+        let both = || own.iter().zip(other).filter(|(own, other)| own.runs > 0 && other.runs > 0);
+        let loses = both().filter(|(own, other)| !own.losses.is_empty() && other.losses.is_empty());
+        let slower = both().filter(|(own, other)| median(own) >= median(other) + APART_MS.max(median(other) / 4));
+        let loses = Vec::from_iter(loses.map(|(own, _)| &*own.name));
+        let slower =
+            Vec::from_iter(slower.map(|(own, other)| {
+                format!("{} ({} against {})", own.name, seconds(median(own)), seconds(median(other)))
+            }));
+        lines.extend((!loses.is_empty()).then(|| format!("Only {letter} loses data in {}.", loses.join(", "))));
+        lines.extend((!slower.is_empty()).then(|| format!("{letter} stalls longer in {}.", slower.join(", "))));
+    }
+    lines.extend(lines.is_empty().then(|| "They lose data in the same failures, and stall about as long.".into()));
+    lines
+}
+
 /// The worst stall, what is lost, and what to change. `writes` tells whether any client wrote.
 pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
     let measured = || rows.iter().filter(|row| row.runs > 0);
-    let median =
-        |row: &Row| row.reads.iter().chain(&row.writes).map(|spread| spread.median_ms).max().unwrap_or_default();
     // These two stall for as long as they last.
     let failovers = measured().filter(|row| ![Failure::FUSE_CRASH, Failure::STORE_OUTAGE].contains(&&*row.name));
     let worst = failovers.max_by_key(|row| median(row));

@@ -97,8 +97,8 @@ impl Configuration {
             (setup.scenario.profile(), conclusion::of(&failures, setup.scenario.spec.workload.writes()));
         conclusion.push(String::from(match profile {
             Some(Profile::Alluxio29) => {
-                "The failover of masters and workers is calibrated against real Alluxio 2.9.0 with its default timeouts, on a slow \
-                 machine. Other timeouts, Kubernetes, FUSE and the under-stores are not."
+                "The failover of masters and workers is calibrated against real Alluxio 2.9.0, on a slow machine. \
+                 Kubernetes, FUSE and the under-stores are not."
             }
             Some(Profile::Alluxio27) => {
                 "These figures are not calibrated: they use the timers of Alluxio 2.9 for Alluxio 2.7."

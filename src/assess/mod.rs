@@ -11,6 +11,7 @@ mod setup;
 mod tidy;
 mod why_lost;
 
+pub(crate) use self::conclusion::comparison;
 pub use failure::Failure;
 pub use figures::{Assessment, Configuration, Limits, Row};
 pub use manifests::Manifests;

@@ -259,17 +259,16 @@ fn workload(mounts: &[Mount], modes: &[String], choices: &Choices) -> (Value, St
     let root = mount.map_or("/work".into(), |mount| format!("{}/data/output", mount.path().trim_end_matches('/')));
     let count = choices.clients;
     let programs = [vec!["reads"; count], vec!["writes"; if writes { count } else { 0 }]].concat();
+    let (s, pace) = (if count == 1 { "" } else { "s" }, "each with a call a second");
     let words = match (writes, allowed) {
-        (true, _) => format!(
-            "{count} readers and {count} writers make a call a second each; they write below {root} (--clients)"
-        ),
-        (_, true) => format!(
-            "{count} readers make a call a second each; nobody writes, since no mount is writable (--clients, --writes)"
-        ),
+        (true, _) => format!("{count} reader{s} and {count} writer{s}, {pace}; they write below {root} (--clients)"),
+        (_, true) => {
+            format!("{count} reader{s}, {pace}; nobody writes, since no mount is writable (--clients, --writes)")
+        }
         _ if modes.is_empty() => format!(
-            "{count} readers make a call a second each; nobody writes, since `accessModes` defaults to ReadOnlyMany (--clients, --writes)"
+            "{count} reader{s}, {pace}; nobody writes, since `accessModes` defaults to ReadOnlyMany (--clients, --writes)"
         ),
-        _ => format!("{count} readers make a call a second each (--clients)"),
+        _ => format!("{count} reader{s}, {pace} (--clients)"),
     };
     let workload = json!({
         "clients": 0, "programs": programs, "root": root, "tail": "0s",

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::Paint;
 use super::ci::{self, Case};
 use super::table::{render, table};
-use crate::assess::{Assessment, Configuration, Row};
+use crate::assess::{Assessment, Configuration, Row, comparison};
 use crate::base::visible_line;
 use crate::harness::report::junit::markup;
 use crate::oracle::LossKind;
@@ -82,7 +82,12 @@ pub(super) fn conclusions(assessment: &Assessment) -> Vec<Section> {
         let title = format!("{CONCLUSION} {}", letter(assessment, number));
         (title.trim_end().to_owned(), own.conclusion.iter().map(|line| (line.clone(), None)).collect())
     };
-    assessment.configurations.iter().enumerate().map(section).collect()
+    let mut sections: Vec<Section> = assessment.configurations.iter().enumerate().map(section).collect();
+    if let [a, b] = &assessment.configurations[..] {
+        let lines = comparison(&a.failures, &b.failures).into_iter().map(|line| (line, None));
+        sections.push((format!("{CONCLUSION}: A against B"), lines.collect()));
+    }
+    sections
 }
 
 /// What was assumed for each configuration.

@@ -115,7 +115,7 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
         notes,
     };
     scenario.read_extras(&whole);
-    scenario.notes.extend(scenario.ignored_properties());
+    scenario.notes.extend(scenario.foreign_profile().into_iter().chain(scenario.ignored_properties()));
     if profile.is_some() && (scenario.spec.storm.is_some() || scenario.spec.tachyon.is_some()) {
         let message = "a storm and Tachyon are judged by what our own cache promises".into();
         problems.push(Problem { place: profile::KEY.into(), message, help: "leave `profile` out".into() });

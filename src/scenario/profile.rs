@@ -96,6 +96,15 @@ impl Scenario {
         })
     }
 
+    /// A note for the report, if its profile is that of another runtime.
+    pub(super) fn foreign_profile(&self) -> Option<String> {
+        let fits = match self.profile()? {
+            Profile::Alluxio29 | Profile::Alluxio27 => matches!(self.runtime, RuntimeManifest::Alluxio(_)),
+            Profile::GooseFs => matches!(self.runtime, RuntimeManifest::GooseFs(_)),
+        };
+        (!fits).then(|| "the profile is that of another runtime, so the figures predict nothing of this one".into())
+    }
+
     /// The removed properties that its runtime sets, as a note for the report.
     pub(super) fn ignored_properties(&self) -> Option<String> {
         let (spec, prefix) = (self.runtime.spec(), self.runtime.flavor().prefix());

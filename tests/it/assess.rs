@@ -95,6 +95,7 @@ fn a_loss_names_its_setting_and_write_through_prevents_it() {
     assert!(cause.contains("alluxio.user.file.writetype.default") && cause.contains("/dev/shm"), "{cause}");
     assert_eq!((&rows[1][0]["runs"], &rows[1][0]["losses"]), (&1.into(), &Value::Array(Vec::new())));
     let page = folder.read("assessment/index.html");
+    assert!(page.contains("Only A loses data in all-power-lost.") && !page.contains("Only B"), "{page}");
     assert!(page.contains("&lt;b&gt;.yaml") && !page.contains("<b>.yaml") && !page.contains("example-key"));
 }
 
