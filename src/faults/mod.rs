@@ -79,6 +79,25 @@ pub(crate) fn inject<S: Ledgered>(
     }
 }
 
+/// Takes back what is due. Gives the texts of the faults and the members, for progress.
+pub(crate) fn end_due<S: Ledgered>(subject: &mut S) -> Vec<(String, Vec<String>)> {
+    let (injector, now) = (subject.injector().clone(), subject.now());
+    injector.unblock(subject, now, false);
+    injector.expire(subject, now)
+}
+
+fn end_all<S: Ledgered>(subject: &mut S) {
+    let (injector, now) = (subject.injector().clone(), subject.now());
+    injector.end_parts(subject, |_, _| true);
+    injector.unblock(subject, now, true);
+}
+
+/// Ends every fault, and starts whichever of so many members does not run.
+pub(crate) fn heal_all<S: Ledgered>(subject: &mut S, members: usize) {
+    end_all(subject);
+    (0..members).for_each(|member| subject.start(member, subject.generation(member)));
+}
+
 fn begin_own(fault: &Fault, strike: &mut Strike<'_>) -> Begun {
     match fault {
         Fault::Restart(restart) => {
@@ -109,13 +128,23 @@ fn begin_own(fault: &Fault, strike: &mut Strike<'_>) -> Begun {
 impl Faults {
     /// Injects a fault, or for a remedy takes faults back. Gives the members it was aimed at.
     pub fn inject(&mut self, lab: &Lab, cluster: &mut Cluster, fault: &Fault, aim: Aim<'_>) -> Vec<usize> {
-        let Aim { leader, chance } = aim;
-        let aim = self.aim(cluster, fault, leader, chance);
-        inject(&mut Site { lab, cluster, faults: self }, fault, &aim, |site, number| {
+        let resolved = self.aim(cluster, fault, aim.leader, aim.chance);
+        self.inject_at(lab, cluster, (fault, &resolved), aim);
+        resolved.members
+    }
+
+    /// As [`Self::inject`], with the targets resolved.
+    pub(crate) fn inject_at(
+        &mut self,
+        lab: &Lab,
+        cluster: &mut Cluster,
+        (fault, aim): (&Fault, &inject::Aim),
+        Aim { leader, chance }: Aim<'_>,
+    ) {
+        inject(&mut Site { lab, cluster, faults: self }, fault, aim, |site, number| {
             let site = Site { lab, cluster: site.cluster, faults: site.faults };
             begin_own(fault, &mut Strike { site, number, members: &aim.members, leader, chance })
         });
-        aim.members
     }
 
     /// Resolves the targets of the next fault.
@@ -191,11 +220,12 @@ impl Faults {
 
     /// Takes everything back, and starts whatever does not run.
     pub fn heal_all(&mut self, lab: &Lab, cluster: &mut Cluster) {
-        self.at(lab, cluster, |injector, site| {
-            injector.end_parts(site, |_, _| true);
-            injector.unblock(site, lab.now(), true);
-        });
+        self.end_all(lab, cluster);
         Self::start_all(lab, cluster);
+    }
+
+    pub(crate) fn end_all(&mut self, lab: &Lab, cluster: &mut Cluster) {
+        end_all(&mut Site { lab, cluster, faults: self });
     }
 
     /// As [`Self::heal_all`], but partitions of masters without a `for` stay. Returns whether there is one.

@@ -94,7 +94,7 @@ pub mod verdict;
 pub mod violation;
 
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 #[cfg(test)]
 mod reason_tests;
 

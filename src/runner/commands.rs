@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Simulated;
 use super::shell::{Files, MemberShell};
-use super::{End, Runner};
+use super::{End, Runner, System};
 use crate::base::{HostId, lock};
 use crate::outcome::Screen;
 use crate::scenario::fault::Restart;
@@ -75,14 +75,16 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     /// Starts what a typed command wants started.
-    fn start_what_was_typed(&mut self) {
+    pub(super) fn start_what_was_typed(&mut self) {
         let hosts = std::mem::take(&mut *lock(&self.system.starts));
         if !hosts.is_empty() {
             let target = Targets(hosts.into_iter().map(Target::Host).collect());
             self.inject(&Fault::Restart(Restart { target, new_address: false }));
         }
     }
+}
 
+impl<Y: System> Runner<'_, Y> {
     /// Runs a line as one program on a host. What it printed until the bound is kept; its exit code then is 124.
     pub(super) fn type_line<S: shell::Runner + 'static>(
         &mut self,
@@ -91,6 +93,9 @@ impl Runner<'_, Simulated<'_>> {
         line: &Line,
         shell: impl FnOnce() -> S + Send + 'static,
     ) -> Result<Printed, End> {
+        let Some(world) = self.system.lab().map(|lab| lab.world.clone()) else {
+            return Err(End::Stuck("a live run has no hosts to type on".into()));
+        };
         let bound = bound.max(line.bound());
         let (ended, text): (Arc<Mutex<Option<u8>>>, Arc<Mutex<String>>) = Default::default();
         let (done, out, line, variables) = (ended.clone(), text.clone(), line.clone(), self.variables.clone());
@@ -100,17 +105,14 @@ impl Runner<'_, Simulated<'_>> {
             let status = shell::run(&line, &shell, &variables, &print).await;
             *lock(&done) = Some(status);
         };
-        let Ok(process) = self.system.lab.world.start(host, "bash", Box::pin(program)) else {
-            return Err(End::Stuck(format!(
-                "nothing can be typed on {}: no power",
-                self.system.lab.world.host_name(host)
-            )));
+        let Ok(process) = world.start(host, "bash", Box::pin(program)) else {
+            return Err(End::Stuck(format!("nothing can be typed on {}: no power", world.host_name(host))));
         };
         let waited = self.wait_for(bound, |runner| {
-            runner.start_what_was_typed();
+            Y::while_typing(runner);
             lock(&ended).is_some()
         });
-        self.system.lab.world.kill(process);
+        world.kill(process);
         if waited == Err(End::Stopped) {
             lock(&ended).get_or_insert(INTERRUPTED);
         } else {
@@ -120,7 +122,7 @@ impl Runner<'_, Simulated<'_>> {
         if status.is_none() && text.is_empty() {
             text.push_str("no answer\n");
         }
-        self.system.lab.world.record(Some(host), Kind::Harness { what: "screen", text: text.clone() });
+        world.record(Some(host), Kind::Harness { what: "screen", text: text.clone() });
         Ok(Printed { text, status: status.unwrap_or(TIMED_OUT) })
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! boot -> safety (the steps, under load) -> heal -> converge -> serve -> settle, then the record for the oracles.
 //!
-//! This file, `steps` and `expect` serve every [`System`]. `live` has our real processes, and `upstream` real Alluxio; the other files are the simulated cache.
+//! This file, `steps`, `expect` and `fluid` serve every [`System`]. `live` has our real processes, and `upstream` real Alluxio; the other files are the simulated cache.
 
 #[cfg(test)]
 mod app_tests;
@@ -14,6 +14,7 @@ mod core;
 mod disks;
 mod expect;
 mod final_checks;
+mod fluid;
 mod kubernetes;
 mod load;
 mod missing;
@@ -216,6 +217,15 @@ impl<'a, S: System> Runner<'a, S> {
         if !fault.is_remedy() && hits_leader && fault.ends_leadership() {
             self.watch.leader_hit(&self.cluster, &fault.to_string(), self.now());
         }
+    }
+
+    fn note_ended(&mut self, faults: &[(String, Vec<String>)]) {
+        faults.iter().for_each(|(fault, hosts)| self.note_fault(fault, hosts, FaultNews::Ends));
+    }
+
+    /// Notes a step that this system cannot carry out.
+    fn skip(&self, what: String, why: &str) {
+        self.faults.injector.skip(what, self.now(), why.into());
     }
 
     fn note_fault(&mut self, fault: &str, hosts: &[String], news: FaultNews) {

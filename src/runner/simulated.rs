@@ -19,7 +19,7 @@ use crate::oracle::Reason;
 use crate::oracle::deadlines::SHORT;
 use crate::oracle::fault_ledger::Cause;
 use crate::oracle::observer::Registered;
-use crate::outcome::progress::{FaultNews, Load, Progress};
+use crate::outcome::progress::{Load, Progress};
 use crate::scenario::fault::Pause;
 use crate::scenario::{Fault, Moment, Role, Run, Scenario, Target};
 use crate::trace::Kind;
@@ -68,8 +68,8 @@ impl System for Simulated<'_> {
         self.workload.recorder()
     }
 
-    fn trace(&self, what: &'static str, text: String) {
-        self.lab.world.record(None, Kind::Harness { what, text });
+    fn lab(&self) -> Option<&Lab> {
+        Some(&self.lab)
     }
 
     fn boot(runner: &mut Runner<'_, Self>) -> Result<(), End> {
@@ -119,6 +119,10 @@ impl System for Simulated<'_> {
 
     fn end_probe(&self, probe: ProcessId) {
         self.lab.world.kill(probe);
+    }
+
+    fn while_typing(runner: &mut Runner<'_, Self>) {
+        runner.start_what_was_typed();
     }
 
     fn left_phase(runner: &mut Runner<'_, Self>) {
@@ -244,9 +248,8 @@ impl Runner<'_, Simulated<'_>> {
             let member = &mut self.cluster.members[index];
             member.quit = !member.disk.is_some_and(|disk| self.faults.on_disk(disk));
         }
-        for (fault, hosts) in self.faults.expire(&self.system.lab, &mut self.cluster, now) {
-            self.note_fault(&fault, &hosts, FaultNews::Ends);
-        }
+        let expired = self.faults.expire(&self.system.lab, &mut self.cluster, now);
+        self.note_ended(&expired);
         for index in ended {
             let text = format!("{} ended by itself", self.cluster.members[index].plan.name);
             self.system.lab.world.record(None, Kind::Harness { what: "exit", text });

@@ -3,7 +3,9 @@
 use super::{End, Runner};
 use crate::base::SimTime;
 use crate::scenario::{Fault, Moment, Run};
+use crate::trace::Kind;
 use crate::workload::Recorder;
+use crate::world::lab::Lab;
 
 /// A system keeps the runner's `cluster` up to date: which members run, and what the masters report.
 pub(crate) trait System: Sized {
@@ -13,8 +15,14 @@ pub(crate) trait System: Sized {
     fn now(&self) -> SimTime;
     /// What its clients saw.
     fn recorder(&self) -> &Recorder;
+    /// None if its processes are real.
+    fn lab(&self) -> Option<&Lab> {
+        None
+    }
     /// Adds a line to its trace, if it has one.
-    fn trace(&self, _what: &'static str, _text: String) {}
+    fn trace(&self, what: &'static str, text: String) {
+        self.lab().inspect(|lab| lab.world.record(None, Kind::Harness { what, text }));
+    }
 
     /// Starts the cluster, and waits until it serves.
     fn boot(runner: &mut Runner<'_, Self>) -> Result<(), End>;
@@ -34,6 +42,8 @@ pub(crate) trait System: Sized {
     fn probe(runner: &Runner<'_, Self>) -> Option<Self::Probe>;
     fn end_probe(&self, probe: Self::Probe);
 
+    /// Called between the slices of time in which a command runs.
+    fn while_typing(_: &mut Runner<'_, Self>) {}
     /// A phase has ended.
     fn left_phase(_: &mut Runner<'_, Self>) {}
     /// A command of a storm's plan has failed.

@@ -19,6 +19,7 @@ fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
         ("check alluxio-leader-crash", "jdk", "no jar of Alluxio's master"),
         ("run goosefs-leader-crash", "", "it needs an AlluxioRuntime"),
         ("hunt alluxio-storm-on-kubernetes", "", "its steps apply the manifests"),
+        ("run alluxio-master-replaced", "", "the output of a command that does not run"),
         ("run alluxio-leader-crash --engine turmoil", "", "glass or live"),
         ("run examples/executables/etcd.yaml", "", "leave out --upstream"),
     ] {
@@ -26,4 +27,11 @@ fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
             program().args(line.split(' ')).arg("--upstream").arg(root.path().join(directory)).output().unwrap();
         assert!(output.status.code() == Some(2) && text(&output.stderr).contains(said), "{line}: {output:?}");
     }
+}
+
+#[test]
+fn the_scenarios_for_real_alluxio_end_as_they_declare_on_the_model() {
+    let files = ["leader-crash", "taint", "volume-restore"].map(|name| format!("examples/alluxio/{name}.yaml"));
+    let output = program().args(["run", "--quiet"]).args(files).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output.stdout));
 }

@@ -24,8 +24,8 @@ use std::sync::{Arc, Mutex};
 
 use self::desk::{Desk, Medium, Order};
 pub(crate) use self::images::cache::backup_file;
-pub(crate) use self::images::knows_image;
 use self::images::{FluidSetup, Images};
+pub(crate) use self::images::{Log, Outside, Server, knows_image};
 pub use self::machine::{Container, Home, Lived, Machine, Part};
 use self::machine::{Identity, MachineTimes};
 pub use self::maintenance::Barrier;
@@ -213,6 +213,11 @@ impl Kubernetes {
     /// Mounts write into this history.
     pub fn keep_history(&self, recorder: &Arc<Recorder>) {
         self.images.keep_history(recorder);
+    }
+
+    /// Masters and workers run another program than our cache.
+    pub(crate) fn replace_cache(&self, outside: Outside) {
+        self.images.replace_cache(outside, self.machines.clone());
     }
 
     /// Starts the control plane and every kubelet.

@@ -10,7 +10,6 @@ use crate::faults::{self, Faults};
 use crate::harness::inject::ledger::Ledger;
 use crate::harness::inject::{Aim, Begun, Injector, Ledgered, Rule, Subject, Way};
 use crate::oracle::fault_ledger::Effect;
-use crate::outcome::progress::FaultNews;
 use crate::runner::{Runner, System};
 use crate::scenario::{Fault, Role};
 use crate::world::disk::DiskId;
@@ -191,24 +190,15 @@ impl<'r> Runner<'_, Live<'r>> {
         self.note_injected(fault, &aim.members);
     }
 
-    pub(super) fn skip(&self, what: String, why: &str) {
-        self.faults.injector.skip(what, self.now(), why.into());
-    }
-
     /// Ends what is due.
-    pub(super) fn expire(&mut self, now: SimTime) {
-        let injector = self.faults.injector.clone();
-        injector.unblock(&mut self.site(), now, false);
-        for (fault, hosts) in injector.expire(&mut self.site(), now) {
-            self.note_fault(&fault, &hosts, FaultNews::Ends);
-        }
+    pub(super) fn expire(&mut self) {
+        let ended = faults::end_due(&mut self.site());
+        self.note_ended(&ended);
     }
 
     /// Ends every fault, and starts whatever does not run.
     pub(super) fn heal_all(&mut self) {
-        let (injector, now, site) = (self.faults.injector.clone(), self.now(), &mut self.site());
-        injector.end_parts(site, |_, _| true);
-        injector.unblock(site, now, true);
-        (0..site.cluster.members.len()).for_each(|member| site.start(member, site.generation(member)));
+        let members = self.cluster.members.len();
+        faults::heal_all(&mut self.site(), members);
     }
 }

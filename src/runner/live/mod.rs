@@ -116,7 +116,7 @@ impl Runner<'_, Live<'_>> {
 
     fn look(&mut self) {
         let now = self.now();
-        self.expire(now);
+        self.expire();
         self.system.crashes.extend(self.system.processes.notice_exits(&mut self.cluster, now));
         self.follow_leader(now, false);
         self.follow_service(now);

@@ -29,19 +29,20 @@ appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=%p %c{1}: %m%n%ex{2}
 ";
 
-/// The files that every JVM finds in [`Folders::shared`].
+/// The files that every JVM finds in one directory.
 pub const SHARED_FILES: [(&str, &str); 2] =
     [("Client.java", include_str!("Client.java")), ("log4j2.properties", LOG4J)];
 
-/// The directories that a JVM uses.
-pub struct Folders {
-    pub shared: String,
-    /// Its journal or its blocks.
-    pub data: String,
-    /// Everything else that it writes.
-    pub scratch: String,
-    /// The one under-store, which holds the files of all mounts.
-    pub store: String,
+/// Properties, without the prefix `alluxio.`.
+pub type Properties = Vec<(&'static str, String)>;
+
+/// What the commands of all JVMs have in common.
+pub struct Commands {
+    /// `java` and its options.
+    words: Vec<String>,
+    properties: Properties,
+    /// The directory with the [`SHARED_FILES`].
+    shared: String,
 }
 
 /// How clients write below the workload's root.
@@ -101,8 +102,72 @@ fn parameters(scenario: &Scenario) -> [(&'static str, String); 15] {
     ]
 }
 
-/// The command of a master, of a worker, or of the clients' JVM.
-pub fn command(scenario: &Scenario, installation: &Installation, member: usize, folders: &Folders) -> Vec<String> {
+impl Commands {
+    /// `store` is the one under-store, which holds the files of all mounts.
+    pub fn new(scenario: &Scenario, installation: &Installation, shared: String, store: String) -> Self {
+        let write_type = match write_type(scenario) {
+            WriteType::MustCache => "MUST_CACHE",
+            WriteType::CacheThrough => "CACHE_THROUGH",
+            WriteType::Through => "THROUGH",
+            WriteType::AsyncThrough => "ASYNC_THROUGH",
+        };
+        let expiry = scenario.spec.parameters.client.attribute_cache.0;
+        let mut properties = Vec::from(parameters(scenario));
+        properties.extend([
+            // Alluxio must not call home, nor look for a cloud's metadata service.
+            ("master.update.check.enabled", "false".into()),
+            ("user.metrics.collection.enabled", "false".into()),
+            ("web.ui.enabled", "false".into()),
+            ("conf.dir", shared.clone()),
+            ("site.conf.dir", shared.clone()),
+            ("security.authorization.permission.enabled", "false".into()),
+            ("security.group.mapping.class", "alluxio.security.group.provider.IdentityUserGroupsMapping".into()),
+            ("master.metastore", "HEAP".into()),
+            ("master.mount.table.root.ufs", store),
+            // A tier called MEM would have to be a mounted ramdisk.
+            ("worker.tieredstore.level0.alias", "SSD".into()),
+            ("user.file.writetype.default", write_type.into()),
+            ("user.short.circuit.enabled", "false".into()),
+            ("user.update.file.accesstime.disabled", "true".into()),
+            ("user.metadata.cache.expiration.time", format!("{}ms", expiry.as_millis())),
+        ]);
+        // An archive of classes is valid only for a class path that begins with the jars.
+        let jars = installation.jars.iter().map(|jar| jar.display().to_string());
+        let class_path = Vec::from_iter(jars.chain([shared.clone()])).join(":");
+        // The -XX options make each start cheaper.
+        let options = "-Xmx768m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -XX:-BytecodeVerificationRemote \
+                       -Djava.net.preferIPv4Stack=true -Dfile.encoding=UTF-8 -Dlog4j2.disable.jmx=true -cp";
+        let mut words = vec![installation.jdk.join("bin/java").display().to_string()];
+        words.extend(options.split(' ').map(String::from).chain([class_path]));
+        Self { words, properties, shared }
+    }
+
+    /// Adds an option of the JVM.
+    pub fn with(mut self, option: Option<String>) -> Self {
+        self.words.extend(option);
+        self
+    }
+
+    /// The command of a master, of a worker, or of the clients' JVM. It writes to `scratch` what is neither a journal nor a block.
+    pub fn of(&self, role: Role, scratch: &str, own: Properties) -> Vec<String> {
+        let main = match role {
+            Role::Master => vec!["alluxio.master.AlluxioMaster".into()],
+            Role::Worker => vec!["alluxio.worker.AlluxioWorker".into()],
+            _ => vec![format!("{}/{}", self.shared, SHARED_FILES[0].0), CLIENT_PORT.to_string()],
+        };
+        let mut all =
+            BTreeMap::from_iter(own.into_iter().chain(self.properties.clone()).chain([("home", scratch.into())]));
+        // A list of one address is not enough for a worker.
+        let first =
+            all.get("master.rpc.addresses").and_then(|all| all.split(':').next()).unwrap_or_default().to_owned();
+        all.entry("master.hostname").or_insert(first);
+        let set = all.iter().map(|(name, value)| format!("-Dalluxio.{name}={value}"));
+        self.words.iter().cloned().chain([format!("-Djava.io.tmpdir={scratch}")]).chain(set).chain(main).collect()
+    }
+}
+
+/// Where the cluster is, for a member that is a host. `data` is the directory of its journal or its blocks.
+pub fn on_host(scenario: &Scenario, member: usize, data: &str) -> Properties {
     let hosts = scenario.hosts();
     let PlannedHost { name, role, .. } = &hosts[member];
     let port = |member: usize, more: usize| (FIRST_PORT + 10 * member + more).to_string();
@@ -110,77 +175,31 @@ pub fn command(scenario: &Scenario, installation: &Installation, member: usize, 
         let masters = hosts.iter().enumerate().filter(|(_, host)| host.role == Role::Master);
         Vec::from_iter(masters.map(|(member, host)| format!("{}:{}", host.name, port(member, more)))).join(",")
     };
-    let write_type = match write_type(scenario) {
-        WriteType::MustCache => "MUST_CACHE",
-        WriteType::CacheThrough => "CACHE_THROUGH",
-        WriteType::Through => "THROUGH",
-        WriteType::AsyncThrough => "ASYNC_THROUGH",
-    };
-    let (is_master, alone) = (*role == Role::Master, scenario.runtime.masters() == 1);
-    let master = if is_master { member } else { 0 };
-    let mut set = Vec::from(parameters(scenario));
-    set.extend([
-        // Alluxio must not call home, nor look for a cloud's metadata service.
-        ("master.update.check.enabled", "false".into()),
-        ("user.metrics.collection.enabled", "false".into()),
-        ("web.ui.enabled", "false".into()),
-        ("home", folders.scratch.clone()),
-        ("conf.dir", folders.shared.clone()),
-        ("site.conf.dir", folders.shared.clone()),
-        ("security.authorization.permission.enabled", "false".into()),
-        ("security.group.mapping.class", "alluxio.security.group.provider.IdentityUserGroupsMapping".into()),
+    let master = if *role == Role::Master { member } else { 0 };
+    let mut set = vec![
         ("master.hostname", hosts[master].name.clone()),
         ("master.rpc.port", port(master, 0)),
         ("master.rpc.addresses", masters(0)),
         // As Fluid chooses it.
-        ("master.journal.type", if alone { "UFS" } else { "EMBEDDED" }.into()),
-        ("master.metastore", "HEAP".into()),
-        ("master.mount.table.root.ufs", folders.store.clone()),
-        ("user.file.writetype.default", write_type.into()),
-        ("user.short.circuit.enabled", "false".into()),
-        ("user.update.file.accesstime.disabled", "true".into()),
-        (
-            "user.metadata.cache.expiration.time",
-            format!("{}ms", scenario.spec.parameters.client.attribute_cache.0.as_millis()),
-        ),
-    ]);
-    let main = match role {
-        Role::Master => {
-            set.extend([
-                ("master.web.port", port(member, 1)),
-                ("master.embedded.journal.port", port(member, 2)),
-                ("master.embedded.journal.addresses", masters(2)),
-                ("master.journal.folder", folders.data.clone()),
-            ]);
-            vec!["alluxio.master.AlluxioMaster".into()]
-        }
-        Role::Worker => {
-            set.extend([
-                ("worker.hostname", name.clone()),
-                ("worker.rpc.port", port(member, 0)),
-                ("worker.web.port", port(member, 1)),
-                // A tier called MEM would have to be a mounted ramdisk.
-                ("worker.tieredstore.level0.alias", "SSD".into()),
-                ("worker.tieredstore.level0.dirs.path", folders.data.clone()),
-                ("worker.tieredstore.level0.dirs.quota", quota(scenario).to_string()),
-            ]);
-            vec!["alluxio.worker.AlluxioWorker".into()]
-        }
-        _ => {
-            set.push(("user.hostname", name.clone()));
-            vec![format!("{}/{}", folders.shared, SHARED_FILES[0].0), CLIENT_PORT.to_string()]
-        }
-    };
-    let jars = installation.jars.iter().map(|jar| jar.display().to_string());
-    let class_path = Vec::from_iter([folders.shared.clone()].into_iter().chain(jars)).join(":");
-    // The -XX options make each start cheaper.
-    let options = "-Xmx768m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -XX:-BytecodeVerificationRemote \
-                   -Djava.net.preferIPv4Stack=true -Dfile.encoding=UTF-8 -Dlog4j2.disable.jmx=true -cp";
-    let mut words = vec![installation.jdk.join("bin/java").display().to_string()];
-    words.extend(options.split(' ').map(String::from));
-    words.extend([class_path, format!("-Djava.io.tmpdir={}", folders.scratch)]);
-    words.extend(BTreeMap::from_iter(set).iter().map(|(name, value)| format!("-Dalluxio.{name}={value}")).chain(main));
-    words
+        ("master.journal.type", if scenario.runtime.masters() == 1 { "UFS" } else { "EMBEDDED" }.into()),
+    ];
+    match role {
+        Role::Master => set.extend([
+            ("master.web.port", port(member, 1)),
+            ("master.embedded.journal.port", port(member, 2)),
+            ("master.embedded.journal.addresses", masters(2)),
+            ("master.journal.folder", data.into()),
+        ]),
+        Role::Worker => set.extend([
+            ("worker.hostname", name.clone()),
+            ("worker.rpc.port", port(member, 0)),
+            ("worker.web.port", port(member, 1)),
+            ("worker.tieredstore.level0.dirs.path", data.into()),
+            ("worker.tieredstore.level0.dirs.quota", quota(scenario).to_string()),
+        ]),
+        _ => set.push(("user.hostname", name.clone())),
+    }
+    set
 }
 
 /// What a reader of the report should know: what is real, and what of the scenario is left out.
@@ -189,7 +208,11 @@ pub fn notes(scenario: &Scenario, installation: &Installation, engine: EngineKin
     let others = spec.workload.all().any(|program| !matches!(program, Program::Mix | Program::Reads | Program::Writes));
     let notes = [
         (true, &*format!("real Alluxio {} ran: masters, workers and the Java client", installation.version)),
-        (true, "one shared directory stands for the under-stores; `links` and clock and disk parameters are left out"),
+        (true, "one shared directory stands for the under-stores; `links` to it and to the clients are left out"),
+        (
+            spec.kubernetes.is_none() || engine == EngineKind::Live,
+            "the other `links`, and the parameters of clocks and disks, are left out too",
+        ),
         (engine == EngineKind::Live, "a live run cannot be replayed, and a power loss in it loses no unsynced data"),
         (others, "clients run `mix` in place of programs other than `reads` and `writes`"),
         (
@@ -197,8 +220,12 @@ pub fn notes(scenario: &Scenario, installation: &Installation, engine: EngineKin
             "the job service does not run, so no ASYNC_THROUGH file is uploaded",
         ),
         (
-            spec.kubernetes.is_some(),
+            spec.kubernetes.is_some() && engine == EngineKind::Live,
             "Kubernetes does not run: each pod is a host, on which a process that ends starts again",
+        ),
+        (
+            spec.kubernetes.is_some() && engine != EngineKind::Live,
+            "Kubernetes and Fluid are our models; the clients run outside of the cluster",
         ),
     ]
     .map(|(applies, note)| applies.then(|| note.to_owned()));
@@ -221,10 +248,13 @@ mod tests {
             Ok(if path.contains("manifests") { manifests.into_bytes() } else { scenario.into() })
         };
         let scenario = load("scenarios/alluxio-leader-crash.yaml", &read).unwrap();
-        let installation = Installation { version: "2.9.0".into(), jars: Vec::new(), jdk: "/jdk".into() };
-        let folders = Folders { shared: "/a".into(), data: "/b".into(), scratch: "/c".into(), store: "/d".into() };
-        for member in 0..6 {
-            let line = command(&scenario, &installation, member, &folders).join(" ");
+        let installation =
+            Installation { version: "2.9.0".into(), jars: Vec::new(), jdk: "/jdk".into(), archive: None };
+        let commands = Commands::new(&scenario, &installation, "/a".into(), "/b".into());
+        for (member, host) in scenario.hosts().iter().enumerate() {
+            let mut own = on_host(&scenario, member, "/c");
+            own.push(("master.update.check.enabled", "true".into()));
+            let line = commands.of(host.role, "/d", own).join(" ");
             assert!(line.contains("update.check.enabled=false") && line.contains("collection.enabled=false"), "{line}");
             assert!(!line.contains("hush"), "{line}");
         }

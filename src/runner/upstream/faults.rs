@@ -1,24 +1,26 @@
-//! Faults on real Alluxio. The registry's kinds reach its JVMs; a fault that cannot is skipped, with the reason.
+//! Faults on the hosts of real Alluxio. The registry's kinds reach its JVMs; a fault that cannot is skipped, with the reason.
 
 use std::any::Any;
-use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use super::connection::SEQUENCE_BITS;
-use super::{Signal, Upstream, is_server, logs};
+use super::pods::is_in_cluster;
+use super::{Signal, Upstream, has_jvm, is_server, logs};
 use crate::base::{HostId, SimTime};
 use crate::deployment::cluster::{Cluster, Life};
-use crate::faults::{self, Faults};
+use crate::faults::{self, Faults, end_due, heal_all};
 use crate::harness::inject::ledger::Ledger;
 use crate::harness::inject::{Aim, Begun, Injector, Ledgered, Part, Rule, Subject, Way};
 use crate::kube::fluid::api::VolumeType;
 use crate::oracle::deadlines::{REST, SHORT};
 use crate::oracle::fault_ledger::Effect;
-use crate::outcome::progress::FaultNews;
 use crate::runner::Runner;
 use crate::scenario::profile::GRACE;
 use crate::scenario::{Fault, Role, Scenario};
 use crate::world::disk::DiskId;
 use crate::world::lab::Lab;
+
+/// From a node's power to its containers, as in the simulated Kubernetes.
+const NODE_START: Duration = Duration::from_secs(10);
 
 /// The JVMs as faults reach them.
 pub struct Site<'a, 'p> {
@@ -34,12 +36,10 @@ pub struct Site<'a, 'p> {
 struct PodGoes(usize, String);
 
 impl Site<'_, '_> {
-    /// Notes whose blocks a worker has. Alluxio never syncs a block.
     fn expose_blocks(&mut self, member: usize, cause: &str) {
         if self.cluster.members[member].plan.role == Role::Worker {
             let (files, now) = (self.system.place.files(member), self.now());
-            let blocks = files.iter().filter_map(|path| path.rsplit('/').next()?.parse::<u64>().ok());
-            self.system.exposed.extend(blocks.map(|block| (block >> SEQUENCE_BITS, (cause.to_owned(), now))));
+            self.system.losses.expose(&files, cause, now);
         }
     }
 
@@ -70,13 +70,32 @@ impl Site<'_, '_> {
             self.expose_blocks(member, &cause);
             self.system.place.wipe(member);
             self.cluster.members[member].storage += 1;
-            self.system.blank.extend(is_master.then_some(member));
-        }
-        if on_empty_dir && is_master && self.system.blank.len() * 2 > runtime.masters() as usize {
-            self.system.journals_lost.push((cause, now));
-            self.system.clients.life.fetch_add(1, Ordering::Relaxed);
+            is_master.then(|| self.system.losses.erase(member, &cause, now));
         }
         self.system.restarts.insert(member, now + SHORT);
+    }
+
+    /// The masters among the members, if they have their journals on a volume.
+    fn with_volumes(&self, members: &[usize]) -> Vec<usize> {
+        let on_volume = self.cluster.of(Role::Master).filter(|_| self.scenario.journal_is_on_a_volume());
+        on_volume.filter(|master| members.contains(master)).collect()
+    }
+
+    fn snapshot(&mut self, members: &[usize], name: &str) -> Begun {
+        let (number, now, mut masters) = (self.system.snapshots.len(), self.now(), self.with_volumes(members));
+        self.system.snapshots.push(name.into());
+        masters.retain(|&own| self.system.place.snapshot(own, number, self.cluster.members[own].life == Life::Up));
+        (!masters.is_empty()).then(|| self.system.losses.snapshot(name, now));
+        Begun::at_once("snapshots taken", masters.len() as u64)
+    }
+
+    fn restore(&mut self, members: &[usize], name: &str) -> Begun {
+        let (number, now) = (self.system.snapshots.iter().rposition(|own| own == name), self.now());
+        let mut masters = self.with_volumes(members);
+        masters.retain(|&master| number.is_some_and(|number| self.system.place.restore(master, number)));
+        masters.iter().for_each(|&master| self.cluster.members[master].storage += 1);
+        self.system.losses.restore(masters.len(), name, &self.cause, now);
+        Begun::at_once("volumes put back", masters.len() as u64)
     }
 }
 
@@ -163,13 +182,17 @@ impl Subject for Site<'_, '_> {
         if self.generation(member) != generation || self.runs(member) {
             return;
         }
+        if self.cluster.members[member].life == Life::Dark && self.scenario.spec.kubernetes.is_some() {
+            self.cluster.set_life(member, Life::Stopped);
+            self.system.restarts.insert(member, self.now() + NODE_START);
+            return;
+        }
         self.system.restarts.remove(&member);
         let own = &mut self.cluster.members[member];
         (own.incarnation, own.ending, own.quit) = (own.incarnation + 1, false, false);
         own.observer.replace(logs::at_start());
         self.system.registered.remove(&member);
-        let has_jvm = is_server(own.plan.role) || (own.plan.role, own.plan.index) == (Role::Fuse, 0);
-        match has_jvm.then(|| self.system.place.start(member)) {
+        match has_jvm(&own.plan).then(|| self.system.place.start(member)) {
             Some(Err(error)) => self.system.crashes.push(format!("{} cannot be started: {error}", own.plan.name)),
             _ => self.cluster.set_life(member, Life::Up),
         }
@@ -208,32 +231,43 @@ impl Ledgered for Site<'_, '_> {
 /// Why real Alluxio cannot suffer this fault.
 fn refusal(cluster: &Cluster, is_live: bool, fault: &Fault, aim: &Aim) -> Option<&'static str> {
     let (fuses, role) = (cluster.of(Role::Fuse), |member: &usize| cluster.members[*member].plan.role);
+    let can_be_hit = |member: &usize| match cluster.kubernetes {
+        Some(_) => is_in_cluster(role(member)),
+        None => is_server(role(member)),
+    };
     let some_clients =
         |side: &Vec<usize>| (1..fuses.len()).contains(&side.iter().filter(|member| fuses.contains(member)).count());
-    let has_jvm = |side: &Vec<usize>| side.iter().any(|member| is_server(role(member)) || role(member) == Role::Fuse);
-    let on_processes = matches!(
+    let has_links = |side: &Vec<usize>| side.iter().any(|member| can_be_hit(member) || role(member) == Role::Fuse);
+    let is_anywhere = matches!(
         fault,
-        Fault::Kill(_) | Fault::Terminate(_) | Fault::Freeze(_) | Fault::PowerLoss(_) | Fault::DeletePod(_)
+        Fault::Kill(_)
+            | Fault::Terminate(_)
+            | Fault::Freeze(_)
+            | Fault::PowerLoss(_)
+            | Fault::Partition(_)
+            | Fault::DeletePod(_)
+            | Fault::SnapshotVolumes(_)
+            | Fault::RestoreVolumes(_)
     );
     match fault {
         Fault::Restart(restart) if restart.new_address => Some("a host keeps its address"),
         _ if fault.is_remedy() => None,
-        _ if fault.action().is_none() && !on_processes => {
-            Some("it needs our own cache, its under-stores or Kubernetes")
+        Fault::StoreFails(_) | Fault::Overwrite(_) | Fault::BitRot(_) => {
+            Some("it needs our own cache or its under-stores")
         }
-        _ if is_live && !on_processes && !matches!(fault, Fault::Partition(_)) => {
-            Some("live runs have signals, power losses and partitions only")
+        _ if is_live && !is_anywhere => {
+            Some("live runs have signals, power losses, partitions and faults on volumes only")
         }
-        _ if fault.link().is_none() => {
-            (!aim.members.iter().all(|member| is_server(role(member)))).then_some("it can hit only masters and workers")
-        }
+        _ if fault.action().is_none() && !is_anywhere && cluster.kubernetes.is_none() => Some("it needs Kubernetes"),
+        _ if fault.link().is_none() => (!aim.members.iter().all(can_be_hit))
+            .then_some("it can hit only masters, workers and the simulated Kubernetes"),
         _ if some_clients(&aim.members) || some_clients(&aim.peers) => Some("all clients share one host"),
-        _ => (!has_jvm(&aim.members) || !has_jvm(&aim.peers)).then_some("only masters, workers and clients have links"),
+        _ => (!has_links(&aim.members) || !has_links(&aim.peers)).then_some("the under-store has no links"),
     }
 }
 
 impl<'p> Runner<'_, Upstream<'p>> {
-    pub(super) fn site(&mut self, cause: String) -> Site<'_, 'p> {
+    fn site(&mut self, cause: String) -> Site<'_, 'p> {
         Site {
             system: &mut self.system,
             cluster: &mut self.cluster,
@@ -244,58 +278,62 @@ impl<'p> Runner<'_, Upstream<'p>> {
     }
 
     pub(super) fn inject(&mut self, fault: &Fault) {
-        let aim = self.faults.aim(&self.cluster, fault, self.watch.last_leader(), &mut self.chance);
+        let mut aim = self.faults.aim(&self.cluster, fault, self.watch.last_leader(), &mut self.chance);
         if let Some(why) = refusal(&self.cluster, self.system.place.lab().is_none(), fault, &aim) {
             return self.skip(fault.to_string(), why);
         }
-        faults::inject(&mut self.site(fault.to_string()), fault, &aim, |site, _| match fault {
-            Fault::DeletePod(_) => site.delete_pods(&aim.members),
-            _ => {
-                aim.members.iter().for_each(|&member| site.start(member, site.generation(member)));
-                Begun::default()
-            }
-        });
+        if self.system.pods.is_some() {
+            // A restart would start our own programs on the others.
+            let restarts = matches!(fault, Fault::Restart(_));
+            aim.members.retain(|member| !restarts || is_in_cluster(self.cluster.members[*member].plan.role));
+            self.inject_on_pods(fault, &aim);
+        } else {
+            faults::inject(&mut self.site(fault.to_string()), fault, &aim, |site, _| match fault {
+                Fault::DeletePod(_) => site.delete_pods(&aim.members),
+                Fault::SnapshotVolumes(image) => site.snapshot(&aim.members, &image.name),
+                Fault::RestoreVolumes(image) => site.restore(&aim.members, &image.name),
+                _ => {
+                    aim.members.iter().for_each(|&member| site.start(member, site.generation(member)));
+                    Begun::default()
+                }
+            });
+        }
         self.note_injected(fault, &aim.members);
     }
 
-    pub(super) fn skip(&self, what: String, why: &str) {
-        self.faults.injector.skip(what, self.now(), why.into());
+    /// A JVM has ended that nobody had asked to. It has crashed, unless its disk fails. Returns whether that does.
+    pub(super) fn note_exit(&mut self, index: usize, how: &str, now: SimTime) -> bool {
+        let member = &mut self.cluster.members[index];
+        member.quit = !member.disk.is_some_and(|disk| self.faults.on_disk(disk));
+        if member.quit {
+            self.system.crashes.push(format!("{} exited without a cause at {now:.3} s: {how}", member.plan.name));
+        }
+        self.system.excused_exits += usize::from(!member.quit);
+        !member.quit
     }
 
-    /// Ends the faults that are due, and starts the processes that are.
-    pub(super) fn expire(&mut self, now: SimTime) {
-        let injector = self.faults.injector.clone();
-        injector.unblock(&mut self.site(String::new()), now, false);
-        for (fault, hosts) in injector.expire(&mut self.site(String::new()), now) {
-            self.note_fault(&fault, &hosts, FaultNews::Ends);
+    /// Notes the JVMs that have ended, ends the faults that are due, and starts the processes that are.
+    pub(super) fn follow_hosts(&mut self, now: SimTime) {
+        for (index, how) in self.system.place.exits() {
+            self.cluster.set_life(index, Life::Stopped);
+            let disk_fails = !self.cluster.members[index].ending && self.note_exit(index, &how, now);
+            if self.scenario.spec.kubernetes.is_some() || disk_fails {
+                self.system.restarts.insert(index, now + if disk_fails { REST } else { SHORT });
+            }
         }
+        if let Some(lab) = self.system.place.lab() {
+            self.faults.injector.start_clocks(lab, &mut self.faults.ledger, now);
+        }
+        let ended = end_due(&mut self.site(String::new()));
+        self.note_ended(&ended);
         let due = Vec::from_iter(self.system.restarts.iter().filter(|(_, at)| **at <= now).map(|(member, _)| *member));
         let site = &mut self.site(String::new());
         due.into_iter().for_each(|member| site.start(member, site.generation(member)));
     }
 
-    /// Notes the JVMs that have ended. One that nobody asked to has crashed, unless its disk fails.
-    pub(super) fn notice_exits(&mut self, now: SimTime) {
-        for (index, how) in self.system.place.exits() {
-            self.cluster.set_life(index, Life::Stopped);
-            let member = &mut self.cluster.members[index];
-            let disk_fails = member.disk.is_some_and(|disk| self.faults.on_disk(disk));
-            member.quit = !member.ending && !disk_fails;
-            if member.quit {
-                self.system.crashes.push(format!("{} exited without a cause at {now:.3} s: {how}", member.plan.name));
-            }
-            self.system.excused_exits += usize::from(disk_fails && !member.ending);
-            if self.scenario.spec.kubernetes.is_some() || disk_fails {
-                self.system.restarts.insert(index, now + if disk_fails { REST } else { SHORT });
-            }
-        }
-    }
-
     /// Ends every fault, and starts whatever does not run.
-    pub(super) fn heal_all(&mut self) {
-        let (injector, now, site) = (self.faults.injector.clone(), self.now(), &mut self.site(String::new()));
-        injector.end_parts(site, |_, _| true);
-        injector.unblock(site, now, true);
-        (0..site.cluster.members.len()).for_each(|member| site.start(member, site.generation(member)));
+    pub(super) fn heal_hosts(&mut self) {
+        let members = self.cluster.members.len();
+        heal_all(&mut self.site(String::new()), members);
     }
 }

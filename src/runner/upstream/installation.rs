@@ -15,6 +15,8 @@ pub struct Installation {
     /// The class path.
     pub(super) jars: Vec<PathBuf>,
     pub(super) jdk: PathBuf,
+    /// An archive of parsed classes, with which a JVM starts at half the cost.
+    pub(super) archive: Option<PathBuf>,
 }
 
 fn jars_in(directory: &Path) -> Vec<PathBuf> {
@@ -59,7 +61,7 @@ impl Installation {
         };
         let jdk = homes.into_iter().find(is_jdk_11).and_then(|home| home.canonicalize().ok());
         let jdk = jdk.ok_or_else(|| failed("it needs JDK 11; set JAVA_HOME to one, or put one in its `jdk`".into()))?;
-        Ok(Self { version, jars, jdk })
+        Ok(Self { version, jars, jdk, archive: Some(root.join("classes.jsa")).filter(|path| path.is_file()) })
     }
 }
 

@@ -16,8 +16,8 @@ use std::time::Duration;
 use stormglass_serve::child::{Signal as Real, send};
 use stormglass_serve::process::Runtime;
 
-use super::config::{self, Folders, SHARED_FILES};
-use super::{Installation, Place, Signal, is_server};
+use super::config::{self, Commands, SHARED_FILES};
+use super::{Installation, Place, Play, Signal, has_jvm};
 use crate::base::{HostId, SimTime};
 use crate::harness::inject::Way;
 use crate::outcome::Outcome;
@@ -26,7 +26,6 @@ use crate::rt::task::Scope;
 use crate::rt::time::{Instant, sleep};
 use crate::runner::End;
 use crate::scenario::{PlannedHost, Role, Scenario};
-use crate::workload::Clock;
 use crate::world::disk::DiskId;
 use crate::world::lab::Lab;
 
@@ -112,12 +111,18 @@ fn names_below(directory: &Path) -> Vec<String> {
     entries.flat_map(|path| if path.is_dir() { names_below(&path) } else { vec![path.display().to_string()] }).collect()
 }
 
+/// Replaces the directory `to`.
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    let _may_be_new = fs::remove_dir_all(to);
+    fs::create_dir_all(to)?;
+    fs::read_dir(from)?.try_for_each(|entry| {
+        let (name, path) = entry.map(|entry| (entry.file_name(), entry.path()))?;
+        if path.is_dir() { copy(&path, &to.join(name)) } else { fs::copy(path, to.join(name)).map(drop) }
+    })
+}
+
 /// Runs `play` on real processes.
-pub fn run(
-    scenario: &Scenario,
-    installation: &Installation,
-    play: &mut dyn FnMut(&mut dyn Place, Clock) -> Outcome,
-) -> Result<Outcome, String> {
+pub fn run(scenario: &Scenario, installation: &Installation, play: Play<'_>) -> Result<Outcome, String> {
     if !is_isolated() {
         return Err("Alluxio starts only in a network namespace that has nothing but loopback".into());
     }
@@ -132,7 +137,7 @@ pub fn run(
         if let Err(error) = live.write_files() {
             return Ok(Err(format!("cannot write to {}: {error}", live.root.display())));
         }
-        let outcome = play(&mut live, Arc::new(move || SimTime::ZERO + began.elapsed()));
+        let outcome = play(&mut live, Arc::new(move || SimTime::ZERO + began.elapsed()), None);
         Ok(live.broken.take().map_or(Ok(outcome), Err))
     });
     ran.map_err(|error| error.to_string())?
@@ -161,30 +166,27 @@ impl Live<'_> {
 
     /// The members that have a JVM.
     fn jvms(&self) -> impl Iterator<Item = (u32, &PlannedHost)> {
-        (0..).zip(&self.hosts).filter(|(_, host)| is_server(host.role) || (host.role, host.index) == (Role::Fuse, 0))
+        (0..).zip(&self.hosts).filter(|(_, host)| has_jvm(host))
     }
 
     fn launch(&self, member: usize) -> io::Result<Process> {
         let text = |path: PathBuf| fs::create_dir_all(&path).map(|()| path.display().to_string());
-        let folders = Folders {
-            shared: text(self.root.join("shared"))?,
-            data: text(self.path(member, "data"))?,
-            scratch: text(self.path(member, "scratch"))?,
-            store: text(self.root.join("store"))?,
-        };
+        let (shared, store) = (text(self.root.join("shared"))?, text(self.root.join("store"))?);
+        let (data, scratch) = (text(self.path(member, "data"))?, text(self.path(member, "scratch"))?);
         let machine = fs::read_to_string("/proc/sys/kernel/hostname")?;
         let names = self.jvms().map(|(to, host)| format!("{} {}\n", address(member as u32, to), host.name));
         let (hosts, log) = (self.path(member, "hosts"), self.path(member, "log"));
         write(&hosts, format!("{}127.0.0.1 localhost {machine}", names.collect::<String>()))?;
-        let mut words = config::command(self.scenario, self.installation, member, &folders);
-        words.insert(1, format!("-Djdk.net.hosts.file={}", hosts.display()));
+        let words = Commands::new(self.scenario, self.installation, shared, store)
+            .with(Some(format!("-Djdk.net.hosts.file={}", hosts.display())))
+            .of(self.hosts[member].role, &scratch, config::on_host(self.scenario, member, &data));
         let (file, mut command) = (File::create(&log)?, Command::new("setpriv"));
         command
             .args(["--pdeathsig", "KILL"])
             .args(words)
             .env_clear()
             .envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
-        command.current_dir(&folders.scratch).stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+        command.current_dir(&scratch).stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
         Ok(Process { log: File::open(log)?, child: command.spawn()?, rest: Vec::new(), last_error: String::new() })
     }
 
@@ -298,8 +300,21 @@ impl Place for Live<'_> {
         let _has_none = fs::remove_dir_all(self.path(member, "data"));
     }
 
+    /// The process stands still meanwhile, so that the copy is of one moment.
+    fn snapshot(&mut self, member: usize, name: usize, stop: bool) -> bool {
+        let stopped = stop && self.signal(member, Signal::Stop) > 0;
+        let copied = copy(&self.path(member, "data"), &self.path(member, &format!("snapshot-{name}")));
+        stopped.then(|| self.signal(member, Signal::Continue));
+        copied.is_ok()
+    }
+
+    fn restore(&mut self, member: usize, name: usize) -> bool {
+        let snapshot = self.path(member, &format!("snapshot-{name}"));
+        snapshot.exists() && copy(&snapshot, &self.path(member, "data")).is_ok()
+    }
+
     fn cut(&mut self, way: Way, dropped: bool) -> u64 {
-        let has_jvm = |host: HostId| self.jvms().any(|(member, _)| member == host.0);
-        if has_jvm(way.from) && has_jvm(way.to) { self.block((way.from.0, way.to.0), dropped) } else { 0 }
+        let linked = [way.from, way.to].iter().all(|host| has_jvm(&self.hosts[host.0 as usize]));
+        if linked { self.block((way.from.0, way.to.0), dropped) } else { 0 }
     }
 }

@@ -5,39 +5,49 @@
 //! | `installation` | the jars and the JDK |
 //! | `config` | the properties and the command of each JVM |
 //! | `simulated`, `live` | the two places where the JVMs run |
+//! | `containers`, `pods` | the JVMs as pods of the simulated Kubernetes |
 //! | `logs` | what a master's log tells of its role |
 //! | `connection`, `Client.java` | one client of Alluxio, and its history |
 //! | `workload` | what the clients do, and the final scan |
-//! | `faults`, `phases`, `record` | faults; boot and recovery; the judgement |
+//! | `faults`, `losses` | faults on hosts; the losses that faults explain |
+//! | `phases`, `record` | boot and recovery; the judgement |
 
 mod config;
 mod connection;
+mod containers;
 mod faults;
 mod installation;
 mod live;
 mod logs;
+mod losses;
 mod phases;
+mod pods;
 mod record;
 mod simulated;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use self::containers::Containers;
 pub use self::installation::Installation;
+use self::losses::Losses;
+use self::pods::Pods;
 use self::workload::Clients;
 use super::{End, Options, Runner, SLICE, System};
 use crate::base::{HostId, SimTime};
+use crate::deployment::cluster::Cluster;
 use crate::harness::inject::Way;
 use crate::outcome::Outcome;
 use crate::outcome::progress::Progress;
 use crate::outcome::redact::Redacted;
 use crate::rt::backend::BoxFuture;
-use crate::scenario::{Fault, Moment, Role, Run, RuntimeManifest, Scenario, Step};
+use crate::scenario::{Fault, Moment, PlannedHost, Role, Run, RuntimeManifest, Scenario, Step};
 use crate::storm;
-use crate::workload::Recorder;
+use crate::workload::{Clock, Recorder};
 use crate::world::disk::DiskId;
 use crate::world::engine::EngineKind;
 use crate::world::lab::Lab;
@@ -56,7 +66,11 @@ enum Signal {
     Continue,
 }
 
-/// Where the JVMs run. They are named by their members; the first FUSE member stands for the one JVM of all clients.
+/// Runs the scenario in a place; on the simulated Kubernetes, with this cluster.
+type Play<'a> = &'a mut dyn FnMut(&mut dyn Place, Clock, Option<OnPods>) -> Outcome;
+type OnPods = (Cluster, Rc<Containers>);
+
+/// Where the JVMs run, unless a kubelet runs them. They are named by their members.
 trait Place {
     fn now(&self) -> SimTime;
     /// None if the processes are real.
@@ -79,8 +93,16 @@ trait Place {
 
     /// The names of the files that hold a member's journal or blocks.
     fn files(&self, member: usize) -> Vec<String>;
-    /// Removes them.
-    fn wipe(&mut self, member: usize);
+    /// Removes them. This and the next two stand in for Kubernetes, which only a live run lacks.
+    fn wipe(&mut self, _member: usize) {}
+    /// Copies them aside, under a number. With `stop`, its JVM pauses meanwhile.
+    fn snapshot(&mut self, _member: usize, _name: usize, _stop: bool) -> bool {
+        false
+    }
+    /// Replaces them by such a copy.
+    fn restore(&mut self, _member: usize, _name: usize) -> bool {
+        false
+    }
     /// Drops or passes the packets of a link between real processes. Returns how many it has dropped.
     fn cut(&mut self, _way: Way, _dropped: bool) -> u64 {
         0
@@ -95,12 +117,11 @@ struct Upstream<'p> {
     registered: BTreeMap<usize, BTreeSet<String>>,
     /// When the kubelet starts a member again.
     restarts: BTreeMap<usize, SimTime>,
-    /// The masters that have lost their journals, and have not heard from a leader since.
-    blank: BTreeSet<usize>,
-    /// The faults after which no majority of masters had a journal.
-    journals_lost: Vec<(String, SimTime)>,
-    /// The files, by Alluxio's container ID, of which a worker had a block when it lost its power or its volume.
-    exposed: BTreeMap<u64, (String, SimTime)>,
+    /// The names of the snapshots of a live run.
+    snapshots: Vec<String>,
+    /// None if the members are hosts.
+    pods: Option<Pods>,
+    losses: Losses,
     /// Exits of JVMs whose disks failed.
     excused_exits: usize,
     crashes: Vec<String>,
@@ -117,10 +138,8 @@ impl System for Upstream<'_> {
         &self.clients.recorder
     }
 
-    fn trace(&self, what: &'static str, text: String) {
-        if let Some(lab) = self.place.lab() {
-            lab.world.record(None, crate::trace::Kind::Harness { what, text });
-        }
+    fn lab(&self) -> Option<&Lab> {
+        self.place.lab()
     }
 
     fn boot(runner: &mut Runner<'_, Self>) -> Result<(), End> {
@@ -155,7 +174,13 @@ impl System for Upstream<'_> {
     }
 
     fn command(runner: &mut Runner<'_, Self>, run: &Run) -> Result<(), End> {
-        runner.skip(Step::Run(run.clone()).to_string(), "commands do not run on real Alluxio");
+        if runner.system.pods.is_some() && is_of_kubernetes(run) {
+            return runner.kubectl(run);
+        }
+        runner.skip(
+            Step::Run(run.clone()).to_string(),
+            "only `kubectl` runs beside real Alluxio, simulated and without `exec`",
+        );
         Ok(())
     }
 
@@ -170,19 +195,36 @@ impl System for Upstream<'_> {
     }
 }
 
+fn is_of_kubernetes(run: &Run) -> bool {
+    run.command.uses_kubectl() && !run.command.to_string().split_whitespace().any(|word| word == "exec")
+}
+
 /// Why a scenario cannot run on real Alluxio, if it cannot.
 pub fn refusal(scenario: &Scenario, engine: EngineKind) -> Option<String> {
     let (spec, runtime) = (&scenario.spec, &scenario.runtime);
     let (workload, stored) = (&spec.workload, || spec.under_stores.iter().flat_map(|store| &store.files));
     let mounts = Vec::from_iter(scenario.dataset.spec.mounts.iter().map(|mount| mount.path()));
     let mut paths = stored().map(|file| &file.path).chain([&workload.root]).chain(&mounts);
-    let checks_output = |step: &Step| matches!(step, Step::Expect(expect) if expect.output.is_some() || expect.snapshots_installed.is_some());
+    let has_kubectl = spec.kubernetes.is_some() && engine == EngineKind::Glass;
+    let all_run =
+        has_kubectl && spec.steps.iter().all(|step| !matches!(step, Step::Run(run) if !is_of_kubernetes(run)));
+    let checks_output = |step: &Step| match step {
+        Step::Expect(expect) => expect.output.is_some() && !all_run || expect.snapshots_installed.is_some(),
+        _ => false,
+    };
+    let is_operation = |object: &serde_json::Value| object["kind"] == "DataLoad" || object["kind"] == "DataBackup";
+    let datasets = scenario.objects().iter().filter(|object| object["kind"] == "Dataset").count();
     let why = match () {
         () if !matches!(engine, EngineKind::Glass | EngineKind::Live) => "the engine must be glass or live".into(),
         () if !matches!(runtime, RuntimeManifest::Alluxio(_)) => "it needs an AlluxioRuntime".into(),
         () if scenario.bugs().is_some() => "Alluxio has no planted bugs".into(),
         () if spec.kubernetes.as_ref().is_some_and(|own| own.by_hand) => "its steps apply the manifests".into(),
-        () if spec.steps.iter().any(checks_output) => "a step expects the output of a command, or snapshots".into(),
+        () if spec.steps.iter().any(checks_output) => {
+            "a step expects snapshots, or the output of a command that does not run".into()
+        }
+        () if datasets > 1 || scenario.objects().iter().any(is_operation) => {
+            "its manifests have a second Dataset, a DataLoad or a DataBackup".into()
+        }
         () if !workload.has_clients() => "it has no clients, so nothing would be checked".into(),
         () if workload.all().count() > MOST_CLIENTS => format!("it has more than {MOST_CLIENTS} clients"),
         () if runtime.masters() + runtime.workers() > MOST_SERVERS => {
@@ -223,8 +265,8 @@ pub fn run(
     let scenario = plan.as_ref().unwrap_or(scenario);
     let mut progress = Redacted::new(scenario, progress);
     let trace = trace.map(|trace| progress.trace(trace));
-    let mut play = |place: &mut dyn Place, clock| {
-        let mut runner = Runner::upstream(place, clock, scenario, seed, &mut progress);
+    let mut play = |place: &mut dyn Place, clock, pods| {
+        let mut runner = Runner::upstream((place, clock, pods), scenario, seed, &mut progress);
         runner.outcome.engine = engine;
         runner.outcome.notes.extend(config::notes(scenario, installation, engine));
         runner.run()
@@ -237,6 +279,11 @@ pub fn run(
         Ran::Judged(outcome) => Ran::Judged(Box::new(progress.outcome(*outcome))),
         again => again,
     })
+}
+
+/// The first FUSE member stands for the one JVM of all clients.
+fn has_jvm(host: &PlannedHost) -> bool {
+    is_server(host.role) || (host.role, host.index) == (Role::Fuse, 0)
 }
 
 const fn is_server(role: Role) -> bool {

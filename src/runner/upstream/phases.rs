@@ -5,8 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use super::losses::Losses;
+use super::pods::Pods;
 use super::workload::Clients;
-use super::{Place, Upstream, logs};
+use super::{OnPods, Place, Upstream, logs};
 use crate::base::{Seed, lock};
 use crate::deployment::cluster::{Cluster, Member, Programs};
 use crate::oracle::Due;
@@ -23,8 +25,7 @@ const SCAN: Duration = Duration::from_secs(1800);
 
 impl<'a, 'p> Runner<'a, Upstream<'p>> {
     pub(super) fn upstream(
-        place: &'p mut dyn Place,
-        clock: Clock,
+        (place, clock, pods): (&'p mut dyn Place, Clock, Option<OnPods>),
         scenario: &'a Scenario,
         seed: Seed,
         progress: &'a mut dyn Progress,
@@ -35,13 +36,17 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             member.disk = disk;
             member
         };
-        let members: Vec<Member> = scenario.hosts().into_iter().enumerate().map(member).collect();
-        let programs = Programs::new(scenario, &members);
-        let (registered, restarts, blank, journals_lost, exposed, excused_exits, crashes) = Default::default();
+        let (cluster, pods) = pods.map(|(cluster, containers)| (cluster, Pods::new(containers))).unzip();
+        let cluster = cluster.unwrap_or_else(|| {
+            let members: Vec<Member> = scenario.hosts().into_iter().enumerate().map(member).collect();
+            let programs = Programs::new(scenario, &members);
+            Cluster::of_members(members, programs)
+        });
+        let (registered, restarts, snapshots, excused_exits, crashes) = Default::default();
         let clients = Clients::new(scenario, seed, clock);
-        let system =
-            Upstream { place, clients, registered, restarts, blank, journals_lost, exposed, excused_exits, crashes };
-        Self::of(system, Cluster::of_members(members, programs), scenario, seed, progress)
+        let losses = Losses::new(cluster.of(Role::Master).len(), clients.epoch.clone());
+        let system = Upstream { place, clients, registered, restarts, snapshots, pods, losses, excused_exits, crashes };
+        Self::of(system, cluster, scenario, seed, progress)
     }
 
     pub(super) fn run(mut self) -> Outcome {
@@ -50,20 +55,25 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         self.judged(end)
     }
 
+    pub(super) fn read_log(&mut self, index: usize, line: &str) {
+        let member = &self.cluster.members[index];
+        if member.plan.role == Role::Master {
+            let mut facts = member.observer.facts();
+            logs::follow(line, &mut facts, self.system.registered.entry(index).or_default(), member.incarnation);
+            member.observer.replace(facts);
+            logs::has_joined(line).then(|| self.system.losses.blank.remove(&index));
+        }
+    }
+
     /// Takes in what has happened since the last look.
     pub(super) fn look(&mut self) -> Result<(), End> {
         let now = self.now();
-        for (index, line) in self.system.place.lines() {
-            let member = &self.cluster.members[index];
-            if member.plan.role == Role::Master {
-                let mut facts = member.observer.facts();
-                logs::follow(&line, &mut facts, self.system.registered.entry(index).or_default(), member.incarnation);
-                member.observer.replace(facts);
-                logs::has_joined(&line).then(|| self.system.blank.remove(&index));
-            }
+        self.system.place.lines().iter().for_each(|(member, line)| self.read_log(*member, line));
+        if self.system.pods.is_some() {
+            self.follow_containers(now);
+        } else {
+            self.follow_hosts(now);
         }
-        self.notice_exits(now);
-        self.expire(now);
         self.follow_leader(now, false);
         self.follow_service(now);
         let (recorder, limit) = (self.system.recorder(), self.scenario.spec.limits.time);
@@ -76,16 +86,23 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         }
     }
 
-    /// A leader serves, and counts every worker.
+    /// A leader serves, and counts the workers that run and no others.
     fn together(&self) -> bool {
-        let leader = self.watch.leader().and_then(|leader| self.cluster.facts(leader));
-        leader.is_some_and(|facts| facts.live_workers == self.cluster.of(Role::Worker).len())
-            && self.system.blank.is_empty()
+        let name = |own: &Member| if self.system.pods.is_some() { own.ip.to_string() } else { own.plan.name.clone() };
+        let workers = &self.cluster.members[self.cluster.of(Role::Worker)];
+        let counted = self.watch.leader().and_then(|leader| self.system.registered.get(&leader));
+        counted.is_some_and(|counted| *counted == workers.iter().map(name).collect())
+            && self.cluster.members.iter().all(|member| member.running() || !super::is_server(member.plan.role))
+            && self.system.losses.blank.is_empty()
     }
 
     pub(super) fn boot(&mut self) -> Result<(), End> {
         self.enter(Phase::Boot);
-        self.heal_all();
+        if self.system.pods.is_some() {
+            self.boot_pods()?;
+        } else {
+            self.heal_hosts();
+        }
         let clients = self.system.clients.clone();
         let count = clients.spec.programs.len() as u32;
         (0..count).for_each(|number| self.system.place.spawn(Box::pin(clients.clone().run(number))));
@@ -98,15 +115,23 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
 
     /// Waits for something that is due after the heal.
     fn require(&mut self, wanted: &str, condition: impl Fn(&Self) -> bool) -> Result<bool, End> {
-        let (since, came) = (self.now(), self.wait_for(WITHIN, |run| condition(run))?);
-        let instead = (!came).then(|| format!("not within {WITHIN:?}"));
+        // A worker that has moved stays on the master's list at its old address, until it times out there.
+        let master = &self.scenario.spec.parameters.master;
+        let moved = self.system.pods.as_ref().map(|_| master.worker_timeout.0 + master.lost_worker_detection.0);
+        let within = WITHIN + moved.unwrap_or_default();
+        let (since, came) = (self.now(), self.wait_for(within, |run| condition(run))?);
+        let instead = (!came).then(|| format!("not within {within:?}"));
         self.due.push(Due { step: None, wanted: wanted.into(), instead, since, at: self.now(), needs_core: true });
         Ok(came)
     }
 
     pub(super) fn heal_and_recover(&mut self) -> Result<(), End> {
         self.enter(Phase::Heal);
-        self.heal_all();
+        if self.system.pods.is_some() {
+            self.heal_pods();
+        } else {
+            self.heal_hosts();
+        }
         self.note_heal();
         self.look()?;
         self.enter(Phase::Converge);

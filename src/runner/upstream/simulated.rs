@@ -1,6 +1,7 @@
 //! The JVMs as executables on the simulated kernel.
 
 use std::cell::RefCell;
+use std::future::pending;
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
@@ -11,23 +12,22 @@ use stormglass_kernel::lab::session::{MISTAKE, MOST_CUTS, Panic, Session};
 use stormglass_kernel::lab::sim::{Client, Sim};
 use stormglass_kernel::{Executable, Image};
 
-use super::config::{self, Folders, SHARED_FILES};
-use super::{Installation, Place, Ran, Signal, is_server};
+use super::config::{self, Commands, Properties, SHARED_FILES};
+use super::containers::Containers;
+use super::{Installation, Place, Play, Ran, Signal, has_jvm, is_server};
 use crate::base::{HostId, Seed, SimTime};
-use crate::outcome::Outcome;
 use crate::rt::backend::BoxFuture;
 use crate::rt::time::sleep;
 use crate::rt::{Either, select2, signal};
 use crate::runner::End;
 use crate::scenario::profile::{PROMOTION, START_UP};
 use crate::scenario::{PlannedHost, Role, Scenario};
-use crate::workload::Clock;
 use crate::world::disk::{DiskConfig, DiskId};
 use crate::world::lab::Lab;
 
 const SHARED: &str = "/stormglass";
 const DATA: &str = "/data";
-const STORE: &str = "/store";
+pub const STORE: &str = "/store";
 /// A JVM may work for seconds without a system call, and that must not be taken for a spin loop.
 const SPIN_LIMIT: Duration = Duration::from_secs(100);
 
@@ -42,34 +42,58 @@ struct Machine {
 struct Simulated<'s> {
     sim: &'s Sim,
     machines: Vec<Machine>,
-    /// The member of the clients' JVM.
-    clients: usize,
+    /// The host of the clients' JVM.
+    clients: String,
     lines: Rc<RefCell<Vec<String>>>,
     /// Why the simulation cannot go on.
     broken: Option<Panic>,
 }
 
-fn image(installation: &Installation) -> Result<Image, String> {
-    let jdk = ["bin/java", "conf", "lib"].map(|part| installation.jdk.join(part));
-    let paths = installation.jars.iter().chain(&jdk);
-    let image = Image::from_paths(paths).map_err(|error| format!("--upstream: {error}"))?;
-    Ok(SHARED_FILES.iter().fold(image, |image, (name, text)| image.with_file(&format!("{SHARED}/{name}"), text)))
+/// What starts a JVM in the simulator.
+pub struct Launcher {
+    image: Image,
+    commands: Commands,
 }
 
-fn machines(
-    sim: &Sim,
-    scenario: &Scenario,
-    installation: &Installation,
-    image: &Image,
-) -> Result<Vec<Machine>, String> {
-    let (disks, hosts) = (&sim.lab().disks, scenario.hosts());
+impl Launcher {
+    fn new(scenario: &Scenario, installation: &Installation) -> Result<Self, String> {
+        let jdk = ["bin/java", "conf", "lib"].map(|part| installation.jdk.join(part));
+        let paths = installation.jars.iter().chain(&jdk).chain(&installation.archive);
+        let image = Image::from_paths(paths).map_err(|error| format!("--upstream: {error}"))?;
+        let add = |image: Image, (name, text): &(&str, &str)| image.with_file(&format!("{SHARED}/{name}"), text);
+        let archive = installation.archive.as_ref().map(|path| format!("-XX:SharedArchiveFile={}", path.display()));
+        let commands = Commands::new(scenario, installation, SHARED.into(), STORE.into()).with(archive);
+        Ok(Self { image: SHARED_FILES.iter().fold(image, add), commands })
+    }
+
+    pub fn program(&self, role: Role, own: Properties) -> Executable {
+        // Ratis syncs no directory. It relies on a file system such as ext4, where the sync of a file commits earlier renames too.
+        Executable::new(&self.image, self.commands.of(role, "/tmp", own)).spin_limit(SPIN_LIMIT).dirsync()
+    }
+}
+
+/// Computing takes no simulated time, so a JVM would start and serve at once. False if SIGTERM ends it meanwhile.
+pub async fn start_up(ignores_sigterm: bool) -> bool {
+    let ended = async { if ignores_sigterm { pending().await } else { signal::terminated().await } };
+    matches!(select2(sleep(START_UP + PROMOTION), ended).await, Either::Left(()))
+}
+
+/// The disk of the one under-store, with its files.
+fn store(sim: &Sim, scenario: &Scenario) -> Result<DiskId, String> {
+    let disks = &sim.lab().disks;
     let store = disks.add_disk(DiskConfig { shared: true, ..DiskConfig::default() });
     for (file, length) in config::stored(scenario) {
         let put = disks.put_file(store, &file.path, &config::bytes(&file.content, 0, length));
         put.map_err(|error| format!("the under-store cannot hold {}: {error}", file.path))?;
     }
-    let folders = Folders { shared: SHARED.into(), data: DATA.into(), scratch: "/tmp".into(), store: STORE.into() };
-    let machine = |(member, PlannedHost { name, role, index, .. }): (usize, &PlannedHost)| {
+    // It stays mounted on a node that loses its power.
+    disks.watch(store);
+    Ok(store)
+}
+
+fn machines(sim: &Sim, scenario: &Scenario, launcher: &Launcher, store: DiskId) -> Result<Vec<Machine>, String> {
+    let (disks, hosts) = (&sim.lab().disks, scenario.hosts());
+    let machine = |(member, plan @ PlannedHost { name, role, index, .. }): (usize, &PlannedHost)| {
         let name = if *role == Role::Fuse { &hosts[member - *index as usize].name } else { name };
         let (host, _) = sim.machine(name);
         let volatile = *role == Role::Worker && config::blocks_in_memory(scenario);
@@ -77,10 +101,7 @@ fn machines(
         for (at, disk) in disk.into_iter().flat_map(|disk| [(DATA, disk), (STORE, store)]) {
             disks.mount(host, at, disk).map_err(|error| error.to_string())?;
         }
-        let runs = is_server(*role) || (*role, *index) == (Role::Fuse, 0);
-        // Ratis syncs no directory. It relies on a file system such as ext4, where the sync of a file commits earlier renames too.
-        let command = runs.then(|| config::command(scenario, installation, member, &folders));
-        let program = command.map(|words| Executable::new(image, words).spin_limit(SPIN_LIMIT).dirsync());
+        let program = has_jvm(plan).then(|| launcher.program(*role, config::on_host(scenario, member, DATA)));
         Ok(Machine { name: name.clone(), host, disk, program, process: None })
     };
     hosts.iter().enumerate().map(machine).collect()
@@ -91,17 +112,21 @@ pub fn run(
     scenario: &Scenario,
     (installation, cuts): (&Installation, &[u64]),
     (seed, trace): (Seed, Option<Box<dyn Write>>),
-    play: &mut dyn FnMut(&mut dyn Place, Clock) -> Outcome,
+    play: Play<'_>,
 ) -> Result<Ran, String> {
-    let (image, lines) = (image(installation)?, Rc::<RefCell<Vec<String>>>::default());
+    let (launcher, lines) = (Launcher::new(scenario, installation)?, Rc::<RefCell<Vec<String>>>::default());
     let into = lines.clone();
     let mut session = Session::new(seed, trace, false, move |line| into.borrow_mut().push(line));
     session.cut(cuts);
     let sim = &session.sim;
-    let clients = scenario.hosts().iter().position(|host| host.role == Role::Fuse).unwrap_or_default();
-    let mut place =
-        Simulated { sim, machines: machines(sim, scenario, installation, &image)?, clients, lines, broken: None };
-    let mut outcome = play(&mut place, Arc::new(crate::rt::backend::world_now));
+    let clients = scenario.hosts().into_iter().find(|host| host.role == Role::Fuse).map(|host| host.name);
+    let (clients, store) = (clients.unwrap_or_default(), store(sim, scenario)?);
+    let (machines, pods) = match scenario.spec.kubernetes {
+        None => (machines(sim, scenario, &launcher, store)?, None),
+        Some(_) => (Vec::new(), Some(Containers::on_kubernetes(sim, (scenario, seed), launcher, store, &clients)?)),
+    };
+    let mut place = Simulated { sim, machines, clients, lines, broken: None };
+    let mut outcome = play(&mut place, Arc::new(crate::rt::backend::world_now), pods);
     (outcome.events, outcome.trace_hash) = (sim.lab().world.events(), sim.lab().world.digest());
     let broken = place.broken.take();
     drop(place);
@@ -138,7 +163,7 @@ impl Place for Simulated<'_> {
     }
 
     fn spawn(&self, task: BoxFuture) {
-        drop(self.sim.start_client(&self.machines[self.clients].name, task));
+        drop(self.sim.start_client(&self.clients, task));
     }
 
     fn start(&mut self, member: usize) -> Result<(), String> {
@@ -146,12 +171,8 @@ impl Place for Simulated<'_> {
         let Some(program) = &machine.program else { return Ok(()) };
         self.sim.lab().world.power_on(machine.host);
         let program = program.client(self.sim);
-        // Computing takes no simulated time, so a JVM would start and serve at once.
         machine.process = Some(self.sim.start_client(&machine.name, async move {
-            match select2(sleep(START_UP + PROMOTION), signal::terminated()).await {
-                Either::Left(()) => program.await,
-                Either::Right(_) => Err("killed by SIGTERM".into()),
-            }
+            if start_up(false).await { program.await } else { Err("killed by SIGTERM".into()) }
         }));
         Ok(())
     }
@@ -196,9 +217,5 @@ impl Place for Simulated<'_> {
         let all =
             self.machines[member].disk.and_then(|disk| self.sim.lab().disks.look(disk, |own| own.statuses("")).ok());
         all.into_iter().flatten().map(|(path, _)| path).collect()
-    }
-
-    fn wipe(&mut self, member: usize) {
-        let _has_none = self.machines[member].disk.map(|disk| self.sim.lab().disks.wipe(disk));
     }
 }

@@ -31,10 +31,10 @@ pub struct Clients {
     pub inodes: Arc<Mutex<Inodes>>,
     seed: Seed,
     stored: Vec<File>,
-    /// Each home, and how often the journals had been lost when it was chosen.
+    /// Each home, and the epoch in which it was chosen.
     pub homes: Mutex<Vec<(String, u32)>>,
-    /// How often the journals were lost. Clients move to new homes then.
-    pub life: AtomicU32,
+    /// Clients move to new homes when it changes.
+    pub epoch: Arc<AtomicU32>,
     /// Clients that have connected and not ended.
     pub running: AtomicU32,
     begun: AtomicBool,
@@ -82,7 +82,7 @@ impl Clients {
             seed,
             inodes: Arc::default(),
             homes: Mutex::default(),
-            life: 0.into(),
+            epoch: Arc::default(),
             running: 0.into(),
             begun: false.into(),
             stopped: false.into(),
@@ -281,11 +281,11 @@ impl Client {
         self.read(&file).await
     }
 
-    /// Makes its home, or a new one if the journals were lost.
+    /// Makes its home, or a new one in a new epoch.
     async fn settle(&mut self) -> Result<(), Errno> {
-        let life = self.all.life.load(Relaxed);
-        if self.home.as_ref().is_none_or(|(_, made)| *made != life) {
-            let home = (format!("{}/{}", self.all.spec.root(), self.all.name("home")), life);
+        let epoch = self.all.epoch.load(Relaxed);
+        if self.home.as_ref().is_none_or(|(_, made)| *made != epoch) {
+            let home = (format!("{}/{}", self.all.spec.root(), self.all.name("home")), epoch);
             lock(&self.all.homes).push(home.clone());
             (self.home, self.directories, self.files, self.removed) = (Some(home), Vec::new(), Vec::new(), None);
         }

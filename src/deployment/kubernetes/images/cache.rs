@@ -60,7 +60,7 @@ pub fn flavor(image: &str) -> Option<Flavor> {
 
 /// A role of the cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
+pub(super) enum Role {
     Master,
     Worker,
     Fuse,
@@ -68,7 +68,7 @@ enum Role {
     Job,
 }
 
-fn role(args: &[String]) -> Option<Role> {
+pub(super) fn role(args: &[String]) -> Option<Role> {
     match args.first()?.as_str() {
         "master-only" | "master" | "namespace" => Some(Role::Master),
         "worker-only" | "worker" | "storage" => Some(Role::Worker),
@@ -108,7 +108,7 @@ pub fn launch(images: &Arc<Images>, flavor: Flavor, launch: &Launch) -> Result<L
     })
 }
 
-fn told(launch: &Launch, ended: Result<(), String>) -> i32 {
+pub(super) fn told(launch: &Launch, ended: Result<(), String>) -> i32 {
     match ended {
         Ok(()) => 0,
         Err(why) => {
@@ -151,7 +151,7 @@ impl Launch {
     }
 
     /// What the container's path is on, which is at `real` on the node's host.
-    fn home(&self, path: &str, real: &str) -> Home {
+    pub(super) fn home(&self, path: &str, real: &str) -> Home {
         let on = self.machine.look_at_table(|table| table.resolve(&self.on_node(path)));
         match on.map(|place| place.fs) {
             Ok(FileSystem::Device(handle)) => Home::Volume(handle),
@@ -288,7 +288,7 @@ async fn startup_probe(master: ClientOptions, mounts: &[Change]) -> Infallible {
     }
 }
 
-fn java_levels(properties: &Properties) -> Result<Vec<(Level, Vec<String>)>, String> {
+pub(super) fn java_levels(properties: &Properties) -> Result<Vec<(Level, Vec<String>)>, String> {
     let count: usize = properties.parse("worker.tieredstore.levels")?;
     let level = |i: usize| {
         let name = |rest: &str| format!("worker.tieredstore.level{i}.{rest}");

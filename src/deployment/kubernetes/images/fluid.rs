@@ -18,6 +18,7 @@ use crate::kube::fluid::flavor::Flavor;
 use crate::kube::fluid::images::Program as Kind;
 use crate::kube::fluid::node::OwnNode;
 use crate::kube::fluid::operation::{OperationConfig, program};
+use crate::kube::fluid::probe::CacheProbe;
 use crate::kube::fluid::runtime::RuntimeConfig;
 use crate::rt::task::Scope;
 use crate::rt::{Either, select2, signal};
@@ -66,7 +67,11 @@ fn until_told(launch: Launch, work: impl Future<Output = Option<Ended>>) -> impl
 
 async fn work(images: Arc<Images>, kind: Kind, launch: Launch) -> Option<Ended> {
     let setup = images.fluid()?;
-    let (client, pod, probe) = (Client::new(API), launch.spec.pod.name.clone(), setup.probe.clone());
+    let (client, pod) = (Client::new(API), launch.spec.pod.name.clone());
+    let probe: Arc<dyn CacheProbe> = match images.outside.get() {
+        Some(logged) => logged.clone(),
+        None => setup.probe.clone(),
+    };
     launch.log.write(&format!("{} starts\n", launch.spec.pod.name));
     let ended = match kind {
         Kind::DatasetController => {

@@ -11,12 +11,14 @@
 pub(super) mod app;
 pub mod cache;
 pub mod fluid;
+mod outside;
 pub mod properties;
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use super::machine::{Machine, Part, Spot, mount_of, on_node};
 use crate::deployment::cluster::Behaviour;
@@ -38,6 +40,8 @@ use crate::workload::Recorder;
 
 pub use super::machine::Log;
 pub use fluid::FluidSetup;
+use outside::LoggedProbe;
+pub(crate) use outside::{Outside, Server};
 
 /// Fluid's own images.
 const FLUID: [&str; 6] = [
@@ -134,6 +138,7 @@ pub struct Images {
     subject: (String, [String; 3]),
     recorder: OnceLock<Arc<Recorder>>,
     fluid: OnceLock<Arc<FluidSetup>>,
+    outside: OnceLock<Arc<LoggedProbe>>,
     mounts: AtomicU32,
 }
 
@@ -157,6 +162,7 @@ impl Images {
             subject: (meta.namespace.clone(), sets),
             recorder: OnceLock::new(),
             fluid: OnceLock::new(),
+            outside: OnceLock::new(),
             mounts: AtomicU32::new(0),
         }
     }
@@ -164,6 +170,11 @@ impl Images {
     /// Fluid's programs are given this.
     pub fn set_up_fluid(&self, setup: FluidSetup) {
         let _ = self.fluid.set(Arc::new(setup));
+    }
+
+    /// From now on the cache's image runs another program, on these machines.
+    pub(super) fn replace_cache(&self, outside: Outside, machines: Arc<Mutex<BTreeMap<String, Machine>>>) {
+        let _ = self.outside.set(Arc::new(LoggedProbe(Arc::new(outside), machines)));
     }
 
     fn fluid(&self) -> Option<Arc<FluidSetup>> {
@@ -209,6 +220,9 @@ impl Images {
     /// # Errors
     /// Its command cannot be started.
     pub fn launch(self: &Arc<Self>, launch: &Launch) -> Result<Launched, String> {
+        if let Some(outside) = self.outside.get().filter(|_| cache::flavor(&launch.spec.image).is_some()) {
+            return Ok(outside.0.launch(launch));
+        }
         if let Some(kind) = Kind::of(&launch.spec.image, &launch.spec.args) {
             return fluid::launch(self, kind, launch);
         }

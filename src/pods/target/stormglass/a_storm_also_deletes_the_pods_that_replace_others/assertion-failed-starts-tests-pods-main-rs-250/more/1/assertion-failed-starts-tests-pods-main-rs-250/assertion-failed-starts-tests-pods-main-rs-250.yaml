@@ -1,0 +1,51 @@
+test: a_storm_also_deletes_the_pods_that_replace_others
+seed: 0
+steps:
+  - wait: 3s145ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 3s841ms
+  - delete_pod: {target: a-57d8676fc6-jmfdr}
+  - wait: 3s300ms
+  - delete_pod: {target: a-57d8676fc6-kbrp8}
+  - wait: 4s698ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 4s879ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 1s505ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 1s442ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 8s248ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 4s188ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 459ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 2s630ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 1s126ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 498ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 4s903ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 176ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 248ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 220ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 3s946ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 392ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 2s447ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 1s114ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 1s530ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 635ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
+  - wait: 1s549ms
+  - delete_pod: {target: a-57d8676fc6-gkd6s}
