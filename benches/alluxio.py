@@ -33,6 +33,8 @@ class Recording(NamedTuple):
 
 def of_outcome(place: str, outcome: dict[str, Any]) -> Recording:
     rows = next(table["rows"] for table in outcome["tables"] if table["title"] == "longest stalls")
+    # Of several faults that make one of the ten failures, the last has its stalls.
+    rows = rows[len(rows) // 10 - 1 :: len(rows) // 10]
     reads, writes = (" ".join(row[column].removesuffix(" s") for row in rows) for column in (2, 3))
     lost = " ".join(dict.fromkeys(loss["kind"] for loss in outcome["coverage"]["losses"])) or "none"
     return Recording(outcome["scenario"], place, outcome["verdict"], lost, reads, writes)

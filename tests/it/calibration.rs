@@ -6,18 +6,16 @@ use crate::cli::{stormglass, text};
 
 const FOLDER: &str = "tests/recordings/alluxio-2.9";
 const RECORDINGS: &str = include_str!("../recordings/alluxio-2.9/recordings.tsv");
-/// The model misses these, as `docs/alluxio.md` says.
-const MISSED: [&str; 3] = ["fast-elections", "one-isolation", "short-polling"];
 
-fn median(stalls: impl Iterator<Item = impl AsRef<str>>) -> f64 {
+fn sorted(stalls: impl Iterator<Item = impl AsRef<str>>) -> Vec<f64> {
     let mut all: Vec<f64> = stalls.map(|stall| stall.as_ref().trim_end_matches(" s").parse().unwrap()).collect();
     assert_eq!(all.len(), 10, "each case has ten faults");
     all.sort_by(f64::total_cmp);
-    f64::midpoint(all[4], all[5])
+    all
 }
 
-/// The median stalls of reads and of writes, in the model and really. Both must lose the same kinds of data.
-fn medians(case: &str) -> [(f64, f64); 2] {
+/// The sorted stalls of reads and of writes, in the model and really. Both must lose the same kinds of data.
+fn stalls(case: &str) -> [(Vec<f64>, Vec<f64>); 2] {
     let line = RECORDINGS.lines().find(|line| line.starts_with(&format!("{case}\tlive\t"))).unwrap();
     let [_, _, _, lost, reads, writes] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
     let output = stormglass(&["run", &format!("{FOLDER}/{case}.yaml"), "--format", "json", "--quiet"]);
@@ -29,20 +27,31 @@ fn medians(case: &str) -> [(f64, f64); 2] {
     kinds.dedup();
     assert_eq!(kinds.join(" "), lost.replace("none", ""));
     let table = items(&model["tables"]).into_iter().find(|table| table["title"] == "longest stalls").unwrap();
+    // Of several faults that make one failure, the last has its stalls.
+    let rows = items(&table["rows"]);
+    let rows = Vec::from_iter(rows.chunks(rows.len() / 10).flat_map(<[Value]>::last));
     [(2, reads), (3, writes)].map(|(column, recorded)| {
-        (median(items(&table["rows"]).iter().map(|row| row[column].as_str().unwrap())), median(recorded.split(' ')))
+        (sorted(rows.iter().map(|row| row[column].as_str().unwrap())), sorted(recorded.split(' ')))
     })
 }
 
-fn agrees(case: &str) {
-    let both = medians(case);
-    assert!(both.iter().all(|(own, real)| (own - real).abs() <= f64::max(3.0, real / 4.0)), "{both:?}");
+fn is_near(own: f64, real: f64) -> bool {
+    (own - real).abs() <= f64::max(3.0, real / 4.0)
 }
 
+fn agrees(case: &str) {
+    let median = |all: &[f64]| f64::midpoint(all[4], all[5]);
+    for (own, real) in stalls(case) {
+        assert!(is_near(median(&own), median(&real)), "{own:?} {real:?}");
+    }
+}
+
+/// Each stall is short or lasts until the heal, as the order of the masters has it, so the median of ten is that of whichever group is larger.
 #[test]
-fn the_model_errs_on_the_safe_side_for_an_isolated_lone_master() {
-    let both = medians("one-isolation");
-    assert!(both.iter().all(|(own, real)| own > real), "{both:?}");
+fn long_isolation_has_both_groups() {
+    for (own, real) in stalls("long-isolation") {
+        assert!([0, 9].into_iter().all(|rank| is_near(own[rank], real[rank])), "{own:?} {real:?}");
+    }
 }
 
 macro_rules! cases {
@@ -53,14 +62,16 @@ macro_rules! cases {
         })+
 
         #[test]
-        fn every_recording_is_compared_or_known_to_be_missed() {
+        fn every_recording_is_compared() {
             let recorded = RECORDINGS.lines().filter(|line| line.contains("\tlive\t")).count();
-            assert_eq!(recorded, [$(stringify!($case)),+].len() + MISSED.len());
+            assert_eq!(recorded, [$(stringify!($case)),+].len() + 1);
         }
     };
 }
 
 cases! {
-    one_kill one_sigterm one_freeze one_worker_loss one_wiped
+    one_kill one_sigterm one_freeze one_isolation one_worker_loss one_wiped one_restored
     three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped
+    fast_elections short_polling long_freeze
+    slow_elections slow_retries
 }

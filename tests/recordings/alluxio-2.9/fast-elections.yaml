@@ -1,5 +1,5 @@
 name: fast-elections
-about: "Not used to calibrate: the leader is killed, with short elections and a long safe mode."
+about: "The leader is killed, with short elections and a long safe mode."
 profile: alluxio-2.9
 nodes: [n1, n2, n3]
 manifests: [manifests/dataset.yaml, manifests/three.yaml]

@@ -1,5 +1,5 @@
 name: short-polling
-about: "Not used to calibrate: the leader is cut off, with a short timeout for each master that a client asks."
+about: "The leader is cut off, with a short timeout for each master that a client asks."
 profile: alluxio-2.9
 nodes: [n1, n2, n3]
 manifests: [manifests/dataset.yaml, manifests/three.yaml]
