@@ -1,5 +1,7 @@
 name: ratis-1995-control
-about: The plan of ratis-1995.yaml with a follower that keeps its journal. Nothing is lost.
+about: >-
+  The plan of ratis-1995.yaml with a follower that keeps its journal. No file vanishes from the namespace. The worker shares that
+  follower's node, so the first power loss takes the contents of the files that it holds in memory.
 
 nodes: [n1, n2, n3]
 kubernetes: {}
@@ -8,6 +10,8 @@ under_stores:
   - {url: "s3://demo/set/", endpoint: store.example.org, files: [{path: part-0.bin, size: 16Ki}]}
 # Outside of the mount, so that no under-store brings a file back.
 workload: {clients: 0, programs: [writes], root: /work, tail: 0s}
+# Alluxio's default. It does not sync a snapshot, so a master that loses power right after one cannot start.
+parameters: {raft: {snapshot_every: 2000000}}
 
 steps:
   - wait: 5s
@@ -17,4 +21,4 @@ steps:
   - wait: 1s
   - kill: follower
   - wait: 69s
-verdict: unavailable
+verdict: data_loss
