@@ -10,7 +10,9 @@ workload: {clients: 0, programs: [reads, writes], root: /demo/work, tail: 0s, fi
 parameters: {raft: {snapshot_every: 2000000}}
 limits: {time: 1h}
 verdict: by_budget
+# Live, where no Kubernetes runs and the patch is skipped, a master's name resolves while it terminates. The patch gives the model the same.
 steps: [
+  run: "kubectl patch service demo-master-0 --type merge -p '{\"spec\": {\"publishNotReadyAddresses\": true}}'",
   wait: 20s, &fault {delete_pod: leader}, &pause {wait: 75s},
   *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause,
 ]
