@@ -64,7 +64,7 @@ impl<S: System> Runner<'_, S> {
         Ok(())
     }
 
-    /// Keeps the screen of a command, for whoever asks why.
+    /// Runs a command and records its output for the report.
     pub(super) fn show(&mut self, line: &str) -> Result<(), End> {
         self.show_as(line, line)
     }

@@ -133,7 +133,9 @@ fn after_a_power_loss(sim: &Sim, writer: fn(Executable) -> Executable, command: 
 #[test]
 fn auto_da_alloc_keeps_the_files_that_replace_others_and_no_new_one() {
     let (with, without): (fn(_) -> _, fn(_) -> _) = (Executable::auto_da_alloc, |writer| writer);
-    for (writer, file, kept) in [(with, "a", true), (with, "b", true), (with, "c", false), (without, "a", false)] {
+    for (writer, file, kept) in
+        [(with, "a", true), (with, "b", true), (with, "c", false), (without, "a", false), (without, "b", false)]
+    {
         seeds(0..1).run(|sim| {
             let found = after_a_power_loss(sim, writer, &format!("cat /{file}"));
             assert_eq!(found.iter().all(|content| content == "new\n"), kept, "{file}: {found:?}");
