@@ -288,6 +288,16 @@ pub(super) mod tests {
         with_replicas(3, workload, steps)
     }
 
+    /// Three masters of Alluxio and a worker on bare hosts, with more keys.
+    pub(in crate::runner) fn alluxio(keys: &str) -> Scenario {
+        let store = "{url: 's3://demo/set/', endpoint: store.example.org, files: [{path: a, size: 9}]}";
+        let text = format!(
+            "name: still\nabout: Little happens.\nnodes: [n1, n2, n3]\nmanifests: [cache.yaml]\nunder_stores: [{store}]\n{keys}"
+        );
+        let read = |_: &str| Ok(include_bytes!("../../scenarios/manifests/alluxio/cache-on-a-bucket.yaml").to_vec());
+        load::parse("still.yaml", text, &read).unwrap_or_else(|error| panic!("{error}"))
+    }
+
     fn with_replicas(count: u32, workload: &str, steps: &str) -> Scenario {
         let text = format!(
             "

@@ -63,16 +63,19 @@ impl Runner<'_, Simulated<'_>> {
 
     /// Whether all that the faults do is keep masters or workers from running.
     fn is_calm(&self) -> bool {
-        let servers = || {
-            self.cluster.of(Role::Master).chain(self.cluster.of(Role::Worker)).map(|index| &self.cluster.members[index])
-        };
-        // Alluxio's clients wait for a silent master for minutes, as the recordings `long-freeze` and `long-isolation` show.
-        let silence_is_calm = self.scenario.profile().is_none();
         self.faults.active().all(|entry| {
-            let layer = entry.effect.layer();
-            (layer == Some(Layer::Process)
-                || silence_is_calm && matches!(layer, Some(Layer::Scheduling | Layer::Power)))
-                && servers().any(|member| entry.effect.hits(&member.plan.name, member.host))
+            let hits = |role| {
+                let mut members = self.cluster.members[self.cluster.of(role)].iter();
+                members.any(|member| entry.effect.hits(&member.plan.name, member.host))
+            };
+            match entry.effect.layer() {
+                // Alluxio's clients wait for a silent master for minutes, as the recordings `long-freeze` and `long-isolation` show.
+                Some(Layer::Scheduling | Layer::Power) if self.scenario.profile().is_some() && hits(Role::Master) => {
+                    false
+                }
+                Some(Layer::Process | Layer::Scheduling | Layer::Power) => hits(Role::Master) || hits(Role::Worker),
+                _ => false,
+            }
         })
     }
 
@@ -116,5 +119,49 @@ impl Runner<'_, Simulated<'_>> {
             conditions.untouched += untouched.len();
         }
         Some(conditions)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::base::Seed;
+    use crate::oracle::history::{Answer, Call, Refusal};
+    use crate::oracle::{Reason, Violation};
+    use crate::outcome::progress::Silent;
+    use crate::rt::time::sleep;
+    use crate::runner::record::tests::alluxio;
+    use crate::world::engine::glass::Glass;
+    use crate::world::lab::Lab;
+
+    #[test]
+    fn with_a_profile_an_operation_may_hang_only_while_a_master_is_silent() {
+        for (fault, is_stuck) in [
+            ("freeze: {target: follower, for: 200s}", false),
+            ("power_loss: {target: follower, restart_after: 200s}", false),
+            ("freeze: {target: follower, for: 20s}", true),
+            ("kill: {target: follower, restart_after: 200s}", true),
+            ("freeze: {target: worker/0, for: 200s}", true),
+            ("power_loss: {target: worker/0, restart_after: 200s}", true),
+        ] {
+            let rest = format!("profile: alluxio-2.9\nworkload: {{clients: 0}}\nsteps: [{fault}, wait: 260s]");
+            let (scenario, seed, mut progress) = (alluxio(&rest), Seed(1), Silent);
+            let runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+            let recorder = runner.system.workload.recorder().clone();
+            let hangs = async move {
+                sleep(Duration::from_secs(60)).await;
+                let at = recorder.begin(0, Call::Stat { path: "/none".into() });
+                sleep(Duration::from_secs(150)).await;
+                recorder.end(at, Ok(Answer::Refused(Refusal::NotFound)));
+            };
+            let host = runner.cluster.members[runner.cluster.of(Role::Fuse).start].host;
+            runner.system.lab.world.start(host, "client", Box::pin(hangs)).unwrap();
+            let outcome = runner.run();
+            let found = outcome.violations.iter().any(|found| matches!(found, Violation::OperationStuck { .. }));
+            assert_eq!(found, is_stuck, "{fault}: {:?}", outcome.violations);
+            assert!(is_stuck || outcome.coverage.skipped["L2"].contains_key(&Reason::Blocked), "{fault}");
+        }
     }
 }
