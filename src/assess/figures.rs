@@ -139,9 +139,10 @@ impl Row {
             ..Self::default()
         };
         // A budget that holds up a drain, and a warm cache that needs no under-store, are results too.
-        let may_miss =
-            [Failure::STORM, Failure::DRAIN, Failure::ROLLING_DRAIN, Failure::STORE_OUTAGE].contains(&&*failure.name);
-        let struck = |outcome: &Outcome| may_miss || outcome.faults.iter().any(|fault| fault.effects > 0);
+        let may_miss = [Failure::STORM, Failure::STORE_OUTAGE].contains(&&*failure.name);
+        let is_held_up = |outcome: &Outcome| outcome.notes.iter().any(|note| note == DRAIN_HELD_UP);
+        let struck =
+            |outcome: &Outcome| may_miss || is_held_up(outcome) || outcome.faults.iter().any(|fault| fault.effects > 0);
         let ended = |outcome: &Outcome| {
             !matches!(outcome.verdict, Verdict::Vacuous | Verdict::OverBudget) && !outcome.phases.is_empty()
         };
@@ -169,7 +170,7 @@ impl Row {
             row.notes.push("a storm runs our own cache, which fails over faster than upstream".into());
         }
         row.runs = counted.len();
-        let held_up = counted.iter().filter(|outcome| outcome.notes.iter().any(|note| note == DRAIN_HELD_UP)).count();
+        let held_up = counted.iter().filter(|outcome| is_held_up(outcome)).count();
         row.notes.extend((held_up > 0).then(|| format!("in {held_up} of {} runs {DRAIN_HELD_UP}", row.runs)));
         if failure.name == Failure::FUSE_CRASH && row.reads.is_some_and(|reads| reads.unrecovered > 0) {
             row.notes.push("the mount stays dead until the pod is deleted; compare --fuse-recovery".into());

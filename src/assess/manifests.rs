@@ -59,7 +59,9 @@ impl Tidied {
         let mut shown = object.clone();
         tidy::mask(&mut shown);
         let text = serde_saphyr::to_string(&shown).unwrap_or_default();
-        Ok(Some((Document::whole(&format!("{} ({name}, as it is assessed)", document.path), text), object)))
+        let line = document.lines + document.places().value(["kind"].into_iter()).0;
+        let path = format!("{} ({name} at line {line}, as it is assessed)", document.path);
+        Ok(Some((Document::whole(&path, text), object)))
     }
 
     fn notes(&self) -> Vec<String> {

@@ -67,6 +67,13 @@ impl Setup {
                           `master.volumeMounts`, and set `alluxio.master.journal.folder` to /metadata/journal"
                 .into(),
         };
-        format!("`master.replicas` is {}, and {place}", runtime.masters())
+        // The recordings of `one-wiped` have it, and the model does not.
+        let worse = match runtime.flavor() {
+            Flavor::Alluxio => {
+                ". With a new journal, real Alluxio can also serve another file's bytes from an old block"
+            }
+            _ => "",
+        };
+        format!("`master.replicas` is {}, and {place}{worse}", runtime.masters())
     }
 }

@@ -314,6 +314,11 @@ fn bad_manifests_are_refused_with_their_line_before_anything_runs() {
             "needs a `value`",
         ),
         (pod.into(), "other.yaml:6", "RFC 1123 label"),
+        (
+            "# an export\napiVersion: v1\nkind: Namespace\nmetadata: {name: Upper, uid: abc}\n".into(),
+            "other.yaml (Namespace Upper at line 3",
+            "RFC 1123 label",
+        ),
     ] {
         let folder = Folder::new(&[("other.yaml", &other)]);
         let output = folder.run("assess cache.yaml other.yaml");

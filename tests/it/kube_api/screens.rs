@@ -74,6 +74,26 @@ fn one_object_that_is_refused_does_not_keep_the_others_away() {
 }
 
 #[test]
+fn delete_gives_up_at_its_timeout() {
+    const MAPS: &str = "
+        {apiVersion: v1, kind: ConfigMap, metadata: {name: stays, finalizers: [a.b/c]}}
+---
+        {apiVersion: v1, kind: ConfigMap, metadata: {name: goes}}";
+    let lines = vec![
+        "create -f maps",
+        "delete cm goes --timeout=5s",
+        "delete cm stays --timeout=5s",
+        "delete cm stays --timeout=x",
+    ];
+    let want = [
+        "configmap \"goes\" deleted\n",
+        "configmap \"stays\" deleted\n! error: timed out waiting for the condition on configmaps/stays",
+        "! error: invalid duration \"x\"",
+    ];
+    assert_eq!(typed(Release(33), lines, &[("maps", MAPS)])[1..], want);
+}
+
+#[test]
 fn words_are_those_of_the_version() {
     const LB: &str = "
         {apiVersion: v1, kind: Service, metadata: {name: lb}, spec: {type: LoadBalancer, ports: [{port: 80}]}}
