@@ -1,8 +1,9 @@
-//! Snapshots of the cloud's disks, and disks that are put back to them.
+//! Snapshots of the cloud's disks or of hosts' own, and disks that are put back to them.
 
 use std::collections::BTreeMap;
 
 use crate::deployment::cluster::Cluster;
+use crate::scenario::Role;
 use crate::world::disk::{DiskId, DiskImage};
 use crate::world::lab::Lab;
 
@@ -23,8 +24,10 @@ impl VolumeImages {
     }
 
     /// Puts each volume of the members back to its image, and the journals there with it: these begin anew for whoever judges
-    /// them. Gives how many held something else.
+    /// them. Gives how many held something else. A host's own disk cannot be replaced under its running process.
     pub fn restore(&self, lab: &Lab, cluster: &mut Cluster, members: &[usize], name: &str) -> u64 {
+        let can = |member: &usize| cluster.kubernetes.is_some() || !cluster.members[*member].running();
+        let members = &Vec::from_iter(members.iter().copied().filter(can));
         let put_back = |disk: &DiskId| {
             let Some(image) = self.0.get(&(*disk, name.to_string())) else { return false };
             // After an earlier restore, two different states can have seen the same number of changes.
@@ -47,8 +50,12 @@ impl VolumeImages {
 
 /// The world's disks behind the members' volumes, each once.
 fn volumes(cluster: &Cluster, members: &[usize]) -> Vec<DiskId> {
-    let Some(kubernetes) = &cluster.kubernetes else { return Vec::new() };
-    let handles = members.iter().flat_map(|member| &cluster.members[*member].volumes);
+    let members = members.iter().map(|member| &cluster.members[*member]);
+    let Some(kubernetes) = &cluster.kubernetes else {
+        let servers = members.filter(|member| matches!(member.plan.role, Role::Master | Role::Worker));
+        return servers.filter_map(|member| member.disk).collect();
+    };
+    let handles = members.flat_map(|member| &member.volumes);
     let mut disks: Vec<DiskId> = handles.filter_map(|handle| kubernetes.volumes().get(handle).copied()).collect();
     disks.sort_unstable();
     disks.dedup();

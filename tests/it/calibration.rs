@@ -71,7 +71,7 @@ macro_rules! cases {
 
 cases! {
     one_kill one_sigterm one_freeze one_isolation one_worker_loss one_wiped one_restored
-    three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped
+    three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped three_restored
     fast_elections short_polling long_freeze
     slow_elections slow_retries
 }

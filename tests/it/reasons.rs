@@ -10,7 +10,6 @@ use crate::cli::{stormglass, text};
 
 /// A copy of a scenario under `name`, with some texts replaced.
 fn edited(source: &str, name: &str, edits: &[(&str, &str)]) -> String {
-    let folder = format!("{}/reasons", env!("CARGO_TARGET_TMPDIR"));
     let mut yaml =
         fs::read_to_string(format!("scenarios/{source}.yaml")).unwrap().replace("../manifests/", "manifests/");
     yaml = yaml.replace(source.rsplit('/').next().unwrap(), name);
@@ -18,6 +17,20 @@ fn edited(source: &str, name: &str, edits: &[(&str, &str)]) -> String {
         assert!(yaml.contains(old), "{old}");
         yaml = yaml.replace(old, new);
     }
+    saved(name, &yaml)
+}
+
+/// A scenario of three Alluxio masters and two workers on a mirror, with more keys.
+fn on_alluxio(name: &str, keys: &str) -> String {
+    let manifests = "[manifests/alluxio/dataset.yaml, manifests/alluxio/runtime.yaml]";
+    let store = "{url: 'https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/', files: [{path: a, size: 900}]}";
+    let head =
+        format!("name: {name}\nabout: A test.\nnodes: [n1, n2, n3]\nmanifests: {manifests}\nunder_stores: [{store}]");
+    saved(name, &format!("{head}\n{keys}"))
+}
+
+fn saved(name: &str, yaml: &str) -> String {
+    let folder = format!("{}/reasons", env!("CARGO_TARGET_TMPDIR"));
     fs::create_dir_all(&folder).unwrap();
     let _exists =
         std::os::unix::fs::symlink(fs::canonicalize("scenarios/manifests").unwrap(), format!("{folder}/manifests"));
@@ -90,6 +103,55 @@ fn a_return_to_an_old_journal_does_not_excuse_a_wrong_read_after_it() {
     let rots = ("\nverdict", "\n  - wait: 20s\n  - bit_rot: workers\n  - wait: 20s\nverdict");
     let later = edited("jindo-master-returns-to-an-old-journal", "old-journal", &[rots]);
     assert_finds(&run(&later, &["--plant", "unverified-block"]), "wrong bytes");
+}
+
+#[test]
+fn a_scale_in_excuses_only_the_worker_that_it_removes() {
+    let scaled = |name, rest: &str| {
+        let steps = format!("run: kubectl scale alluxioruntime hbase --replicas=1, wait: 100s, {rest}");
+        let keys = "kubernetes: {}\nworkload: {clients: 0}\nparameters: {master: {worker_timeout: 30s}}";
+        run(&on_alluxio(name, &format!("{keys}\nsteps: [{steps}]")), &[])
+    };
+    assert_eq!(scaled("scaled-in", "").verdict, Verdict::Pass);
+    let other_goes =
+        "run: kubectl cordon n1, run: kubectl cordon n2, run: kubectl cordon n3, delete_pod: worker/0, wait: 60s";
+    assert_finds(&scaled("scaled-too-far", other_goes), "the leader counts 0 of 1 workers");
+}
+
+#[test]
+fn a_data_load_with_metadata_finds_a_replaced_object() {
+    let keys = "
+kubernetes: {files: [manifests/alluxio/nginx.yaml, manifests/alluxio/dataload.yaml]}
+workload: {clients: 0}
+steps:
+  - run: kubectl create -f nginx.yaml && kubectl wait --for=condition=Ready pod/nginx --timeout=200s
+  - &sum {run: kubectl exec nginx -- md5sum /data/hbase/a}
+  - overwrite: under_store/0
+  - wait: 11m
+  - *sum
+  - run: kubectl create -f dataload.yaml
+  - wait: 11m
+  - *sum";
+    let outcome = run(&on_alluxio("reload", keys), &[]);
+    let [first, stale, loaded] = [1, 2, 4].map(|screen| &outcome.screens[screen].text);
+    assert!(outcome.as_declared() && first == stale && stale != loaded, "{:?}", outcome.screens);
+}
+
+#[test]
+fn restored_disks_of_hosts_lose_only_what_no_other_has() {
+    for (name, target, stops, verdict) in [
+        ("all-restored", "masters", true, Verdict::DataLoss),
+        ("one-restored", "master/1", true, Verdict::Pass),
+        ("workers-restored", "workers", true, Verdict::DataLoss),
+        ("restored-in-use", "masters", false, Verdict::Vacuous),
+    ] {
+        let image = format!("{{target: {target}, name: old}}");
+        let stop = if stops { format!("power_loss: {{target: {target}, restart_after: 5s}},") } else { String::new() };
+        let steps =
+            format!("wait: 5s, snapshot_volumes: {image}, wait: 5s, {stop} restore_volumes: {image}, wait: 30s");
+        let outcome = run(&on_alluxio(name, &format!("workload: {{clients: 1}}\nsteps: [{steps}]")), &[]);
+        assert_eq!(outcome.verdict, verdict, "{name}: {:?}", outcome.violations);
+    }
 }
 
 #[test]

@@ -69,7 +69,7 @@ const FAULTS: &[(&str, &str, &[&[&str]])] = &[
 /// They hit who connects, looks up a name or reads from a disk anew, and within a minute that may be nobody.
 const QUIET: [&str; 4] = ["connect_fails", "dns", "disk_error", "store_fails"];
 
-/// Kinds that are no outage of one host: they end others, or need disks of the cloud and have scenarios of their own.
+/// Kinds that are no outage of one host: they end others, or act on volumes and have scenarios of their own.
 const OTHERS: [&str; 6] = ["thaw", "restart", "heal", "snapshot_volumes", "restore_volumes", "attach_fails"];
 
 #[derive(Clone, Copy)]

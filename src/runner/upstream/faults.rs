@@ -75,10 +75,10 @@ impl Site<'_, '_> {
         self.system.restarts.insert(member, now + SHORT);
     }
 
-    /// The masters among the members, if they have their journals on a volume.
+    /// The masters among the members, if they have their journals on a volume or on a host's own disk.
     fn with_volumes(&self, members: &[usize]) -> Vec<usize> {
-        let on_volume = self.cluster.of(Role::Master).filter(|_| self.scenario.journal_is_on_a_volume());
-        on_volume.filter(|master| members.contains(master)).collect()
+        let has_one = self.scenario.spec.kubernetes.is_none() || self.scenario.journal_is_on_a_volume();
+        self.cluster.of(Role::Master).filter(|master| has_one && members.contains(master)).collect()
     }
 
     fn snapshot(&mut self, members: &[usize], name: &str) -> Begun {
@@ -92,6 +92,7 @@ impl Site<'_, '_> {
     fn restore(&mut self, members: &[usize], name: &str) -> Begun {
         let (number, now) = (self.system.snapshots.iter().rposition(|own| own == name), self.now());
         let mut masters = self.with_volumes(members);
+        masters.retain(|&master| self.scenario.spec.kubernetes.is_some() || !self.runs(master));
         masters.retain(|&master| number.is_some_and(|number| self.system.place.restore(master, number)));
         masters.iter().for_each(|&master| self.cluster.members[master].storage += 1);
         self.system.losses.restore(masters.len(), name, &self.cause, now);
@@ -258,6 +259,13 @@ fn refusal(cluster: &Cluster, is_live: bool, fault: &Fault, aim: &Aim) -> Option
         _ if is_live && !is_anywhere => {
             Some("live runs have signals, power losses, partitions and faults on volumes only")
         }
+        Fault::SnapshotVolumes(_) | Fault::RestoreVolumes(_)
+            if fault.registered().is_none()
+                && cluster.kubernetes.is_none()
+                && aim.members.iter().any(|member| role(member) != Role::Master) =>
+        {
+            Some("of hosts, only the masters' disks have snapshots")
+        }
         _ if fault.action().is_none() && !is_anywhere && cluster.kubernetes.is_none() => Some("it needs Kubernetes"),
         _ if fault.link().is_none() => (!aim.members.iter().all(can_be_hit))
             .then_some("it can hit only masters, workers and the simulated Kubernetes"),
@@ -301,10 +309,18 @@ impl<'p> Runner<'_, Upstream<'p>> {
         self.note_injected(fault, &aim.members);
     }
 
+    /// Whether a fault makes the disk return errors, and a call has got one.
+    fn returns_errors(&self, disk: DiskId) -> bool {
+        let (injector, Some(lab)) = (&self.faults.injector, self.system.place.lab()) else { return false };
+        let mut errors = (0..injector.count()).flat_map(|fault| injector.errors_of(fault));
+        errors.any(|(own, fault)| own == disk && lab.disks.hits(fault) > 0)
+    }
+
     /// A JVM has ended that nobody had asked to. It has crashed, unless its disk fails. Returns whether that does.
     pub(super) fn note_exit(&mut self, index: usize, how: &str, now: SimTime) -> bool {
+        let disk_fails = self.cluster.members[index].disk.is_some_and(|disk| self.returns_errors(disk));
         let member = &mut self.cluster.members[index];
-        member.quit = !member.disk.is_some_and(|disk| self.faults.on_disk(disk));
+        member.quit = !disk_fails;
         if member.quit {
             self.system.crashes.push(format!("{} exited without a cause at {now:.3} s: {how}", member.plan.name));
         }

@@ -24,6 +24,8 @@ mod phases;
 mod pods;
 mod record;
 mod simulated;
+#[cfg(test)]
+mod tests;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,16 +95,12 @@ trait Place {
 
     /// The names of the files that hold a member's journal or blocks.
     fn files(&self, member: usize) -> Vec<String>;
-    /// Removes them. This and the next two stand in for Kubernetes, which only a live run lacks.
+    /// Removes them. It stands in for Kubernetes, which only a live run lacks.
     fn wipe(&mut self, _member: usize) {}
     /// Copies them aside, under a number. With `stop`, its JVM pauses meanwhile.
-    fn snapshot(&mut self, _member: usize, _name: usize, _stop: bool) -> bool {
-        false
-    }
+    fn snapshot(&mut self, member: usize, name: usize, stop: bool) -> bool;
     /// Replaces them by such a copy.
-    fn restore(&mut self, _member: usize, _name: usize) -> bool {
-        false
-    }
+    fn restore(&mut self, member: usize, name: usize) -> bool;
     /// Drops or passes the packets of a link between real processes. Returns how many it has dropped.
     fn cut(&mut self, _way: Way, _dropped: bool) -> u64 {
         0

@@ -1,6 +1,7 @@
 //! The JVMs as executables on the simulated kernel.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,7 +23,7 @@ use crate::rt::{Either, select2, signal};
 use crate::runner::End;
 use crate::scenario::profile::{PROMOTION, START_UP};
 use crate::scenario::{PlannedHost, Role, Scenario};
-use crate::world::disk::{DiskConfig, DiskId};
+use crate::world::disk::{DiskConfig, DiskId, DiskImage};
 use crate::world::lab::Lab;
 
 const SHARED: &str = "/stormglass";
@@ -45,6 +46,8 @@ struct Simulated<'s> {
     /// The host of the clients' JVM.
     clients: String,
     lines: Rc<RefCell<Vec<String>>>,
+    /// By member and number.
+    snapshots: BTreeMap<(usize, usize), DiskImage>,
     /// Why the simulation cannot go on.
     broken: Option<Panic>,
 }
@@ -125,7 +128,7 @@ pub fn run(
         None => (machines(sim, scenario, &launcher, store)?, None),
         Some(_) => (Vec::new(), Some(Containers::on_kubernetes(sim, (scenario, seed), launcher, store, &clients)?)),
     };
-    let mut place = Simulated { sim, machines, clients, lines, broken: None };
+    let mut place = Simulated { sim, machines, clients, lines, snapshots: BTreeMap::new(), broken: None };
     let mut outcome = play(&mut place, Arc::new(crate::rt::backend::world_now), pods);
     (outcome.events, outcome.trace_hash) = (sim.lab().world.events(), sim.lab().world.digest());
     let broken = place.broken.take();
@@ -217,5 +220,15 @@ impl Place for Simulated<'_> {
         let all =
             self.machines[member].disk.and_then(|disk| self.sim.lab().disks.look(disk, |own| own.statuses("")).ok());
         all.into_iter().flatten().map(|(path, _)| path).collect()
+    }
+
+    fn snapshot(&mut self, member: usize, name: usize, _stop: bool) -> bool {
+        let image = self.machines[member].disk.and_then(|disk| self.sim.lab().disks.snapshot(disk).ok());
+        image.map(|image| self.snapshots.insert((member, name), image)).is_some()
+    }
+
+    fn restore(&mut self, member: usize, name: usize) -> bool {
+        let both = self.machines[member].disk.zip(self.snapshots.get(&(member, name)));
+        both.is_some_and(|(disk, image)| self.sim.lab().disks.restore(disk, image).is_ok())
     }
 }

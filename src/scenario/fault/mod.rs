@@ -121,10 +121,10 @@ kind::registry! {
     DeletePod(Targets) = delete_pod,
     /// OOM-kill the target's process. Kubernetes only. Effective if a process was killed.
     OutOfMemory(Targets) = out_of_memory,
-    /// Take a crash-consistent snapshot of the targets' volumes. Kubernetes only. Effective if a volume existed.
+    /// Take a crash-consistent snapshot of the targets' volumes. Effective if a volume existed.
     SnapshotVolumes(VolumeImage) = snapshot_volumes,
-    /// Restore the targets' volumes from a snapshot, even while in use. Kubernetes only. Effective if a volume's
-    /// content changed.
+    /// Restore the targets' volumes from a snapshot, even while a pod uses them; a host's process must be down.
+    /// Effective if a volume's content changed.
     RestoreVolumes(VolumeImage) = restore_volumes,
     /// Drain a node, as `kubectl drain` does, and uncordon it when the fault ends. Kubernetes only. Effective if a pod
     /// was evicted.

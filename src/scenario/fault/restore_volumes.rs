@@ -10,5 +10,4 @@ impl Syntax for Kind {
     type Fields = VolumeImage;
 
     const NAME: &'static str = "restore_volumes";
-    const NEEDS_KUBERNETES: bool = true;
 }

@@ -1,4 +1,4 @@
-//! `snapshot_volumes`: the cloud takes a snapshot of disks, as a crash leaves them.
+//! `snapshot_volumes`: a snapshot of disks, as a crash leaves them.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use crate::scenario::Targets;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VolumeImage {
-    /// Members whose current or last pod's volumes are used.
+    /// Members whose current or last pod's volumes are used; without Kubernetes, masters or workers with their own disks.
     pub target: Targets,
     /// Snapshot name. A later snapshot with the same name replaces it.
     pub name: String,
@@ -25,5 +25,4 @@ impl Syntax for Kind {
     type Fields = VolumeImage;
 
     const NAME: &'static str = "snapshot_volumes";
-    const NEEDS_KUBERNETES: bool = true;
 }

@@ -1,0 +1,219 @@
+//! The judgement of whole runs, with a stand-in for the JVMs that can be given a bug.
+
+use std::net::Ipv4Addr;
+use std::sync::Mutex;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+
+use super::config::CLIENT_PORT;
+use super::*;
+use crate::base::{ProcessId, Seed, lock};
+use crate::oracle::model::split;
+use crate::oracle::{Reason, Verdict};
+use crate::outcome::progress::Silent;
+use crate::rt::net::{TcpListener, TcpStream};
+use crate::rt::task::Scope;
+use crate::rt::time::sleep;
+use crate::runner::record::tests::alluxio;
+use crate::world::disk::DiskConfig;
+use crate::world::engine::glass::Glass;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Bug {
+    None,
+    /// Every read of a file whose path has this fails.
+    Unreadable(&'static str),
+    /// This member exits once, 20 s into the run.
+    Exits(usize),
+}
+
+/// By path: none for a directory, and for a file its bytes once it is complete.
+type Tree = Arc<Mutex<BTreeMap<String, Option<Option<Vec<u8>>>>>>;
+
+/// What `Client.java` would answer after `ok`.
+fn answer(tree: &Tree, writing: &mut String, words: &[&str], bug: Bug) -> Option<String> {
+    let mut tree = lock(tree);
+    match *words {
+        ["open", ..] => {}
+        ["mkdir", path, _] => _ = tree.insert(path.into(), None),
+        ["create", path] => {
+            path.clone_into(writing);
+            tree.insert(path.into(), Some(None));
+        }
+        ["complete", bytes] => _ = tree.insert(writing.clone(), Some(BASE64_STANDARD.decode(bytes).ok())),
+        ["list", directory] => {
+            let entries = tree.iter().filter(|(path, _)| split(path).0 == directory).map(|(path, entry)| {
+                let length = entry.clone().flatten().map(|bytes| bytes.len());
+                format!("\t{}\t{}\t{}\t{}\t0", split(path).1, entry.is_none(), length.unwrap_or(0), length.is_some())
+            });
+            return Some(entries.collect());
+        }
+        ["read", path, ..] if matches!(bug, Bug::Unreadable(part) if path.contains(part)) => return None,
+        ["read", path, offset, length] => {
+            let bytes = tree[path].clone()??;
+            return Some(format!(
+                "\t{}",
+                BASE64_STANDARD.encode(&bytes[offset.parse().ok()?..][..length.parse().ok()?])
+            ));
+        }
+        _ => panic!("{words:?}"),
+    }
+    Some(String::new())
+}
+
+async fn serve(stream: TcpStream, tree: Tree, bug: Bug) {
+    let (mut stream, mut writing, mut line) = (BufReader::new(stream), String::new(), String::new());
+    while stream.read_line(&mut line).await.is_ok_and(|length| length > 0) {
+        let said = answer(&tree, &mut writing, &Vec::from_iter(line.trim_end().split('\t')), bug);
+        let said = said.map_or("error\tno worker\n".into(), |said| format!("ok{said}\n"));
+        let _closed = stream.write_all(said.as_bytes()).await;
+        line.clear();
+    }
+}
+
+async fn clients_jvm(tree: Tree, bug: Bug) {
+    let (listener, tasks) = (TcpListener::bind((Ipv4Addr::LOCALHOST, CLIENT_PORT).into()).await.unwrap(), Scope::new());
+    while let Ok((stream, _)) = listener.accept().await {
+        tasks.spawn("client", serve(stream, tree.clone(), bug));
+    }
+}
+
+/// The first master leads. Each server writes to its disk once a second, and ignores errors.
+struct StandIn {
+    lab: Lab,
+    plans: Vec<PlannedHost>,
+    machines: Vec<(HostId, Option<DiskId>)>,
+    running: BTreeMap<usize, ProcessId>,
+    lines: Vec<(usize, String)>,
+    tree: Tree,
+    bug: Bug,
+}
+
+impl StandIn {
+    fn new(scenario: &Scenario, bug: Bug) -> Self {
+        let (lab, plans) = (Lab::new(Seed(1), Glass::plain(Seed(1))), scenario.hosts());
+        let machine = |(plan, number): (&PlannedHost, u8)| {
+            let host = lab.world.add_host(&plan.name, Ipv4Addr::new(10, 0, 0, number));
+            let disk = lab.disks.add_disk(DiskConfig::default());
+            lab.disks.mount(host, "/", disk).unwrap();
+            (host, Some(disk))
+        };
+        let machines = plans.iter().zip(1..).map(machine).collect();
+        let stored = config::stored(scenario).into_iter();
+        let tree = stored.map(|(file, length)| (file.path, Some(Some(config::bytes(&file.content, 0, length)))));
+        let tree = Arc::new(Mutex::new(tree.collect()));
+        Self { lab, plans, machines, running: BTreeMap::new(), lines: Vec::new(), tree, bug }
+    }
+
+    fn first(&self, role: Role) -> usize {
+        self.plans.iter().position(|plan| plan.role == role).unwrap()
+    }
+}
+
+impl Place for StandIn {
+    fn now(&self) -> SimTime {
+        self.lab.now()
+    }
+
+    fn lab(&self) -> Option<&Lab> {
+        Some(&self.lab)
+    }
+
+    fn machine(&self, member: usize) -> (HostId, Option<DiskId>) {
+        self.machines[member]
+    }
+
+    fn pass(&mut self, time: Duration) -> Result<(), End> {
+        self.lab.world.run_until(self.now() + time);
+        Ok(())
+    }
+
+    fn spawn(&self, task: BoxFuture) {
+        self.lab.world.start(self.machines[self.first(Role::Fuse)].0, "harness", task).unwrap();
+    }
+
+    fn start(&mut self, member: usize) -> Result<(), String> {
+        if self.plans[member].role == Role::Fuse {
+            self.spawn(Box::pin(clients_jvm(self.tree.clone(), self.bug)));
+            return Ok(());
+        }
+        let seconds = if self.bug == Bug::Exits(member) && self.now() == SimTime::ZERO { 20 } else { u32::MAX };
+        let server = async move {
+            for second in 0..seconds {
+                let _ignored = crate::rt::fs::write(&format!("/log-{second}"), b"alive").await;
+                sleep(Duration::from_secs(1)).await;
+            }
+        };
+        self.running.insert(member, self.lab.world.start(self.machines[member].0, "jvm", Box::pin(server)).unwrap());
+        if member == 0 {
+            let worker = &self.plans[self.first(Role::Worker)].name;
+            let registered = format!("DefaultBlockMaster: Worker successfully registered: host={worker},");
+            self.lines.extend([(0, "AlluxioMasterProcess: Primary started".into()), (0, registered)]);
+        }
+        Ok(())
+    }
+
+    fn signal(&mut self, _: usize, _: Signal) -> u64 {
+        0
+    }
+
+    fn power_loss(&mut self, _: usize) {}
+
+    fn exits(&mut self) -> Vec<(usize, String)> {
+        let ended = self.running.extract_if(.., |_, process| !self.lab.world.running(*process));
+        ended.map(|(member, _)| (member, "exit status 255".into())).collect()
+    }
+
+    fn lines(&mut self) -> Vec<(usize, String)> {
+        std::mem::take(&mut self.lines)
+    }
+
+    fn files(&self, _: usize) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn snapshot(&mut self, _: usize, _: usize, _: bool) -> bool {
+        false
+    }
+
+    fn restore(&mut self, _: usize, _: usize) -> bool {
+        false
+    }
+}
+
+fn judged(fault: &str, bug: Bug) -> Outcome {
+    let workload = "{clients: 0, programs: [writes], root: /work, tail: 1s, file_size: {min: 9, max: 9}}";
+    let (scenario, mut progress) = (alluxio(&format!("workload: {workload}\nsteps: [{fault}, wait: 30s]")), Silent);
+    let mut place = StandIn::new(&scenario, bug);
+    Runner::upstream((&mut place, Arc::new(crate::rt::backend::world_now), None), &scenario, Seed(1), &mut progress)
+        .run()
+}
+
+#[test]
+fn a_cluster_that_serves_only_metadata_has_not_recovered() {
+    let healthy = judged("wait: 1s", Bug::None);
+    assert_eq!(healthy.verdict, Verdict::Pass, "{:?}", healthy.violations);
+    for part in ["/demo/", "/work/"] {
+        let found =
+            Vec::from_iter(judged("wait: 1s", Bug::Unreadable(part)).violations.iter().map(ToString::to_string));
+        assert!(found.iter().any(|found| found.contains("every stored file can be read")), "{part}: {found:?}");
+    }
+}
+
+#[test]
+fn an_exit_is_excused_only_while_its_own_disk_returns_errors() {
+    for (fault, is_excused) in [
+        ("disk_full: {target: master/1, for: 25s}", true),
+        ("disk_full: {target: master/2, for: 25s}", false),
+        ("disk_full: {target: master/1, for: 5s}", false),
+        ("disk_error: {target: master/1, on: read, for: 25s}", false),
+        ("wait: 1s", false),
+    ] {
+        let outcome = judged(fault, Bug::Exits(1));
+        let has_crashed = outcome.violations.iter().any(|found| found.to_string().contains("exited without a cause"));
+        let excused = outcome.coverage.skipped.get("L4").is_some_and(|all| all.contains_key(&Reason::Blocked));
+        assert_eq!((has_crashed, excused), (!is_excused, is_excused), "{fault}: {:?}", outcome.violations);
+    }
+}
