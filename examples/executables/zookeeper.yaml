@@ -2,6 +2,7 @@ name: zookeeper
 about: >-
   Three members of ZooKeeper keep every acknowledged write. With `forceSync=no` in zoo.cfg they do not.
 
+# Debian 12 has 3.8.0, which loses writes in about one storm of 100 (ZOOKEEPER-4643; see ../published/README.md).
 image:
   packages:
     openjdk-17-jre-headless: [/usr/lib/jvm/java-17-openjdk-amd64]
