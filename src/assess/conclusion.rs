@@ -6,6 +6,8 @@ use super::{Failure, Row};
 
 /// Stalls closer together than this are of one group.
 const APART_MS: u64 = 5000;
+/// With fewer runs, a loss that depends on timing often shows in only one of two configurations.
+const ENOUGH_RUNS: usize = 10;
 
 fn seconds(millis: u64) -> String {
     format!("{:.0} s", millis as f64 / 1000.0)
@@ -44,6 +46,10 @@ pub(crate) fn comparison(a: &[Row], b: &[Row]) -> Vec<String> {
         lines.extend((!slower.is_empty()).then(|| format!("{letter} stalls longer in {}.", slower.join(", "))));
     }
     lines.extend(lines.is_empty().then(|| "They lose data in the same failures, and stall about as long.".into()));
+    let few = a.iter().chain(b).any(|row| (1..ENOUGH_RUNS).contains(&row.runs));
+    lines.extend(
+        few.then(|| format!("With fewer than {ENOUGH_RUNS} runs of a failure, this may be chance; add --seeds.")),
+    );
     lines
 }
 
@@ -51,8 +57,8 @@ pub(crate) fn comparison(a: &[Row], b: &[Row]) -> Vec<String> {
 pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
     let measured = || rows.iter().filter(|row| row.runs > 0);
     // These two stall for as long as they last.
-    let failovers = measured().filter(|row| ![Failure::FUSE_CRASH, Failure::STORE_OUTAGE].contains(&&*row.name));
-    let worst = failovers.max_by_key(|row| median(row));
+    let lasts = |row: &&Row| [Failure::FUSE_CRASH, Failure::STORE_OUTAGE].contains(&&*row.name);
+    let worst = measured().filter(|row| !lasts(row)).max_by_key(|row| median(row));
     let stuck = measured().filter(|row| row.reads.iter().chain(&row.writes).any(|spread| spread.unrecovered > 0));
     let mut lines = Vec::from_iter(stuck.map(|row| format!("After {}, some clients never recover.", row.name)));
     lines.extend(worst.map(|row| {
@@ -62,6 +68,9 @@ pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
             row.name,
             row.about
         )
+    }));
+    lines.extend(measured().filter(lasts).map(|row| {
+        format!("In {} the median stall is {}; it can last as long as the failure.", row.name, seconds(median(row)))
     }));
     let mut advice: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     measured()

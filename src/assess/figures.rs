@@ -95,7 +95,13 @@ impl Configuration {
     pub fn new(setup: &Setup, failures: Vec<Row>) -> Self {
         let (profile, mut conclusion) =
             (setup.scenario.profile(), conclusion::of(&failures, setup.scenario.spec.workload.writes()));
+        let objects = setup.scenario.objects();
+        let mut tags = objects.iter().filter_map(|object| object["spec"]["alluxioVersion"]["imageTag"].as_str());
+        let calibrated = profile == Some(Profile::Alluxio29) && tags.all(|tag| tag.contains("2.9"));
         conclusion.push(String::from(match profile {
+            Some(Profile::Alluxio29) if !calibrated => {
+                "These figures are not calibrated: they are those of Alluxio 2.9, and `alluxioVersion` names another."
+            }
             Some(Profile::Alluxio29) => {
                 "The failover of masters and workers is calibrated against real Alluxio 2.9.0, on a slow machine. \
                  Kubernetes, FUSE and the under-stores are not."
@@ -109,7 +115,7 @@ impl Configuration {
             None => "These figures are not calibrated: they are those of our own cache, and no JindoFS was measured.",
         }));
         let (files, assumptions) = (setup.files.clone(), setup.assumptions.clone());
-        Self { files, conclusion, calibrated: profile == Some(Profile::Alluxio29), assumptions, failures }
+        Self { files, conclusion, calibrated, assumptions, failures }
     }
 }
 
@@ -156,7 +162,11 @@ impl Row {
             let what = "the failure had no effect in any run".into();
             row.problems.push(Problem { verdict: Verdict::Vacuous, what, replay: first.reproduce(program) });
         }
-        let outages = |access| counted.iter().filter_map(move |outcome| Outage::of(outcome, access));
+        // The pod whose FUSE process is killed makes no warm reads, and those of other clients would say nothing of it.
+        let is_measured = |access| access != Access::WarmRead || failure.name != Failure::FUSE_CRASH;
+        let outages = |access| {
+            counted.iter().filter_map(move |outcome| Outage::of(outcome, access).filter(|_| is_measured(access)))
+        };
         let kinds = [Access::Read, Access::Write, Access::WarmRead];
         [row.reads, row.writes, row.warm_reads] = kinds.map(|access| Spread::of(outages(access)));
         [row.read_stalls_ms, row.write_stalls_ms, row.warm_read_stalls_ms] =

@@ -16,6 +16,7 @@ use crate::stack::ufs::redact;
 pub const MADE_UP: &str = "made-up-by-assess";
 /// What stands for a credential elsewhere. Were it the same, the oracles would take it for a Secret's value that has leaked. It is valid base64.
 const WITHHELD: &str = "withheld";
+const REFUSED: &str = "some of their fields are wrong or not simulated";
 /// The kinds that decide how the cache fails. A mistake in one of them is refused.
 const OF_THE_CACHE: [&str; 8] = [
     "Namespace",
@@ -62,7 +63,10 @@ pub fn why_skipped(object: &Value, datasets: &[&str]) -> Option<&'static str> {
     let is_dataset = |name: &Value| name.as_str().is_some_and(|name| datasets.contains(&name));
     let made_by_fluid = object["spec"]["csi"]["driver"] == "fuse.csi.fluid.io"
         || kind == "PersistentVolumeClaim" && is_dataset(&object["metadata"]["name"]);
+    let is_refused = || !judge(kind, object).refused.is_empty();
+    let is_hook = !object["metadata"]["annotations"]["helm.sh/hook"].is_null();
     match () {
+        () if ["DataLoad", "DataBackup"].contains(&kind) && is_refused() => Some(REFUSED),
         () if is_fluids(object) || is_chaos(object) => None,
         () if made_by_fluid || items(&object["metadata"]["ownerReferences"]).next().is_some() => {
             Some("a controller makes them")
@@ -76,7 +80,8 @@ pub fn why_skipped(object: &Value, datasets: &[&str]) -> Option<&'static str> {
             None
         }
         () if kinds().by_kind(version, kind).is_none() => Some("they are not simulated"),
-        () if !judge(kind, object).refused.is_empty() => Some("some of their fields are wrong or not simulated"),
+        () if is_hook && ["Pod", "Job"].contains(&kind) => Some("they are Helm's hooks or tests"),
+        () if is_refused() => Some(REFUSED),
         () => images(&object["spec"])
             .into_iter()
             .any(|image| !knows_image(image))
@@ -84,8 +89,23 @@ pub fn why_skipped(object: &Value, datasets: &[&str]) -> Option<&'static str> {
     }
 }
 
-/// Removes the fields that the API server set, including a claim's binding.
+/// As the API server does for a custom resource. Templates leave many keys without a value.
+fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, own| !own.is_null());
+            fields.values_mut().for_each(drop_nulls);
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}
+
+/// Removes the fields that the API server set, including a claim's binding, and those that it would drop.
 pub fn as_written(object: &mut Value) {
+    if is_fluids(object) {
+        drop_nulls(object);
+    }
     let is_export = !object["metadata"]["uid"].is_null();
     let is_claim = object["kind"] == "PersistentVolumeClaim";
     let has_generated_selector = object["kind"] == "Job" && object["spec"]["manualSelector"] != true;

@@ -21,6 +21,7 @@ pub use site::Site;
 pub use strike::Strike;
 
 use self::images::VolumeImages;
+pub(crate) use self::images::cannot_restore;
 use crate::base::{HostId, SimTime, Stream};
 use crate::deployment::cluster::{Cluster, Life};
 use crate::harness::inject::{self, Injector, Lasts, Ledgered, Part, Stacked};
@@ -131,6 +132,12 @@ impl Faults {
         let resolved = self.aim(cluster, fault, aim.leader, aim.chance);
         self.inject_at(lab, cluster, (fault, &resolved), aim);
         resolved.members
+    }
+
+    /// Why the fault cannot be injected as things are.
+    pub(crate) fn refusal(&self, cluster: &Cluster, fault: &Fault, members: &[usize]) -> Option<&'static str> {
+        let Fault::RestoreVolumes(image) = fault else { return None };
+        cannot_restore(cluster, &self.images.holders(cluster, members, &image.name))
     }
 
     /// As [`Self::inject`], with the targets resolved.

@@ -3,7 +3,8 @@
 //! The bounds apply while the faults are within tolerance, and again from the heal or from the end of the last outage.
 
 use super::coverage::Reason;
-use super::evidence::Run;
+use super::deadlines::RESPONSE;
+use super::evidence::{Run, Window};
 use super::history::{Call, Operation, Outcome};
 use super::judge::Finding;
 use super::observation::Role;
@@ -75,8 +76,14 @@ pub(super) fn tally_completion(run: Run<'_>) -> Tally {
         let ended = op.returned().unwrap_or(record.ended);
         // A read also needs the worker that has the block, whose loss is not tolerated.
         let calm = calm.iter().filter(|_| !matches!(op.call, Call::Read { .. }));
-        let calm = calm.filter(|window| window.from <= ended && op.invoked < window.until);
+        let overlaps = |window: &&Window| window.from <= ended && op.invoked < window.until;
+        let calm = calm.filter(overlaps);
         let in_storm = calm.map(|window| ended.min(window.until).since(op.invoked.max(window.from))).max();
+        // A write-through close waits for a worker with its blocks before it fails.
+        let needs_worker =
+            matches!(op.call, Call::Complete { .. }) && run.evidence.silent_workers.iter().any(|own| overlaps(&own));
+        let in_storm =
+            in_storm.filter(|waited| !needs_worker || *waited <= *calm_bound || *waited > *calm_bound + RESPONSE);
         let (waited, bound) = match (in_storm, recovery_start(record)) {
             (Some(waited), _) if waited > *calm_bound => (waited, *calm_bound),
             (_, Ok(since)) if ended >= since => (ended.since(op.invoked.max(since)), record.bounds.operation),

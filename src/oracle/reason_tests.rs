@@ -355,6 +355,25 @@ fn blocked_does_not_cover_a_time_within_tolerance() {
 }
 
 #[test]
+fn a_silent_worker_excuses_only_a_close_and_only_for_half_a_minute() {
+    let waiting = |is_close, until, is_silent: bool| {
+        let calm = Window { from: at(0), until: at(100_000) };
+        let case = healthy().with(|case| {
+            (case.record.healed, case.record.ended) = (None, at(100_000));
+            case.evidence.calm = (vec![calm], Duration::from_secs(5));
+            case.evidence.silent_workers.extend(is_silent.then_some(calm));
+        });
+        case.asked(|history| {
+            _ = if is_close { history.complete("/f", FILE.0, 5) } else { history.stat("/f") }.span(1_000, until)
+        })
+    };
+    waiting(true, 36_000, true).excused("L2", Reason::Blocked, Verdict::Pass);
+    for (is_close, until, is_silent) in [(true, 36_001, true), (true, 36_000, false), (false, 36_000, true)] {
+        waiting(is_close, until, is_silent).caught("OperationStuck");
+    }
+}
+
+#[test]
 fn not_due_ends_at_the_bound() {
     let leaderless = |ms| {
         let window = Window { from: at(0), until: at(ms) };

@@ -204,7 +204,9 @@ impl Stalls {
     /// For each fault, the longest stalls that ended after it and began before the next. A stall of up to [`SHORT`] counts as 0.
     pub fn by_fault(&self, faults: &[FaultEffect], ended: SimTime) -> Option<Table> {
         let state = lock(&self.0);
-        let open = || state.stalls.iter().map(|((_, access), stall)| (*access, stall.since, ended));
+        // A stall whose calls have all ended is among the long ones already.
+        let waiting = || state.stalls.iter().filter(|(_, stall)| stall.pending > 0);
+        let open = || waiting().map(|((_, access), stall)| (*access, stall.since, ended));
         let row = |(number, fault): (usize, &FaultEffect)| {
             let next = faults.get(number + 1).map_or(ended, |next| next.at);
             let longest = |access| {
@@ -246,6 +248,16 @@ impl Drop for Call<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_stall_of_a_client_that_gave_up_ends_with_its_last_call() {
+        let (stalls, key, [start, failed, end]) =
+            (Stalls::default(), ("c".to_owned(), Access::Read), [10, 15, 99].map(SimTime::from_secs));
+        lock(&stalls.0).stalls.insert(key.clone(), Stall { since: start, pending: 1, failing: false });
+        drop(Call { stalls: &stalls, key, now: &|| failed, served: Some(false) });
+        let fault = FaultEffect { fault: "kill".into(), at: start, counted: String::new(), effects: 1, skipped: None };
+        assert_eq!(stalls.by_fault(&[fault], end).unwrap().rows[0][2], "5.0 s");
+    }
 
     #[test]
     fn percentiles_are_by_nearest_rank() {

@@ -303,21 +303,28 @@ impl Runner<'_, Simulated<'_>> {
 
     pub(super) fn inject(&mut self, fault: &Fault) {
         if let Some(why) = lacking(&*self.system.lab.world, fault) {
-            let text = format!("{fault} skipped: {why}");
-            self.system.lab.world.record(None, Kind::Harness { what: "fault", text });
-            self.faults.skip(fault, self.now(), why);
-            return;
+            return self.leave_out(fault, why);
         }
-        let before = self.before_fault(fault);
-        let aim = Aim { leader: self.watch.last_leader(), chance: &mut self.chance };
-        let members = self.faults.inject(&self.system.lab, &mut self.cluster, fault, aim);
-        self.after_fault(fault, &members, before);
+        let (before, leader) = (self.before_fault(fault), self.watch.last_leader());
+        let aim = self.faults.aim(&self.cluster, fault, leader, &mut self.chance);
+        if let Some(why) = self.faults.refusal(&self.cluster, fault, &aim.members) {
+            return self.leave_out(fault, why.into());
+        }
+        let choices = Aim { leader, chance: &mut self.chance };
+        self.faults.inject_at(&self.system.lab, &mut self.cluster, (fault, &aim), choices);
+        self.after_fault(fault, &aim.members, before);
         if matches!(fault, Fault::BitRot(_)) {
             self.look_at_disks();
         }
         if matches!(fault, Fault::Overwrite(_)) {
             self.system.workload.look_at_stores(&self.system.lab, &self.cluster, self.now());
         }
-        self.note_injected(fault, &members);
+        self.note_injected(fault, &aim.members);
+    }
+
+    fn leave_out(&mut self, fault: &Fault, why: String) {
+        let text = format!("{fault} skipped: {why}");
+        self.system.lab.world.record(None, Kind::Harness { what: "fault", text });
+        self.faults.skip(fault, self.now(), why);
     }
 }

@@ -194,7 +194,7 @@ fn a_second_mount_at_the_journal_is_refused() {
 fn a_piped_export_is_assessed_without_its_other_objects_and_none_of_its_keys_is_written() {
     let owner = "ownerReferences: [{apiVersion: data.fluid.io/v1alpha1, kind: Dataset, name: demo, uid: abc}]";
     let mount = BUCKET.replace("options: {", "options: {aws.accessKeyId: the-key-id, aws.secretKey: hush-option, ");
-    let export = cache("Alluxio", &mount, "master: {replicas: 3}").replace(
+    let export = cache("Alluxio", &mount, "master: {replicas: 3}, properties: null").replace(
         "Runtime, metadata: {",
         &format!("Runtime, status: {{masterPhase: Ready}}, metadata: {{uid: def, {owner}, "),
     );
@@ -202,6 +202,9 @@ fn a_piped_export_is_assessed_without_its_other_objects_and_none_of_its_keys_is_
         "{apiVersion: v1, kind: Secret, metadata: {name: other}, stringData: {password: hush-secret}}",
         "{apiVersion: v1, kind: ConfigMap, metadata: {name: other}, data: {password: hush-map}}",
         "{apiVersion: v1, kind: LimitRange, metadata: {name: limits}}",
+        "{apiVersion: v1, kind: Pod, metadata: {name: test, annotations: {helm.sh/hook: test}}, \
+         spec: {restartPolicy: Never, containers: [{name: get, image: busybox, command: [wget, demo]}]}}",
+        "{apiVersion: data.fluid.io/v1alpha1, kind: DataLoad, metadata: {name: nightly}, spec: {dataset: {name: demo}, policy: Cron}}",
         "{apiVersion: v1, kind: Pod, metadata: {name: app}, spec: {containers: [{name: app, image: 'team/app:1'}]}}",
         &format!(
             "{{apiVersion: v1, kind: Service, metadata: {{name: demo-master-0, {owner}}}, spec: {{clusterIP: None}}}}"
@@ -215,7 +218,14 @@ fn a_piped_export_is_assessed_without_its_other_objects_and_none_of_its_keys_is_
     let output = child.wait_with_output().unwrap();
     let report = text(&output.stdout);
     assert!(output.status.success() && report.starts_with("conclusion\n  The longest median stall"), "{output:?}");
-    for said in ["LimitRange limits", "Pod app", "Service demo-master-0", "calibrated against real Alluxio"] {
+    for said in [
+        "LimitRange limits",
+        "Pod app",
+        "Pod test",
+        "DataLoad nightly",
+        "Service demo-master-0",
+        "calibrated against real Alluxio",
+    ] {
         assert!(report.contains(said), "{said}: {report}");
     }
     let written = ["index.html", "a/no-failure.yaml", "a/leader-killed-after-10s.yaml"]
@@ -224,6 +234,13 @@ fn a_piped_export_is_assessed_without_its_other_objects_and_none_of_its_keys_is_
         written.iter().chain([&report]).all(|text| !text.contains("hush") && !text.contains("the-key-id")),
         "{written:?}"
     );
+}
+
+#[test]
+fn another_release_of_alluxio_is_not_called_calibrated() {
+    let folder = Folder::new(&[("a.yaml", &cache("Alluxio", BUCKET, "alluxioVersion: {imageTag: 2.7.2}"))]);
+    let report = text(&folder.run("assess a.yaml --only master-pod-deleted --seeds 0..1 --clients 1 --for 10s").stdout);
+    assert!(report.contains("These figures are not calibrated") && report.contains("another file's bytes"), "{report}");
 }
 
 #[test]
@@ -257,6 +274,7 @@ fn a_fuse_crash_ends_a_pods_reads_unless_fluid_recovers_the_mount() {
     for (flag, unrecovered) in [("", 1), (" --fuse-recovery", 0)] {
         let (_, rows) = Folder::new(&[]).assess(&format!("cache.yaml --only fuse-crash --clients 1{flag}"));
         assert_eq!(rows[0][0]["reads"]["unrecovered"], unrecovered, "{}", rows[0]);
+        assert_eq!(rows[0][0]["warm_reads"], Value::Null);
     }
 }
 

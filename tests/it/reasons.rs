@@ -20,9 +20,11 @@ fn edited(source: &str, name: &str, edits: &[(&str, &str)]) -> String {
     saved(name, &yaml)
 }
 
-/// A scenario of three Alluxio masters and two workers on a mirror, with more keys.
+/// A scenario of three Alluxio masters and two workers with SSDs, on a mirror, with more keys.
 fn on_alluxio(name: &str, keys: &str) -> String {
-    let manifests = "[manifests/alluxio/dataset.yaml, manifests/alluxio/runtime.yaml]";
+    let runtime = include_str!("../../scenarios/manifests/alluxio/runtime.yaml");
+    saved(&format!("{name}-runtime"), &runtime.replace("MEM", "SSD").replace("/dev/shm", "/var/cache"));
+    let manifests = format!("[manifests/alluxio/dataset.yaml, {name}-runtime.yaml]");
     let store = "{url: 'https://mirrors.tuna.tsinghua.edu.cn/apache/hbase/stable/', files: [{path: a, size: 900}]}";
     let head =
         format!("name: {name}\nabout: A test.\nnodes: [n1, n2, n3]\nmanifests: {manifests}\nunder_stores: [{store}]");
@@ -139,17 +141,22 @@ steps:
 
 #[test]
 fn restored_disks_of_hosts_lose_only_what_no_other_has() {
-    for (name, target, stops, verdict) in [
-        ("all-restored", "masters", true, Verdict::DataLoss),
-        ("one-restored", "master/1", true, Verdict::Pass),
-        ("workers-restored", "workers", true, Verdict::DataLoss),
-        ("restored-in-use", "masters", false, Verdict::Vacuous),
+    let image = |target: &str| format!("{{target: {target}, name: old}}");
+    let (two, again) = ("[master/0, master/1]", format!("snapshot_volumes: {},", image("workers")));
+    for (name, (before, between), (stopped, target), verdict) in [
+        ("all-restored", ("", ""), ("masters", "masters"), Verdict::DataLoss),
+        ("one-was-down", ("kill: follower,", ""), ("masters", "masters"), Verdict::DataLoss),
+        ("name-used-again", ("", &*again), ("masters", "masters"), Verdict::DataLoss),
+        ("one-restored", ("", ""), ("master/1", "master/1"), Verdict::Pass),
+        ("workers-restored", ("", ""), ("workers", "workers"), Verdict::DataLoss),
+        ("two-restored", ("", ""), (two, two), Verdict::Skipped),
+        ("restored-in-use", ("", ""), ("master/1", "masters"), Verdict::Skipped),
     ] {
-        let image = format!("{{target: {target}, name: old}}");
-        let stop = if stops { format!("power_loss: {{target: {target}, restart_after: 5s}},") } else { String::new() };
-        let steps =
-            format!("wait: 5s, snapshot_volumes: {image}, wait: 5s, {stop} restore_volumes: {image}, wait: 30s");
-        let outcome = run(&on_alluxio(name, &format!("workload: {{clients: 1}}\nsteps: [{steps}]")), &[]);
+        let (image, stop) = (image(target), format!("power_loss: {{target: {stopped}, restart_after: 5s}}"));
+        let steps = format!(
+            "{before} wait: 5s, snapshot_volumes: {image}, wait: 5s, {between} {stop}, restore_volumes: {image}"
+        );
+        let outcome = run(&on_alluxio(name, &format!("workload: {{clients: 1}}\nsteps: [{steps}, wait: 30s]")), &[]);
         assert_eq!(outcome.verdict, verdict, "{name}: {:?}", outcome.violations);
     }
 }

@@ -95,6 +95,9 @@ impl Runner<'_, Simulated<'_>> {
         let effects: Vec<Effect> = match fault {
             Fault::DeletePod(_) | Fault::Drain(_) => return self.follow_pods(Some(&cause)),
             Fault::SnapshotVolumes(image) if fault.registered().is_none() => {
+                if !members.iter().any(|member| self.cluster.of(Role::Master).contains(member)) {
+                    return;
+                }
                 let snapshot = Snapshot {
                     at: now,
                     committed: self.system.auditor.committed,

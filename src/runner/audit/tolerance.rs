@@ -3,7 +3,7 @@
 use crate::base::SimTime;
 use crate::deployment::cluster::Life;
 use crate::oracle::evidence::Window;
-use crate::oracle::fault_ledger::Layer;
+use crate::oracle::fault_ledger::{Entry, Layer};
 use crate::outcome::Phase;
 use crate::runner::Runner;
 use crate::runner::Simulated;
@@ -24,6 +24,11 @@ pub(super) struct Tolerance {
     /// When the window began, or a master last led in it.
     led: SimTime,
     calm: bool,
+    silent_worker: bool,
+}
+
+fn silences(entry: &Entry) -> bool {
+    matches!(entry.effect.layer(), Some(Layer::Scheduling | Layer::Power))
 }
 
 impl Runner<'_, Simulated<'_>> {
@@ -36,6 +41,7 @@ impl Runner<'_, Simulated<'_>> {
             return;
         }
         let (leads, calm) = (self.led(), self.is_calm());
+        let silent = calm && self.faults.active().any(|entry| silences(entry) && self.hits(entry, Role::Worker));
         let masters = self.system.auditor.evidence.masters.len() as u32;
         // A client may wait for each master in turn before it finds the new leader.
         let bound = self.bounds().leader + self.scenario.spec.parameters.client.request_timeout.0 * masters.div_ceil(2);
@@ -52,30 +58,35 @@ impl Runner<'_, Simulated<'_>> {
                 }
             }
         }
-        let was_calm = std::mem::replace(&mut own.calm, calm) && same;
         evidence.calm.1 = bound;
-        match evidence.calm.0.last_mut() {
-            _ if !calm => {}
-            Some(window) if was_calm => window.until = now,
-            _ => evidence.calm.0.push(instant),
+        for (windows, held, holds) in [
+            (&mut evidence.calm.0, &mut own.calm, calm),
+            (&mut evidence.silent_workers, &mut own.silent_worker, silent),
+        ] {
+            let goes_on = std::mem::replace(held, holds) && same;
+            match windows.last_mut() {
+                _ if !holds => {}
+                Some(window) if goes_on => window.until = now,
+                _ => windows.push(instant),
+            }
         }
+    }
+
+    fn hits(&self, entry: &Entry, role: Role) -> bool {
+        self.cluster.members[self.cluster.of(role)]
+            .iter()
+            .any(|member| entry.effect.hits(&member.plan.name, member.host))
     }
 
     /// Whether all that the faults do is keep masters or workers from running.
     fn is_calm(&self) -> bool {
         self.faults.active().all(|entry| {
-            let hits = |role| {
-                let mut members = self.cluster.members[self.cluster.of(role)].iter();
-                members.any(|member| entry.effect.hits(&member.plan.name, member.host))
-            };
-            match entry.effect.layer() {
-                // Alluxio's clients wait for a silent master for minutes, as the recordings `long-freeze` and `long-isolation` show.
-                Some(Layer::Scheduling | Layer::Power) if self.scenario.profile().is_some() && hits(Role::Master) => {
-                    false
-                }
-                Some(Layer::Process | Layer::Scheduling | Layer::Power) => hits(Role::Master) || hits(Role::Worker),
-                _ => false,
-            }
+            let hits_master = self.hits(entry, Role::Master);
+            // Alluxio's clients wait for a silent master for minutes, as the recordings `long-freeze` and `long-isolation` show.
+            let holds_clients = silences(entry) && hits_master && self.scenario.profile().is_some();
+            (silences(entry) || entry.effect.layer() == Some(Layer::Process))
+                && (hits_master || self.hits(entry, Role::Worker))
+                && !holds_clients
         })
     }
 

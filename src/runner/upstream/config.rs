@@ -208,10 +208,11 @@ pub fn notes(scenario: &Scenario, installation: &Installation, engine: EngineKin
     let others = spec.workload.all().any(|program| !matches!(program, Program::Mix | Program::Reads | Program::Writes));
     let notes = [
         (true, &*format!("real Alluxio {} ran: masters, workers and the Java client", installation.version)),
-        (true, "one shared directory stands for the under-stores; `links` to it and to the clients are left out"),
+        (true, "one shared directory stands for the under-stores"),
+        (!spec.links.is_empty(), "`links` to the under-stores and to the clients are left out"),
         (
             spec.kubernetes.is_none() || engine == EngineKind::Live,
-            "the other `links`, and the parameters of clocks and disks, are left out too",
+            "without the simulated Kubernetes, no `links` and no parameters of clocks and disks act",
         ),
         (engine == EngineKind::Live, "a live run cannot be replayed, and a power loss in it loses no unsynced data"),
         (others, "clients run `mix` in place of programs other than `reads` and `writes`"),

@@ -7,7 +7,7 @@ use super::pods::is_in_cluster;
 use super::{Signal, Upstream, has_jvm, is_server, logs};
 use crate::base::{HostId, SimTime};
 use crate::deployment::cluster::{Cluster, Life};
-use crate::faults::{self, Faults, end_due, heal_all};
+use crate::faults::{self, Faults, cannot_restore, end_due, heal_all};
 use crate::harness::inject::ledger::Ledger;
 use crate::harness::inject::{Aim, Begun, Injector, Ledgered, Part, Rule, Subject, Way};
 use crate::kube::fluid::api::VolumeType;
@@ -83,17 +83,15 @@ impl Site<'_, '_> {
 
     fn snapshot(&mut self, members: &[usize], name: &str) -> Begun {
         let (number, now, mut masters) = (self.system.snapshots.len(), self.now(), self.with_volumes(members));
-        self.system.snapshots.push(name.into());
         masters.retain(|&own| self.system.place.snapshot(own, number, self.cluster.members[own].life == Life::Up));
         (!masters.is_empty()).then(|| self.system.losses.snapshot(name, now));
+        self.system.snapshots.push((name.into(), masters.clone()));
         Begun::at_once("snapshots taken", masters.len() as u64)
     }
 
     fn restore(&mut self, members: &[usize], name: &str) -> Begun {
-        let (number, now) = (self.system.snapshots.iter().rposition(|own| own == name), self.now());
-        let mut masters = self.with_volumes(members);
-        masters.retain(|&master| self.scenario.spec.kubernetes.is_some() || !self.runs(master));
-        masters.retain(|&master| number.is_some_and(|number| self.system.place.restore(master, number)));
+        let ((number, mut masters), now) = (self.system.snapshot_of(members, name), self.now());
+        masters.retain(|&master| self.system.place.restore(master, number));
         masters.iter().for_each(|&master| self.cluster.members[master].storage += 1);
         self.system.losses.restore(masters.len(), name, &self.cause, now);
         Begun::at_once("volumes put back", masters.len() as u64)
@@ -264,7 +262,7 @@ fn refusal(cluster: &Cluster, is_live: bool, fault: &Fault, aim: &Aim) -> Option
                 && cluster.kubernetes.is_none()
                 && aim.members.iter().any(|member| role(member) != Role::Master) =>
         {
-            Some("of hosts, only the masters' disks have snapshots")
+            Some("here only the masters' disks have snapshots")
         }
         _ if fault.action().is_none() && !is_anywhere && cluster.kubernetes.is_none() => Some("it needs Kubernetes"),
         _ if fault.link().is_none() => (!aim.members.iter().all(can_be_hit))
@@ -287,7 +285,13 @@ impl<'p> Runner<'_, Upstream<'p>> {
 
     pub(super) fn inject(&mut self, fault: &Fault) {
         let mut aim = self.faults.aim(&self.cluster, fault, self.watch.last_leader(), &mut self.chance);
-        if let Some(why) = refusal(&self.cluster, self.system.place.lab().is_none(), fault, &aim) {
+        let restores = || match fault {
+            Fault::RestoreVolumes(image) if self.scenario.spec.kubernetes.is_none() => {
+                cannot_restore(&self.cluster, &self.system.snapshot_of(&aim.members, &image.name).1)
+            }
+            _ => None,
+        };
+        if let Some(why) = refusal(&self.cluster, self.system.place.lab().is_none(), fault, &aim).or_else(restores) {
             return self.skip(fault.to_string(), why);
         }
         if self.system.pods.is_some() {

@@ -115,14 +115,24 @@ struct Upstream<'p> {
     registered: BTreeMap<usize, BTreeSet<String>>,
     /// When the kubelet starts a member again.
     restarts: BTreeMap<usize, SimTime>,
-    /// The names of the snapshots of a live run.
-    snapshots: Vec<String>,
+    /// The snapshots that the place has taken, each with its name and its masters.
+    snapshots: Vec<(String, Vec<usize>)>,
     /// None if the members are hosts.
     pods: Option<Pods>,
     losses: Losses,
+    /// The `moment` steps so far. They name events of our own cache, so their faults come at once.
+    triggers: Vec<(String, SimTime)>,
     /// Exits of JVMs whose disks failed.
     excused_exits: usize,
     crashes: Vec<String>,
+}
+
+impl Upstream<'_> {
+    /// The number of the latest snapshot of this name, and those of the members that it has.
+    fn snapshot_of(&self, members: &[usize], name: &str) -> (usize, Vec<usize>) {
+        let Some(number) = self.snapshots.iter().rposition(|(own, _)| own == name) else { return (0, Vec::new()) };
+        (number, self.snapshots[number].1.iter().copied().filter(|master| members.contains(master)).collect())
+    }
 }
 
 impl System for Upstream<'_> {
@@ -167,7 +177,8 @@ impl System for Upstream<'_> {
     }
 
     fn await_moment(runner: &mut Runner<'_, Self>, moment: &Moment) -> Result<(), End> {
-        runner.skip(Step::Moment(moment.clone()).to_string(), "a trigger names an event of our own cache");
+        runner.system.triggers.push((Step::Moment(moment.clone()).to_string(), runner.system.now()));
+        moment.then.iter().for_each(|fault| runner.inject(fault));
         Ok(())
     }
 
@@ -267,7 +278,7 @@ pub fn run(
         let mut runner = Runner::upstream((place, clock, pods), scenario, seed, &mut progress);
         runner.outcome.engine = engine;
         runner.outcome.notes.extend(config::notes(scenario, installation, engine));
-        runner.run()
+        runner.run(plan.is_some())
     };
     let ran = match engine {
         EngineKind::Live => Ran::Judged(Box::new(live::run(scenario, installation, &mut play)?)),

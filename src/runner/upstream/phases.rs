@@ -42,15 +42,34 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             let programs = Programs::new(scenario, &members);
             Cluster::of_members(members, programs)
         });
-        let (registered, restarts, snapshots, excused_exits, crashes) = Default::default();
+        let (registered, restarts, snapshots, triggers, excused_exits, crashes) = Default::default();
         let clients = Clients::new(scenario, seed, clock);
         let losses = Losses::new(cluster.of(Role::Master).len(), clients.epoch.clone());
-        let system = Upstream { place, clients, registered, restarts, snapshots, pods, losses, excused_exits, crashes };
+        let system = Upstream {
+            place,
+            clients,
+            registered,
+            restarts,
+            snapshots,
+            pods,
+            losses,
+            triggers,
+            excused_exits,
+            crashes,
+        };
         Self::of(system, cluster, scenario, seed, progress)
     }
 
-    pub(super) fn run(mut self) -> Outcome {
+    /// In a storm that `is_drawn` for this run, any time is as good for a fault as its trigger's. Otherwise a missed trigger is no pass.
+    pub(super) fn run(mut self, is_drawn: bool) -> Outcome {
         let end = self.tell().err();
+        for (trigger, at) in std::mem::take(&mut self.system.triggers).into_iter().filter(|_| !is_drawn) {
+            self.faults.injector.skip(
+                trigger,
+                at,
+                "it names an event of our own cache, so its fault came at once".into(),
+            );
+        }
         self.leave();
         self.judged(end)
     }

@@ -155,8 +155,8 @@ impl Place for StandIn {
         Ok(())
     }
 
-    fn signal(&mut self, _: usize, _: Signal) -> u64 {
-        0
+    fn signal(&mut self, member: usize, _: Signal) -> u64 {
+        self.running.remove(&member).map(|process| self.lab.world.kill(process)).is_some().into()
     }
 
     fn power_loss(&mut self, _: usize) {}
@@ -175,11 +175,11 @@ impl Place for StandIn {
     }
 
     fn snapshot(&mut self, _: usize, _: usize, _: bool) -> bool {
-        false
+        true
     }
 
     fn restore(&mut self, _: usize, _: usize) -> bool {
-        false
+        true
     }
 }
 
@@ -188,7 +188,7 @@ fn judged(fault: &str, bug: Bug) -> Outcome {
     let (scenario, mut progress) = (alluxio(&format!("workload: {workload}\nsteps: [{fault}, wait: 30s]")), Silent);
     let mut place = StandIn::new(&scenario, bug);
     Runner::upstream((&mut place, Arc::new(crate::rt::backend::world_now), None), &scenario, Seed(1), &mut progress)
-        .run()
+        .run(false)
 }
 
 #[test]
@@ -200,6 +200,29 @@ fn a_cluster_that_serves_only_metadata_has_not_recovered() {
             Vec::from_iter(judged("wait: 1s", Bug::Unreadable(part)).violations.iter().map(ToString::to_string));
         assert!(found.iter().any(|found| found.contains("every stored file can be read")), "{part}: {found:?}");
     }
+}
+
+#[test]
+fn a_restore_that_cannot_be_judged_is_skipped() {
+    for (stopped, target, verdict) in [
+        ("master/1", "master/1", Verdict::Pass),
+        ("master/1", "masters", Verdict::Skipped),
+        ("[master/1, master/2]", "[master/1, master/2]", Verdict::Skipped),
+        ("workers", "workers", Verdict::Skipped),
+    ] {
+        let image = format!("{{target: {target}, name: old}}");
+        let steps = format!(
+            "snapshot_volumes: {image}, kill: {{target: {stopped}, restart_after: 500ms}}, restore_volumes: {image}"
+        );
+        let outcome = judged(&steps, Bug::None);
+        assert_eq!(outcome.verdict, verdict, "{target}: {:?}", outcome.violations);
+    }
+}
+
+#[test]
+fn the_fault_of_a_trigger_comes_at_once_and_the_run_is_no_pass() {
+    let outcome = judged("moment: {says: disk sync *, then: {kill: {target: master/1, restart_after: 1s}}}", Bug::None);
+    assert_eq!((outcome.verdict, outcome.faults[0].effects), (Verdict::Skipped, 1), "{:?}", outcome.faults);
 }
 
 #[test]

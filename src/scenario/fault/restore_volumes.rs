@@ -1,4 +1,4 @@
-//! `restore_volumes`: disks are put back to a snapshot, used or not.
+//! `restore_volumes`: disks are put back to a snapshot.
 
 use super::VolumeImage;
 use super::kind::Syntax;
