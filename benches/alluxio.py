@@ -27,6 +27,9 @@ class Recording(NamedTuple):
 
     def cell(self) -> str:
         medians = (statistics.median(map(float, stalls.split())) for stalls in (self.reads, self.writes))
+        # One stall that spans all ten faults.
+        if len(set(self.reads.split())) == 1:
+            return "does not recover"
         lost = "" if self.lost == "none" else f", loses {self.lost}"
         return " / ".join(f"{median:.0f}" for median in medians) + lost
 

@@ -14,10 +14,16 @@ fn sorted(stalls: impl Iterator<Item = impl AsRef<str>>) -> Vec<f64> {
     all
 }
 
+/// The kinds of data that were lost, and the sorted stalls of reads and of writes.
+fn recording(case: &str, place: &str) -> (&'static str, [Vec<f64>; 2]) {
+    let line = RECORDINGS.lines().find(|line| line.starts_with(&format!("{case}\t{place}\t"))).unwrap();
+    let [_, _, _, lost, reads, writes] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
+    (lost, [reads, writes].map(|stalls| sorted(stalls.split(' '))))
+}
+
 /// The sorted stalls of reads and of writes, in the model and really. Both must lose the same kinds of data.
 fn stalls(case: &str) -> [(Vec<f64>, Vec<f64>); 2] {
-    let line = RECORDINGS.lines().find(|line| line.starts_with(&format!("{case}\tlive\t"))).unwrap();
-    let [_, _, _, lost, reads, writes] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
+    let (lost, [reads, writes]) = recording(case, "live");
     let output = stormglass(&["run", &format!("{FOLDER}/{case}.yaml"), "--format", "json", "--quiet"]);
     let model: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)));
     assert_eq!(model["violations"][0], Value::Null);
@@ -30,17 +36,19 @@ fn stalls(case: &str) -> [(Vec<f64>, Vec<f64>); 2] {
     // Of several faults that make one failure, the last has its stalls.
     let rows = items(&table["rows"]);
     let rows = Vec::from_iter(rows.chunks(rows.len() / 10).flat_map(<[Value]>::last));
-    [(2, reads), (3, writes)].map(|(column, recorded)| {
-        (sorted(rows.iter().map(|row| row[column].as_str().unwrap())), sorted(recorded.split(' ')))
-    })
+    [(2, reads), (3, writes)]
+        .map(|(column, recorded)| (sorted(rows.iter().map(|row| row[column].as_str().unwrap())), recorded))
 }
 
 fn is_near(own: f64, real: f64) -> bool {
     (own - real).abs() <= f64::max(3.0, real / 4.0)
 }
 
+fn median(sorted: &[f64]) -> f64 {
+    f64::midpoint(sorted[4], sorted[5])
+}
+
 fn agrees(case: &str) {
-    let median = |all: &[f64]| f64::midpoint(all[4], all[5]);
     for (own, real) in stalls(case) {
         assert!(is_near(median(&own), median(&real)), "{own:?} {real:?}");
     }
@@ -52,6 +60,17 @@ fn long_isolation_has_both_groups() {
     for (own, real) in stalls("long-isolation") {
         assert!([0, 9].into_iter().all(|rank| is_near(own[rank], real[rank])), "{own:?} {real:?}");
     }
+}
+
+/// A live snapshot has the unsynced part of a lone master's journal, and a simulated one tears it.
+#[test]
+fn simulated_alluxio_agrees_with_live_alluxio_except_on_an_unsynced_journal() {
+    let cases = RECORDINGS.lines().filter_map(|line| Some(line.split_once("\tsimulated\t")?.0));
+    let differs = |case: &&str| {
+        let [(own_lost, own), (real_lost, real)] = ["simulated", "live"].map(|place| recording(case, place));
+        own_lost != real_lost || own.iter().zip(&real).any(|(own, real)| !is_near(median(own), median(real)))
+    };
+    assert_eq!(Vec::from_iter(cases.filter(differs)), ["one-restored"]);
 }
 
 macro_rules! cases {
