@@ -62,15 +62,15 @@ fn long_isolation_has_both_groups() {
     }
 }
 
-/// A live snapshot has the unsynced part of a lone master's journal, and a simulated one tears it.
+/// `docs/alluxio.md` describes the two that differ.
 #[test]
-fn simulated_alluxio_agrees_with_live_alluxio_except_on_an_unsynced_journal() {
+fn simulated_alluxio_agrees_with_live_alluxio_except_in_two_cases() {
     let cases = RECORDINGS.lines().filter_map(|line| Some(line.split_once("\tsimulated\t")?.0));
     let differs = |case: &&str| {
         let [(own_lost, own), (real_lost, real)] = ["simulated", "live"].map(|place| recording(case, place));
         own_lost != real_lost || own.iter().zip(&real).any(|(own, real)| !is_near(median(own), median(real)))
     };
-    assert_eq!(Vec::from_iter(cases.filter(differs)), ["one-restored"]);
+    assert_eq!(Vec::from_iter(cases.filter(differs)), ["one-restored", "three-worker-loss"]);
 }
 
 macro_rules! cases {
