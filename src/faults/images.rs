@@ -14,8 +14,8 @@ pub(super) struct VolumeImages(BTreeMap<(DiskId, String), DiskImage>);
 impl VolumeImages {
     /// Takes one of each volume of the members. Gives how many.
     pub fn take(&mut self, lab: &Lab, cluster: &Cluster, members: &[usize], name: &str) -> u64 {
-        // The journals in a snapshot are of one moment.
-        if members.iter().any(|member| cluster.of(Role::Master).contains(member)) {
+        // The journals in a snapshot of hosts are of one moment.
+        if cluster.kubernetes.is_none() && members.iter().any(|member| cluster.of(Role::Master).contains(member)) {
             for disk in volumes(cluster, &Vec::from_iter(cluster.of(Role::Master))) {
                 self.0.remove(&(disk, name.into()));
             }
