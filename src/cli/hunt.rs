@@ -105,9 +105,9 @@ impl Args {
     }
 }
 
-/// The storms that canaries run in; none if no bug can be planted, or one is in every run.
+/// The storms that canaries run in; none if no bug can be planted, as in real Alluxio, or one is in every run.
 fn canary_scenarios(args: &Args, scenarios: &[Scenario]) -> Option<Vec<Scenario>> {
-    if args.plant.is_some() || !planted::POSSIBLE {
+    if args.plant.is_some() || !planted::POSSIBLE || crate::outcome::upstream::chosen().is_some() {
         return Some(Vec::new());
     }
     let own: Vec<Scenario> = scenarios.iter().filter(|scenario| canary::fits(scenario)).cloned().collect();

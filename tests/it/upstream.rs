@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 
 use crate::cli::{program, text};
 
-#[test]
-fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
+/// An installation whose `java` only tells its version.
+fn installation() -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
     for file in ["lib/alluxio-core-server-master-2.9.0.jar", "jdk/bin/java", "jdk/bin/javac"] {
         let path = root.path().join(file);
@@ -14,6 +14,22 @@ fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
         std::fs::write(&path, "#!/bin/sh\necho 'openjdk full version \"11.0.2\"' >&2\n").unwrap();
         std::fs::set_permissions(path, PermissionsExt::from_mode(0o755)).unwrap();
     }
+    root
+}
+
+#[test]
+fn a_hunt_runs_its_storms_and_no_canary() {
+    let (root, line) = (installation(), "hunt examples/alluxio/storm.yaml --seeds 0..1 --format json --failures");
+    let mut hunt = program();
+    let output = hunt.args(line.split(' ')).arg(root.path().join("found")).arg("--upstream").arg(root.path()).output();
+    let output = output.unwrap();
+    let runs = text(&output.stdout);
+    assert!(runs.contains("examples/alluxio/storm.yaml") && !runs.contains(r#""canary":true"#), "{output:?}");
+}
+
+#[test]
+fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
+    let root = installation();
     for (line, directory, said) in [
         ("run alluxio-leader-crash", "none", "examples/alluxio/assemble"),
         ("check alluxio-leader-crash", "jdk", "no jar of Alluxio's master"),
