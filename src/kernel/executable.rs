@@ -126,6 +126,13 @@ impl Executable {
         self
     }
 
+    /// Slows down a thread that keeps reading the clock. At full speed such a loop takes 20 s of CPU for each simulated second.
+    #[doc(hidden)]
+    pub const fn throttle_busy_loops(mut self) -> Self {
+        self.settings.throttled = true;
+        self
+    }
+
     /// Makes each change of a directory durable before its call returns, as the mount option `dirsync` does. Without it, a power loss can
     /// undo any such change until the directory is synced.
     pub const fn dirsync(mut self) -> Self {

@@ -31,6 +31,8 @@ pub struct Settings {
     pub dirsync: bool,
     /// As ext4's mount option: a file that replaces another is written back at its close or its rename.
     pub auto_da_alloc: bool,
+    /// Whether a thread that keeps reading the clock is slowed down.
+    pub throttled: bool,
     /// User and group.
     pub user: [u32; 2],
     pub image: Option<Image>,
@@ -52,6 +54,7 @@ impl Default for Settings {
             cpus: 4,
             dirsync: false,
             auto_da_alloc: false,
+            throttled: false,
             spin_limit: 10,
             allowed: BTreeSet::new(),
             strace: std::env::var_os("STORMGLASS_STRACE").is_some_and(|value| !value.is_empty()),

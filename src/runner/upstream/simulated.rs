@@ -70,8 +70,11 @@ impl Launcher {
     }
 
     pub fn program(&self, role: Role, own: Properties) -> Executable {
+        let program = Executable::new(&self.image, self.commands.of(role, "/tmp", own)).spin_limit(SPIN_LIMIT);
+        // A Ratis leader can spin while a follower does not answer.
+        let program = program.throttle_busy_loops();
         // Ratis syncs no directory. It relies on a file system such as ext4, where the sync of a file commits earlier renames too.
-        Executable::new(&self.image, self.commands.of(role, "/tmp", own)).spin_limit(SPIN_LIMIT).dirsync()
+        program.dirsync()
     }
 }
 
@@ -122,6 +125,8 @@ pub fn run(
     let mut session = Session::new(seed, trace, false, move |line| into.borrow_mut().push(line));
     session.cut(cuts);
     let sim = &session.sim;
+    // A lone master never syncs its journal, and relies on appends that stay in order.
+    sim.lab().disks.behave_as_ext4();
     let clients = scenario.hosts().into_iter().find(|host| host.role == Role::Fuse).map(|host| host.name);
     let (clients, store) = (clients.unwrap_or_default(), store(sim, scenario)?);
     let (machines, pods) = match scenario.spec.kubernetes {

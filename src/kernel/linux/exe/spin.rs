@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use stormglass_lab::base::SimTime;
 use stormglass_lab::base::seed::mix;
 
 use crate::linux::Result;
@@ -47,6 +48,30 @@ pub struct Spins {
     pauses: u32,
     /// Rounds of a cut; none without one.
     rounds: Option<u32>,
+}
+
+/// A token bucket for the turns of one thread that end because it has read the clock too often.
+#[derive(Default)]
+pub struct Throttle {
+    /// When the bucket is full again.
+    full_at: SimTime,
+}
+
+impl Throttle {
+    /// As in `channel.h`.
+    const MOST_READINGS: u64 = 200;
+    const PER_TURN: Duration = Duration::from_millis(5);
+    /// Real work with so many turns in a row is not slowed down.
+    const BURST: u32 = 1000;
+
+    /// How long the thread must wait after this turn.
+    pub fn pause(&mut self, turn: &Turn, now: SimTime) -> Option<Duration> {
+        if turn.readings < Self::MOST_READINGS {
+            return None;
+        }
+        self.full_at = self.full_at.max(now) + Self::PER_TURN;
+        self.full_at.since(now).checked_sub(Self::PER_TURN * Self::BURST)
+    }
 }
 
 struct Cpu<'a> {
@@ -238,5 +263,20 @@ fn stopped(turn: &Turn, spins: &mut Spins) -> Stop {
         libc::SIGSYS => Stop::Call,
         0 => Stop::Pause(Duration::from_nanos(1)),
         _ => Stop::Fault,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_thread_that_keeps_reading_the_clock_is_slowed_down() {
+        for (readings, turns, waited) in [(199, 5000, 0), (200, 1000, 0), (200, 3000, 10)] {
+            let (mut throttle, mut now, turn) =
+                (Throttle::default(), SimTime::ZERO, Turn { readings, ..Turn::default() });
+            (0..turns).for_each(|_| now = now + throttle.pause(&turn, now).unwrap_or_default());
+            assert_eq!(now, SimTime::from_secs(waited), "{readings} {turns}");
+        }
     }
 }

@@ -9,7 +9,7 @@ use stormglass_lab::base::TaskId;
 use stormglass_lab::rt::time::sleep;
 
 use super::signal::{Info, Pending};
-use super::spin::{Spins, Stop};
+use super::spin::{Spins, Stop, Throttle};
 use crate::Exit;
 use crate::linux::process::Process;
 use crate::linux::{Errno, Result};
@@ -64,6 +64,7 @@ impl Process {
 
     async fn run_thread(self: Rc<Self>, thread: Rc<Thread>, mut context: Context) {
         let (scheduler, world, mut spins) = (&self.scheduler, &self.kernel.world, Spins::default());
+        let mut throttle = self.settings.throttled.then(Throttle::default);
         let _alive = self.kernel.names.alive(self.thread_key(&thread));
         loop {
             self.handle_signals(&thread, &mut context);
@@ -89,6 +90,9 @@ impl Process {
                 return;
             }
             scheduler.charge(world.now(), turn.readings as u32).await;
+            if let Some(pause) = throttle.as_mut().and_then(|throttle| throttle.pause(&turn, world.now())) {
+                sleep(pause).await;
+            }
             if self.exe().threads.borrow().len() > 1 && scheduler.preempts() {
                 scheduler.preempt(world.now(), true).await;
             }

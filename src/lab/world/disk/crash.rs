@@ -7,6 +7,16 @@ use crate::base::Stream;
 
 use super::fs::FileSystem;
 
+/// Which states a power loss can leave.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum CrashModel {
+    /// All that POSIX allows.
+    Posix,
+    /// As on ext4 with `data=ordered`: appended data survives as a prefix, which zeros may follow within its last block. An idle disk
+    /// writes back too.
+    Ext4,
+}
+
 /// Picks what survives.
 pub trait Survival {
     /// One of `versions` (never empty), given by the order of the changes that made them: the first is the durable one,

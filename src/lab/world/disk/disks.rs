@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::task::Waker;
 use std::time::Duration;
 
-use super::crash::{ByStream, CrashStates};
+use super::crash::{ByStream, CrashModel, CrashStates};
 use super::device::{Device, Timing};
 use super::fault::{DiskFault, FaultId, Faults};
 use super::files::Tables;
@@ -80,6 +80,7 @@ pub(super) struct Disk {
     pub(super) chance: Stream,
     pub(super) config: DiskConfig,
     crash_chance: Stream,
+    model: CrashModel,
     /// Whom a stall keeps waiting, in order.
     pub(super) waiting: Vec<Waker>,
     pub(super) watch: Option<Watch>,
@@ -100,12 +101,21 @@ impl Disk {
         self.written_back = (now, self.fs.seq());
     }
 
-    pub(super) fn crash(&mut self) {
+    /// Does the writebacks that were due since the last write.
+    fn catch_up(&mut self, now: SimTime) {
+        if self.model == CrashModel::Ext4 {
+            self.write_back(now.min(self.written_back.0 + self.config.writeback));
+            self.write_back(now);
+        }
+    }
+
+    pub(super) fn crash(&mut self, now: SimTime) {
+        self.catch_up(now);
         if self.config.volatile {
             self.replace(FileSystem::new(self.config.capacity));
         }
         let mut survival = ByStream::new(&mut self.crash_chance, self.written_back.1, self.fs.seq());
-        self.fs.crash(&mut survival);
+        self.fs.crash_as(&mut survival, self.model);
         self.device.reset();
     }
 
@@ -128,6 +138,7 @@ pub struct Disks {
     pub(super) state: RefCell<State>,
     seed: Seed,
     fault_ids: Cell<u32>,
+    model: Cell<CrashModel>,
 }
 
 pub(super) struct State {
@@ -165,7 +176,14 @@ impl Disks {
     ) -> Self {
         let state = State { disks: Vec::new(), mounts: BTreeMap::new(), tables: Tables::default() };
         let (now, process) = (Rc::new(now), Rc::new(process));
-        Self { now, process, state: RefCell::new(state), seed: seed.fork("disk", 0), fault_ids: Cell::new(0) }
+        let (state, model) = (RefCell::new(state), Cell::new(CrashModel::Posix));
+        Self { now, process, state, seed: seed.fork("disk", 0), fault_ids: Cell::new(0), model }
+    }
+
+    /// Disks that are added from now on keep a prefix of appended data in a power loss, and write back when idle, as ext4 does.
+    #[doc(hidden)]
+    pub fn behave_as_ext4(&self) {
+        self.model.set(CrashModel::Ext4);
     }
 
     /// A new, empty disk, mounted nowhere.
@@ -178,6 +196,7 @@ impl Disks {
             faults: Faults::default(),
             chance: self.seed.stream("fault", entity.into()),
             crash_chance: self.seed.stream("crash", entity.into()),
+            model: self.model.get(),
             waiting: Vec::new(),
             watch: None,
             config,
@@ -237,7 +256,7 @@ impl Disks {
         let disk = self.take_mount(host, at)?;
         let mut state = self.state.borrow_mut();
         close_all(&mut state, |owner| owner.disk == disk && owner.host == host);
-        state.disk(disk).into_iter().for_each(Disk::crash);
+        state.disk(disk).into_iter().for_each(|disk| disk.crash((self.now)()));
         Ok(disk)
     }
 
@@ -268,7 +287,7 @@ impl Disks {
             if let Some(disk) = state.disk(id)
                 && !elsewhere
             {
-                disk.crash();
+                disk.crash((self.now)());
             }
         }
     }
@@ -363,8 +382,9 @@ impl Disks {
     /// `NoDisk`.
     pub fn snapshot(&self, disk: DiskId) -> Result<DiskImage, DiskError> {
         self.with(disk, |d| {
+            d.catch_up((self.now)());
             let mut image = d.fs.clone();
-            image.crash(&mut ByStream::new(&mut d.crash_chance, d.written_back.1, d.fs.seq()));
+            image.crash_as(&mut ByStream::new(&mut d.crash_chance, d.written_back.1, d.fs.seq()), d.model);
             DiskImage(image)
         })
     }

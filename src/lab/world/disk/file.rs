@@ -6,7 +6,10 @@
 use std::collections::BTreeMap;
 
 use super::SECTOR;
-use super::crash::Survival;
+use super::crash::{CrashModel, Survival};
+
+/// Of ext4.
+const BLOCK: usize = 4096;
 
 /// One unsynced change of content or length.
 #[derive(Debug, Clone)]
@@ -167,19 +170,24 @@ impl FileData {
     }
 
     /// The power goes: one version of the length and of each touched sector stays, as `survival` picks.
-    pub(super) fn crash(&mut self, survival: &mut dyn Survival) {
+    pub(super) fn crash(&mut self, survival: &mut dyn Survival, model: CrashModel) {
         self.dirty = 0;
         if !self.is_durable() {
             let mut image = self.platter();
             let history = self.history(image.len());
-            let len = pick(survival, &history.lens).unwrap_or(image.len());
+            let (durable, (written, mut len)) =
+                (image.len(), pick(survival, &history.lens).unwrap_or((0, image.len())));
+            let is_ordered = model == CrashModel::Ext4 && history.lens.is_sorted_by_key(|(_, len)| *len);
+            if is_ordered && let Some((_, other)) = pick(survival, &history.lens) {
+                len = len.max(other).min(len.min(other).next_multiple_of(BLOCK));
+            }
             resize(&mut image, len);
-            for (sector, versions) in &history.sectors {
-                if sector * SECTOR < len
-                    && let Some(bytes) = pick(survival, versions)
-                {
-                    put_sector(&mut image, *sector, &bytes);
-                }
+            for (sector, versions) in history.sectors.range(..len.div_ceil(SECTOR)) {
+                let kept = match is_ordered && (sector + 1) * SECTOR > durable {
+                    true => versions.iter().rfind(|(seq, _)| *seq <= written).copied(),
+                    false => pick(survival, versions),
+                };
+                kept.inspect(|(_, bytes)| put_sector(&mut image, *sector, bytes));
             }
             *self = Self { data: image, ..Self::default() };
         }
@@ -244,7 +252,7 @@ fn push_new<T: PartialEq>(versions: &mut Vec<(u64, T)>, seq: u64, value: T) {
     }
 }
 
-fn pick<T: Clone>(survival: &mut dyn Survival, versions: &[(u64, T)]) -> Option<T> {
+fn pick<T: Clone>(survival: &mut dyn Survival, versions: &[(u64, T)]) -> Option<(u64, T)> {
     let index = match versions.len() {
         0 => return None,
         1 => 0,
@@ -253,7 +261,7 @@ fn pick<T: Clone>(survival: &mut dyn Survival, versions: &[(u64, T)]) -> Option<
             survival.pick(&seqs).min(n - 1)
         }
     };
-    versions.get(index).map(|(_, value)| value.clone())
+    versions.get(index).cloned()
 }
 
 fn sector_of(data: &[u8], sector: usize) -> [u8; SECTOR] {
@@ -277,7 +285,7 @@ mod tests {
 
     fn crashed(file: &FileData, survival: &mut dyn Survival) -> Vec<u8> {
         let mut file = file.clone();
-        file.crash(survival);
+        file.crash(survival, CrashModel::Posix);
         file.data
     }
 

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use super::crash::Survival;
+use super::crash::{CrashModel, Survival};
 use super::file::FileData;
 use super::status::Attributes;
 use crate::rt::backend::{FileKind, Metadata};
@@ -493,6 +493,10 @@ impl FileSystem {
 
     /// The power goes. All handles must be forgotten by the caller.
     pub fn crash(&mut self, survival: &mut dyn Survival) {
+        self.crash_as(survival, CrashModel::Posix);
+    }
+
+    pub(super) fn crash_as(&mut self, survival: &mut dyn Survival, model: CrashModel) {
         let changes = std::mem::take(&mut self.changes);
         let mut chosen = vec![false; changes.len()];
         for at in 0..changes.len() {
@@ -504,11 +508,11 @@ impl FileSystem {
                 self.make_durable(change);
             }
         }
-        self.forget_cache(survival);
+        self.forget_cache(survival, model);
     }
 
     /// What is durable becomes what is visible; what no name reaches is gone.
-    fn forget_cache(&mut self, survival: &mut dyn Survival) {
+    fn forget_cache(&mut self, survival: &mut dyn Survival, model: CrashModel) {
         let mut old = std::mem::take(&mut self.nodes);
         self.nodes.resize_with(old.len(), || None);
         self.used = 0;
@@ -526,7 +530,7 @@ impl FileSystem {
                     todo.extend(dir.durable.values().rev());
                 }
                 Kind::File(file) => {
-                    file.crash(survival);
+                    file.crash(survival, model);
                     self.used += file.len() as u64;
                 }
             }

@@ -236,6 +236,42 @@ fn the_kernel_writes_back_what_is_old() {
     assert_eq!(oldest.contents("/f").unwrap(), b"old");
 }
 
+/// What 100 snapshots have of a log with unsynced appends, `idle` seconds after them, and the whole log.
+fn snapshots_of_a_log(is_ext4: bool, idle: u64) -> (Vec<Vec<u8>>, Vec<u8>) {
+    let mut rig = plain();
+    is_ext4.then(|| rig.disks.behave_as_ext4());
+    rig.disk = rig.disks.add_disk(DiskConfig::default());
+    rig.disks.mount(HOST, "/data", rig.disk).unwrap();
+    let file = rig.open("/data/log");
+    rig.sync_dir("/data");
+    (0..20).for_each(|record| _ = write(&rig, file, record * 300, &[record as u8 + 1; 300]).unwrap());
+    rig.now.set(SimTime::from_secs(idle));
+    let (whole, images) = (rig.read("/log").unwrap(), [(); 100].map(|()| rig.disks.snapshot(rig.disk).unwrap()));
+    let restored = |image| {
+        rig.disks.restore(rig.disk, image).unwrap();
+        rig.read("/log").unwrap()
+    };
+    (images.iter().map(restored).collect(), whole)
+}
+
+#[test]
+fn ext4_leaves_a_prefix_of_a_log_with_zeros_only_in_its_last_block() {
+    // Whether some snapshot has a gap, zeros at its end, a part of a record, and less than all.
+    for (is_ext4, idle, want) in
+        [(false, 0, [true, true, false, true]), (true, 0, [false, true, true, true]), (true, 60, [false; 4])]
+    {
+        let (logs, whole) = snapshots_of_a_log(is_ext4, idle);
+        let data = |log: &[u8]| log.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        let seen: [&dyn Fn(&Vec<u8>) -> bool; 4] = [
+            &|log| !whole.starts_with(&log[..data(log)]) || log.len() > data(log).next_multiple_of(4096),
+            &|log| log.last() == Some(&0),
+            &|log| log.len() % 300 != 0 && whole.starts_with(log),
+            &|log| log.len() < whole.len(),
+        ];
+        assert_eq!(seen.map(|has| logs.iter().any(has)), want, "{is_ext4} {idle}");
+    }
+}
+
 #[test]
 fn memory_is_empty_after_a_power_loss_and_a_disk_reads_cold() {
     let rig = plain();

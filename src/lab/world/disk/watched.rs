@@ -93,7 +93,7 @@ impl Disks {
     pub fn lose_power(&self, id: DiskId) {
         let mut state = self.state.borrow_mut();
         if let Some(disk) = state.disk(id) {
-            disk.crash();
+            disk.crash((self.now)());
             disk.note((self.now)(), "", Author::PowerLoss);
         }
     }
