@@ -36,8 +36,10 @@ pub(crate) struct Evidence {
     pub tolerated: Vec<(Window, Window)>,
     /// Times in which, besides, no link, disk or service was faulty, and how long an operation may take in them.
     pub calm: (Vec<Window>, Duration),
-    /// The calm times in which a worker was frozen or without power.
+    /// The calm times in which a worker was frozen or without power, if files are written through.
     pub silent_workers: Vec<Window>,
+    /// When workers of real Alluxio lost their power, and how long its client then waits in a close that was open.
+    pub worker_power_losses: (Vec<SimTime>, Duration),
     pub exits: Vec<Exit>,
     /// Whether the run waited for its objects as long as a storm does, so that any that has not settled is late.
     pub objects_awaited: bool,

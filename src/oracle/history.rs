@@ -254,6 +254,10 @@ impl Operation {
         }
     }
 
+    pub(crate) fn is_close_open_at(&self, at: SimTime) -> bool {
+        matches!(self.call, Call::Complete { .. }) && self.invoked <= at && self.returned().is_none_or(|end| at <= end)
+    }
+
     /// The answer, if the system gave one.
     pub fn answer(&self) -> Option<&Answer> {
         match &self.outcome {

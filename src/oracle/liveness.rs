@@ -101,6 +101,11 @@ pub(super) fn tally_completion(run: Run<'_>) -> Tally {
             finding.skip(Reason::NotDue);
             continue;
         }
+        let (losses, timeout) = &run.evidence.worker_power_losses;
+        if waited > bound && losses.iter().any(|at| op.is_close_open_at(*at) && ended <= *at + *timeout + bound) {
+            finding.skip(Reason::Blocked);
+            continue;
+        }
         finding.check((waited > bound).then(|| Violation::OperationStuck {
             operation: Box::new(op.clone()),
             waited,

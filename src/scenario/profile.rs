@@ -27,6 +27,8 @@ pub const PROMOTION: Duration = Duration::from_secs(5);
 pub const KEEPALIVE: Duration = Duration::from_secs(60);
 /// `user.streaming.data.read.timeout` and `.write.timeout`. Connections to workers have no keepalive.
 pub const STREAM_TIMEOUT: Duration = Duration::from_secs(180);
+/// `user.streaming.writer.close.timeout`. A close whose worker loses power under it hears nothing until then.
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1800);
 /// A lone master uses the UFS journal, and waits so long for other writers to end.
 const QUIET: Duration = Duration::from_secs(5);
 /// Properties that were removed before Alluxio 2.7.

@@ -8,6 +8,7 @@ use crate::outcome::Phase;
 use crate::runner::Runner;
 use crate::runner::Simulated;
 use crate::scenario::target::Role;
+use crate::stack::wire::WriteType;
 
 /// What a window stands on. A change starts the next one, since it may cost another election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +42,9 @@ impl Runner<'_, Simulated<'_>> {
             return;
         }
         let (leads, calm) = (self.led(), self.is_calm());
-        let silent = calm && self.faults.active().any(|entry| silences(entry) && self.hits(entry, Role::Worker));
+        let silent = calm
+            && self.faults.active().any(|entry| silences(entry) && self.hits(entry, Role::Worker))
+            && self.writes_through();
         let masters = self.system.auditor.evidence.masters.len() as u32;
         // A client may wait for each master in turn before it finds the new leader.
         let bound = self.bounds().leader + self.scenario.spec.parameters.client.request_timeout.0 * masters.div_ceil(2);
@@ -70,6 +73,11 @@ impl Runner<'_, Simulated<'_>> {
                 _ => windows.push(instant),
             }
         }
+    }
+
+    fn writes_through(&self) -> bool {
+        let mut types = self.scenario.dataset.spec.mounts.iter().map(|own| self.scenario.options_of(own).write_type());
+        types.any(|own| matches!(own, WriteType::CacheThrough | WriteType::Through))
     }
 
     fn hits(&self, entry: &Entry, role: Role) -> bool {

@@ -294,6 +294,11 @@ impl<'p> Runner<'_, Upstream<'p>> {
         if let Some(why) = refusal(&self.cluster, self.system.place.lab().is_none(), fault, &aim).or_else(restores) {
             return self.skip(fault.to_string(), why);
         }
+        let members = &self.cluster.members;
+        let is_hit = |worker: usize| aim.members.iter().any(|aimed| members[*aimed].host == members[worker].host);
+        if matches!(fault, Fault::PowerLoss(_)) && self.cluster.of(Role::Worker).any(is_hit) {
+            self.system.worker_power_losses.push(self.system.place.now());
+        }
         if self.system.pods.is_some() {
             // A restart would start our own programs on the others.
             let restarts = matches!(fault, Fault::Restart(_));
@@ -313,16 +318,17 @@ impl<'p> Runner<'_, Upstream<'p>> {
         self.note_injected(fault, &aim.members);
     }
 
-    /// Whether a fault makes the disk return errors, and a call has got one.
-    fn returns_errors(&self, disk: DiskId) -> bool {
+    /// Whether a fault makes the disk return errors, and a call has got one since the last exit that it excused.
+    fn take_errors(&mut self, disk: DiskId) -> bool {
         let (injector, Some(lab)) = (&self.faults.injector, self.system.place.lab()) else { return false };
-        let mut errors = (0..injector.count()).flat_map(|fault| injector.errors_of(fault));
-        errors.any(|(own, fault)| own == disk && lab.disks.hits(fault) > 0)
+        let errors = (0..injector.count()).flat_map(|fault| injector.errors_of(fault)).filter(|(own, _)| *own == disk);
+        let hits = errors.map(|(_, fault)| (fault, lab.disks.hits(fault)));
+        hits.filter(|&(fault, hits)| self.system.spent_errors.insert(fault, hits).unwrap_or(0) < hits).count() > 0
     }
 
     /// A JVM has ended that nobody had asked to. It has crashed, unless its disk fails. Returns whether that does.
     pub(super) fn note_exit(&mut self, index: usize, how: &str, now: SimTime) -> bool {
-        let disk_fails = self.cluster.members[index].disk.is_some_and(|disk| self.returns_errors(disk));
+        let disk_fails = self.cluster.members[index].disk.is_some_and(|disk| self.take_errors(disk));
         let member = &mut self.cluster.members[index];
         member.quit = !disk_fails;
         if member.quit {

@@ -50,7 +50,7 @@ use crate::rt::backend::BoxFuture;
 use crate::scenario::{Fault, Moment, PlannedHost, Role, Run, RuntimeManifest, Scenario, Step};
 use crate::storm;
 use crate::workload::{Clock, Recorder};
-use crate::world::disk::DiskId;
+use crate::world::disk::{DiskId, FaultId};
 use crate::world::engine::EngineKind;
 use crate::world::lab::Lab;
 
@@ -124,6 +124,9 @@ struct Upstream<'p> {
     triggers: Vec<(String, SimTime)>,
     /// Exits of JVMs whose disks failed.
     excused_exits: usize,
+    /// How many errors each fault had returned at the last exit that it excused.
+    spent_errors: BTreeMap<FaultId, u64>,
+    worker_power_losses: Vec<SimTime>,
     crashes: Vec<String>,
 }
 

@@ -12,9 +12,11 @@ use super::{OnPods, Place, Upstream, logs};
 use crate::base::{Seed, lock};
 use crate::deployment::cluster::{Cluster, Member, Programs};
 use crate::oracle::Due;
+use crate::oracle::deadlines::REST;
 use crate::outcome::progress::{Load, Progress};
 use crate::outcome::{Outcome, Phase};
 use crate::runner::{End, Runner, System};
+use crate::scenario::profile::CLOSE_TIMEOUT;
 use crate::scenario::{Role, Scenario};
 use crate::workload::Clock;
 
@@ -42,7 +44,8 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             let programs = Programs::new(scenario, &members);
             Cluster::of_members(members, programs)
         });
-        let (registered, restarts, snapshots, triggers, excused_exits, crashes) = Default::default();
+        let (registered, restarts, snapshots, triggers, crashes) = Default::default();
+        let (excused_exits, spent_errors, worker_power_losses) = Default::default();
         let clients = Clients::new(scenario, seed, clock);
         let losses = Losses::new(cluster.of(Role::Master).len(), clients.epoch.clone());
         let system = Upstream {
@@ -55,6 +58,8 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             losses,
             triggers,
             excused_exits,
+            spent_errors,
+            worker_power_losses,
             crashes,
         };
         Self::of(system, cluster, scenario, seed, progress)
@@ -166,6 +171,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         clients.stop();
         let idle = |_: &mut Self| clients.running.load(Ordering::Relaxed) == 0 && clients.recorder.pending() == 0;
         self.wait_for(self.bounds().operation + WITHIN, idle)?;
+        self.wait_for(self.until_closes_time_out(), idle)?;
         // A worker that has just started again counts as live before it has told which blocks it has.
         self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)?;
         if !self.scenario.spec.workload.final_checks.is_empty() {
@@ -173,6 +179,13 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         }
         self.check_data_path()?;
         self.scan()
+    }
+
+    /// How long a close may still wait for a worker that has lost its power. Zero if the run may not last that long.
+    fn until_closes_time_out(&self) -> Duration {
+        let due = self.system.worker_power_losses.last().map(|at| *at + CLOSE_TIMEOUT + self.bounds().operation + REST);
+        let due = due.filter(|due| due.elapsed() + WITHIN < self.scenario.spec.limits.time.0);
+        due.map_or(Duration::ZERO, |due| due.since(self.now()))
     }
 
     /// A read that fails breaks no rule of the history, so without this a cluster that serves only metadata would pass.

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use super::{Upstream, config};
+use super::{Upstream, config, is_server};
 use crate::base::lock;
 use crate::oracle::deadlines::RESPONSE;
 use crate::oracle::evidence::Evidence;
+use crate::oracle::history::Operation;
 use crate::oracle::{Bounds, Goal, Reason, RunRecord, Verdict};
 use crate::outcome::Outcome;
 use crate::runner::record::{bounds, hash, judge};
 use crate::runner::{End, Runner};
-use crate::scenario::profile::STREAM_TIMEOUT;
+use crate::scenario::profile::{CLOSE_TIMEOUT, STREAM_TIMEOUT};
 use crate::scenario::{ExpectedVerdict, Role};
 use crate::stack::wire::WriteType;
 
@@ -33,6 +34,7 @@ impl Runner<'_, Upstream<'_>> {
         if !written_through {
             evidence.ledger = self.system.losses.ledger(&lock(&self.system.clients.inodes).containers);
         }
+        evidence.worker_power_losses = (self.system.worker_power_losses.clone(), CLOSE_TIMEOUT);
         evidence.skipped.extend(NEED_INTERNALS.map(|oracle| (oracle, Reason::NoReference)));
         evidence.skipped.extend(std::iter::repeat_n(("L4", Reason::Blocked), self.system.excused_exits));
         evidence
@@ -76,6 +78,18 @@ impl Runner<'_, Upstream<'_>> {
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
         outcome.tables.extend(recorder.stalls.by_fault(&record.faults, ended));
         judge(&record, &evidence, &mut outcome);
+        let hangs = |op: &&Operation| {
+            op.returned().unwrap_or(ended).since(op.invoked) > record.bounds.operation
+                && self.system.worker_power_losses.iter().any(|at| op.is_close_open_at(*at))
+        };
+        outcome.notes.extend(record.history.iter().filter(hangs).map(|op| {
+            let (path, at) = (op.call.path(), op.invoked);
+            format!("the close of {path} at {at:.3} s hung when a worker lost power; Alluxio waits 30 min for it")
+        }));
+        // Each JVM that has started is watched for an exit.
+        let servers = self.cluster.members.iter().filter(|member| is_server(member.plan.role));
+        let watched = servers.map(|member| u64::from(member.incarnation)).sum::<u64>();
+        outcome.oracles.iter_mut().filter(|oracle| oracle.id == "L4").for_each(|oracle| oracle.checks += watched);
         // What they have counted is facts that nobody supplied.
         outcome
             .oracles

@@ -27,6 +27,10 @@ enum Bug {
     Unreadable(&'static str),
     /// This member exits once, 20 s into the run.
     Exits(usize),
+    /// This member exits 20 s after each of its first two starts, and only the first of them writes to its disk.
+    ExitsTwice(usize),
+    /// The first close takes so many seconds.
+    SlowClose(u64),
 }
 
 /// By path: none for a directory, and for a file its bytes once it is complete.
@@ -66,6 +70,9 @@ fn answer(tree: &Tree, writing: &mut String, words: &[&str], bug: Bug) -> Option
 async fn serve(stream: TcpStream, tree: Tree, bug: Bug) {
     let (mut stream, mut writing, mut line) = (BufReader::new(stream), String::new(), String::new());
     while stream.read_line(&mut line).await.is_ok_and(|length| length > 0) {
+        if let (Bug::SlowClose(seconds), true) = (bug, line.starts_with("complete") && writing.ends_with("/file-1")) {
+            sleep(Duration::from_secs(seconds)).await;
+        }
         let said = answer(&tree, &mut writing, &Vec::from_iter(line.trim_end().split('\t')), bug);
         let said = said.map_or("error\tno worker\n".into(), |said| format!("ok{said}\n"));
         let _closed = stream.write_all(said.as_bytes()).await;
@@ -139,10 +146,15 @@ impl Place for StandIn {
             self.spawn(Box::pin(clients_jvm(self.tree.clone(), self.bug)));
             return Ok(());
         }
-        let seconds = if self.bug == Bug::Exits(member) && self.now() == SimTime::ZERO { 20 } else { u32::MAX };
+        let is_first = self.now() == SimTime::ZERO;
+        let is_second = self.bug == Bug::ExitsTwice(member) && !is_first && self.now() < SimTime::from_secs(40);
+        let exits = is_second || is_first && [Bug::Exits(member), Bug::ExitsTwice(member)].contains(&self.bug);
+        let seconds = if exits { 20 } else { u32::MAX };
         let server = async move {
             for second in 0..seconds {
-                let _ignored = crate::rt::fs::write(&format!("/log-{second}"), b"alive").await;
+                if !is_second {
+                    let _ignored = crate::rt::fs::write(&format!("/log-{second}"), b"alive").await;
+                }
                 sleep(Duration::from_secs(1)).await;
             }
         };
@@ -184,8 +196,13 @@ impl Place for StandIn {
 }
 
 fn judged(fault: &str, bug: Bug) -> Outcome {
+    judged_with("", fault, bug)
+}
+
+fn judged_with(keys: &str, fault: &str, bug: Bug) -> Outcome {
     let workload = "{clients: 0, programs: [writes], root: /work, tail: 1s, file_size: {min: 9, max: 9}}";
-    let (scenario, mut progress) = (alluxio(&format!("workload: {workload}\nsteps: [{fault}, wait: 30s]")), Silent);
+    let (scenario, mut progress) =
+        (alluxio(&format!("{keys}\nworkload: {workload}\nsteps: [{fault}, wait: 30s]")), Silent);
     let mut place = StandIn::new(&scenario, bug);
     Runner::upstream((&mut place, Arc::new(crate::rt::backend::world_now), None), &scenario, Seed(1), &mut progress)
         .run(false)
@@ -223,6 +240,29 @@ fn a_restore_that_cannot_be_judged_is_skipped() {
 fn the_fault_of_a_trigger_comes_at_once_and_the_run_is_no_pass() {
     let outcome = judged("moment: {says: disk sync *, then: {kill: {target: master/1, restart_after: 1s}}}", Bug::None);
     assert_eq!((outcome.verdict, outcome.faults[0].effects), (Verdict::Skipped, 1), "{:?}", outcome.faults);
+}
+
+#[test]
+fn a_close_may_hang_for_half_an_hour_only_if_a_worker_loses_power_under_it() {
+    let judged = |target, seconds| {
+        let steps = format!("wait: 5s, power_loss: {{target: {target}, restart_after: 1s}}");
+        judged_with("limits: {time: 1h}", &steps, Bug::SlowClose(seconds))
+    };
+    let waited = judged("workers", 1800);
+    assert_eq!(waited.verdict, Verdict::Pass, "{:?}", waited.violations);
+    assert!(waited.notes.iter().any(|note| note.contains("hung when a worker lost power")), "{:?}", waited.notes);
+    for (target, seconds) in [("workers", 3000), ("master/1", 1800)] {
+        let found = Vec::from_iter(judged(target, seconds).violations.iter().map(crate::oracle::Violation::name));
+        assert_eq!(found, ["OperationStuck"], "{target}");
+    }
+}
+
+#[test]
+fn a_disk_error_excuses_one_exit() {
+    let outcome = judged("disk_full: {target: master/1, for: 60s}, wait: 30s", Bug::ExitsTwice(1));
+    assert_eq!((outcome.verdict, outcome.violations.len()), (Verdict::Crash, 1), "{:?}", outcome.violations);
+    assert_eq!(outcome.coverage.skipped["L4"][&Reason::Blocked], 1);
+    assert!(outcome.oracles.iter().any(|oracle| oracle.id == "L4" && oracle.checks > 0));
 }
 
 #[test]
