@@ -91,6 +91,11 @@ pub(super) struct Disk {
 impl Disk {
     /// Brings old changes to the platter, as the kernel's flusher does.
     pub(super) fn write_back(&mut self, now: SimTime) {
+        self.catch_up(now);
+        self.flush_if_due(now);
+    }
+
+    fn flush_if_due(&mut self, now: SimTime) {
         let (at, seq) = self.written_back;
         if now.since(at) < self.config.writeback {
             return;
@@ -104,8 +109,8 @@ impl Disk {
     /// Does the writebacks that were due since the last write.
     fn catch_up(&mut self, now: SimTime) {
         if self.model == CrashModel::Ext4 {
-            self.write_back(now.min(self.written_back.0 + self.config.writeback));
-            self.write_back(now);
+            self.flush_if_due(now.min(self.written_back.0 + self.config.writeback));
+            self.flush_if_due(now);
         }
     }
 
@@ -303,6 +308,7 @@ impl Disks {
     /// `NoDisk`.
     pub fn inject(&self, disk: DiskId, fault: DiskFault) -> Result<FaultId, DiskError> {
         let id = FaultId(self.fault_ids.get());
+        self.with(disk, |d| d.catch_up((self.now)()))?;
         self.with(disk, |d| d.faults.inject(id, fault, d.fs.used(), super::fault::Caller(self.process.clone())))?;
         self.fault_ids.set(id.0 + 1);
         Ok(id)
@@ -327,6 +333,7 @@ impl Disks {
     fn clear_faults(&self, which: Option<FaultId>) {
         let mut state = self.state.borrow_mut();
         for disk in &mut state.disks {
+            disk.catch_up((self.now)());
             disk.faults.clear(which);
             disk.faults.take_over(disk.waiting.len() as u64);
         }

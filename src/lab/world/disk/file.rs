@@ -181,12 +181,16 @@ impl FileData {
             if is_ordered && let Some((_, other)) = pick(survival, &history.lens) {
                 len = len.max(other).min(len.min(other).next_multiple_of(BLOCK));
             }
+            let grown = history.lens.iter().map(|(seq, _)| *seq).find(|seq| *seq > written).unwrap_or(u64::MAX);
             resize(&mut image, len);
             for (sector, versions) in history.sectors.range(..len.div_ceil(SECTOR)) {
-                let kept = match is_ordered && (sector + 1) * SECTOR > durable {
-                    true => versions.iter().rfind(|(seq, _)| *seq <= written).copied(),
-                    false => pick(survival, versions),
-                };
+                let mut legal = &versions[..];
+                if is_ordered && (sector + 1) * SECTOR > durable {
+                    // What it had while the file had that length.
+                    let up_to = |seq| versions.partition_point(|(own, _)| *own <= seq);
+                    legal = &versions[up_to(written) - 1..up_to(grown - 1)];
+                }
+                let kept = pick(survival, legal);
                 kept.inspect(|(_, bytes)| put_sector(&mut image, *sector, bytes));
             }
             *self = Self { data: image, ..Self::default() };
@@ -298,6 +302,18 @@ mod tests {
         assert_eq!(file.bytes(), b"keptgone");
         assert_eq!(crashed(&file, &mut Oldest), b"kept");
         assert_eq!(crashed(&file, &mut Newest), b"keptgone");
+    }
+
+    #[test]
+    fn on_ext4_a_write_in_place_can_survive_too() {
+        for synced in [0, 1] {
+            let mut file = FileData::default();
+            file.write_at(1, 0, &[1; 1000]);
+            file.persist(synced);
+            file.write_at(2, 0, &[2; 1000]);
+            file.crash(&mut Newest, CrashModel::Ext4);
+            assert_eq!(file.data, [2; 1000]);
+        }
     }
 
     #[test]

@@ -246,6 +246,8 @@ fn snapshots_of_a_log(is_ext4: bool, idle: u64) -> (Vec<Vec<u8>>, Vec<u8>) {
     rig.sync_dir("/data");
     (0..20).for_each(|record| _ = write(&rig, file, record * 300, &[record as u8 + 1; 300]).unwrap());
     rig.now.set(SimTime::from_secs(idle));
+    // A write after the idle time must not hide it.
+    rig.disks.create_dir(HOST, "/data/later").result.unwrap();
     let (whole, images) = (rig.read("/log").unwrap(), [(); 100].map(|()| rig.disks.snapshot(rig.disk).unwrap()));
     let restored = |image| {
         rig.disks.restore(rig.disk, image).unwrap();
