@@ -102,7 +102,10 @@ pub(super) fn tally_completion(run: Run<'_>) -> Tally {
             continue;
         }
         let (losses, timeout) = &run.evidence.worker_power_losses;
-        if waited > bound && losses.iter().any(|at| op.is_close_open_at(*at) && ended <= *at + *timeout + bound) {
+        let times_out = |at: &SimTime| {
+            ended <= *at + *timeout + bound && op.returned().is_none_or(|end| end.since(op.invoked) >= *timeout)
+        };
+        if waited > bound && losses.iter().find(|at| op.is_close_open_at(**at)).is_some_and(times_out) {
             finding.skip(Reason::Blocked);
             continue;
         }

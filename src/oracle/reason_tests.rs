@@ -379,16 +379,21 @@ fn a_power_loss_excuses_only_the_close_that_was_open_and_only_until_its_timeout(
         let case = healthy().with(|case| {
             (case.record.healed, case.record.ended) = (None, at(100_000));
             case.evidence.calm = (vec![Window { from: at(0), until: at(100_000) }], Duration::from_secs(5));
-            case.evidence.worker_power_losses = (vec![at(lost_at)], Duration::from_secs(60));
+            case.evidence.worker_power_losses = (vec![at(lost_at), at(90_000)], Duration::from_secs(60));
         });
         case.asked(|history| {
             _ = if is_close { history.complete("/f", FILE.0, 5) } else { history.stat("/f") }.span(1_000, until)
         })
     };
     waiting(true, 67_000, 2_000).excused("L2", Reason::Blocked, Verdict::Pass);
-    for (is_close, until, lost_at) in
-        [(true, 67_001, 2_000), (true, 9_000, 999), (true, 9_000, 9_001), (false, 9_000, 2_000)]
-    {
+    for (is_close, until, lost_at) in [
+        (true, 67_001, 2_000),
+        (true, 95_000, 2_000),
+        (true, 60_000, 2_000),
+        (true, 62_000, 999),
+        (true, 62_000, 62_001),
+        (false, 62_000, 2_000),
+    ] {
         waiting(is_close, until, lost_at).caught("OperationStuck");
     }
 }

@@ -296,7 +296,8 @@ impl<'p> Runner<'_, Upstream<'p>> {
         }
         let members = &self.cluster.members;
         let is_hit = |worker: usize| aim.members.iter().any(|aimed| members[*aimed].host == members[worker].host);
-        if matches!(fault, Fault::PowerLoss(_)) && self.cluster.of(Role::Worker).any(is_hit) {
+        let mut workers = self.cluster.of(Role::Worker).filter(|worker| members[*worker].running());
+        if matches!(fault, Fault::PowerLoss(_)) && workers.any(is_hit) {
             self.system.worker_power_losses.push(self.system.place.now());
         }
         if self.system.pods.is_some() {

@@ -181,11 +181,11 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         self.scan()
     }
 
-    /// How long a close may still wait for a worker that has lost its power. Zero if the run may not last that long.
+    /// How long an open close may still wait for a worker that lost its power under it.
     fn until_closes_time_out(&self) -> Duration {
-        let due = self.system.worker_power_losses.last().map(|at| *at + CLOSE_TIMEOUT + self.bounds().operation + REST);
-        let due = due.filter(|due| due.elapsed() + WITHIN < self.scenario.spec.limits.time.0);
-        due.map_or(Duration::ZERO, |due| due.since(self.now()))
+        let open = self.system.recorder().operations().into_iter().filter(|op| op.returned().is_none());
+        let lost = open.filter_map(|op| self.system.worker_power_losses.iter().find(|at| op.is_close_open_at(**at)));
+        lost.max().map_or(Duration::ZERO, |at| (*at + CLOSE_TIMEOUT + self.bounds().operation + REST).since(self.now()))
     }
 
     /// A read that fails breaks no rule of the history, so without this a cluster that serves only metadata would pass.

@@ -84,7 +84,7 @@ impl Runner<'_, Upstream<'_>> {
         };
         outcome.notes.extend(record.history.iter().filter(hangs).map(|op| {
             let (path, at) = (op.call.path(), op.invoked);
-            format!("the close of {path} at {at:.3} s hung when a worker lost power; Alluxio waits 30 min for it")
+            format!("the close of {path} at {at:.3} s hung when a worker lost power; Alluxio gives it up after 30 min")
         }));
         // Each JVM that has started is watched for an exit.
         let servers = self.cluster.members.iter().filter(|member| is_server(member.plan.role));

@@ -244,15 +244,16 @@ fn the_fault_of_a_trigger_comes_at_once_and_the_run_is_no_pass() {
 
 #[test]
 fn a_close_may_hang_for_half_an_hour_only_if_a_worker_loses_power_under_it() {
-    let judged = |target, seconds| {
+    let judged = |limit, target, seconds| {
         let steps = format!("wait: 5s, power_loss: {{target: {target}, restart_after: 1s}}");
-        judged_with("limits: {time: 1h}", &steps, Bug::SlowClose(seconds))
+        judged_with(&format!("limits: {{time: {limit}}}"), &steps, Bug::SlowClose(seconds))
     };
-    let waited = judged("workers", 1800);
+    let waited = judged("1h", "workers", 1800);
     assert_eq!(waited.verdict, Verdict::Pass, "{:?}", waited.violations);
     assert!(waited.notes.iter().any(|note| note.contains("hung when a worker lost power")), "{:?}", waited.notes);
+    assert_eq!(judged("30m", "workers", 3000).verdict, Verdict::OverBudget);
     for (target, seconds) in [("workers", 3000), ("master/1", 1800)] {
-        let found = Vec::from_iter(judged(target, seconds).violations.iter().map(crate::oracle::Violation::name));
+        let found = Vec::from_iter(judged("1h", target, seconds).violations.iter().map(crate::oracle::Violation::name));
         assert_eq!(found, ["OperationStuck"], "{target}");
     }
 }
