@@ -11,6 +11,7 @@ use crate::oracle::{LossKind, Verdict};
 use crate::outcome::Outcome;
 use crate::outcome::outage::{Access, Outage, Spread};
 use crate::scenario::profile::Profile;
+use crate::scenario::properties::has_ufs_journal;
 
 /// All figures.
 #[derive(Debug, Serialize)]
@@ -95,6 +96,15 @@ impl Configuration {
     pub fn new(setup: &Setup, failures: Vec<Row>) -> Self {
         let (profile, mut conclusion) =
             (setup.scenario.profile(), conclusion::of(&failures, setup.scenario.spec.workload.writes()));
+        conclusion.extend(setup.typos.iter().cloned());
+        // The simulated recording of `one-restored` has it.
+        if profile.is_some() && setup.master_claim.is_some() && has_ufs_journal(&setup.scenario.runtime) {
+            conclusion.push(
+                "A lone master of real Alluxio does not sync its journal, so a power loss or a snapshot can also lose its \
+                 latest changes. The model does not show that."
+                    .into(),
+            );
+        }
         let objects = setup.scenario.objects();
         let mut tags = objects.iter().filter_map(|object| object["spec"]["alluxioVersion"]["imageTag"].as_str());
         let calibrated = profile == Some(Profile::Alluxio29) && tags.all(|tag| tag.contains("2.9"));

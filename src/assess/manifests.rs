@@ -13,7 +13,9 @@ use crate::scenario::documents::objects_in;
 use crate::scenario::load::{Found, Reader, none, tell};
 use crate::scenario::objects::Objects;
 use crate::scenario::yaml::{Document, text_of};
-use crate::scenario::{LoadError, RuntimeManifest, Scenario, check};
+use crate::scenario::{LoadError, RuntimeManifest, Scenario, check, properties};
+
+const TEMPLATE: &str = "if this is a template, render it first: `helm template . | stormglass assess -`";
 
 /// The files of one configuration.
 pub struct Manifests {
@@ -84,7 +86,11 @@ impl Manifests {
 
     /// As [`Self::read`], for exports and Helm output too. `is_file` tells which paths can be read again.
     pub fn read_tidily(paths: &[String], read: Reader<'_>, is_file: &dyn Fn(&str) -> bool) -> Result<Self, LoadError> {
-        Self::read_with(paths, read, Some(is_file))
+        Self::read_with(paths, read, Some(is_file)).map_err(|mut error| {
+            let is_template = |own: &&mut Diagnostic| own.place.as_ref().is_some_and(|place| place.text.contains("{{"));
+            error.0.iter_mut().filter(is_template).for_each(|own| own.help = TEMPLATE.into());
+            error
+        })
     }
 
     fn read_with(
@@ -139,6 +145,12 @@ impl Manifests {
             none(tell(&runtime.document, check::pods(&runtime.object)))?;
         }
         Ok(Self { files, experiments, pairs, objects, copies, notes: tidied.notes() })
+    }
+
+    /// A sentence for each property that looks misspelt.
+    pub(super) fn typos(&self) -> Vec<String> {
+        let typos = self.objects.iter().flat_map(|object| properties::typos(&object["spec"]));
+        typos.map(|(name, meant)| format!("The property `{name}` does nothing; did you mean `{meant}`?")).collect()
     }
 
     /// The first dataset and its runtime, with the files for their Secrets. It has no nodes and no steps.

@@ -52,6 +52,7 @@ pub struct Setup {
     /// The same as a file has it, before the manifests' properties are applied.
     base: Spec,
     pub(super) master_claim: Option<String>,
+    pub(super) typos: Vec<String>,
     lasting: Span,
 }
 
@@ -160,6 +161,7 @@ impl Setup {
             scenario,
             base,
             master_claim: manifests.master_claim(),
+            typos: manifests.typos(),
             lasting: choices.lasting,
         })
     }

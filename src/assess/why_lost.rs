@@ -50,8 +50,9 @@ impl Setup {
         let runtime = &self.scenario.runtime;
         let spec = runtime.spec();
         let place = match (&self.master_claim, runtime.flavor()) {
-            (Some(claim), Flavor::Jindo | Flavor::Alluxio) => {
-                format!("the journal is not safe on the claim {claim}: check that its directory lies on that mount")
+            (Some(claim), flavor @ (Flavor::Jindo | Flavor::Alluxio)) => {
+                let folder = if flavor == Flavor::Jindo { "namespace.meta-dir" } else { "alluxio.master.journal.folder" };
+                format!("the journal is not safe on the claim {claim}: check that `{folder}` lies on that mount")
             }
             (_, Flavor::GooseFs) if runtime.masters() == 1 => {
                 "the journal is on the pod's emptyDir, and Fluid gives GooseFS no other volume; three masters survive the loss of one pod".into()

@@ -164,6 +164,12 @@ pub fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
     (best <= slip || abbreviates(&wanted, &fold(name))).then_some(name)
 }
 
+/// By how many slips of a letter two words differ, if by at most two.
+pub(crate) fn slips(word: &str, known: &str) -> Option<usize> {
+    let [a, b] = [word, known].map(|text| Vec::from_iter(text.chars()));
+    (a.len().abs_diff(b.len()) <= 2).then(|| distance(&a, &b)).filter(|slips| *slips <= 2)
+}
+
 /// Whether `short` is `long` with less than half of it left out.
 fn abbreviates(short: &[char], long: &[char]) -> bool {
     let mut rest = long.iter();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::check::{self, Problem};
+use super::diagnostic::slips;
 use super::profile::Profile;
 use super::{Parameters, RuntimeManifest, Scenario, Span};
 use crate::stack::wire::property::{bytes, duration};
@@ -103,6 +104,22 @@ pub(crate) fn image_defaults(scenario: &Scenario) -> Parameters {
     applied(parameters, &own)
 }
 
+/// The properties in a runtime's `spec` that are nearly spelt as one that acts, each with that one.
+pub(crate) fn typos(spec: &Value) -> Vec<(&str, String)> {
+    let others = ["user.file.writetype.default", "user.file.metadata.sync.interval", "master.journal.folder"];
+    let known = TABLE.iter().map(|(name, ..)| *name).chain(others);
+    let known = Vec::from_iter(known.flat_map(|name| [format!("alluxio.{name}"), format!("goosefs.{name}")]));
+    let places = [spec, &spec["master"], &spec["worker"], &spec["fuse"]];
+    let names = places.into_iter().filter_map(|place| place["properties"].as_object()).flat_map(|all| all.keys());
+    let nearest = |name: &str| known.iter().filter_map(|known| Some((slips(name, known)?, known.clone()))).min();
+    names.filter_map(|name| Some((&**name, nearest(name).filter(|(slips, _)| *slips > 0)?.1))).collect()
+}
+
+/// Whether the masters keep a UFS journal, as Fluid has a lone one do.
+pub(crate) fn has_ufs_journal(runtime: &RuntimeManifest) -> bool {
+    find(runtime, &runtime.spec(), "master.journal.type").map_or(runtime.masters() == 1, |(_, text)| text == "UFS")
+}
+
 /// The place and text of a property, where the role that reads it gets it from.
 fn find<'a>(runtime: &RuntimeManifest, spec: &'a Value, name: &str) -> Option<(String, &'a str)> {
     let role = name.split('.').next().filter(|role| *role != "user").unwrap_or("fuse");
@@ -150,6 +167,14 @@ pub(super) fn adopt(
 mod tests {
     use super::*;
     use crate::kube::kind::fields::{Judged, judge};
+
+    #[test]
+    fn a_typo_gets_the_nearest_property() {
+        let name = |end| format!("alluxio.master.embedded.journal.election.timeout.{end}");
+        let spec =
+            json!({"master": {"properties": {name("mxa"): "1s", name("min"): "1s", "alluxio.web.threads": "1"}}});
+        assert_eq!(typos(&spec), [(&*name("mxa"), name("max"))]);
+    }
 
     #[test]
     fn every_property_is_accepted_in_a_manifest_and_changes_its_parameter() {

@@ -263,6 +263,25 @@ fn a_folder_with_other_files_can_be_assessed_twice() {
 }
 
 #[test]
+fn a_report_warns_of_what_its_figures_do_not_show() {
+    let fields = "properties: {alluxio.user.file.writetype.defualt: THROUGH}, \
+                  volumes: [{name: meta, persistentVolumeClaim: {claimName: meta}}], \
+                  master: {replicas: 1, volumeMounts: [{name: meta, mountPath: /metadata}]}";
+    let typo = cache("Alluxio", BUCKET, fields);
+    let line = "assess typo.yaml --against cache.yaml --only under-store-outage --for 10s --clients 1 --seeds 0..1";
+    let output = Folder::new(&[("typo.yaml", &typo)]).run(line);
+    let report = Vec::from_iter(text(&output.stdout).split_whitespace()).join(" ");
+    for said in [
+        "did you mean `alluxio.user.file.writetype.default`",
+        "may be chance",
+        "does not sync",
+        "as long as the failure",
+    ] {
+        assert!(report.contains(said), "{said}: {output:?}");
+    }
+}
+
+#[test]
 fn a_warm_read_needs_no_leader() {
     let (_, rows) = Folder::new(&[]).assess("cache.yaml --only leader-killed --clients 1 --for 40s");
     let stall = |kind: &str| rows[0][0][kind]["max_ms"].as_u64().unwrap();
@@ -331,6 +350,7 @@ fn bad_manifests_are_refused_with_their_line_before_anything_runs() {
             "other.yaml:4",
             "needs a `value`",
         ),
+        (pod.replace("app}", "{{ .Release.Name }}}"), "other.yaml:3", "render it first"),
         (pod.into(), "other.yaml:6", "RFC 1123 label"),
         (
             "# an export\napiVersion: v1\nkind: Namespace\nmetadata: {name: Upper, uid: abc}\n".into(),
