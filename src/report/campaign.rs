@@ -113,6 +113,7 @@ fn headline(campaign: &Campaign, totals: &Totals, took: Duration, paint: Paint) 
         0 if !totals.shortfalls().is_empty() => paint.bad("vacuous"),
         0 if runs == 0 => paint.bad("vacuous; give this hunt or shard more seeds or time"),
         0 if totals.refused_losses > 0 => paint.bad("failed on data loss"),
+        0 if campaign.faults.is_empty() => paint.bad("no failure, but no fault was injected"),
         0 => paint.good("no failure"),
         _ => {
             paint.bad(&format!("{failed} failed, with {kinds} failure signature{}", if kinds == 1 { "" } else { "s" }))
@@ -124,4 +125,18 @@ fn headline(campaign: &Campaign, totals: &Totals, took: Duration, paint: Paint) 
         .map(|runs| format!("; {runs} lost data by design"))
         .unwrap_or_default();
     format!("{runs} storms in {} s: {word}{lost}", took.as_secs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hunt_without_faults_says_so() {
+        let calm = Campaign { runs: 1, ..Campaign::default() };
+        let stormy = Campaign { runs: 1, faults: [("kill".into(), (1, 1))].into(), ..Campaign::default() };
+        for (campaign, end) in [(calm, "no fault was injected"), (stormy, "no failure")] {
+            assert!(headline(&campaign, &Totals::default(), Duration::ZERO, Paint::PLAIN).ends_with(end));
+        }
+    }
 }
