@@ -8,11 +8,15 @@ import argparse
 import json
 import statistics
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
 FOLDER = Path(__file__).parent.parent / "tests/recordings/alluxio-2.9"
 RECORDINGS = FOLDER / "recordings.tsv"
+FAILURES = 10
+# Seconds; no case waits as long between two failures.
+HANG = 600
 
 
 class Recording(NamedTuple):
@@ -27,25 +31,38 @@ class Recording(NamedTuple):
 
     def cell(self) -> str:
         medians = (statistics.median(map(float, stalls.split())) for stalls in (self.reads, self.writes))
-        # One stall that spans all ten faults.
-        if len(set(self.reads.split())) == 1:
-            return "does not recover"
         lost = "" if self.lost == "none" else f", loses {self.lost}"
         return " / ".join(f"{median:.0f}" for median in medians) + lost
 
 
-def of_outcome(place: str, outcome: dict[str, Any]) -> Recording:
+def stalls(outcome: dict[str, Any]) -> list[tuple[str, str]]:
+    """Of reads and of writes, for each failure up to the first hang, which hides the later ones."""
     rows = next(table["rows"] for table in outcome["tables"] if table["title"] == "longest stalls")
+    found = []
     # Of several faults that make one of the ten failures, the last has its stalls.
-    rows = rows[len(rows) // 10 - 1 :: len(rows) // 10]
-    reads, writes = (" ".join(row[column].removesuffix(" s") for row in rows) for column in (2, 3))
-    lost = " ".join(dict.fromkeys(loss["kind"] for loss in outcome["coverage"]["losses"])) or "none"
-    return Recording(outcome["scenario"], place, outcome["verdict"], lost, reads, writes)
+    for row in rows[len(rows) // FAILURES - 1 :: len(rows) // FAILURES]:
+        found.append((row[2].removesuffix(" s"), row[3].removesuffix(" s")))
+        if max(map(float, found[-1])) > HANG:
+            break
+    return found
+
+
+def of_outcomes(place: str, outcomes: Iterator[dict[str, Any]]) -> Recording:
+    """Takes as many runs as ten failures need."""
+    taken, found = [], list[tuple[str, str]]()
+    while len(found) < FAILURES:
+        taken.append(next(outcomes))
+        found += stalls(taken[-1])
+    reads, writes = (" ".join(column) for column in zip(*found[:FAILURES], strict=True))
+    verdict = " ".join(dict.fromkeys(own["verdict"] for own in taken))
+    lost = " ".join(dict.fromkeys(loss["kind"] for own in taken for loss in own["coverage"]["losses"])) or "none"
+    return Recording(taken[0]["scenario"], place, verdict, lost, reads, writes)
 
 
 def run(program: str, case: str, place: str, flags: list[str]) -> Recording:
-    command = [program, "run", str(FOLDER / f"{case}.yaml"), "--format", "json", "--quiet", *flags]
-    return of_outcome(place, json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout))
+    command = [program, "run", str(FOLDER / f"{case}.yaml"), "--format", "json", "--quiet", *flags, "--seed"]
+    runs = (subprocess.run([*command, str(seed)], stdout=subprocess.PIPE, check=False) for seed in range(FAILURES))
+    return of_outcomes(place, (json.loads(own.stdout) for own in runs))
 
 
 def load() -> dict[tuple[str, str], Recording]:

@@ -1,4 +1,5 @@
-//! The model with the profile `alluxio-2.9`, against recordings of real Alluxio. `benches/alluxio.py` makes them.
+//! The model with the profile `alluxio-2.9`, and recordings of simulated Alluxio, against those of live Alluxio.
+//! `benches/alluxio.py` makes them.
 
 use serde_json::Value;
 
@@ -48,8 +49,15 @@ fn median(sorted: &[f64]) -> f64 {
     f64::midpoint(sorted[4], sorted[5])
 }
 
+/// The sorted stalls of reads and of writes, simulated and live. Both must lose the same kinds of data.
+fn recorded_stalls(case: &str) -> Vec<(Vec<f64>, Vec<f64>)> {
+    let [(own_lost, own), (real_lost, real)] = ["simulated", "live"].map(|place| recording(case, place));
+    assert_eq!(own_lost, real_lost, "{case}");
+    own.into_iter().zip(real).collect()
+}
+
 fn agrees(case: &str) {
-    for (own, real) in stalls(case) {
+    for (own, real) in stalls(case).into_iter().chain(recorded_stalls(case)) {
         assert!(is_near(median(&own), median(&real)), "{own:?} {real:?}");
     }
 }
@@ -57,20 +65,23 @@ fn agrees(case: &str) {
 /// Each stall is short or lasts until the heal, as the order of the masters has it, so the median of ten is that of whichever group is larger.
 #[test]
 fn long_isolation_has_both_groups() {
-    for (own, real) in stalls("long-isolation") {
+    for (own, real) in stalls("long-isolation").into_iter().chain(recorded_stalls("long-isolation")) {
         assert!([0, 9].into_iter().all(|rank| is_near(own[rank], real[rank])), "{own:?} {real:?}");
     }
 }
 
-/// `docs/alluxio.md` describes the two that differ.
+/// `docs/alluxio.md` has both among its findings.
 #[test]
-fn simulated_alluxio_agrees_with_live_alluxio_except_in_two_cases() {
-    let cases = RECORDINGS.lines().filter_map(|line| Some(line.split_once("\tsimulated\t")?.0));
-    let differs = |case: &&str| {
-        let [(own_lost, own), (real_lost, real)] = ["simulated", "live"].map(|place| recording(case, place));
-        own_lost != real_lost || own.iter().zip(&real).any(|(own, real)| !is_near(median(own), median(real)))
+fn simulated_and_live_verdicts_differ_only_by_two_findings() {
+    let verdicts = |place: &'static str| {
+        let rows = RECORDINGS.lines().map(|line| Vec::from_iter(line.split('\t')));
+        rows.filter(move |row| row[1] == place).map(|row| (row[0], row[2]))
     };
-    assert_eq!(Vec::from_iter(cases.filter(differs)), ["one-restored", "three-worker-loss"]);
+    let differing = verdicts("simulated").zip(verdicts("live")).filter(|(own, real)| own != real);
+    assert_eq!(
+        Vec::from_iter(differing.map(|((case, own), (_, real))| (case, own, real))),
+        [("one-restored", "safety", "data_loss"), ("short-polling", "pass", "crash")]
+    );
 }
 
 macro_rules! cases {
