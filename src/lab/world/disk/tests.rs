@@ -258,13 +258,14 @@ fn snapshots_of_a_log(is_ext4: bool, idle: u64) -> (Vec<Vec<u8>>, Vec<u8>) {
 
 #[test]
 fn ext4_leaves_a_prefix_of_a_log_with_zeros_only_in_its_last_block() {
+    type Check<'a> = &'a dyn Fn(&Vec<u8>) -> bool;
     // Whether some snapshot has a gap, zeros at its end, a part of a record, and less than all.
     for (is_ext4, idle, want) in
         [(false, 0, [true, true, false, true]), (true, 0, [false, true, true, true]), (true, 60, [false; 4])]
     {
         let (logs, whole) = snapshots_of_a_log(is_ext4, idle);
         let data = |log: &[u8]| log.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        let seen: [&dyn Fn(&Vec<u8>) -> bool; 4] = [
+        let seen: [Check<'_>; 4] = [
             &|log| !whole.starts_with(&log[..data(log)]) || log.len() > data(log).next_multiple_of(4096),
             &|log| log.last() == Some(&0),
             &|log| log.len() % 300 != 0 && whole.starts_with(log),
