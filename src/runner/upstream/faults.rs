@@ -22,6 +22,8 @@ use crate::world::lab::Lab;
 /// From a node's power to its containers, as in the simulated Kubernetes.
 const NODE_START: Duration = Duration::from_secs(10);
 
+const NO_SUCH_PROCESS: &str = "it can hit only masters, workers and the simulated Kubernetes";
+
 /// The JVMs as faults reach them.
 pub struct Site<'a, 'p> {
     system: &'a mut Upstream<'p>,
@@ -265,8 +267,7 @@ fn refusal(cluster: &Cluster, is_live: bool, fault: &Fault, aim: &Aim) -> Option
             Some("here only the masters' disks have snapshots")
         }
         _ if fault.action().is_none() && !is_anywhere && cluster.kubernetes.is_none() => Some("it needs Kubernetes"),
-        _ if fault.link().is_none() => (!aim.members.iter().all(can_be_hit))
-            .then_some("it can hit only masters, workers and the simulated Kubernetes"),
+        _ if fault.link().is_none() => (!aim.members.iter().all(can_be_hit)).then_some(NO_SUCH_PROCESS),
         _ if some_clients(&aim.members) || some_clients(&aim.peers) => Some("all clients share one host"),
         _ => (!has_links(&aim.members) || !has_links(&aim.peers)).then_some("the under-store has no links"),
     }
@@ -292,6 +293,10 @@ impl<'p> Runner<'_, Upstream<'p>> {
             _ => None,
         };
         if let Some(why) = refusal(&self.cluster, self.system.place.lab().is_none(), fault, &aim).or_else(restores) {
+            // A storm draws FUSE processes too, and nobody has asked for those.
+            if self.system.is_drawn && why == NO_SUCH_PROCESS {
+                return self.outcome.notes.push(format!("the storm's `{fault}` is left out: {why}"));
+            }
             return self.skip(fault.to_string(), why);
         }
         let members = &self.cluster.members;

@@ -122,6 +122,8 @@ struct Upstream<'p> {
     losses: Losses,
     /// The `moment` steps so far. They name events of our own cache, so their faults come at once.
     triggers: Vec<(String, SimTime)>,
+    /// Whether the faults are those of a storm that was drawn for this run.
+    is_drawn: bool,
     /// Exits of JVMs whose disks failed.
     excused_exits: usize,
     /// How many errors each fault had returned at the last exit that it excused.

@@ -45,7 +45,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             Cluster::of_members(members, programs)
         });
         let (registered, restarts, snapshots, triggers, crashes) = Default::default();
-        let (excused_exits, spent_errors, worker_power_losses) = Default::default();
+        let (is_drawn, excused_exits, spent_errors, worker_power_losses) = Default::default();
         let clients = Clients::new(scenario, seed, clock);
         let losses = Losses::new(cluster.of(Role::Master).len(), clients.epoch.clone());
         let system = Upstream {
@@ -57,6 +57,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             pods,
             losses,
             triggers,
+            is_drawn,
             excused_exits,
             spent_errors,
             worker_power_losses,
@@ -67,6 +68,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
 
     /// In a storm that `is_drawn` for this run, any time is as good for a fault as its trigger's. Otherwise a missed trigger is no pass.
     pub(super) fn run(mut self, is_drawn: bool) -> Outcome {
+        self.system.is_drawn = is_drawn;
         let end = self.tell().err();
         for (trigger, at) in std::mem::take(&mut self.system.triggers).into_iter().filter(|_| !is_drawn) {
             self.faults.injector.skip(

@@ -200,12 +200,16 @@ fn judged(fault: &str, bug: Bug) -> Outcome {
 }
 
 fn judged_with(keys: &str, fault: &str, bug: Bug) -> Outcome {
+    played(keys, fault, bug, false)
+}
+
+fn played(keys: &str, fault: &str, bug: Bug, is_drawn: bool) -> Outcome {
     let workload = "{clients: 0, programs: [writes], root: /work, tail: 1s, file_size: {min: 9, max: 9}}";
     let (scenario, mut progress) =
         (alluxio(&format!("{keys}\nworkload: {workload}\nsteps: [{fault}, wait: 30s]")), Silent);
     let mut place = StandIn::new(&scenario, bug);
     Runner::upstream((&mut place, Arc::new(crate::rt::backend::world_now), None), &scenario, Seed(1), &mut progress)
-        .run(false)
+        .run(is_drawn)
 }
 
 #[test]
@@ -256,6 +260,15 @@ fn a_close_may_hang_for_half_an_hour_only_if_a_worker_loses_power_under_it() {
         let found = Vec::from_iter(judged("1h", target, seconds).violations.iter().map(crate::oracle::Violation::name));
         assert_eq!(found, ["OperationStuck"], "{target}");
     }
+}
+
+#[test]
+fn only_a_drawn_storm_can_pass_without_its_faults_on_fuse_processes() {
+    let played = |is_drawn, bug| played("", "kill: {target: fuse, restart_after: 1s}", bug, is_drawn);
+    let drawn = played(true, Bug::None);
+    assert!(drawn.notes.iter().any(|note| note.contains("is left out")), "{:?}", drawn.notes);
+    let verdicts = [drawn.verdict, played(false, Bug::None).verdict, played(true, Bug::Exits(1)).verdict];
+    assert_eq!(verdicts, [Verdict::Pass, Verdict::Skipped, Verdict::Crash]);
 }
 
 #[test]
