@@ -8,7 +8,6 @@ use crate::outcome::Phase;
 use crate::runner::Runner;
 use crate::runner::Simulated;
 use crate::scenario::target::Role;
-use crate::stack::wire::WriteType;
 
 /// What a window stands on. A change starts the next one, since it may cost another election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,8 +75,7 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     fn writes_through(&self) -> bool {
-        let mut types = self.scenario.dataset.spec.mounts.iter().map(|own| self.scenario.options_of(own).write_type());
-        types.any(|own| matches!(own, WriteType::CacheThrough | WriteType::Through))
+        self.scenario.dataset.spec.mounts.iter().any(|own| self.scenario.options_of(own).write_type().waits())
     }
 
     fn hits(&self, entry: &Entry, role: Role) -> bool {

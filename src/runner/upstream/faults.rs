@@ -294,7 +294,8 @@ impl<'p> Runner<'_, Upstream<'p>> {
         };
         if let Some(why) = refusal(&self.cluster, self.system.place.lab().is_none(), fault, &aim).or_else(restores) {
             // A storm draws FUSE processes too, and nobody has asked for those.
-            if self.system.is_drawn && why == NO_SUCH_PROCESS {
+            let only_fuse = aim.members.iter().all(|member| self.cluster.of(Role::Fuse).contains(member));
+            if self.system.is_drawn && why == NO_SUCH_PROCESS && only_fuse {
                 return self.outcome.notes.push(format!("the storm's `{fault}` is left out: {why}"));
             }
             return self.skip(fault.to_string(), why);

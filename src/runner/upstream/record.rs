@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Upstream, config, is_server};
+use super::{Upstream, config};
 use crate::base::lock;
 use crate::oracle::deadlines::RESPONSE;
 use crate::oracle::evidence::Evidence;
@@ -86,10 +86,6 @@ impl Runner<'_, Upstream<'_>> {
             let (path, at) = (op.call.path(), op.invoked);
             format!("the close of {path} at {at:.3} s hung when a worker lost power; Alluxio gives it up after 30 min")
         }));
-        // Each JVM that has started is watched for an exit.
-        let servers = self.cluster.members.iter().filter(|member| is_server(member.plan.role));
-        let watched = servers.map(|member| u64::from(member.incarnation)).sum::<u64>();
-        outcome.oracles.iter_mut().filter(|oracle| oracle.id == "L4").for_each(|oracle| oracle.checks += watched);
         // What they have counted is facts that nobody supplied.
         outcome
             .oracles

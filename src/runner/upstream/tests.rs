@@ -196,11 +196,7 @@ impl Place for StandIn {
 }
 
 fn judged(fault: &str, bug: Bug) -> Outcome {
-    judged_with("", fault, bug)
-}
-
-fn judged_with(keys: &str, fault: &str, bug: Bug) -> Outcome {
-    played(keys, fault, bug, false)
+    played("", fault, bug, false)
 }
 
 fn played(keys: &str, fault: &str, bug: Bug, is_drawn: bool) -> Outcome {
@@ -250,7 +246,7 @@ fn the_fault_of_a_trigger_comes_at_once_and_the_run_is_no_pass() {
 fn a_close_may_hang_for_half_an_hour_only_if_a_worker_loses_power_under_it() {
     let judged = |limit, target, seconds| {
         let steps = format!("wait: 5s, power_loss: {{target: {target}, restart_after: 1s}}");
-        judged_with(&format!("limits: {{time: {limit}}}"), &steps, Bug::SlowClose(seconds))
+        played(&format!("limits: {{time: {limit}}}"), &steps, Bug::SlowClose(seconds), false)
     };
     let waited = judged("1h", "workers", 1800);
     assert_eq!(waited.verdict, Verdict::Pass, "{:?}", waited.violations);
@@ -264,6 +260,8 @@ fn a_close_may_hang_for_half_an_hour_only_if_a_worker_loses_power_under_it() {
 
 #[test]
 fn only_a_drawn_storm_can_pass_without_its_faults_on_fuse_processes() {
+    let with_a_master = played("", "kill: {target: [fuse/0, master/1], restart_after: 1s}", Bug::None, true);
+    assert_eq!(with_a_master.verdict, Verdict::Skipped);
     let played = |is_drawn, bug| played("", "kill: {target: fuse, restart_after: 1s}", bug, is_drawn);
     let drawn = played(true, Bug::None);
     assert!(drawn.notes.iter().any(|note| note.contains("is left out")), "{:?}", drawn.notes);
@@ -276,7 +274,6 @@ fn a_disk_error_excuses_one_exit() {
     let outcome = judged("disk_full: {target: master/1, for: 60s}, wait: 30s", Bug::ExitsTwice(1));
     assert_eq!((outcome.verdict, outcome.violations.len()), (Verdict::Crash, 1), "{:?}", outcome.violations);
     assert_eq!(outcome.coverage.skipped["L4"][&Reason::Blocked], 1);
-    assert!(outcome.oracles.iter().any(|oracle| oracle.id == "L4" && oracle.checks > 0));
 }
 
 #[test]
