@@ -56,8 +56,8 @@ impl Runner<'_, Simulated<'_>> {
             let (options, recorder) =
                 (self.cluster.programs().client_options(), self.system.workload.recorder().clone());
             let (variables, starts) = (self.variables.clone(), self.system.starts.clone());
-            let shell =
-                move || MemberShell { operator: Operator::new(options, recorder), host: named, variables, starts };
+            let (operator, requests) = (|| Operator::new(options, recorder), self.system.requests.clone());
+            let shell = move || MemberShell { operator: operator(), host: named, variables, starts, requests };
             (
                 self.system.lab.world.host_name(host),
                 self.type_line(host, Step::COMMAND_BOUND, run.command.line(), shell)?,
@@ -76,6 +76,7 @@ impl Runner<'_, Simulated<'_>> {
 
     /// Starts what a typed command wants started.
     pub(super) fn start_what_was_typed(&mut self) {
+        self.system.requests.clone().answer(|command| self.carry_out(command));
         let hosts = std::mem::take(&mut *lock(&self.system.starts));
         if !hosts.is_empty() {
             let target = Targets(hosts.into_iter().map(Target::Host).collect());

@@ -25,6 +25,7 @@ mod phases;
 mod prompted;
 mod record;
 mod recovery;
+mod restore;
 mod shared;
 mod shell;
 mod simulated;

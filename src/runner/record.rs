@@ -370,6 +370,18 @@ steps: {steps}
     }
 
     #[test]
+    fn only_a_write_through_close_may_wait_for_a_frozen_worker() {
+        let steps = "[{wait: 1s}, {freeze: {target: worker/0, for: 2s}}, {wait: 3s}]";
+        let writes_through = alluxio(&format!("workload: {{clients: 1, tail: 1s}}\nsteps: {steps}"));
+        for (scenario, windows) in [(writes_through, 1), (scenario("{clients: 1, tail: 1s}", steps), 0)] {
+            let (seed, mut progress) = (Seed(1), Silent);
+            let mut runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+            assert_eq!(runner.tell(), Ok(()));
+            assert_eq!(runner.evidence().silent_workers.len(), windows);
+        }
+    }
+
+    #[test]
     fn a_lone_master_is_allowed_its_safe_mode_and_no_more() {
         let (scenario, seed, mut progress) = (with_replicas(1, "{}", "[{wait: 1s}]"), Seed(1), Silent);
         let bounds = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress).bounds();

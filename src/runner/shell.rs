@@ -6,6 +6,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
+use super::restore::Requests;
 use crate::base::lock;
 use crate::deployment::cluster::{MASTER_PORT, WORKER_PORT};
 use crate::deployment::kubernetes::{API, kinds};
@@ -90,6 +91,7 @@ pub(super) struct MemberShell {
     pub host: (String, Role),
     pub variables: Arc<Variables>,
     pub starts: Starts,
+    pub requests: Requests,
 }
 
 impl MemberShell {
@@ -130,6 +132,9 @@ impl Runner for MemberShell {
         Box::pin(async move {
             if words[0] == START {
                 return self.start(&words, output).await;
+            }
+            if let Some(status) = self.requests.run(&words, output).await {
+                return status;
             }
             if !OperatorCommand::PROGRAMS.contains(&words[0].as_str()) {
                 return other(&words, output);

@@ -10,6 +10,7 @@ use super::load::Workload;
 use super::moments::Moments;
 use super::observers::Observers;
 use super::prompt::Prompt;
+use super::restore::Requests;
 use super::{End, Runner, SLICE, System, chaos, panics, recovery, shell, stuck};
 use crate::base::{ProcessId, Seed, SimTime};
 use crate::deployment::cluster::{Life, build};
@@ -52,6 +53,7 @@ pub(crate) struct Simulated<'a> {
     pub(super) recorded: bool,
     /// Hosts whose programs are to be started.
     pub(super) starts: shell::Starts,
+    pub(super) requests: Requests,
     pub(super) told: SimTime,
     /// When the second that is counted began, and how many events there were then.
     second: (SimTime, u64),
@@ -163,6 +165,7 @@ impl<'a> Runner<'a> {
             waits: stuck::Waits::default(),
             recorded: false,
             starts: shell::Starts::default(),
+            requests: Requests::default(),
             told: SimTime::ZERO,
             second: (SimTime::ZERO, 0),
         };

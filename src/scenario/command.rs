@@ -15,11 +15,14 @@ use crate::stack::client::{CommandError, OperatorCommand};
 /// Starts a program of Tachyon on the host where it is typed.
 pub const START: &str = "tachyon-start.sh";
 
+/// Starts all masters of Alluxio.
+pub(crate) const START_ALLUXIO: &str = "alluxio-start.sh";
+
 /// Ends a command that may fail.
 pub(crate) const MAY_FAIL: &str = " || true";
 
 /// The programs that can be typed. `echo` is the shell's own.
-const PROGRAMS: [&str; 8] = ["kubectl", "goosefs", "alluxio", "jindo", "tachyon", START, "echo", "true"];
+const PROGRAMS: [&str; 9] = ["kubectl", "goosefs", "alluxio", "jindo", "tachyon", START, START_ALLUXIO, "echo", "true"];
 
 /// What kubectl can do here.
 const KUBECTL: &str = "get, describe, create, apply, patch, delete, exec, logs, taint, label, cordon, uncordon, drain, scale, set image, rollout, wait";
@@ -65,7 +68,7 @@ impl FromStr for CommandLine {
             check(call)?;
         }
         let runs = |names: &[&str]| calls.iter().any(|call| names.contains(&call.program.as_str()));
-        let inside = runs(&OperatorCommand::PROGRAMS) || runs(&[START]);
+        let inside = runs(&OperatorCommand::PROGRAMS) || runs(&[START, START_ALLUXIO]);
         if inside && runs(&["kubectl"]) {
             return Err("kubectl and the cache's commands run on different hosts; write two steps".into());
         }
@@ -73,9 +76,35 @@ impl FromStr for CommandLine {
     }
 }
 
+/// A command that acts on the hosts of all masters.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum MastersCommand {
+    Format,
+    Start { backup: Option<String> },
+}
+
+impl MastersCommand {
+    pub const FORMAT: &str = "alluxio formatMasters";
+
+    /// None if it is another command.
+    pub fn parse(program: &str, words: &[String]) -> Option<Result<Self, String>> {
+        Some(match (program, &Vec::from_iter(words.iter().map(String::as_str))[..]) {
+            ("alluxio", ["formatMasters"]) => Ok(Self::Format),
+            ("alluxio", ["formatMasters", ..]) => Err(format!("too many arguments; write `{}`", Self::FORMAT)),
+            (START_ALLUXIO, ["masters"]) => Ok(Self::Start { backup: None }),
+            (START_ALLUXIO, ["-i", uri, "masters"]) => Ok(Self::Start { backup: Some((*uri).into()) }),
+            (START_ALLUXIO, _) => Err(format!("unknown arguments; write `{START_ALLUXIO} [-i BACKUP] masters`")),
+            _ => return None,
+        })
+    }
+}
+
 /// Refuses what could never run.
 fn check(call: &Call) -> Result<(), String> {
     let program = call.program.as_str();
+    if let Some(parsed) = call.words.as_ref().and_then(|words| MastersCommand::parse(program, words)) {
+        return parsed.map(drop);
+    }
     match (program, &call.words) {
         ("echo" | "true", _) | (_, None) if PROGRAMS.contains(&program) => Ok(()),
         ("kubectl", Some(words)) => kubectl::check(words).map_err(|error| {
@@ -108,7 +137,7 @@ fn operator(program: &str, words: &[String]) -> Result<(), String> {
         Ok(_) => return Ok(()),
         Err(error) => error,
     };
-    let all: Vec<String> = OperatorCommand::all().collect();
+    let all: Vec<String> = OperatorCommand::all().chain([MastersCommand::FORMAT.into()]).collect();
     // What it was given is no part of a slip in its name.
     let typed: Vec<&str> = words.iter().map(String::as_str).take_while(|word| !word.starts_with('/')).collect();
     match closest(&typed.join(" "), all.iter().map(String::as_str)) {
@@ -131,7 +160,7 @@ text_value!(
     CommandLine,
     "CommandLine",
     "a command such as `kubectl get pod` or `goosefs fs masterInfo`",
-    r"(kubectl|goosefs|alluxio|jindo|tachyon(-start\.sh)?|echo) ",
+    r"(kubectl|goosefs|jindo|(alluxio|tachyon)(-start\.sh)?|echo) ",
     "A command line, of `kubectl` (on the user's host) or of the cache: `goosefs fs ls /`, `alluxio fsadmin report`, `jindo fs -report`, `tachyon tfs ls /`. With `&&`, `||`, `;`, variables, `$(…)`, quotes, and `| awk`, `grep`, `head`, `tail` or `wc`."
 );
 
@@ -185,6 +214,8 @@ mod tests {
                 "tachyon-start.sh all",
                 "tachyon-start.sh starts one program; write `tachyon-start.sh master` or `tachyon-start.sh worker SudoMount`",
             ),
+            ("alluxio-start.sh all", "unknown arguments; write `alluxio-start.sh [-i BACKUP] masters`"),
+            ("alluxio formatMaster", "formatMaster is an unknown command; did you mean `alluxio formatMasters`?"),
             ("sleep 5", "sleep: command not found; write a step `wait: 10s`"),
             (
                 "kubectl get pod && goosefs fs masterInfo",

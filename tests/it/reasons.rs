@@ -162,6 +162,49 @@ fn restored_disks_of_hosts_lose_only_what_no_other_has() {
 }
 
 #[test]
+fn formatted_masters_on_hosts_start_from_a_backup() {
+    let (format, start) = ("alluxio formatMasters &&", "alluxio-start.sh -i $uri masters");
+    let (restored, both) = ("contains: [/before], lacks: [/after]", "contains: [/before, /after]");
+    for (name, stopped, command, said, listed, verdict) in [
+        ("from-a-backup", "masters", &*format!("{format} {start}"), "", restored, Verdict::DataLoss),
+        ("not-formatted", "masters", start, "", both, Verdict::Pass),
+        (
+            "no-backup",
+            "masters",
+            &format!("{format} alluxio-start.sh masters"),
+            "",
+            "lacks: [/before]",
+            Verdict::DataLoss,
+        ),
+        ("formatted-in-use", "master/1", &format!("{format} {start}"), "stop all masters", both, Verdict::Vacuous),
+        (
+            "wrong-backup",
+            "masters",
+            "alluxio-start.sh -i /a masters || alluxio-start.sh masters",
+            "no backup at `/a`",
+            both,
+            Verdict::Pass,
+        ),
+    ] {
+        let keys = format!(
+            "workload: {{clients: 1, tail: 2s}}
+steps:
+  - run: alluxio fs mkdir /before
+  - run: uri=$(alluxio fsadmin backup | awk '/URI/ {{print $4}}')
+  - run: alluxio fs mkdir /after
+  - kill: {stopped}
+  - run: {command}
+  - wait: 30s
+  - run: alluxio fs ls /
+  - expect: {{output: {{{listed}}}}}"
+        );
+        let outcome = run(&on_alluxio(name, &keys), &[]);
+        assert_eq!(outcome.verdict, verdict, "{name}: {:?}", outcome.violations);
+        assert!(outcome.screens[3].text.contains(said), "{name}: {:?}", outcome.screens[3]);
+    }
+}
+
+#[test]
 fn data_loss_fails_unless_declared_or_by_budget() {
     let declaring =
         |name, verdict| edited("jindo-writes-and-a-volume-restore", name, &[("verdict: data_loss", verdict)]);

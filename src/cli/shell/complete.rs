@@ -1,7 +1,7 @@
 //! What a begun line may become: the prompt's words, faults and whom they hit, and conditions.
 
 use super::line::Line;
-use crate::scenario::command::START;
+use crate::scenario::command::{START, START_ALLUXIO};
 use crate::scenario::{Fault, Target};
 use crate::stack::client::command::OperatorCommand;
 
@@ -15,7 +15,10 @@ pub fn complete(begun: &str) -> Vec<String> {
     let words: Vec<&str> = before.split([' ', ':', ',', '[']).filter(|word| !word.is_empty()).collect();
     let faults: Vec<&str> = Fault::keys().collect();
     let (known, end): (Vec<&str>, _) = match words.as_slice() {
-        [] => ([Line::WORDS.as_slice(), &["kubectl", START], &OperatorCommand::PROGRAMS, &faults].concat(), ""),
+        [] => (
+            [Line::WORDS.as_slice(), &["kubectl", START, START_ALLUXIO], &OperatorCommand::PROGRAMS, &faults].concat(),
+            "",
+        ),
         ["fault"] => (faults, ": "),
         ["until" | "expect", ..] if !before.trim_end().ends_with(':') => (CONDITIONS.into(), ": "),
         ["fault", name, ..] | [name, ..] if faults.contains(name) => (Target::words().collect(), ""),

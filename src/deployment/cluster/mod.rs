@@ -93,6 +93,11 @@ impl Cluster {
         &self.programs
     }
 
+    /// Sets the backup that masters without metadata start from, on hosts.
+    pub(crate) fn start_masters_from(&mut self, backup: Option<String>) {
+        self.programs.backup = backup;
+    }
+
     /// Starts a member's program, with power if it had none. Nothing if it runs.
     pub fn start(&mut self, lab: &Lab, index: usize) {
         if self.power_on(lab, index) {

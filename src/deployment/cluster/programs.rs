@@ -50,6 +50,8 @@ pub struct Programs {
     stores: Vec<(String, String)>,
     /// The journal that all masters share, and who says which of them writes it.
     shared: Option<(SharedJournal, Arc<Ensemble>)>,
+    /// The file that masters without metadata start from.
+    pub(super) backup: Option<String>,
 }
 
 impl Programs {
@@ -78,6 +80,7 @@ impl Programs {
             stores: stores.iter().map(|store| (store.url.clone(), store.host().to_owned())).collect(),
             servers,
             shared,
+            backup: None,
         }
     }
 
@@ -185,7 +188,7 @@ impl Programs {
         let bind = (at(MASTER_PORT), at(JOURNAL_PORT));
         let config = MasterConfig::new(node_id(member), self.members.clone(), bind, JOURNAL_DIR);
         let shared = self.shared.as_ref().map(|(journal, _)| journal.clone());
-        master_config(&self.parameters, MasterConfig { shared, ..config })
+        master_config(&self.parameters, MasterConfig { shared, init_from_backup: self.backup.clone(), ..config })
     }
 
     fn worker(&self, member: &Member) -> WorkerConfig {

@@ -12,6 +12,7 @@ use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer};
 use crate::runner::Runner;
 use crate::runner::Simulated;
 use crate::scenario::Fault;
+use crate::scenario::command::MastersCommand;
 use crate::scenario::fault::StoreFailure;
 use crate::scenario::target::Role;
 use crate::stack::wire::{BlockId, InodeId};
@@ -132,6 +133,21 @@ impl Runner<'_, Simulated<'_>> {
         };
         effects.into_iter().for_each(|effect| self.faults.ledger.add(&cause, effect, now));
         self.audit();
+    }
+
+    /// Call before the journals of all masters are erased.
+    pub(in crate::runner) fn note_format(&mut self) {
+        self.audit();
+        let (cause, now) = (Cause::fault(MastersCommand::FORMAT), self.now());
+        for master in &self.system.auditor.evidence.masters {
+            self.faults.ledger.add(&cause, Effect::JournalDestroyed(master.clone()), now);
+        }
+        self.system.auditor.storage.backup = None;
+    }
+
+    /// Masters without metadata start from this file from now on.
+    pub(in crate::runner) fn note_backup(&mut self, disk: DiskId, path: &str) {
+        self.system.auditor.storage.backup = Some((disk, path.into()));
     }
 
     /// The URL and the length of every object in a bucket.

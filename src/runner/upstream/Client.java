@@ -1,15 +1,21 @@
 import alluxio.AlluxioURI;
+import alluxio.ClientContext;
 import alluxio.client.file.FileInStream;
 import alluxio.client.file.FileOutStream;
 import alluxio.client.file.FileSystem;
 import alluxio.client.file.FileSystemContext;
 import alluxio.client.file.URIStatus;
+import alluxio.client.meta.MetaMasterClient;
+import alluxio.client.meta.RetryHandlingMetaMasterClient;
 import alluxio.conf.Configuration;
 import alluxio.conf.InstancedConfiguration;
 import alluxio.conf.PropertyKey;
 import alluxio.exception.FileAlreadyExistsException;
 import alluxio.exception.FileDoesNotExistException;
+import alluxio.grpc.BackupPRequest;
 import alluxio.grpc.CreateDirectoryPOptions;
+import alluxio.master.MasterClientContext;
+import alluxio.wire.BackupStatus;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -99,8 +105,20 @@ public final class Client {
           reading.seek(Long.parseLong(words[2]));
           return "\t" + Base64.getEncoder().encodeToString(reading.readNBytes(Integer.parseInt(words[3])));
         }
+      case "backup":
+        return backUp(Configuration.getString(PropertyKey.MASTER_MOUNT_TABLE_ROOT_UFS) + words[1]);
       default:
         throw new IllegalArgumentException("no such request: " + words[0]);
+    }
+  }
+
+  private static String backUp(String directory) throws Exception {
+    try (MetaMasterClient master = new RetryHandlingMetaMasterClient(MasterClientContext.newBuilder(ClientContext.create()).build())) {
+      BackupStatus status = master.backup(BackupPRequest.newBuilder().setTargetDirectory(directory).build());
+      if (!status.isCompleted()) {
+        throw new IOException("the backup has failed: " + status.getError());
+      }
+      return "\t" + status.getBackupUri().getPath() + "\t" + status.getEntryCount();
     }
   }
 

@@ -138,6 +138,15 @@ impl Connection {
         }
     }
 
+    /// Has the masters write a backup into a directory of the under-store. Returns its URI and the number of its entries.
+    pub async fn backup(&mut self, directory: &str) -> Result<(String, String), String> {
+        match self.ask(&["backup", directory]).await.map(<[String; 2]>::try_from) {
+            Ok(Ok(words)) => Ok(words.into()),
+            Err(Failed::Unknown(error)) => Err(error),
+            _ => Err(format!("cannot write to {directory}")),
+        }
+    }
+
     /// Opens a file, reads a piece that lies within it, and compares that with its content.
     ///
     /// # Errors

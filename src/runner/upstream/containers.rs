@@ -33,7 +33,7 @@ pub enum Event {
 
 pub struct Containers {
     kernel: Rc<Kernel>,
-    launcher: Launcher,
+    launcher: Rc<Launcher>,
     masters_ignore_sigterm: bool,
     /// Where the masters are, as the last of them was told.
     cluster: RefCell<Properties>,
@@ -50,7 +50,7 @@ impl Containers {
     pub fn on_kubernetes(
         sim: &Sim,
         (scenario, seed): (&Scenario, Seed),
-        launcher: Launcher,
+        launcher: Rc<Launcher>,
         store: DiskId,
         clients: &str,
     ) -> Result<(Cluster, Rc<Self>), String> {

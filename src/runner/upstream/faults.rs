@@ -16,6 +16,7 @@ use crate::oracle::fault_ledger::Effect;
 use crate::runner::Runner;
 use crate::scenario::profile::GRACE;
 use crate::scenario::{Fault, Role, Scenario};
+use crate::stack::observe::MasterFacts;
 use crate::world::disk::DiskId;
 use crate::world::lab::Lab;
 
@@ -191,9 +192,10 @@ impl Subject for Site<'_, '_> {
         self.system.restarts.remove(&member);
         let own = &mut self.cluster.members[member];
         (own.incarnation, own.ending, own.quit) = (own.incarnation + 1, false, false);
-        own.observer.replace(logs::at_start());
+        own.observer.replace(MasterFacts { cluster: Some(self.system.losses.formats()), ..logs::at_start() });
         self.system.registered.remove(&member);
-        match has_jvm(&own.plan).then(|| self.system.place.start(member)) {
+        let backup = self.system.start_from.clone().map(|uri| ("master.journal.init.from.backup", uri));
+        match has_jvm(&own.plan).then(|| self.system.place.start(member, Vec::from_iter(backup))) {
             Some(Err(error)) => self.system.crashes.push(format!("{} cannot be started: {error}", own.plan.name)),
             _ => self.cluster.set_life(member, Life::Up),
         }
@@ -323,26 +325,6 @@ impl<'p> Runner<'_, Upstream<'p>> {
             });
         }
         self.note_injected(fault, &aim.members);
-    }
-
-    /// Whether a fault makes the disk return errors, and a call has got one since the last exit that it excused.
-    fn take_errors(&mut self, disk: DiskId) -> bool {
-        let (injector, Some(lab)) = (&self.faults.injector, self.system.place.lab()) else { return false };
-        let errors = (0..injector.count()).flat_map(|fault| injector.errors_of(fault)).filter(|(own, _)| *own == disk);
-        let hits = errors.map(|(_, fault)| (fault, lab.disks.hits(fault)));
-        hits.filter(|&(fault, hits)| self.system.spent_errors.insert(fault, hits).unwrap_or(0) < hits).count() > 0
-    }
-
-    /// A JVM has ended that nobody had asked to. It has crashed, unless its disk fails. Returns whether that does.
-    pub(super) fn note_exit(&mut self, index: usize, how: &str, now: SimTime) -> bool {
-        let disk_fails = self.cluster.members[index].disk.is_some_and(|disk| self.take_errors(disk));
-        let member = &mut self.cluster.members[index];
-        member.quit = !disk_fails;
-        if member.quit {
-            self.system.crashes.push(format!("{} exited without a cause at {now:.3} s: {how}", member.plan.name));
-        }
-        self.system.excused_exits += usize::from(!member.quit);
-        !member.quit
     }
 
     /// Notes the JVMs that have ended, ends the faults that are due, and starts the processes that are.

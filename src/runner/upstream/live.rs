@@ -16,7 +16,7 @@ use std::time::Duration;
 use stormglass_serve::child::{Signal as Real, send};
 use stormglass_serve::process::Runtime;
 
-use super::config::{self, Commands, SHARED_FILES};
+use super::config::{self, Commands, Properties, SHARED_FILES};
 use super::{Installation, Place, Play, Signal, has_jvm};
 use crate::base::{HostId, SimTime};
 use crate::harness::inject::Way;
@@ -169,7 +169,7 @@ impl Live<'_> {
         (0..).zip(&self.hosts).filter(|(_, host)| has_jvm(host))
     }
 
-    fn launch(&self, member: usize) -> io::Result<Process> {
+    fn launch(&self, member: usize, more: Properties) -> io::Result<Process> {
         let text = |path: PathBuf| fs::create_dir_all(&path).map(|()| path.display().to_string());
         let (shared, store) = (text(self.root.join("shared"))?, text(self.root.join("store"))?);
         let (data, scratch) = (text(self.path(member, "data"))?, text(self.path(member, "scratch"))?);
@@ -179,7 +179,7 @@ impl Live<'_> {
         write(&hosts, format!("{}127.0.0.1 localhost {machine}", names.collect::<String>()))?;
         let words = Commands::new(self.scenario, self.installation, shared, store)
             .with(Some(format!("-Djdk.net.hosts.file={}", hosts.display())))
-            .of(self.hosts[member].role, &scratch, config::on_host(self.scenario, member, &data));
+            .of(self.hosts[member].role, &scratch, [config::on_host(self.scenario, member, &data), more].concat());
         let (file, mut command) = (File::create(&log)?, Command::new("setpriv"));
         command
             .args(["--pdeathsig", "KILL"])
@@ -238,12 +238,12 @@ impl Place for Live<'_> {
         self.tasks.spawn("client", task);
     }
 
-    fn start(&mut self, member: usize) -> Result<(), String> {
+    fn start(&mut self, member: usize, more: Properties) -> Result<(), String> {
         if self.dark.contains(&member) {
             self.dark.retain(|other| *other != member);
             self.isolate(member, false);
         }
-        let process = self.launch(member).map_err(|error| format!("{error}; {NEEDS}"))?;
+        let process = self.launch(member, more).map_err(|error| format!("{error}; {NEEDS}"))?;
         self.running.insert(member, process);
         Ok(())
     }

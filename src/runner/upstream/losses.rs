@@ -1,6 +1,6 @@
 //! The losses that injected faults explain. Nobody audits the disks of real Alluxio, so each is worked out from what the fault destroyed.
 //!
-//! Clients move to new homes at each snapshot and each loss of the journals. So a home is kept or lost as a whole, and the oracles still
+//! Clients move to new homes at each snapshot, each backup and each loss of the journals. So a home is kept or lost as a whole, and the oracles still
 //! judge the others.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,16 +14,25 @@ use crate::oracle::coverage::{Loss, LossKind};
 use crate::oracle::fault_ledger::{Cause, Effect, FaultLedger};
 use crate::oracle::history::{Call, Operation, Outcome, SCANNER};
 use crate::oracle::model::{split, within};
+use crate::scenario::command::MastersCommand;
 use crate::stack::wire::{BlockId, InodeId, OpId};
+
+const FORMAT: &str = MastersCommand::FORMAT;
 
 /// A moment at which clients left their homes, and the epoch of those homes.
 #[derive(Clone, Copy)]
-struct Move {
+pub struct Move {
     at: SimTime,
     epoch: u32,
 }
 
-/// A majority of the journals went back to a snapshot, or was erased.
+impl Move {
+    pub fn clients(epoch: &AtomicU32, at: SimTime) -> Self {
+        Self { at, epoch: epoch.fetch_add(1, Relaxed) }
+    }
+}
+
+/// A majority of the journals went back to a snapshot or a backup, or was erased.
 struct Rollback {
     fault: String,
     when: Move,
@@ -49,7 +58,7 @@ impl Losses {
     }
 
     fn move_clients(&self, at: SimTime) -> Move {
-        Move { at, epoch: self.epoch.fetch_add(1, Relaxed) }
+        Move::clients(&self.epoch, at)
     }
 
     /// A master has lost its journal.
@@ -58,6 +67,29 @@ impl Losses {
         if self.blank.len() * 2 > self.masters {
             self.rollbacks.push(Rollback { fault: fault.into(), when: self.move_clients(now), to: None });
         }
+    }
+
+    pub fn format(&mut self, masters: impl Iterator<Item = usize>, now: SimTime) {
+        // Journals that nobody has used since the last time lose nothing more.
+        if self.last_format().is_none() {
+            self.rollbacks.push(Rollback { fault: FORMAT.into(), when: self.move_clients(now), to: None });
+        }
+        self.blank.extend(masters);
+        self.last_format().into_iter().for_each(|format| format.to = None);
+    }
+
+    /// The masters start from a backup. They ignore it unless their journals were just formatted.
+    pub fn start_from(&mut self, backup: Move) {
+        self.last_format().into_iter().for_each(|format| format.to = Some(backup));
+    }
+
+    /// Each begins a new cluster, whose terms count from the first again.
+    pub fn formats(&self) -> u64 {
+        self.rollbacks.iter().filter(|own| own.fault == FORMAT).count() as u64
+    }
+
+    fn last_format(&mut self) -> Option<&mut Rollback> {
+        self.rollbacks.last_mut().filter(|last| last.fault == FORMAT && self.blank.len() == self.masters)
     }
 
     pub fn snapshot(&mut self, name: &str, now: SimTime) {
@@ -103,7 +135,11 @@ impl Losses {
                     None => {}
                 }
             }
-            let what = if to.is_some() { "the changes after the snapshot" } else { "the journals" };
+            let what = match to {
+                Some(_) if fault == FORMAT => "the changes after the backup",
+                Some(_) => "the changes after the snapshot",
+                None => "the journals",
+            };
             let what = format!("{what}, with {lost} files that no under-store has");
             losses.push(Loss { kind: LossKind::Metadata, what, fault: fault.clone(), at: when.at });
         }
@@ -189,6 +225,12 @@ mod tests {
         }
         let all_restored: fn(&mut Losses) = |own| restore(own, 3);
         let one_restored: fn(&mut Losses) = |own| restore(own, 1);
+        let from_a_backup: fn(&mut Losses) = |own| {
+            let backup = own.move_clients(at(2000));
+            (0..2).for_each(|_| own.format(0..3, at(4000)));
+            own.start_from(backup);
+        };
+        let backup_ignored: fn(&mut Losses) = |own| own.start_from(own.move_clients(at(2000)));
         let one_erased: fn(&mut Losses) = |own| own.erase(0, "delete", at(2000));
         let two_erased: fn(&mut Losses) = |own| (0..2).for_each(|master| own.erase(master, "delete", at(2000)));
         let exposed: fn(&mut Losses) =
@@ -197,6 +239,9 @@ mod tests {
             (all_restored, &["/new/g"][..], None, (1, false)),
             (all_restored, &["/old/f", "/new/g"], None, (1, true)),
             (one_restored, &["/new/g"], None, (0, true)),
+            (from_a_backup, &["/new/g"], None, (1, false)),
+            (from_a_backup, &["/old/f", "/new/g"], None, (1, true)),
+            (backup_ignored, &["/new/g"], None, (0, true)),
             (two_erased, &["/old/f"], None, (1, false)),
             (two_erased, &["/old/f", "/new/g"], None, (1, true)),
             (one_erased, &["/old/f"], None, (0, true)),

@@ -10,11 +10,15 @@
 //! | `connection`, `Client.java` | one client of Alluxio, and its history |
 //! | `workload` | what the clients do, and the final scan |
 //! | `faults`, `losses` | faults on hosts; the losses that faults explain |
+//! | `exits` | why a JVM ended |
+//! | `backup` | the commands that back up and restore the metadata |
 //! | `phases`, `record` | boot and recovery; the judgement |
 
+mod backup;
 mod config;
 mod connection;
 mod containers;
+mod exits;
 mod faults;
 mod installation;
 mod live;
@@ -34,7 +38,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use self::backup::Backups;
+use self::config::Properties;
 use self::containers::Containers;
+use self::exits::Exits;
 pub use self::installation::Installation;
 use self::losses::Losses;
 use self::pods::Pods;
@@ -50,7 +57,7 @@ use crate::rt::backend::BoxFuture;
 use crate::scenario::{Fault, Moment, PlannedHost, Role, Run, RuntimeManifest, Scenario, Step};
 use crate::storm;
 use crate::workload::{Clock, Recorder};
-use crate::world::disk::{DiskId, FaultId};
+use crate::world::disk::DiskId;
 use crate::world::engine::EngineKind;
 use crate::world::lab::Lab;
 
@@ -83,8 +90,8 @@ trait Place {
     /// Runs a task of the harness on the clients' host.
     fn spawn(&self, task: BoxFuture);
 
-    /// Gives the member's host power, and starts its JVM.
-    fn start(&mut self, member: usize) -> Result<(), String>;
+    /// Gives the member's host power, and starts its JVM with `more` than its usual properties.
+    fn start(&mut self, member: usize, more: Properties) -> Result<(), String>;
     /// Returns its effects.
     fn signal(&mut self, member: usize, signal: Signal) -> u64;
     fn power_loss(&mut self, member: usize);
@@ -95,8 +102,8 @@ trait Place {
 
     /// The names of the files that hold a member's journal or blocks.
     fn files(&self, member: usize) -> Vec<String>;
-    /// Removes them. It stands in for Kubernetes, which only a live run lacks.
-    fn wipe(&mut self, _member: usize) {}
+    /// Removes them.
+    fn wipe(&mut self, member: usize);
     /// Copies them aside, under a number. With `stop`, its JVM pauses meanwhile.
     fn snapshot(&mut self, member: usize, name: usize, stop: bool) -> bool;
     /// Replaces them by such a copy.
@@ -117,6 +124,9 @@ struct Upstream<'p> {
     restarts: BTreeMap<usize, SimTime>,
     /// The snapshots that the place has taken, each with its name and its masters.
     snapshots: Vec<(String, Vec<usize>)>,
+    backups: Backups,
+    /// The URI of the backup that masters without metadata start from.
+    start_from: Option<String>,
     /// None if the members are hosts.
     pods: Option<Pods>,
     losses: Losses,
@@ -124,10 +134,7 @@ struct Upstream<'p> {
     triggers: Vec<(String, SimTime)>,
     /// Whether the faults are those of a storm that was drawn for this run.
     is_drawn: bool,
-    /// Exits of JVMs whose disks failed.
-    excused_exits: usize,
-    /// How many errors each fault had returned at the last exit that it excused.
-    spent_errors: BTreeMap<FaultId, u64>,
+    exits: Exits,
     worker_power_losses: Vec<SimTime>,
     crashes: Vec<String>,
 }
@@ -191,9 +198,12 @@ impl System for Upstream<'_> {
         if runner.system.pods.is_some() && is_of_kubernetes(run) {
             return runner.kubectl(run);
         }
+        if is_of_hosts(runner.scenario, run) {
+            return runner.type_command(run);
+        }
         runner.skip(
             Step::Run(run.clone()).to_string(),
-            "only `kubectl` runs beside real Alluxio, simulated and without `exec`",
+            "real Alluxio runs only the commands of a backup and its restore on hosts, and `kubectl` without `exec` on the simulated Kubernetes",
         );
         Ok(())
     }
@@ -213,6 +223,10 @@ fn is_of_kubernetes(run: &Run) -> bool {
     run.command.uses_kubectl() && !run.command.to_string().split_whitespace().any(|word| word == "exec")
 }
 
+fn is_of_hosts(scenario: &Scenario, run: &Run) -> bool {
+    scenario.spec.kubernetes.is_none() && backup::is_supported(run)
+}
+
 /// Why a scenario cannot run on real Alluxio, if it cannot.
 pub fn refusal(scenario: &Scenario, engine: EngineKind) -> Option<String> {
     let (spec, runtime) = (&scenario.spec, &scenario.runtime);
@@ -220,8 +234,8 @@ pub fn refusal(scenario: &Scenario, engine: EngineKind) -> Option<String> {
     let mounts = Vec::from_iter(scenario.dataset.spec.mounts.iter().map(|mount| mount.path()));
     let mut paths = stored().map(|file| &file.path).chain([&workload.root]).chain(&mounts);
     let has_kubectl = spec.kubernetes.is_some() && engine == EngineKind::Glass;
-    let all_run =
-        has_kubectl && spec.steps.iter().all(|step| !matches!(step, Step::Run(run) if !is_of_kubernetes(run)));
+    let runs = |run: &Run| has_kubectl && is_of_kubernetes(run) || is_of_hosts(scenario, run);
+    let all_run = spec.steps.iter().all(|step| !matches!(step, Step::Run(run) if !runs(run)));
     let checks_output = |step: &Step| match step {
         Step::Expect(expect) => expect.output.is_some() && !all_run || expect.snapshots_installed.is_some(),
         _ => false,

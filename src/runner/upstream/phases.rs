@@ -45,7 +45,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             Cluster::of_members(members, programs)
         });
         let (registered, restarts, snapshots, triggers, crashes) = Default::default();
-        let (is_drawn, excused_exits, spent_errors, worker_power_losses) = Default::default();
+        let (is_drawn, exits, worker_power_losses, backups, start_from) = Default::default();
         let clients = Clients::new(scenario, seed, clock);
         let losses = Losses::new(cluster.of(Role::Master).len(), clients.epoch.clone());
         let system = Upstream {
@@ -54,12 +54,13 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             registered,
             restarts,
             snapshots,
+            backups,
+            start_from,
             pods,
             losses,
             triggers,
             is_drawn,
-            excused_exits,
-            spent_errors,
+            exits,
             worker_power_losses,
             crashes,
         };
@@ -100,6 +101,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         } else {
             self.follow_hosts(now);
         }
+        self.follow_exits(now);
         self.follow_leader(now, false);
         self.follow_service(now);
         let (recorder, limit) = (self.system.recorder(), self.scenario.spec.limits.time);
@@ -133,7 +135,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         let count = clients.spec.programs.len() as u32;
         (0..count).for_each(|number| self.system.place.spawn(Box::pin(clients.clone().run(number))));
         let ready = |run: &Self| run.together() && clients.running.load(Ordering::Relaxed) == count;
-        if !self.wait_for(WITHIN, |run| ready(run) || !run.system.crashes.is_empty())? || !ready(self) {
+        if !self.wait_for(WITHIN, |run| ready(run) || run.system.has_crashed())? || !ready(self) {
             return Err(End::Stuck("the cluster did not form".into()));
         }
         self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)

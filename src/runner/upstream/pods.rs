@@ -55,7 +55,7 @@ impl Runner<'_, Upstream<'_>> {
         let containers = pods.containers.clone();
         self.install_fluid(spec, NODES_WITHIN)?;
         self.create_manifests()?;
-        if !self.wait_for(BOUND_WITHIN, |run| run.is_bound() || !run.system.crashes.is_empty())? || !self.is_bound() {
+        if !self.wait_for(BOUND_WITHIN, |run| run.is_bound() || run.system.has_crashed())? || !self.is_bound() {
             self.show("kubectl get pod -A -o wide")?;
             return Err(End::Stuck("the dataset was not bound".into()));
         }

@@ -36,7 +36,8 @@ impl Runner<'_, Upstream<'_>> {
         }
         evidence.worker_power_losses = (self.system.worker_power_losses.clone(), CLOSE_TIMEOUT);
         evidence.skipped.extend(NEED_INTERNALS.map(|oracle| (oracle, Reason::NoReference)));
-        evidence.skipped.extend(std::iter::repeat_n(("L4", Reason::Blocked), self.system.excused_exits));
+        evidence.skipped.extend(std::iter::repeat_n(("L4", Reason::Blocked), self.system.exits.excused));
+        evidence.exits.clone_from(&self.system.exits.judged);
         evidence
     }
 

@@ -36,12 +36,14 @@ struct Machine {
     name: String,
     host: HostId,
     disk: Option<DiskId>,
-    program: Option<Executable>,
+    /// None if it runs no JVM.
+    jvm: Option<(Role, Properties)>,
     process: Option<Client<Result<(), String>>>,
 }
 
 struct Simulated<'s> {
     sim: &'s Sim,
+    launcher: Rc<Launcher>,
     machines: Vec<Machine>,
     /// The host of the clients' JVM.
     clients: String,
@@ -97,7 +99,7 @@ fn store(sim: &Sim, scenario: &Scenario) -> Result<DiskId, String> {
     Ok(store)
 }
 
-fn machines(sim: &Sim, scenario: &Scenario, launcher: &Launcher, store: DiskId) -> Result<Vec<Machine>, String> {
+fn machines(sim: &Sim, scenario: &Scenario, store: DiskId) -> Result<Vec<Machine>, String> {
     let (disks, hosts) = (&sim.lab().disks, scenario.hosts());
     let machine = |(member, plan @ PlannedHost { name, role, index, .. }): (usize, &PlannedHost)| {
         let name = if *role == Role::Fuse { &hosts[member - *index as usize].name } else { name };
@@ -107,8 +109,8 @@ fn machines(sim: &Sim, scenario: &Scenario, launcher: &Launcher, store: DiskId) 
         for (at, disk) in disk.into_iter().flat_map(|disk| [(DATA, disk), (STORE, store)]) {
             disks.mount(host, at, disk).map_err(|error| error.to_string())?;
         }
-        let program = has_jvm(plan).then(|| launcher.program(*role, config::on_host(scenario, member, DATA)));
-        Ok(Machine { name: name.clone(), host, disk, program, process: None })
+        let jvm = has_jvm(plan).then(|| (*role, config::on_host(scenario, member, DATA)));
+        Ok(Machine { name: name.clone(), host, disk, jvm, process: None })
     };
     hosts.iter().enumerate().map(machine).collect()
 }
@@ -120,7 +122,7 @@ pub fn run(
     (seed, trace): (Seed, Option<Box<dyn Write>>),
     play: Play<'_>,
 ) -> Result<Ran, String> {
-    let (launcher, lines) = (Launcher::new(scenario, installation)?, Rc::<RefCell<Vec<String>>>::default());
+    let (launcher, lines) = (Rc::new(Launcher::new(scenario, installation)?), Rc::<RefCell<Vec<String>>>::default());
     let into = lines.clone();
     let mut session = Session::new(seed, trace, false, move |line| into.borrow_mut().push(line));
     session.cut(cuts);
@@ -130,10 +132,12 @@ pub fn run(
     let clients = scenario.hosts().into_iter().find(|host| host.role == Role::Fuse).map(|host| host.name);
     let (clients, store) = (clients.unwrap_or_default(), store(sim, scenario)?);
     let (machines, pods) = match scenario.spec.kubernetes {
-        None => (machines(sim, scenario, &launcher, store)?, None),
-        Some(_) => (Vec::new(), Some(Containers::on_kubernetes(sim, (scenario, seed), launcher, store, &clients)?)),
+        None => (machines(sim, scenario, store)?, None),
+        Some(_) => {
+            (Vec::new(), Some(Containers::on_kubernetes(sim, (scenario, seed), launcher.clone(), store, &clients)?))
+        }
     };
-    let mut place = Simulated { sim, machines, clients, lines, snapshots: BTreeMap::new(), broken: None };
+    let mut place = Simulated { sim, launcher, machines, clients, lines, snapshots: BTreeMap::new(), broken: None };
     let mut outcome = play(&mut place, Arc::new(crate::rt::backend::world_now), pods);
     (outcome.events, outcome.trace_hash) = (sim.lab().world.events(), sim.lab().world.digest());
     let broken = place.broken.take();
@@ -174,11 +178,11 @@ impl Place for Simulated<'_> {
         drop(self.sim.start_client(&self.clients, task));
     }
 
-    fn start(&mut self, member: usize) -> Result<(), String> {
+    fn start(&mut self, member: usize, more: Properties) -> Result<(), String> {
         let machine = &mut self.machines[member];
-        let Some(program) = &machine.program else { return Ok(()) };
+        let Some((role, own)) = machine.jvm.clone() else { return Ok(()) };
         self.sim.lab().world.power_on(machine.host);
-        let program = program.client(self.sim);
+        let program = self.launcher.program(role, [own, more].concat()).client(self.sim);
         machine.process = Some(self.sim.start_client(&machine.name, async move {
             if start_up(false).await { program.await } else { Err("killed by SIGTERM".into()) }
         }));
@@ -225,6 +229,10 @@ impl Place for Simulated<'_> {
         let all =
             self.machines[member].disk.and_then(|disk| self.sim.lab().disks.look(disk, |own| own.statuses("")).ok());
         all.into_iter().flatten().map(|(path, _)| path).collect()
+    }
+
+    fn wipe(&mut self, member: usize) {
+        let _has_one = self.machines[member].disk.map(|disk| self.sim.lab().disks.wipe(disk));
     }
 
     fn snapshot(&mut self, member: usize, name: usize, _stop: bool) -> bool {

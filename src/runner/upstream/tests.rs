@@ -31,10 +31,15 @@ enum Bug {
     ExitsTwice(usize),
     /// The first close takes so many seconds.
     SlowClose(u64),
+    /// A backup lacks the first file.
+    IncompleteBackup,
 }
 
 /// By path: none for a directory, and for a file its bytes once it is complete.
 type Tree = Arc<Mutex<BTreeMap<String, Option<Option<Vec<u8>>>>>>;
+
+/// A backup is a copy of the tree below this path.
+const BACKUP: &str = "/alluxio_backups/1.gz";
 
 /// What `Client.java` would answer after `ok`.
 fn answer(tree: &Tree, writing: &mut String, words: &[&str], bug: Bug) -> Option<String> {
@@ -61,6 +66,12 @@ fn answer(tree: &Tree, writing: &mut String, words: &[&str], bug: Bug) -> Option
                 "\t{}",
                 BASE64_STANDARD.encode(&bytes[offset.parse().ok()?..][..length.parse().ok()?])
             ));
+        }
+        ["backup", _] => {
+            let kept = tree.iter().filter(|(path, _)| bug != Bug::IncompleteBackup || !path.ends_with("/file-1"));
+            let copy = Vec::from_iter(kept.map(|(path, entry)| (format!("{BACKUP}{path}"), entry.clone())));
+            tree.extend(copy);
+            return Some(format!("\t{BACKUP}\t{}", tree.len()));
         }
         _ => panic!("{words:?}"),
     }
@@ -141,7 +152,14 @@ impl Place for StandIn {
         self.lab.world.start(self.machines[self.first(Role::Fuse)].0, "harness", task).unwrap();
     }
 
-    fn start(&mut self, member: usize) -> Result<(), String> {
+    fn start(&mut self, member: usize, more: Properties) -> Result<(), String> {
+        if let Some((_, backup)) = more.first() {
+            let mut tree = lock(&self.tree);
+            let copy = tree.iter().filter_map(|(path, entry)| Some((path.strip_prefix(backup)?.into(), entry.clone())));
+            let copy = Vec::from_iter(copy);
+            tree.extend(copy);
+        }
+        self.lines.push((member, "RaftServer$Division: set configuration 0".into()));
         if self.plans[member].role == Role::Fuse {
             self.spawn(Box::pin(clients_jvm(self.tree.clone(), self.bug)));
             return Ok(());
@@ -184,6 +202,10 @@ impl Place for StandIn {
 
     fn files(&self, _: usize) -> Vec<String> {
         Vec::new()
+    }
+
+    fn wipe(&mut self, _: usize) {
+        lock(&self.tree).retain(|path, _| !path.starts_with("/work"));
     }
 
     fn snapshot(&mut self, _: usize, _: usize, _: bool) -> bool {
@@ -234,6 +256,42 @@ fn a_restore_that_cannot_be_judged_is_skipped() {
         let outcome = judged(&steps, Bug::None);
         assert_eq!(outcome.verdict, verdict, "{target}: {:?}", outcome.violations);
     }
+}
+
+#[test]
+fn a_restore_loses_only_what_came_after_its_backup() {
+    let steps = |stop, start| {
+        let backup = r#"run: "uri=$(alluxio fsadmin backup | awk '/URI/ {print $4}')""#;
+        format!("wait: 5s, {backup}, wait: 5s, {stop}, run: alluxio formatMasters && alluxio-start.sh {start} masters")
+    };
+    let restored = judged(&steps("kill: masters", "-i $uri"), Bug::None);
+    assert_eq!(restored.verdict, Verdict::DataLoss, "{:?}", restored.violations);
+    assert!(restored.coverage.losses[0].what.starts_with("the changes after the backup"));
+    assert!(restored.failovers[0].serving_at.is_some(), "{:?}", restored.failovers);
+    assert_eq!(judged(&steps("kill: masters", "-i $uri"), Bug::IncompleteBackup).verdict, Verdict::Safety);
+    for (stop, start, said) in
+        [("kill: master/1", "-i $uri", "stop all masters"), ("kill: masters", "-i /a", "no backup at")]
+    {
+        let refused = judged(&steps(stop, start), Bug::None);
+        assert!(refused.screens[1].text.contains(said), "{:?}", refused.screens);
+        assert_eq!((refused.screens[1].status, refused.verdict.good()), (1, false));
+    }
+}
+
+#[test]
+fn a_backup_stays_in_the_under_store() {
+    for directory in ["/%2e%2e/tmp", "file:///tmp"] {
+        let outcome = judged(&format!("run: alluxio fsadmin backup {directory} --local"), Bug::None);
+        assert!(outcome.screens[0].text.contains("name an absolute directory"), "{:?}", outcome.screens);
+    }
+}
+
+#[test]
+fn l4_counts_each_exit_once() {
+    let outcome = judged("kill: {target: master/2, restart_after: 1s}", Bug::Exits(1));
+    let exits = outcome.oracles.iter().find(|oracle| oracle.id == "L4").unwrap();
+    assert_eq!((outcome.verdict, exits.checks, exits.violations), (Verdict::Crash, 2, 1));
+    assert!(outcome.notes.iter().any(|note| note.ends_with("exit status 255")), "{:?}", outcome.notes);
 }
 
 #[test]
