@@ -5,7 +5,9 @@ benches/alluxio.py PROGRAM [--upstream DIR --place live|simulated [CASE...]]
 """
 
 import argparse
+import itertools
 import json
+import operator
 import statistics
 import subprocess
 from collections.abc import Iterator
@@ -17,6 +19,8 @@ RECORDINGS = FOLDER / "recordings.tsv"
 FAILURES = 10
 # Seconds; no case waits as long between two failures.
 HANG = 600
+# Its stalls depend on the order in which clients ask the old and the new leader, so it has a row for each order, from three runs.
+BY_ORDER = "long-isolation"
 
 
 class Recording(NamedTuple):
@@ -59,10 +63,23 @@ def of_outcomes(place: str, outcomes: Iterator[dict[str, Any]]) -> Recording:
     return Recording(taken[0]["scenario"], place, verdict, lost, reads, writes)
 
 
-def run(program: str, case: str, place: str, flags: list[str]) -> Recording:
+def by_order(place: str, outcomes: Iterator[dict[str, Any]]) -> Iterator[Recording]:
+    taken = list(itertools.islice(outcomes, 3))
+    whole = [of_outcomes(place, iter([own])) for own in taken]
+    verdict = " ".join(dict.fromkeys(own.verdict for own in whole))
+    lost = " ".join(dict.fromkeys(own.lost for own in whole))
+    faults = [pair for own in taken for pair in zip(own["failovers"], stalls(own), strict=True)]
+    for first, order in (("new", operator.gt), ("old", operator.lt)):
+        found = [stall for failover, stall in faults if order(failover["old_leader"], failover["new_leader"])]
+        reads, writes = (" ".join(column) for column in zip(*found, strict=True))
+        yield Recording(f"{BY_ORDER}, {first} leader first", place, verdict, lost, reads, writes)
+
+
+def run(program: str, case: str, place: str, flags: list[str]) -> list[Recording]:
     command = [program, "run", str(FOLDER / f"{case}.yaml"), "--format", "json", "--quiet", *flags, "--seed"]
     runs = (subprocess.run([*command, str(seed)], stdout=subprocess.PIPE, check=False) for seed in range(FAILURES))
-    return of_outcomes(place, (json.loads(own.stdout) for own in runs))
+    outcomes = (json.loads(own.stdout) for own in runs)
+    return list(by_order(place, outcomes)) if case == BY_ORDER else [of_outcomes(place, outcomes)]
 
 
 def load() -> dict[tuple[str, str], Recording]:
@@ -85,12 +102,14 @@ def main() -> None:
     for case in arguments.cases or sorted(path.stem for path in FOLDER.glob("*.yaml")):
         if arguments.upstream:
             engine = "live" if arguments.place == "live" else "glass"
-            save(run(arguments.program, case, arguments.place, ["--upstream", arguments.upstream, "--engine", engine]))
+            flags = ["--upstream", arguments.upstream, "--engine", engine]
+            for recording in run(arguments.program, case, arguments.place, flags):
+                save(recording)
             continue
-        model, recorded = run(arguments.program, case, "model", []), load()
-        real = [recorded.get((case, place)) for place in ("live", "simulated")]
-        cells = [own.cell() if own else "" for own in [model, *real]]
-        print(f"| `{case}` | {' | '.join(cells)} |", flush=True)
+        for model in run(arguments.program, case, "model", []):
+            real = [load().get((model.case, place)) for place in ("live", "simulated")]
+            cells = [own.cell() if own else "" for own in [model, *real]]
+            print(f"| `{case}`{model.case.removeprefix(case)} | {' | '.join(cells)} |", flush=True)
 
 
 if __name__ == "__main__":

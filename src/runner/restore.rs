@@ -69,6 +69,12 @@ pub(super) fn start_masters() -> Fault {
 }
 
 impl<S: System> Runner<'_, S> {
+    /// Nothing else in a report tells a restore from a start with the old metadata or with none.
+    pub(super) fn note_restore(&mut self, uri: &str, is_formatted: bool) {
+        let (at, more) = (self.now(), if is_formatted { "" } else { "; they ignore it, because they have metadata" });
+        self.outcome.notes.push(format!("at {at:.3} s the masters were given the backup {uri}{more}"));
+    }
+
     pub(super) fn require_stopped_masters(&self) -> Result<(), String> {
         let running = self.cluster.members[self.cluster.of(Role::Master)].iter().find(|master| master.running());
         running
@@ -94,6 +100,7 @@ impl Runner<'_, Simulated<'_>> {
             MastersCommand::Start { backup } => {
                 if let Some(uri) = backup {
                     self.share_backup(&uri, &disks)?;
+                    self.note_restore(&uri, self.journals_are_blank());
                 }
                 self.inject(&start_masters());
             }
@@ -113,12 +120,13 @@ impl Runner<'_, Simulated<'_>> {
         Ok(())
     }
 
-    /// Any master may become the leader, so each gets a copy of the file that one of them has.
+    /// Any master may become the leader, so each gets a copy of the file, from whichever host has it.
     fn share_backup(&mut self, uri: &str, masters: &[DiskId]) -> Result<(), String> {
         let (path, disks) = (backup_path(uri), &self.system.lab.disks);
         let read =
             |disk: &DiskId| Some((*disk, disks.look(*disk, |own| own.contents(path).map(<[u8]>::to_vec)).ok()?.ok()?));
-        let (holder, bytes) = masters.iter().find_map(read).ok_or_else(|| no_such_backup(uri))?;
+        let mut all = self.cluster.members.iter().filter_map(|member| member.disk.as_ref());
+        let (holder, bytes) = all.find_map(read).ok_or_else(|| no_such_backup(uri))?;
         for disk in masters.iter().filter(|disk| **disk != holder) {
             disks.put_file(*disk, path, &bytes).map_err(|error| format!("{path}: {error}"))?;
         }

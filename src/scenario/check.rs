@@ -156,6 +156,12 @@ fn commands(found: &mut Problems, spec: &Spec) {
             found.add(format!("steps.{i}.{}", step.name()), message, ADD_KUBERNETES);
         }
         let Step::Run(run) = step else { continue };
+        found.unless(
+            spec.kubernetes.is_none() || !run.command.acts_on_masters(),
+            &format!("steps.{i}.run"),
+            "the command needs masters that are hosts",
+            "on Kubernetes, restore with the property `alluxio.master.journal.init.from.backup` or a DataBackup",
+        );
         if !run.command.uses_kubectl() {
             continue;
         }

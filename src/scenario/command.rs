@@ -50,6 +50,12 @@ impl CommandLine {
     pub const fn uses_kubectl(&self) -> bool {
         self.kubectl
     }
+
+    /// Whether it has a [`MastersCommand`].
+    pub(crate) fn acts_on_masters(&self) -> bool {
+        let is_one = |call: &Call| MastersCommand::parse(&call.program, call.words.as_deref().unwrap_or_default());
+        self.line.calls().iter().any(|call| is_one(call).is_some())
+    }
 }
 
 impl FromStr for CommandLine {
@@ -93,6 +99,7 @@ impl MastersCommand {
             ("alluxio", ["formatMasters", ..]) => Err(format!("too many arguments; write `{}`", Self::FORMAT)),
             (START_ALLUXIO, ["masters"]) => Ok(Self::Start { backup: None }),
             (START_ALLUXIO, ["-i", uri, "masters"]) => Ok(Self::Start { backup: Some((*uri).into()) }),
+            (START_ALLUXIO, ["-i", "masters"]) => Err("`-i` has no value; check that the backup printed a URI".into()),
             (START_ALLUXIO, _) => Err(format!("unknown arguments; write `{START_ALLUXIO} [-i BACKUP] masters`")),
             _ => return None,
         })

@@ -21,6 +21,8 @@ pub const KEY: &str = "profile";
 pub const GRACE: Duration = Duration::from_secs(30);
 /// How long a JVM takes to start. This and [`PROMOTION`] are work for the CPU, as recorded on two busy cores; a faster machine needs less.
 pub const START_UP: Duration = Duration::from_secs(7);
+/// The same for a lone master. With its promotion it was recorded at 5 to 12 s, depending on the load.
+const LONE_START_UP: Duration = Duration::from_secs(5);
 /// From a master's election until it serves: it starts its services and its web server.
 pub const PROMOTION: Duration = Duration::from_secs(5);
 /// A client's calls have no deadline. gRPC's keepalive ends them: 30 s of silence, and 30 s for the ping.
@@ -61,7 +63,11 @@ impl Profile {
 
     /// How long a master takes until it reads its journal.
     pub fn master_start_up(alone: bool) -> Duration {
-        START_UP + if alone { QUIET } else { Duration::ZERO }
+        Self::jvm_start_up(alone) + if alone { QUIET } else { Duration::ZERO }
+    }
+
+    pub(crate) const fn jvm_start_up(is_lone_master: bool) -> Duration {
+        if is_lone_master { LONE_START_UP } else { START_UP }
     }
 
     /// Whether a release ignores a property, which is named without its prefix.

@@ -1,6 +1,7 @@
 //! Where Alluxio 2.9 is slower or less safe than this cache. A simulation turns it on to predict Alluxio's failovers:
 //!
 //! - A new leader serves only after its promotion, and completes no file in safe mode.
+//! - Masters with empty journals wait for a whole election timeout before their first election.
 //! - A master does not notice that its journal is an old one.
 //! - A client asks one master at a time, in the configured order, and does so twice before it connects.
 //! - It has a connection for each service of the master, and each of them notices a silent leader on its own.

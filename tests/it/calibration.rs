@@ -10,7 +10,6 @@ const RECORDINGS: &str = include_str!("../recordings/alluxio-2.9/recordings.tsv"
 
 fn sorted(stalls: impl Iterator<Item = impl AsRef<str>>) -> Vec<f64> {
     let mut all: Vec<f64> = stalls.map(|stall| stall.as_ref().trim_end_matches(" s").parse().unwrap()).collect();
-    assert_eq!(all.len(), 10, "each case has ten faults");
     all.sort_by(f64::total_cmp);
     all
 }
@@ -19,55 +18,68 @@ fn sorted(stalls: impl Iterator<Item = impl AsRef<str>>) -> Vec<f64> {
 fn recording(case: &str, place: &str) -> (&'static str, [Vec<f64>; 2]) {
     let line = RECORDINGS.lines().find(|line| line.starts_with(&format!("{case}\t{place}\t"))).unwrap();
     let [_, _, _, lost, reads, writes] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
-    (lost, [reads, writes].map(|stalls| sorted(stalls.split(' '))))
+    let stalls = [reads, writes].map(|stalls| sorted(stalls.split(' ')));
+    assert!(stalls.iter().all(|own| own.len() >= 10), "{line}");
+    (lost, stalls)
 }
 
-/// The sorted stalls of reads and of writes, in the model and really. Both must lose the same kinds of data.
-fn stalls(case: &str) -> [(Vec<f64>, Vec<f64>); 2] {
-    let (lost, [reads, writes]) = recording(case, "live");
+fn items(list: &Value) -> Vec<Value> {
+    list.as_array().cloned().unwrap_or_default()
+}
+
+/// The model's outcome, and its row of stalls for each of the ten failures.
+fn model(case: &str) -> (Value, Vec<Value>) {
     let output = stormglass(&["run", &format!("{FOLDER}/{case}.yaml"), "--format", "json", "--quiet"]);
     let model: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)));
     assert_eq!(model["violations"][0], Value::Null);
-    let items = |list: &Value| list.as_array().cloned().unwrap_or_default();
-    let mut kinds: Vec<String> =
-        items(&model["coverage"]["losses"]).iter().map(|loss| loss["kind"].as_str().unwrap().into()).collect();
-    kinds.dedup();
-    assert_eq!(kinds.join(" "), lost.replace("none", ""));
     let table = items(&model["tables"]).into_iter().find(|table| table["title"] == "longest stalls").unwrap();
     // Of several faults that make one failure, the last has its stalls.
     let rows = items(&table["rows"]);
-    let rows = Vec::from_iter(rows.chunks(rows.len() / 10).flat_map(<[Value]>::last));
-    [(2, reads), (3, writes)]
-        .map(|(column, recorded)| (sorted(rows.iter().map(|row| row[column].as_str().unwrap())), recorded))
+    let rows = Vec::from_iter(rows.chunks(rows.len() / 10).flat_map(<[Value]>::last).cloned());
+    assert_eq!(rows.len(), 10);
+    (model, rows)
 }
 
-fn is_near(own: f64, real: f64) -> bool {
-    (own - real).abs() <= f64::max(3.0, real / 4.0)
+/// The sorted stalls of reads, then of writes: the model's, the simulated and the live ones. All must lose the same kinds of data.
+fn stalls(name: &str, model: &Value, rows: &[Value]) -> [[Vec<f64>; 3]; 2] {
+    let [(simulated_lost, simulated), (lost, live)] = ["simulated", "live"].map(|place| recording(name, place));
+    let losses = items(&model["coverage"]["losses"]);
+    let mut kinds = Vec::from_iter(losses.iter().map(|loss| loss["kind"].as_str().unwrap()));
+    kinds.dedup();
+    assert_eq!((kinds.join(" "), simulated_lost), (lost.replace("none", ""), lost));
+    let modelled = |access: usize| sorted(rows.iter().map(|row| row[2 + access].as_str().unwrap()));
+    [0, 1].map(|access| [modelled(access), simulated[access].clone(), live[access].clone()])
 }
 
 fn median(sorted: &[f64]) -> f64 {
-    f64::midpoint(sorted[4], sorted[5])
+    f64::midpoint(sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2])
 }
 
-/// The sorted stalls of reads and of writes, simulated and live. Both must lose the same kinds of data.
-fn recorded_stalls(case: &str) -> Vec<(Vec<f64>, Vec<f64>)> {
-    let [(own_lost, own), (real_lost, real)] = ["simulated", "live"].map(|place| recording(case, place));
-    assert_eq!(own_lost, real_lost, "{case}");
-    own.into_iter().zip(real).collect()
+#[track_caller]
+fn assert_near(figure: fn(&[f64]) -> f64, [model, simulated, live]: &[Vec<f64>; 3]) {
+    let is_near = |own: &[f64]| (figure(own) - figure(live)).abs() <= f64::max(3.0, figure(live) / 4.0);
+    assert!(is_near(model) && is_near(simulated), "{model:?} {simulated:?} {live:?}");
 }
 
 fn agrees(case: &str) {
-    for (own, real) in stalls(case).into_iter().chain(recorded_stalls(case)) {
-        assert!(is_near(median(&own), median(&real)), "{own:?} {real:?}");
-    }
+    let (model, rows) = model(case);
+    stalls(case, &model, &rows).iter().for_each(|stalls| assert_near(median, stalls));
 }
 
-/// Each stall is short or lasts until the heal, as the order of the masters has it, so the median of ten is that of whichever group is larger.
+/// A client that asks the old leader before the new one stalls until the heal.
 #[test]
-fn long_isolation_has_both_groups() {
-    for (own, real) in stalls("long-isolation").into_iter().chain(recorded_stalls("long-isolation")) {
-        assert!([0, 9].into_iter().all(|rank| is_near(own[rank], real[rank])), "{own:?} {real:?}");
-    }
+fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
+    let (model, rows) = model("long-isolation");
+    let group = |first: &str, second: &str| {
+        let name = |failover: &Value, which: &str| failover[format!("{which}_leader")].to_string();
+        let all = items(&model["failovers"]).into_iter().zip(rows.clone());
+        let own = all.filter(|(failover, _)| name(failover, first) < name(failover, second)).map(|(_, row)| row);
+        stalls(&format!("long-isolation, {first} leader first"), &model, &Vec::from_iter(own))
+    };
+    let ([reads, writes], [short_reads, short_writes]) = (group("old", "new"), group("new", "old"));
+    [reads, writes, short_writes].iter().for_each(|stalls| assert_near(median, stalls));
+    // These medians do not agree; `docs/alluxio.md` says by how much.
+    assert_near(|sorted| sorted[0], &short_reads);
 }
 
 /// `docs/alluxio.md` has both among its findings.
@@ -94,14 +106,14 @@ macro_rules! cases {
         #[test]
         fn every_recording_is_compared() {
             let recorded = RECORDINGS.lines().filter(|line| line.contains("\tlive\t")).count();
-            assert_eq!(recorded, [$(stringify!($case)),+].len() + 1);
+            assert_eq!(recorded, [$(stringify!($case)),+].len() + 2);
         }
     };
 }
 
 cases! {
-    one_kill one_sigterm one_freeze one_isolation one_worker_loss one_wiped one_restored
-    three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped three_restored
+    one_kill one_sigterm one_freeze one_isolation one_worker_loss one_wiped one_restored one_backup
+    three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped three_restored three_backup
     fast_elections short_polling long_freeze
     slow_elections slow_retries
 }

@@ -201,7 +201,10 @@ steps:
         let outcome = run(&on_alluxio(name, &keys), &[]);
         assert_eq!(outcome.verdict, verdict, "{name}: {:?}", outcome.violations);
         assert!(outcome.screens[3].text.contains(said), "{name}: {:?}", outcome.screens[3]);
+        assert_eq!(outcome.notes.iter().any(|note| note.contains("they ignore it")), name == "not-formatted", "{name}");
     }
+    let on_pods = on_alluxio("format-pods", "kubernetes: {}\nsteps: [run: alluxio formatMasters]");
+    assert!(text(&stormglass(&["run", &on_pods]).stderr).contains("needs masters that are hosts"));
 }
 
 #[test]

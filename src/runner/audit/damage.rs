@@ -145,6 +145,10 @@ impl Runner<'_, Simulated<'_>> {
         self.system.auditor.storage.backup = None;
     }
 
+    pub(in crate::runner) fn journals_are_blank(&self) -> bool {
+        self.journals().iter().all(|(_, journal)| journal.is_blank())
+    }
+
     /// Masters without metadata start from this file from now on.
     pub(in crate::runner) fn note_backup(&mut self, disk: DiskId, path: &str) {
         self.system.auditor.storage.backup = Some((disk, path.into()));

@@ -131,9 +131,10 @@ impl Runner<'_, Upstream<'_>> {
             MastersCommand::Start { backup } => {
                 if let Some(uri) = backup {
                     let backup = lock(&self.system.backups).get(backup_path(&uri)).cloned();
-                    let Backup { uri, taken } = backup.ok_or_else(|| no_such_backup(&uri))?;
-                    self.system.start_from = Some(uri);
-                    self.system.losses.start_from(taken);
+                    let backup = backup.ok_or_else(|| no_such_backup(&uri))?;
+                    self.system.start_from = Some(backup.uri);
+                    let is_formatted = self.system.losses.start_from(backup.taken);
+                    self.note_restore(&uri, is_formatted);
                 }
                 self.inject(&start_masters());
             }

@@ -83,10 +83,11 @@ impl Containers {
             self.cluster.replace(properties.iter().filter(of_cluster).cloned().collect());
         }
         let ignores_sigterm = is_master && self.masters_ignore_sigterm;
-        if !start_up(ignores_sigterm).await {
+        let role = if is_master { Role::Master } else { Role::Worker };
+        if !start_up(self.launcher.start_up_time(role), ignores_sigterm).await {
             return 128 + libc::SIGTERM;
         }
-        let program = self.launcher.program(if is_master { Role::Master } else { Role::Worker }, properties);
+        let program = self.launcher.program(role, properties);
         // Process 1 of a container ignores a signal for which it has no handler, as Fluid's script does.
         let program =
             if ignores_sigterm { program.env("JDK_JAVA_OPTIONS", "-Xrs -XX:+DisableAttachMechanism") } else { program };

@@ -78,9 +78,9 @@ impl Losses {
         self.last_format().into_iter().for_each(|format| format.to = None);
     }
 
-    /// The masters start from a backup. They ignore it unless their journals were just formatted.
-    pub fn start_from(&mut self, backup: Move) {
-        self.last_format().into_iter().for_each(|format| format.to = Some(backup));
+    /// The masters start from a backup. They ignore it unless their journals were just formatted; returns whether they were.
+    pub fn start_from(&mut self, backup: Move) -> bool {
+        self.last_format().map(|format| format.to = Some(backup)).is_some()
     }
 
     /// Each begins a new cluster, whose terms count from the first again.
@@ -109,13 +109,31 @@ impl Losses {
         self.exposed.extend(blocks.map(|block| (block >> SEQUENCE_BITS, (fault.to_owned(), now))));
     }
 
-    /// The exposed ones of these files, each with its container.
-    pub fn ledger(&self, containers: &BTreeMap<InodeId, u64>) -> FaultLedger {
+    /// The written files that were exposed. A new journal uses the same `containers` again, for files that an earlier fault cannot have hit.
+    pub fn ledger(&self, containers: &BTreeMap<InodeId, u64>, history: &[Operation]) -> FaultLedger {
         let mut ledger = FaultLedger::default();
-        for (file, (fault, at)) in containers.iter().filter_map(|(file, own)| Some((file, self.exposed.get(own)?))) {
-            ledger.add(&Cause::fault(fault.clone()), Effect::BlocksDestroyed([BlockId::new(*file, 0)].into()), *at);
+        for op in history {
+            if let Call::Complete { file, .. } = op.call
+                && let Some((fault, at)) = containers.get(&file).and_then(|own| self.exposed.get(own))
+                && op.invoked <= *at
+            {
+                ledger.add(&Cause::fault(fault.clone()), Effect::BlocksDestroyed([BlockId::new(file, 0)].into()), *at);
+            }
         }
         ledger
+    }
+
+    /// Whether the last metadata must have the homes of this epoch. A restore undoes the rollbacks since its snapshot or backup.
+    fn survives(&self, epoch: u32) -> bool {
+        let mut last = u32::MAX;
+        for Rollback { when, to, .. } in self.rollbacks.iter().rev().filter(|own| epoch <= own.when.epoch) {
+            match to {
+                _ if when.epoch > last => {}
+                Some(to) if epoch <= to.epoch => last = to.epoch,
+                _ => return false,
+            }
+        }
+        true
     }
 
     /// Takes what went with the journals out of the record. `homes` are each with its epoch.
@@ -131,7 +149,9 @@ impl Losses {
             for (home, epoch) in homes.iter().filter(|(_, epoch)| *epoch <= when.epoch) {
                 match to.filter(|to| *epoch <= to.epoch) {
                     Some(to) => doubt(home, history, |op| op.invoked < when.at && op.returned() >= Some(to.at)),
-                    None if gone.insert(home) => lost += abandon(home, when.at, history, tree.as_deref_mut()),
+                    None if !self.survives(*epoch) && gone.insert(home) => {
+                        lost += abandon(home, when.at, history, tree.as_deref_mut())
+                    }
                     None => {}
                 }
             }
@@ -208,8 +228,8 @@ mod tests {
             error: "lost".into(),
         }));
         let reported = losses.metadata(&[("/old".into(), 0), ("/new".into(), 1)], &mut history.ops, Some(&mut tree));
-        let evidence =
-            Evidence { ledger: losses.ledger(&[(InodeId(7), 1), (InodeId(8), 2)].into()), ..Evidence::default() };
+        let ledger = losses.ledger(&[(InodeId(7), 1), (InodeId(8), 2)].into(), &history.ops);
+        let evidence = Evidence { ledger, ..Evidence::default() };
         let record =
             RunRecord { history: history.ops, final_tree: Some(tree), ended: at(9000), ..RunRecord::default() };
         let mut outcome = Judged::new(&scenario("{}", "[{wait: 1s}]"), crate::base::Seed(0));
@@ -230,7 +250,20 @@ mod tests {
             (0..2).for_each(|_| own.format(0..3, at(4000)));
             own.start_from(backup);
         };
-        let backup_ignored: fn(&mut Losses) = |own| own.start_from(own.move_clients(at(2000)));
+        let restored_at_last: fn(&mut Losses) = |own| {
+            let backup = own.move_clients(at(2000));
+            own.format(0..3, at(4000));
+            own.blank.clear();
+            own.format(0..3, at(5000));
+            own.start_from(backup);
+        };
+        let older_then_newer: fn(&mut Losses) = |own| {
+            [("a", 2000), ("b", 4000)].into_iter().for_each(|(name, ms)| own.snapshot(name, at(ms)));
+            [("a", 5000), ("b", 6000)].into_iter().for_each(|(name, ms)| own.restore(3, name, "restore", at(ms)));
+        };
+        let exposed_earlier: fn(&mut Losses) =
+            |own| own.expose(&[format!("/blocks/{}", 2 << SEQUENCE_BITS)], "power loss", at(2000));
+        let backup_ignored: fn(&mut Losses) = |own| assert!(!own.start_from(own.move_clients(at(2000))));
         let one_erased: fn(&mut Losses) = |own| own.erase(0, "delete", at(2000));
         let two_erased: fn(&mut Losses) = |own| (0..2).for_each(|master| own.erase(master, "delete", at(2000)));
         let exposed: fn(&mut Losses) =
@@ -241,6 +274,11 @@ mod tests {
             (one_restored, &["/new/g"], None, (0, true)),
             (from_a_backup, &["/new/g"], None, (1, false)),
             (from_a_backup, &["/old/f", "/new/g"], None, (1, true)),
+            (restored_at_last, &["/new/g"], None, (2, false)),
+            (restored_at_last, &["/old/f", "/new/g"], None, (2, true)),
+            (older_then_newer, &[], None, (2, false)),
+            (older_then_newer, &["/new/g"], None, (2, true)),
+            (exposed_earlier, &[], Some(("/new/g", 8)), (0, true)),
             (backup_ignored, &["/new/g"], None, (0, true)),
             (two_erased, &["/old/f"], None, (1, false)),
             (two_erased, &["/old/f", "/new/g"], None, (1, true)),

@@ -179,7 +179,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         // A worker that has just started again counts as live before it has told which blocks it has.
         self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)?;
         if !self.scenario.spec.workload.final_checks.is_empty() {
-            self.skip("final_checks".into(), "commands do not run on real Alluxio");
+            self.skip("final_checks".into(), "they do not run on real Alluxio");
         }
         self.check_data_path()?;
         self.scan()

@@ -28,11 +28,11 @@ impl Runner<'_, Upstream<'_>> {
     }
 
     /// The ledger, with the only copies of blocks that workers had when they lost their power or their volumes.
-    fn evidence(&self) -> Evidence {
+    fn evidence(&self, history: &[Operation]) -> Evidence {
         let mut evidence = Evidence::default();
         let written_through = matches!(config::write_type(self.scenario), WriteType::CacheThrough | WriteType::Through);
         if !written_through {
-            evidence.ledger = self.system.losses.ledger(&lock(&self.system.clients.inodes).containers);
+            evidence.ledger = self.system.losses.ledger(&lock(&self.system.clients.inodes).containers, history);
         }
         evidence.worker_power_losses = (self.system.worker_power_losses.clone(), CLOSE_TIMEOUT);
         evidence.skipped.extend(NEED_INTERNALS.map(|oracle| (oracle, Reason::NoReference)));
@@ -65,7 +65,7 @@ impl Runner<'_, Upstream<'_>> {
             Some(End::Stuck(name)) => record.goals.push(Goal { name, reached: 0 }),
             _ => {}
         }
-        let (homes, evidence) = (lock(&self.system.clients.homes).clone(), self.evidence());
+        let (homes, evidence) = (lock(&self.system.clients.homes).clone(), self.evidence(&record.history));
         let losses = self.system.losses.metadata(&homes, &mut record.history, record.final_tree.as_mut());
         let mut outcome = Outcome {
             counters: recorder.counters(),

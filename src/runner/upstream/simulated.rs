@@ -21,7 +21,7 @@ use crate::rt::backend::BoxFuture;
 use crate::rt::time::sleep;
 use crate::rt::{Either, select2, signal};
 use crate::runner::End;
-use crate::scenario::profile::{PROMOTION, START_UP};
+use crate::scenario::profile::{PROMOTION, Profile};
 use crate::scenario::{PlannedHost, Role, Scenario};
 use crate::world::disk::{DiskConfig, DiskId, DiskImage};
 use crate::world::lab::Lab;
@@ -58,6 +58,7 @@ struct Simulated<'s> {
 pub struct Launcher {
     image: Image,
     commands: Commands,
+    has_one_master: bool,
 }
 
 impl Launcher {
@@ -68,7 +69,11 @@ impl Launcher {
         let add = |image: Image, (name, text): &(&str, &str)| image.with_file(&format!("{SHARED}/{name}"), text);
         let archive = installation.archive.as_ref().map(|path| format!("-XX:SharedArchiveFile={}", path.display()));
         let commands = Commands::new(scenario, installation, SHARED.into(), STORE.into()).with(archive);
-        Ok(Self { image: SHARED_FILES.iter().fold(image, add), commands })
+        Ok(Self {
+            image: SHARED_FILES.iter().fold(image, add),
+            commands,
+            has_one_master: scenario.runtime.masters() == 1,
+        })
     }
 
     pub fn program(&self, role: Role, own: Properties) -> Executable {
@@ -78,12 +83,17 @@ impl Launcher {
         // Ratis syncs no directory. It relies on a file system such as ext4, where the sync of a file commits earlier renames too.
         program.dirsync()
     }
+
+    /// Computing takes no simulated time, so a JVM would start and serve at once.
+    pub fn start_up_time(&self, role: Role) -> Duration {
+        Profile::jvm_start_up(role == Role::Master && self.has_one_master) + PROMOTION
+    }
 }
 
-/// Computing takes no simulated time, so a JVM would start and serve at once. False if SIGTERM ends it meanwhile.
-pub async fn start_up(ignores_sigterm: bool) -> bool {
+/// False if SIGTERM ends the JVM meanwhile.
+pub async fn start_up(time: Duration, ignores_sigterm: bool) -> bool {
     let ended = async { if ignores_sigterm { pending().await } else { signal::terminated().await } };
-    matches!(select2(sleep(START_UP + PROMOTION), ended).await, Either::Left(()))
+    matches!(select2(sleep(time), ended).await, Either::Left(()))
 }
 
 /// The disk of the one under-store, with its files.
@@ -183,8 +193,9 @@ impl Place for Simulated<'_> {
         let Some((role, own)) = machine.jvm.clone() else { return Ok(()) };
         self.sim.lab().world.power_on(machine.host);
         let program = self.launcher.program(role, [own, more].concat()).client(self.sim);
+        let time = self.launcher.start_up_time(role);
         machine.process = Some(self.sim.start_client(&machine.name, async move {
-            if start_up(false).await { program.await } else { Err("killed by SIGTERM".into()) }
+            if start_up(time, false).await { program.await } else { Err("killed by SIGTERM".into()) }
         }));
         Ok(())
     }

@@ -134,7 +134,7 @@ impl Clients {
                 if ["list", "stat", "read", "read stored"].contains(&kind) { Access::Read } else { Access::Write };
             let now = || self.recorder.now();
             // What came of it is in the history.
-            let _ = self.recorder.stalls.measure((name.clone(), access), &now, is_answer, client.step(kind)).await;
+            let _ = self.recorder.stalls.measure((name.clone(), access), &now, is_answer, client.work(kind)).await;
         }
         self.recorder.stalls.exit(&name, true);
         self.running.fetch_sub(1, Relaxed);
@@ -227,6 +227,13 @@ impl Client {
             "list" | "stat" if !mix.writes() => "read stored",
             kind => kind,
         }
+    }
+
+    /// A step that finds its home gone with the journals is taken again in a new one: the refusal does not end a stall.
+    async fn work(&mut self, kind: &str) -> Result<(), Errno> {
+        let done = self.step(kind).await;
+        let has_moved = self.home.as_ref().is_some_and(|(_, made)| *made != self.all.epoch.load(Relaxed));
+        if done == Err(Errno::ENOENT) && has_moved { self.step(kind).await } else { done }
     }
 
     async fn step(&mut self, kind: &str) -> Result<(), Errno> {

@@ -20,6 +20,7 @@ use crate::rt::chan::Notify;
 use crate::rt::chance;
 use crate::rt::net::TcpListener;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
+use crate::stack::imitation;
 use crate::stack::master::config::MasterConfig;
 use crate::stack::observe::Observer;
 use crate::stack::wire::rpc::serve;
@@ -44,6 +45,8 @@ pub struct Peers {
     incoming: Mutex<Option<Incoming>>,
     /// The longest that a member waits, by chance, before it makes the group.
     patience: Duration,
+    /// How long it waits before that, once.
+    first_wait: Duration,
     /// How long it waits for a leader.
     leader_wait: Duration,
     /// After so long without a leader, a member asks whether it is still in the quorum.
@@ -90,6 +93,8 @@ impl Peers {
         // As far apart as election timeouts are.
         let apart = config.raft.election_max.saturating_sub(config.raft.election_min);
         let patience = if members.len() > 1 { apart } else { Duration::ZERO };
+        let first_wait =
+            if members.len() > 1 && imitation::is_on() { config.raft.election_min } else { Duration::ZERO };
         let leader_wait = LEADER_WAIT_MAX.min(config.raft.election_max * 2);
         Arc::new(Self {
             id,
@@ -101,6 +106,7 @@ impl Peers {
             gate: Mutex::new(gate),
             incoming: Mutex::new(None),
             patience,
+            first_wait,
             leader_wait,
             silence: config.raft.election_max,
             led: Mutex::new(Instant::now()),
@@ -184,8 +190,9 @@ impl Peers {
     /// make the same group, and only one wins the term.
     async fn form(&self) {
         let mut times = chance::stream("forming");
+        let mut wait = self.first_wait;
         loop {
-            sleep(times.duration(Duration::ZERO, self.patience)).await;
+            sleep(std::mem::take(&mut wait) + times.duration(Duration::ZERO, self.patience)).await;
             let others = self.ask_others().await;
             if any_has_entries(&others) {
                 return;
