@@ -19,7 +19,7 @@ RECORDINGS = FOLDER / "recordings.tsv"
 FAILURES = 10
 # Seconds; no case waits as long between two failures.
 HANG = 600
-# Its stalls depend on the order in which clients ask the old and the new leader, so it has a row for each order, from three runs.
+# Its stalls depend on whether clients ask the old or the new leader first, so three runs make a row for each order.
 BY_ORDER = "long-isolation"
 
 
