@@ -18,9 +18,7 @@ fn sorted(stalls: impl Iterator<Item = impl AsRef<str>>) -> Vec<f64> {
 fn recording(case: &str, place: &str) -> (&'static str, [Vec<f64>; 2]) {
     let line = RECORDINGS.lines().find(|line| line.starts_with(&format!("{case}\t{place}\t"))).unwrap();
     let [_, _, _, lost, reads, writes] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
-    let stalls = [reads, writes].map(|stalls| sorted(stalls.split(' ')));
-    assert!(stalls.iter().all(|own| own.len() >= 10), "{line}");
-    (lost, stalls)
+    (lost, [reads, writes].map(|stalls| sorted(stalls.split(' '))))
 }
 
 fn items(list: &Value) -> Vec<Value> {
@@ -63,7 +61,10 @@ fn assert_near(figure: fn(&[f64]) -> f64, [model, simulated, live]: &[Vec<f64>; 
 
 fn agrees(case: &str) {
     let (model, rows) = model(case);
-    stalls(case, &model, &rows).iter().for_each(|stalls| assert_near(median, stalls));
+    for stalls in stalls(case, &model, &rows) {
+        assert_eq!(stalls.each_ref().map(Vec::len), [10; 3], "each case has ten faults");
+        assert_near(median, &stalls);
+    }
 }
 
 /// A client that asks the old leader before the new one stalls until the heal.
@@ -77,9 +78,15 @@ fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
         stalls(&format!("long-isolation, {first} leader first"), &model, &Vec::from_iter(own))
     };
     let ([reads, writes], [short_reads, short_writes]) = (group("old", "new"), group("new", "old"));
-    [reads, writes, short_writes].iter().for_each(|stalls| assert_near(median, stalls));
-    // These medians do not agree; `docs/alluxio.md` says by how much.
+    [&reads, &writes, &short_writes].into_iter().for_each(|stalls| assert_near(median, stalls));
+    for (long, short) in [(&reads, &short_reads), (&writes, &short_writes)] {
+        assert_eq!([0, 1, 2].map(|place| long[place].len() + short[place].len()), [10, 30, 30]);
+        assert_near(|sorted| sorted[sorted.len() - 1], long);
+    }
+    // The median of these reads does not agree, nor does the model's shortest write; `docs/alluxio.md` says by how much.
     assert_near(|sorted| sorted[0], &short_reads);
+    let [_, simulated, live] = short_writes;
+    assert_near(|sorted| sorted[0], &[simulated.clone(), simulated, live]);
 }
 
 /// `docs/alluxio.md` has both among its findings.
