@@ -31,6 +31,8 @@ enum Bug {
     ExitsTwice(usize),
     /// The first close takes so many seconds.
     SlowClose(u64),
+    /// Making a file or a directory takes 4 s.
+    SlowChanges,
     /// A backup lacks the first file.
     IncompleteBackup,
 }
@@ -84,8 +86,15 @@ async fn serve(stream: TcpStream, tree: Tree, bug: Bug) {
         if let (Bug::SlowClose(seconds), true) = (bug, line.starts_with("complete") && writing.ends_with("/file-1")) {
             sleep(Duration::from_secs(seconds)).await;
         }
-        let said = answer(&tree, &mut writing, &Vec::from_iter(line.trim_end().split('\t')), bug);
-        let said = said.map_or("error\tno worker\n".into(), |said| format!("ok{said}\n"));
+        let words = Vec::from_iter(line.trim_end().split('\t'));
+        if bug == Bug::SlowChanges && ["create", "mkdir"].contains(&words[0]) {
+            sleep(Duration::from_secs(4)).await;
+        }
+        let said = if words[0] == "create" && !lock(&tree).contains_key(split(words[1]).0) {
+            "missing\n".into()
+        } else {
+            answer(&tree, &mut writing, &words, bug).map_or("error\tno worker\n".into(), |said| format!("ok{said}\n"))
+        };
         let _closed = stream.write_all(said.as_bytes()).await;
         line.clear();
     }
@@ -276,6 +285,15 @@ fn a_restore_loses_only_what_came_after_its_backup() {
         assert!(refused.screens[1].text.contains(said), "{:?}", refused.screens);
         assert_eq!((refused.screens[1].status, refused.verdict.good()), (1, false));
     }
+}
+
+#[test]
+fn a_stall_goes_on_when_the_writer_finds_its_directory_lost() {
+    let steps = "wait: 7s, kill: masters, run: alluxio formatMasters && alluxio-start.sh masters";
+    let outcome = judged(steps, Bug::SlowChanges);
+    let stalls = outcome.tables.iter().find(|table| table.title == "longest stalls").unwrap();
+    // The first directory, the refused create, the new directory, and the create in it.
+    assert_eq!(stalls.rows[0][3], "16.0 s", "{stalls:?}");
 }
 
 #[test]
