@@ -56,7 +56,8 @@ pub struct Output {
 
 /// The line that most likely says why a program failed.
 fn cause(output: &str) -> Option<&str> {
-    let fatal = ["panic: ", "fatal error: ", " C | ", r#""level":"fatal""#, r#""level":"panic""#, "FATAL"];
+    let fatal =
+        ["panic: ", "fatal error: ", "Fatal error: ", " C | ", r#""level":"fatal""#, r#""level":"panic""#, "FATAL"];
     let lines =
         || output.lines().rev().take(LAST_LINES).filter(|line| !line.starts_with([' ', '\t']) && !line.is_empty());
     let last_with = |words: &[&str]| lines().find(|line| words.iter().any(|word| line.contains(word)));
@@ -238,6 +239,7 @@ mod tests {
         for (output, want) in [
             ("ERROR slow\npanic: no commit\n\ngoroutine 1:\nmain.run()\n\tmain.go:3\n", Some("panic: no commit")),
             ("Traceback:\n  File x\nValueError: lost\nbye\n", Some("ValueError: lost")),
+            ("ERROR Main: Fatal error: no port\nWARN onError\n", Some("ERROR Main: Fatal error: no port")),
             ("starting\nno such key\n", Some("no such key")),
             ("", None),
         ] {

@@ -17,7 +17,7 @@ use stormglass_serve::child::{Signal as Real, send};
 use stormglass_serve::process::Runtime;
 
 use super::config::{self, Commands, Properties, SHARED_FILES};
-use super::{Installation, Place, Play, Signal, has_jvm};
+use super::{Installation, Place, Play, Signal, has_jvm, logs};
 use crate::base::{HostId, SimTime};
 use crate::harness::inject::Way;
 use crate::outcome::Outcome;
@@ -283,9 +283,7 @@ impl Place for Live<'_> {
             let _read_later = log.read_to_end(rest);
             let whole = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
             for line in String::from_utf8_lossy(rest.drain(..whole).as_slice()).lines() {
-                if !line.starts_with('\t') && ["ERROR", "Error", "Exception"].iter().any(|word| line.contains(word)) {
-                    line.clone_into(last_error);
-                }
+                logs::follow_errors(line, last_error);
                 lines.push((*member, line.to_owned()));
             }
         }

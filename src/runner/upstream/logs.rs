@@ -1,4 +1,4 @@
-//! What the log of an Alluxio master tells of its role and its workers.
+//! What the log of an Alluxio master tells of its role, its workers and its end.
 
 use std::collections::BTreeSet;
 
@@ -45,9 +45,36 @@ pub fn follow(line: &str, facts: &mut MasterFacts, workers: &mut BTreeSet<String
     facts.live_workers = workers.len();
 }
 
+/// Keeps what most likely explains an exit: a fatal error with its exception, or else the last error. A shutdown logs errors of its own.
+pub fn follow_errors(line: &str, kept: &mut String) {
+    if line.starts_with('\t') || !["ERROR", "Error", "Exception"].iter().any(|word| line.contains(word)) {
+        return;
+    }
+    if !kept.contains(": Fatal error") {
+        line.clone_into(kept);
+    } else if !kept.contains('\n') {
+        *kept += &format!("\n  {line}");
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_errors_of_a_shutdown_do_not_hide_the_fatal_one() {
+        let fatal = "ERROR AlluxioMasterProcess: Fatal error: Exception thrown in main serving thread";
+        let bind = "java.lang.RuntimeException: Failed to listen on address /0.0.0.0:20021";
+        let closed = "WARN GrpcServerProtocolService: installSnapshot onError";
+        for (lines, want) in [
+            (&[closed, fatal, bind, "\tat Exception.run", closed][..], format!("{fatal}\n  {bind}")),
+            (&[bind, closed, "INFO Stopped."], closed.into()),
+        ] {
+            let mut kept = String::new();
+            lines.iter().for_each(|line| follow_errors(line, &mut kept));
+            assert_eq!(kept, want);
+        }
+    }
 
     #[test]
     fn a_master_serves_from_its_start_as_primary_until_it_steps_down() {
