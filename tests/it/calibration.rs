@@ -78,20 +78,18 @@ fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
         stalls(&format!("long-isolation, {first} leader first"), &model, &Vec::from_iter(own))
     };
     let ([reads, writes], [short_reads, short_writes]) = (group("old", "new"), group("new", "old"));
-    [&reads, &writes, &short_writes].into_iter().for_each(|stalls| assert_near(median, stalls));
+    [&reads, &writes, &short_reads, &short_writes].into_iter().for_each(|stalls| assert_near(median, stalls));
     for (long, short) in [(&reads, &short_reads), (&writes, &short_writes)] {
-        assert_eq!([0, 1, 2].map(|place| long[place].len() + short[place].len()), [10, 30, 30]);
+        // A live master exited, and the last three faults of its run changed no leader.
+        assert_eq!([0, 1, 2].map(|place| long[place].len() + short[place].len()), [10, 30, 27]);
         assert_near(|sorted| sorted[sorted.len() - 1], long);
     }
-    // The median of these reads does not agree, nor does the model's shortest write; `docs/alluxio.md` says by how much.
     assert_near(|sorted| sorted[0], &short_reads);
-    let [_, simulated, live] = short_writes;
-    assert_near(|sorted| sorted[0], &[simulated.clone(), simulated, live]);
 }
 
-/// `docs/alluxio.md` has both among its findings.
+/// `docs/alluxio.md` has the exits and the unsynced journal among its findings.
 #[test]
-fn simulated_and_live_verdicts_differ_only_by_two_findings() {
+fn simulated_and_live_verdicts_differ_only_by_known_findings() {
     let verdicts = |place: &'static str| {
         let rows = RECORDINGS.lines().map(|line| Vec::from_iter(line.split('\t')));
         rows.filter(move |row| row[1] == place).map(|row| (row[0], row[2]))
@@ -99,7 +97,12 @@ fn simulated_and_live_verdicts_differ_only_by_two_findings() {
     let differing = verdicts("simulated").zip(verdicts("live")).filter(|(own, real)| own != real);
     assert_eq!(
         Vec::from_iter(differing.map(|((case, own), (_, real))| (case, own, real))),
-        [("one-restored", "safety", "data_loss"), ("short-polling", "pass", "crash")]
+        [
+            ("long-isolation, new leader first", "pass", "pass crash"),
+            ("long-isolation, old leader first", "pass", "pass crash"),
+            ("one-restored", "safety", "data_loss"),
+            ("short-polling", "pass", "crash"),
+        ]
     );
 }
 

@@ -9,7 +9,8 @@ workload: {clients: 0, programs: [reads, writes], root: /demo/work, tail: 0s, fi
 parameters: {raft: {snapshot_every: 2000000, heartbeat: 4s, election_timeout: {min: 8s, max: 16s}}, client: {request_timeout: 15s}}
 limits: {time: 1h}
 verdict: by_budget
+# The old leader rejoins only at the next TCP retransmission, up to 100 s after the heal, so the next fault waits for that.
 steps: [
-  wait: 20s, &fault {partition: {from: leader, for: 150s}}, &pause {wait: 200s},
+  wait: 20s, &fault {partition: {from: leader, for: 150s}}, &pause {wait: 300s},
   *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause, *fault, *pause,
 ]
