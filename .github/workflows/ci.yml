@@ -31,3 +31,19 @@ jobs:
             target
           key: ${{ runner.os }}-${{ hashFiles('rust-toolchain.toml', 'Cargo.lock') }}
       - run: .ci/run
+
+  # Each needs a build of its own, for which the gate has no time.
+  other-builds:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [features, raft]
+    env:
+      CARGO_INCREMENTAL: "0"
+      INSTA_UPDATE: "no"
+      PROPTEST_RNG_SEED: "1"
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/nightly ${{ matrix.stage }}

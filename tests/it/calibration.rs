@@ -67,7 +67,7 @@ fn agrees(case: &str) {
     }
 }
 
-/// A client that asks the old leader before the new one stalls until the heal.
+/// A client that asks the old leader before the new one may stall until the heal.
 #[test]
 fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
     let (model, rows) = model("long-isolation");
@@ -85,6 +85,9 @@ fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
         assert_near(|sorted| sorted[sorted.len() - 1], long);
     }
     assert_near(|sorted| sorted[0], &short_reads);
+    // The simulated writes spread more than the live ones; `docs/alluxio.md` says by how much.
+    let [model, _, live] = short_writes;
+    assert_near(|sorted| sorted[0], &[model.clone(), model, live]);
 }
 
 /// `docs/alluxio.md` has the exits and the unsynced journal among its findings.
