@@ -21,6 +21,9 @@ const PATH_STYLE: [&str; 2] = ["fs.s3a.path.style.access", "alluxio.underfs.s3.d
 /// With `true`, requests are not signed.
 pub const ANONYMOUS: &str = "fs.s3.anonymous";
 
+/// How many characters of the name of a key may be wrong, and its value is still masked.
+const TYPOS_MAX: usize = 4;
+
 /// Names of options, in the order in which they are looked for.
 struct Names {
     endpoint: &'static [&'static str],
@@ -54,6 +57,34 @@ const S3: Names = Names {
 pub fn is_key(option: &str) -> bool {
     TOKEN.contains(&option)
         || [OSS, COSN, S3].iter().any(|names| names.key_id.contains(&option) || names.key.contains(&option))
+}
+
+/// Whether a name is that of a key with a few typing mistakes.
+pub(super) fn resembles_key(option: &str) -> bool {
+    let option = option.to_ascii_lowercase();
+    let keys = [OSS, COSN, S3].into_iter().flat_map(|names| [names.key_id, names.key]).flatten();
+    keys.chain(&TOKEN).any(|key| strsim::levenshtein(&option, &key.to_ascii_lowercase()) <= TYPOS_MAX)
+}
+
+/// Whether it has only the characters of an option's name. After a typing mistake, a name can hold its value.
+pub(super) fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+}
+
+/// Refuses options that are not written `name=value`.
+///
+/// # Errors
+/// The position of the first such option, and the mistake. Its text is left out, because it may hold a key.
+#[doc(hidden)]
+pub fn check_written<'a>(written: impl IntoIterator<Item = &'a str>) -> Result<(), (usize, &'static str)> {
+    for (option, number) in written.into_iter().zip(1..) {
+        match option.split_once('=') {
+            None => return Err((number, "has no `=`; write NAME=VALUE")),
+            Some((name, _)) if !is_name(name) => return Err((number, "has no name before its `=`; write NAME=VALUE")),
+            Some(_) => {}
+        }
+    }
+    Ok(())
 }
 
 /// Options that are written `name=value`, with the keys among the secrets.

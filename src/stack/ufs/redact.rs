@@ -4,8 +4,10 @@
 //! Limit: a credential under a name that does not suggest one is not recognized.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
+use super::access::{is_name, resembles_key};
 use crate::base::Secret;
 
 /// These mark a credential anywhere in a name, ignoring case and punctuation.
@@ -32,7 +34,19 @@ pub fn is_credential(name: &str) -> bool {
 
 /// The value of an option as it may be shown.
 pub fn option(name: &str, value: &str) -> String {
-    if is_credential(name) { Secret::MASK.into() } else { text(value) }
+    if is_credential(name) || resembles_key(name) { Secret::MASK.into() } else { text(value) }
+}
+
+/// Plain options as they may be shown. Those that have no effect and may have a key in their name are left out.
+pub(crate) fn options(options: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let mut shown = BTreeMap::new();
+    for (name, value) in options {
+        // A key in Base64 can end with the only `=` of a mistyped option.
+        if is_name(name) && !value.trim_matches('=').is_empty() {
+            shown.insert(name.clone(), option(name, value));
+        }
+    }
+    shown
 }
 
 /// Masks the credentials in a command line or in YAML.

@@ -148,8 +148,7 @@ impl WriteType {
 
 impl std::fmt::Debug for MountOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let options: BTreeMap<_, _> =
-            self.options.iter().map(|(name, value)| (name, crate::stack::ufs::redact::option(name, value))).collect();
+        let options = crate::stack::ufs::redact::options(&self.options);
         f.debug_struct("MountOptions").field("options", &options).field("secrets", &self.secrets).finish()
     }
 }

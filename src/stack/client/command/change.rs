@@ -6,8 +6,10 @@
 use super::admin::mount_table;
 use super::session::Session;
 
+use super::CommandError;
+use super::args::Args;
 use crate::stack::fuse::FuseOptions;
-use crate::stack::ufs::access::options_of;
+use crate::stack::ufs::access::{check_written, options_of};
 use crate::stack::ufs::writable;
 use crate::stack::wire::master::{Admin, Change};
 use crate::stack::wire::{FsError, FsResult};
@@ -54,6 +56,12 @@ pub(super) async fn touch(at: &mut Session) -> FsResult<()> {
     at.client.complete(file.id, 0, at.deadline()).await?;
     at.line(&format!("{path} has been created"));
     Ok(())
+}
+
+/// Refuses a mistyped `--option`, without quoting it.
+pub(super) fn check(args: &Args) -> Result<(), CommandError> {
+    check_written(args.values("--option"))
+        .map_err(|(number, mistake)| CommandError::Option(format!("--option number {number} {mistake}")))
 }
 
 /// `fs mount`: all mounts, or a new one.

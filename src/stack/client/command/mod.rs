@@ -234,6 +234,7 @@ impl OperatorCommand {
             Some(row) => {
                 let args = Args::parse(row.words, row.usage, &words[row.length()..])?;
                 admin::check(&args)?;
+                change::check(&args)?;
                 Ok(Self { flavour, row, args })
             }
             None => {

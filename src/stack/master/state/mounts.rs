@@ -30,7 +30,7 @@ impl Mount {
         if !secrets {
             options.secrets.values_mut().for_each(|value| *value = Secret::default());
             // Keys may also stand among the plain options.
-            options.options.iter_mut().for_each(|(name, value)| *value = redact::option(name, value));
+            options.options = redact::options(&options.options);
         }
         let url = if secrets { self.url.clone() } else { redact::urls(&self.url) };
         MountInfo { path: path.into(), url, read_only: self.read_only, options }
