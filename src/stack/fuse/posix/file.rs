@@ -15,7 +15,7 @@ use crate::base::planted::Defect;
 use crate::rt::chan::{self, SharedLock, SharedLockGuard};
 use crate::stack::fuse::{Errno, NodeId};
 use crate::stack::master::wall_ms;
-use crate::stack::wire::{FileInfo, FsError};
+use crate::stack::wire::{Attributes, FileInfo, FsError};
 
 /// The largest file that can be written, in bytes: the largest object of S3.
 const SIZE_MAX: u64 = 5 << 40;
@@ -68,6 +68,8 @@ pub(super) struct Content {
     pub fresh: Option<FileInfo>,
     /// A time that was set since the last write.
     pub mtime_ms: Option<u64>,
+    /// What was set while another mount's file had the name.
+    pub attributes: Attributes,
 }
 
 impl Content {
@@ -280,7 +282,13 @@ impl Posix {
         if size > SIZE_MAX {
             return Err(Errno(libc::EFBIG));
         }
-        self.open(node, libc::O_WRONLY).await?;
+        match self.open(node, libc::O_WRONLY).await {
+            // Another mount has renamed a file that is open here.
+            Err(Errno::ESTALE) if self.file(node).is_ok() && self.own_path(node).await?.is_some() => {
+                lock(&self.table).open(node)?;
+            }
+            opened => opened?,
+        }
         let file = self.file(node)?;
         let cut = async {
             let mut content = file.content.lock().await;

@@ -1,11 +1,12 @@
 //! Lookup, attributes, directories, symbolic links, rename and removal.
 
+use super::file::Due;
 use super::table::{Place, kind, node_of};
 use super::{Kind, Owner, Posix, SetAttr, Stat};
 use crate::base::lock;
 use crate::stack::fuse::{Errno, NodeId};
 use crate::stack::master::wall_ms;
-use crate::stack::path_locks::Mode;
+use crate::stack::path_locks::{Mode, PathGuard};
 use crate::stack::wire::master::{Change, MasterAnswer, PosixChange, is_staged};
 use crate::stack::wire::{Attributes, FileInfo, FsError};
 
@@ -78,6 +79,37 @@ impl Posix {
         Ok(known.stat(node, self.owner))
     }
 
+    /// The path that a node's inode has now. None if another mount has replaced or removed it.
+    ///
+    /// A descriptor follows its file through another mount's renames. Any other call came by name, and gets none after such a rename.
+    pub(super) async fn own_path(&self, node: NodeId) -> Result<Option<(String, Option<PathGuard>)>, Errno> {
+        let (known_path, guard) = match self.path(node, None).await {
+            Ok((path, guard)) => (Some(path), Some(guard)),
+            Err(Errno::ESTALE) => (None, None),
+            Err(errno) => return Err(errno),
+        };
+        if node == NodeId::ROOT {
+            return Ok(known_path.map(|path| (path, guard)));
+        }
+
+        let inodes = lock(&self.table).get(node)?.possible_inodes();
+        let may_be_open = lock(&self.table).file(node).is_some() || self.known(node)?.kind == Kind::Dir;
+        for inode in inodes {
+            if let Some(path) = self.client().locate(inode).await? {
+                let is_meant = may_be_open || known_path.as_ref() == Some(&path);
+                return Ok(is_meant.then_some((path, guard)));
+            }
+        }
+
+        // A leader of protocol version 1 locates nothing.
+        let Some(path) = known_path else { return Ok(None) };
+        match self.client().stat_posix(&path).await {
+            Ok((info, _)) if lock(&self.table).get(node)?.is(info.id) => Ok(Some((path, guard))),
+            Ok(_) | Err(FsError::NotFound(_) | FsError::NotADirectory(_)) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     /// `chmod`, `chown`, `truncate` and `utimens`.
     pub async fn setattr(&self, node: NodeId, set: SetAttr) -> Result<Stat, Errno> {
         if let Some(size) = set.size {
@@ -95,8 +127,15 @@ impl Posix {
         if (mtime_ms.is_some() || attributes != Attributes::default())
             && lock(&self.table).get(node)?.place != Place::Unlinked
         {
-            let (path, _guard) = self.path(node, None).await?;
-            self.change(Change::Posix(PosixChange::Set { path, attributes: attributes.clone(), mtime_ms })).await?;
+            match (self.own_path(node).await?, content.as_mut()) {
+                (Some((path, _guard)), _) => {
+                    let set = PosixChange::Set { path, attributes: attributes.clone(), mtime_ms };
+                    self.change(Change::Posix(set)).await?;
+                }
+                // Its changes will replace the other mount's file, and take the attributes along.
+                (None, Some(content)) if content.due != Due::Never => content.attributes.update(&attributes),
+                (None, _) => return Err(self.stale()),
+            }
         }
         let mut table = lock(&self.table);
         let known = table.get(node)?;
@@ -107,7 +146,7 @@ impl Posix {
 
     /// Name, kind and node of each entry of a directory, by name. These are no lookups.
     pub async fn readdir(&self, node: NodeId) -> Result<Vec<(String, Kind, NodeId)>, Errno> {
-        let (path, _guard) = self.path(node, None).await?;
+        let Some((path, _guard)) = self.own_path(node).await? else { return Err(Errno::ENOENT) };
         let mut entries = self.entries(&path).await?;
         for (name, .., mtime_ms) in entries.extract_if(.., |(name, ..)| is_staged(name)).collect::<Vec<_>>() {
             if wall_ms().saturating_sub(mtime_ms) > ABANDONED_AFTER_MS {

@@ -40,17 +40,15 @@ impl Posix {
             (_, Some(fresh)) => self.first_version(node, fresh, spool).await?,
             (_, None) => self.replace(node, spool).await?,
         };
-        if let Some(mtime_ms) = content.mtime_ms {
+        if content.mtime_ms.is_some() || content.attributes != Attributes::default() {
             let (path, _guard) = self.locate(node, info.id).await?;
-            self.change(Change::Posix(PosixChange::Set {
-                path,
-                attributes: Attributes::default(),
-                mtime_ms: Some(mtime_ms),
-            }))
-            .await?;
-            info.mtime_ms = mtime_ms;
+            let set = PosixChange::Set { path, attributes: content.attributes.clone(), mtime_ms: content.mtime_ms };
+            self.change(Change::Posix(set)).await?;
+            info.mtime_ms = content.mtime_ms.unwrap_or(info.mtime_ms);
         }
-        (content.due, content.mtime_ms) = (Due::Never, None);
+        content.due = Due::Never;
+        content.mtime_ms = None;
+        content.attributes = Attributes::default();
         if content.head.is_some() {
             *content = Content::default();
         }

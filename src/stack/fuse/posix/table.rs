@@ -90,6 +90,12 @@ impl Node {
         self.seen.0
     }
 
+    /// That inode, and a later one whose publication got no answer.
+    pub fn possible_inodes(&self) -> Vec<InodeId> {
+        let later = self.inodes.last().filter(|last| **last != self.inode());
+        [self.inode()].into_iter().chain(later.copied()).collect()
+    }
+
     /// This inode is about to replace it.
     pub fn becomes(&mut self, inode: InodeId) {
         if self.inodes.len() == VERSIONS_KEPT {
