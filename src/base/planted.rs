@@ -188,6 +188,8 @@ defects! {
     StoredNameUnsynced = "stored-name-unsynced",
     /// A mount keeps the attributes of a directory's entries after it has changed one.
     OwnChangeUnseen = "own-change-unseen",
+    /// An upload replaces whatever object is at its place, also a newer one.
+    UploadReplacesAnyObject = "upload-replaces-any-object",
 }
 
 impl Defect {

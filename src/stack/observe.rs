@@ -123,6 +123,9 @@ pub struct Sizes {
     pub inodes: usize,
     /// Files on their way to an under-store.
     pub unpersisted: usize,
+    /// Conflict copies that this process has stored.
+    #[doc(hidden)]
+    pub conflicts: u64,
 }
 
 /// What a running worker tells of itself.
@@ -214,7 +217,13 @@ impl Observer {
     }
 
     pub(crate) fn count(&self, inodes: usize, unpersisted: usize) {
-        *lock(&self.sizes) = Sizes { inodes, unpersisted };
+        let mut sizes = lock(&self.sizes);
+        sizes.inodes = inodes;
+        sizes.unpersisted = unpersisted;
+    }
+
+    pub(crate) fn count_conflict(&self) {
+        lock(&self.sizes).conflicts += 1;
     }
 
     /// Looks at the quorum. `look` must not call back.

@@ -2,9 +2,11 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 mod commands;
+mod descriptors;
 mod foreign;
 mod formats;
 mod large;
+mod restored;
 mod unfinished;
 
 use std::collections::BTreeMap;
@@ -133,6 +135,19 @@ impl Jindo {
         self.lab.world.set_address(self.master, Ipv4Addr::new(10, 0, 1, self.moves));
         meanwhile(self);
         self.start_master();
+    }
+
+    /// The files of the master and of the worker.
+    fn on_disks(&self) -> Stored {
+        let mut files = Vec::new();
+        for (disk, root) in [(self.disk, "/root/jindofsx-meta"), (self.cache, "/dev/shm")] {
+            let on_disk = |fs: &FileSystem| -> Stored {
+                let walk: BTreeMap<String, Option<&[u8]>> = fs.walk();
+                walk.into_iter().filter_map(|(path, bytes)| Some((format!("{root}{path}"), bytes?.to_vec()))).collect()
+            };
+            files.extend(self.lab.disks.look(disk, on_disk).unwrap());
+        }
+        files
     }
 
     fn run_for(&self, span: Duration) {

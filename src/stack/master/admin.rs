@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::members::{NodeId, Peer};
 use super::service::Service;
-use super::state::Command;
+use super::state::{Command, Part};
 use super::term::Term;
 use crate::base::planted::Defect;
 use crate::stack::wire::master::Admin;
@@ -42,14 +42,41 @@ impl Service {
                 self.journal(term, Command::UpdateMount { path, options }).await?.result?;
                 // The operator may revoke the old key next, under an upload that has begun with it.
                 if !Defect::UploadsKeepOldKey.is_planted() {
-                    let mounts: Vec<_> = self
-                        .replica
-                        .read(|state, _| state.mounts().map(|(path, mount)| mount.info(path, true)).collect());
-                    self.ufs.learn(&mounts);
+                    self.tell_store_of_mounts();
                 }
                 Ok(())
             }
+            Admin::MoveStore { path, url } => {
+                if !self.guard_uploads(term).await? {
+                    return Err(FsError::Unavailable("not all masters are known to speak protocol version 4".into()));
+                }
+                self.journal(term, Command::Part(Part::MoveStore { path, url })).await?.result?;
+
+                // The store still takes the old location for the mount's.
+                self.tell_store_of_mounts();
+                self.hurry_all(term);
+                Ok(())
+            }
+            Admin::AllWorkersPresent => {
+                term.workers.expect_no_more();
+                self.hurry_all(term);
+                Ok(())
+            }
             Admin::Checkpoint => self.group.checkpoint().await,
+        }
+    }
+
+    fn tell_store_of_mounts(&self) {
+        let mounts: Vec<_> =
+            self.replica.read(|state, _| state.mounts().map(|(path, mount)| mount.info(path, true)).collect());
+        self.ufs.learn(&mounts);
+    }
+
+    /// Has every pending file tried again at once.
+    fn hurry_all(&self, term: &Term) {
+        let pending: Vec<_> = self.replica.read(|state, _| state.wanted().collect());
+        for file in pending {
+            term.hurry(file);
         }
     }
 

@@ -8,7 +8,7 @@ use super::service::Service;
 use super::state::{Command, PERSISTENCE_DIR, Part, Reply, UfsEntry, UfsListing, Unloaded};
 use super::term::Term;
 use crate::base::planted::{Bug, planted};
-use crate::base::{lock, sometimes};
+use crate::base::sometimes;
 use crate::rt::time::{Duration, timeout};
 use crate::stack::path_locks::Mode;
 use crate::stack::ufs;
@@ -120,55 +120,12 @@ impl Service {
         match dir.ufs {
             _ if !dir.dir => Err(FsError::NotADirectory(path.into())),
             // A listing ended while this request waited: an earlier attempt of it, or the first listing.
-            _ if term.listed_since(dir.id, asked) && self.unreadable(term, path).is_empty() => Ok(()),
+            _ if term.listed_since(dir.id, asked) && self.stranded(term, path).is_empty() => Ok(()),
             Some(UfsRef { url, .. }) => {
                 term.jobs.run(Job::Reload(Unloaded { dir: path.into(), url }), turn).await?.result.map(drop)
             }
             None => Err(FsError::Invalid(format!("{path} lies on no under-store"))),
         }
-    }
-
-    /// The files in `dir` that wait for their upload, and of which a block is on no live worker.
-    fn unreadable(&self, term: &Term, dir: &str) -> Vec<FileInfo> {
-        let waiting = self.replica.read(|state, _| {
-            let files = state.list(dir).unwrap_or_default().into_iter();
-            let waiting = files.filter(|file| state.is_wanted(file.id));
-            waiting.map(|file| (state.needed_blocks(file.id), file)).collect::<Vec<_>>()
-        });
-        let missing = |blocks: Vec<_>| term.workers.locations(blocks.into_iter()).iter().any(Vec::is_empty);
-        waiting.into_iter().filter_map(|(blocks, file)| missing(blocks).then_some(file)).collect()
-    }
-
-    /// Such a file was uploaded after the backup that it comes from, if its object is not older. A first version can be told by its length too.
-    async fn recover(&self, term: &Term, dir: &str, found: &[ufs::Dated]) -> FsResult<()> {
-        for file in self.unreadable(term, dir) {
-            let first = !self.replica.read(|state, _| state.shadows(file.id));
-            let same = |(object, mtime_ms): &&ufs::Dated| {
-                // Buckets tell whole seconds.
-                let later = mtime_ms.is_some_and(|mtime_ms| mtime_ms / 1000 >= file.mtime_ms / 1000);
-                object.name == file.name && !object.dir && (later || first && object.length == file.length)
-            };
-            let wanted = self.replica.read(|state, _| state.wanted_file(file.id));
-            let (Some((object, _)), Some(wanted)) = (found.iter().find(same), wanted) else { continue };
-            term.past_safe_mode()?;
-            let (live, lost) = term.workers.summaries();
-            if live.is_empty() && lost.is_empty() {
-                return Err(FsError::Unavailable("no worker has registered yet".into()));
-            }
-            let restored = lock(&self.restored).is_some_and(|index| file.version <= index) && lost.is_empty();
-            let needed = self.replica.read(|state, _| state.needed_blocks(file.id));
-            if !restored && !needed.into_iter().any(|block| term.workers.is_gone(block)) {
-                tracing::warn!(
-                    url = wanted.target,
-                    "not taken for the file: a worker that is away may have other content"
-                );
-                continue;
-            }
-            // With a fingerprint that no object has, the listing replaces the file by the object.
-            let fingerprint = if object.length == file.length { object.fingerprint.clone() } else { "replaced".into() };
-            self.journal(term, Command::Persisted { file: file.id, url: wanted.target, fingerprint }).await?;
-        }
-        Ok(())
     }
 
     /// Lists a directory and journals what it holds.
@@ -185,7 +142,7 @@ impl Service {
             return Err(FsError::Unavailable(format!("{} is being renamed", unloaded.dir)));
         }
         if again {
-            self.recover(term, &unloaded.dir, &found).await?;
+            self.recover_listed(term, &unloaded.dir, &unloaded.url, &found).await?;
         }
         let mut found = found.into_iter();
         loop {

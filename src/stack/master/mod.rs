@@ -15,6 +15,8 @@
 //! | `loading` | directories from under-stores |
 //! | `lineage` | lost files that can be made again |
 //! | `persist`, `uploads` | files on their way to under-stores |
+//! | `conflicts` | an upload meets an object that it was not meant to replace |
+//! | `stranded` | files whose blocks are gone, and whose objects are there |
 //! | `through`, `transfer`, `unmount` | changes that an under-store must make first, or must be waited for |
 //! | `upgrade` | when the journal may hold entries of a newer protocol version |
 //! | `jobs` | under-store work that outlasts a request |
@@ -26,6 +28,7 @@
 mod admin;
 pub mod backup;
 pub mod config;
+mod conflicts;
 mod group;
 mod jobs;
 mod lineage;
@@ -44,6 +47,7 @@ pub mod server;
 mod service;
 mod shared;
 pub mod state;
+mod stranded;
 mod sweep;
 mod term;
 mod through;
@@ -55,6 +59,8 @@ mod workers;
 mod writes;
 
 pub use config::{MasterConfig, RaftTimes};
+#[doc(hidden)]
+pub use conflicts::CONFLICT_MARK;
 pub use server::{Master, MasterError};
 pub(crate) use service::wall_ms;
 pub use shared::SharedJournal;

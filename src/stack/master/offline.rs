@@ -54,7 +54,9 @@ impl StoredJournal {
         self.ids().any(|held| held == id)
     }
 
-    fn ids(&self) -> impl Iterator<Item = EntryId> {
+    /// The entries that it can be replayed to, in order.
+    #[doc(hidden)]
+    pub fn ids(&self) -> impl Iterator<Item = EntryId> {
         let entries = self.entries.iter().map(|entry| EntryId { term: entry.epoch, index: entry.index });
         self.snapshot.iter().map(|(id, _)| *id).chain(entries)
     }

@@ -4,6 +4,7 @@
 //! each under a temporary name, renames it into place and journals that it is there. A small new file goes to a bucket in
 //! one conditional PUT instead. What fails is tried again, after 1 s at first and 1 h at last. The renaming into place locks the file's path, so that a file that is removed or renamed meanwhile does not
 //! come back under its old name. A file that gets a new version meanwhile is still uploaded, or a busy one would never be.
+//! It replaces only what it was meant to replace: see `conflicts`.
 //! Differs: there is no job service; the bytes go through the leader.
 
 use std::collections::BTreeMap;
@@ -13,8 +14,9 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
+use super::conflicts::{Digester, Landed, Uploaded};
 use super::service::{Service, paths};
-use super::state::{Command, Part, Wanted};
+use super::state::{Command, Digest, Part, Replaceable, Wanted};
 use super::term::Term;
 use crate::base::lock;
 use crate::base::planted::Defect;
@@ -154,15 +156,17 @@ impl Service {
 
     /// Writes one wanted file to its under-store. Returns whether that has left no temporary object.
     async fn persist(&self, term: &Term, file: InodeId) -> FsResult<bool> {
+        if Box::pin(self.recover_pending(term, file)).await? {
+            return Ok(true);
+        }
         let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Ok(true) };
         if self.put_new(term, file, &wanted).await? {
             return Ok(true);
         }
-        let whole = self.upload(term, file, &wanted).await?;
-        if whole {
-            self.land(term, file, &wanted).await?;
-        }
-        Ok(whole)
+
+        let Some(digest) = self.upload(term, file, &wanted).await? else { return Ok(false) };
+        Box::pin(self.land(term, &Uploaded { file, temporary: &wanted.temporary, digest })).await?;
+        Ok(true)
     }
 
     /// Writes a small file that replaces nothing straight to its place. Returns whether that has settled it.
@@ -182,12 +186,18 @@ impl Service {
         }
         term.uploads.note_read(file, true);
         term.uploads.keep_channels(channels);
-        self.upgrade(term).await?;
+        self.guard_uploads(term).await?;
         self.sweep(term, &wanted.temporary).await?;
         let Some((_, _turn)) = self.lock_newest(term, file).await? else { return Ok(true) };
         let Some(now) = self.replica.read(|state, _| state.wanted_file(file).filter(|_| !state.shadows(file))) else {
             return Ok(false);
         };
+
+        let mut digester = Digester::new();
+        digester.add(&bytes);
+        let sent = Replaceable::Sent { file, url: now.target.clone(), digest: digester.finish() };
+        self.note_versions(term, file, vec![sent]).await?;
+
         term.uploads.lands(file);
         let put = step(now.length, self.ufs.put_new(&now.target, bytes.into(), &wanted.temporary)).await;
         // A name that is taken may have been taken by this very request, if it was sent twice.
@@ -237,11 +247,14 @@ impl Service {
         Ok(None)
     }
 
-    /// Moves the uploaded content of `file` to its place.
-    async fn land(&self, term: &Term, file: InodeId, uploaded: &Wanted) -> FsResult<()> {
+    /// Moves an uploaded content to its place.
+    async fn land(&self, term: &Term, uploaded: &Uploaded<'_>) -> FsResult<()> {
+        let file = uploaded.file;
         // Early, so that a master that is down later does not keep intents out of the journal.
         let upgraded = self.upgrade(term).await?;
-        self.sweep(term, &uploaded.temporary).await?;
+        self.guard_uploads(term).await?;
+        self.sweep(term, uploaded.temporary).await?;
+
         let locked = self.lock_newest(term, file).await?;
         let newest =
             locked.as_ref().and_then(|(now, _)| Some((*now, self.replica.read(|state, _| state.wanted_file(*now))?)));
@@ -249,15 +262,18 @@ impl Service {
             Some((newest, now)) if newest == file => now,
             Some((newest, now)) if upgraded => {
                 self.journal(term, Command::Part(Part::Shadow(newest))).await?.result?;
-                return step(uploaded.length, self.ufs.rename(&uploaded.temporary, &now.target, false)).await;
+                return self.put_in_place(term, uploaded, newest, &now.target).await.map(drop);
             }
             _ => {
                 drop(locked);
-                return step(0, self.ufs.delete(&uploaded.temporary, false)).await;
+                return step(0, self.ufs.delete(uploaded.temporary, false)).await;
             }
         };
+
         term.uploads.lands(file);
-        step(now.length, self.ufs.rename(&uploaded.temporary, &now.target, false)).await?;
+        if self.put_in_place(term, uploaded, file, &now.target).await? == Landed::Beside {
+            return Ok(());
+        }
         let there = step(0, self.ufs.stat(&now.target)).await?;
         if there.length != now.length {
             return Err(FsError::Io(format!("{} has {} bytes, not {}", now.target, there.length, now.length)));
@@ -265,15 +281,15 @@ impl Service {
         self.persisted(term, file, now, there.fingerprint).await
     }
 
-    /// Returns whether it was wanted to the end.
-    async fn upload(&self, term: &Term, file: InodeId, wanted: &Wanted) -> FsResult<bool> {
+    /// Writes the temporary object. Returns none if the file was not wanted to the end.
+    async fn upload(&self, term: &Term, file: InodeId, wanted: &Wanted) -> FsResult<Option<Digest>> {
         let mut writer = if self.replica.read(|state, _| state.shadows(file)) {
             step(0, self.ufs.create_like(&wanted.temporary, wanted.length, &wanted.target)).await?
         } else {
             step(0, self.ufs.create_sized(&wanted.temporary, wanted.length)).await?
         };
         let written = self.write(term, file, wanted, &mut *writer).await;
-        if written != Ok(true)
+        if !matches!(written, Ok(Some(_)))
             && let Err(error) = step(0, writer.abort()).await
         {
             tracing::info!(url = %wanted.temporary, %error, "the parts of a failed upload stay until the next try");
@@ -281,15 +297,22 @@ impl Service {
         written
     }
 
-    async fn write(&self, term: &Term, file: InodeId, wanted: &Wanted, writer: &mut dyn UfsWriter) -> FsResult<bool> {
+    async fn write(
+        &self,
+        term: &Term,
+        file: InodeId,
+        wanted: &Wanted,
+        writer: &mut dyn UfsWriter,
+    ) -> FsResult<Option<Digest>> {
         let places = term.workers.locations(wanted.blocks.iter().map(|(block, _)| *block));
         let (mut channels, mut start) = (term.uploads.channels(), 0);
         let stored = self.replica.read(|state, _| state.stored_head(file));
+        let mut digester = Digester::new();
         for ((block, length), places) in wanted.blocks.iter().zip(places) {
             let mut at = 0;
             while at < *length {
                 if self.newest(term, file).is_none() {
-                    return Ok(false);
+                    return Ok(None);
                 }
                 let part = (*block, at, Threshold::CopyChunk.piece(CHUNK, length - at));
                 let mut bytes = read(&mut channels, &places, part).await;
@@ -303,6 +326,7 @@ impl Service {
                 }
                 let bytes = bytes.inspect_err(|_| term.uploads.note_read(file, false))?;
                 at += bytes.len() as u64;
+                digester.add(&bytes);
                 step(wanted.length / 10_000, writer.write(bytes)).await?;
                 term.uploads.progress();
             }
@@ -316,7 +340,7 @@ impl Service {
             return Err(FsError::Io(why));
         }
         term.uploads.progress();
-        Ok(true)
+        Ok(Some(digester.finish()))
     }
 
     /// Reads a shared block that is lost or damaged from the object of the older version, and gives it to a worker again. A later version

@@ -146,6 +146,9 @@ fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
         Command::LoadUfs(listing) | Command::Part(Part::Listing(listing)) => {
             state.replaced_by(listing).map(NamespaceChange::Revalidated).collect()
         }
+        Command::Part(Part::Supersede { file, .. }) => {
+            state.locate(*file).map(NamespaceChange::Revalidated).into_iter().collect()
+        }
         _ => Vec::new(),
     }
 }

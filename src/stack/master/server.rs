@@ -240,9 +240,8 @@ fn enter_office(service: &Service, term: u64) -> Option<Arc<Term>> {
 /// Leads: the group says so, and the name of this office is in the journal.
 async fn prove(service: &Service, name: u64) -> FsResult<()> {
     service.group.confirm().await?;
-    // A majority of masters cannot go back to an older journal unnoticed; a lone one can.
-    let alone = service.config.members.len() == 1 && service.config.shared.is_none();
-    let restarted = alone && service.replica.read(|state, _| state.offices() > 0);
+    // All journals may have been restored from a snapshot, and workers may hold blocks under the numbers that come next.
+    let restarted = service.config.shared.is_none() && service.replica.read(|state, _| state.offices() > 0);
     let command = if restarted { Command::Renumber { name } } else { Command::Office { name } };
     service.group.propose(command).await.map(drop)
 }

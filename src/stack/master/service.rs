@@ -21,6 +21,9 @@ use crate::stack::ufs::UnderStore;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, PosixChange, is_staged};
 use crate::stack::wire::{BlockId, BlockInfo, FsError, FsResult, Mark, OpId, TierUsage, WorkerId};
 
+/// How long an open waits to learn whether the under-store has a file whose blocks are gone.
+const RECOVER_WITHIN: Duration = Duration::from_secs(2);
+
 /// What the rpc port's handlers share.
 pub(super) struct Service {
     pub(super) config: MasterConfig,
@@ -290,6 +293,8 @@ impl Service {
             && term.workers.locations(blocks.iter().map(|(id, _)| *id)).iter().any(Vec::is_empty)
         {
             self.revalidate(term, path, &info).await?;
+            // If the store does not answer, the client learns that a block has no location.
+            let _best_effort = time::timeout(RECOVER_WITHIN, Box::pin(self.recover_pending(term, info.id))).await;
         }
         let (index, found) = self.replica.read(|state, index| (index, state.blocks(path)));
         let (info, blocks) = found.map_err(|error| Refusal { index, error })?;

@@ -21,7 +21,7 @@ use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::stack::observe::{Observer, Role};
 use crate::stack::path_locks::PathLocks;
 use crate::stack::wire::master::MasterRequest;
-use crate::stack::wire::{FsError, FsResult, InodeId};
+use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId};
 
 /// How many files' sync times are kept: `alluxio.master.ufs.path.cache.capacity`.
 const SYNCED_MAX: usize = 100_000;
@@ -42,8 +42,8 @@ pub(super) struct Term {
     pub(super) paths: PathLocks,
     pub(super) jobs: Jobs,
     pub(super) uploads: Arc<Uploads>,
-    /// When a master last turned out to be older, or did not tell its version.
-    pub(super) versions_asked: Mutex<Option<Instant>>,
+    /// When the masters were last asked for their protocol versions, and the newest one that all of them named.
+    pub(super) versions_asked: Mutex<Option<(Instant, u16)>>,
     /// The bytes that no worker may evict, and when they were counted.
     pub(super) unstored: Mutex<Option<(Instant, u64)>>,
     /// The directory that was listed last, and the journal index of that.
@@ -60,6 +60,8 @@ pub(super) struct Term {
     synced: Mutex<BTreeMap<InodeId, Instant>>,
     /// Another file can be made again.
     pub(super) derived: Notify,
+    /// The journal index at which it began.
+    first_index: u64,
     safe_until: Instant,
     /// Until then nothing is answered that a journal put back to an older state would answer wrongly, unless a worker
     /// came that has seen no more than is here. None for a group of masters: a majority vouches for each.
@@ -82,6 +84,7 @@ impl Term {
         replica.keep_freed(true);
         // More than its own office: its journal was there before it.
         let recovered_alone = config.members.len() == 1 && replica.read(|state, _| state.offices() > 1);
+        let first_index = replica.read(|_, index| index);
         let (reads, writes) = (Arc::new(Reads::default()), Arc::new(Writes::default()));
         let (paths, uploads) =
             (PathLocks::default(), Arc::new(Uploads::new(replica.read(|state, _| state.wanted().collect()))));
@@ -133,6 +136,7 @@ impl Term {
             urgent: Mutex::default(),
             synced: Mutex::default(),
             derived: Notify::new(),
+            first_index,
             safe_until,
             alone_until,
             refusal: Mutex::default(),
@@ -183,6 +187,11 @@ impl Term {
     /// The refusal, if so.
     pub(super) fn past_safe_mode(&self) -> FsResult<()> {
         if self.safe_mode() { Err(FsError::Unavailable("master in safe mode".into())) } else { Ok(()) }
+    }
+
+    /// Whether the file was last changed in an earlier term. Only such a file can come from a restored journal.
+    pub(super) const fn inherited(&self, file: &FileInfo) -> bool {
+        file.version <= self.first_index
     }
 
     /// Has a wanted file written at once.

@@ -71,6 +71,12 @@ impl Service {
         if let Some(url) = self.replica.read(|state, _| state.directory_to_store(plain)) {
             self.in_time(self.ufs.make_dir(&url)).await?;
         }
+        if let Change::Rename { to, .. } = plain
+            && self.exists(to)
+        {
+            // The source notes which object it replaces, if it is not stored itself.
+            self.guard_uploads(term).await?;
+        }
         self.note_landings(term, plain).await?;
         if let Ok(Some(effect)) = self.replica.read(|state, _| state.effect(plain)) {
             let journaled = self.upgrade(term).await?;
@@ -243,11 +249,8 @@ impl Service {
         let known = self.replica.read(|state, _| state.stored_files(source));
         match &effect {
             Effect::Delete { url, dir: true } if work.resumed => {
-                let pending = self.replica.read(|state, _| {
-                    let files = state.unstored_files(source).unwrap_or_default().into_iter();
-                    files.filter_map(|file| Some(state.wanted_file(file)?.target)).collect()
-                });
-                self.in_time(self.remove_known(url, &known, &pending)).await?;
+                let known = [known, self.objects_of_pending(source).await?].concat();
+                self.in_time(self.remove_known(url, &known)).await?;
             }
             Effect::Delete { url, dir } => {
                 let version = known.first().filter(|(_, file)| work.resumed && file.url == *url);
@@ -276,7 +279,12 @@ impl Service {
                 }
             }
             Effect::Rename { from, to, dir } => {
-                self.copy(term, (from, to, *dir), known, &mut work.copies.sources).await?
+                if work.resumed && work.copies.sources.is_none() {
+                    let target = paths(&change).last().unwrap_or_default();
+                    self.keep_unknown_targets((from, to, *dir), target).await?;
+                }
+                self.copy(term, (from, to, *dir), known, &mut work.copies.sources).await?;
+                self.note_copied_versions(term, (from, to), source).await?;
             }
         }
         // Not in the queue, where it would be given up with its request: it is done in the under-store.

@@ -2,13 +2,13 @@
 //!
 //! A bucket cannot rename. Its objects are copied, and the old names stay until the journal has the new ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures_util::future::try_join;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::service::Service;
-use super::state::{Command, Part};
+use super::state::{Command, Part, Replaceable};
 use super::term::Term;
 use crate::base::planted::Defect;
 use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsResult, child_url};
@@ -108,6 +108,78 @@ impl Service {
         Ok(())
     }
 
+    /// The pending files at and below `path`, each with the URL of its place.
+    fn pending_below(&self, path: &str) -> Vec<(InodeId, String)> {
+        self.replica.read(|state, _| {
+            let files = state.unstored_files(path).unwrap_or_default().into_iter();
+            files.filter_map(|file| Some((file, state.wanted_file(file)?.target))).collect()
+        })
+    }
+
+    /// The objects that the uploads of the pending files at and below `path` would replace.
+    pub(super) async fn objects_of_pending(&self, path: &str) -> FsResult<Vec<(InodeId, UfsRef)>> {
+        let mut objects = Vec::new();
+        for (file, url) in self.pending_below(path) {
+            if let Some(fingerprint) = self.replaced_by_upload(file, &url).await? {
+                objects.push((file, UfsRef { url, fingerprint }));
+            }
+        }
+        Ok(objects)
+    }
+
+    /// Keeps a copy of each object that a resumed rename to the path `target` would replace, and was not meant to. The intent may come
+    /// from a restored journal, long after both names were written again.
+    pub(super) async fn keep_unknown_targets(&self, (from, to, dir): Move<'_>, target: &str) -> FsResult<()> {
+        let (sources, targets) = self.in_time(try_join(self.versions(from, dir), self.versions(to, dir))).await?;
+        let mut known = self.replica.read(|state, _| state.stored_files(target));
+        known.extend(self.objects_of_pending(target).await?);
+
+        for (rest, object) in &targets {
+            let Some(source) = sources.get(rest) else { continue };
+            let is_known = known.iter().any(|(_, file)| file.fingerprint == object.fingerprint);
+            if is_known || source.fingerprint == object.fingerprint {
+                continue;
+            }
+
+            // The copy of a multipart object has another fingerprint.
+            let url = format!("{to}{rest}");
+            let is_copy = source.length == object.length
+                && self.digest_of(&format!("{from}{rest}"), source).await? == self.digest_of(&url, object).await?;
+            if !is_copy {
+                self.keep_copy(&url, object.length).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The object of a pending file's older version moves with it. Journals the copies that got another fingerprint.
+    pub(super) async fn note_copied_versions(
+        &self,
+        term: &Term,
+        (from, to): (&str, &str),
+        source: &str,
+    ) -> FsResult<()> {
+        for (file, url) in self.pending_below(source) {
+            let Some(rest) = url.strip_prefix(from) else { continue };
+            let noted = self.replica.read(|state, _| state.noted_versions(file).to_vec());
+            if !noted.iter().any(|version| matches!(version, Replaceable::Stored(_))) {
+                continue;
+            }
+
+            let Some(copy) = self.in_time(self.version(&format!("{to}{rest}"))).await? else { continue };
+            let copy = Replaceable::Stored(copy.fingerprint);
+            if noted.contains(&copy) {
+                continue;
+            }
+
+            let original = self.in_time(self.version(&url)).await?;
+            if original.is_some_and(|original| noted.contains(&Replaceable::Stored(original.fingerprint))) {
+                self.note_versions(term, file, vec![copy]).await?;
+            }
+        }
+        Ok(())
+    }
+
     async fn copy_all(
         &self,
         (from, to, dir): Move<'_>,
@@ -171,19 +243,10 @@ impl Service {
     }
 
     /// Removes a directory as far as the journal knows it. Other objects may have come since a client asked.
-    ///
-    /// Whatever is at the URL of a `pending` file goes too. It is an older version, or else the upload would have replaced it.
-    pub(super) async fn remove_known(
-        &self,
-        top: &str,
-        known: &[(InodeId, UfsRef)],
-        pending: &BTreeSet<String>,
-    ) -> UfsResult<()> {
+    pub(super) async fn remove_known(&self, top: &str, known: &[(InodeId, UfsRef)]) -> UfsResult<()> {
         let known: BTreeMap<_, _> =
             known.iter().filter_map(|(_, file)| Some((file.url.strip_prefix(top)?, &file.fingerprint))).collect();
-        let is_known = |rest: &str, object: &UfsEntry| {
-            known.get(rest) == Some(&&object.fingerprint) || pending.contains(&format!("{top}{rest}"))
-        };
+        let is_known = |rest: &str, object: &UfsEntry| known.get(rest) == Some(&&object.fingerprint);
         match self.remove_those(top, true, self.versions(top, true).await?, is_known).await {
             Err(UfsError::Changed(url)) => {
                 tracing::warn!(url, "stays in the under-store: it may be newer than the delete of its directory");

@@ -7,7 +7,7 @@ use crate::base::lock;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::wire::{FsError, FsResult};
 
-/// How long an answer counts that a master is older, or does not answer.
+/// How long the masters' answers count. One that does not answer counts as the oldest.
 const ASK_AGAIN: Duration = Duration::from_secs(10);
 
 impl Service {
@@ -27,7 +27,7 @@ impl Service {
     /// An empty journal has nothing that an older release would need. At its first rename a master may be down, and could not tell its version.
     pub(super) async fn upgrade_new_group(&self, term: &Term) {
         let has_peers = self.config.members.len() > 1 && self.config.shared.is_none();
-        while has_peers && !self.upgrade(term).await.unwrap_or(false) {
+        while has_peers && !self.guard_uploads(term).await.unwrap_or(false) {
             sleep(ASK_AGAIN).await;
         }
     }
@@ -43,14 +43,31 @@ impl Service {
         Ok(())
     }
 
+    /// Whether uploads note the versions that they replace, which needs version 4. Beginning with that cannot be undone either.
+    pub(super) async fn guard_uploads(&self, term: &Term) -> FsResult<bool> {
+        if !self.upgrade(term).await? {
+            return Ok(false);
+        }
+        if self.replica.read(|state, _| state.guards_uploads()) {
+            return Ok(true);
+        }
+        if !self.all_speak(term, 4).await {
+            return Ok(false);
+        }
+
+        self.journal(term, Command::Part(Part::GuardUploads)).await?;
+        tracing::info!("all masters speak protocol version 4");
+        Ok(true)
+    }
+
     async fn all_speak(&self, term: &Term, version: u16) -> bool {
-        if lock(&term.versions_asked).is_some_and(|at| at.elapsed() < ASK_AGAIN) {
-            return false;
+        let recent = lock(&term.versions_asked).filter(|(at, _)| at.elapsed() < ASK_AGAIN);
+        if let Some((_, common)) = recent {
+            return common >= version;
         }
-        let all = self.group.common_version().await >= version;
-        if !all {
-            *lock(&term.versions_asked) = Some(Instant::now());
-        }
-        all
+
+        let common = self.group.common_version().await;
+        *lock(&term.versions_asked) = Some((Instant::now(), common));
+        common >= version
     }
 }

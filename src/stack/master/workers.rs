@@ -3,6 +3,7 @@
 //! Lock order: the registry's lock, then the replica's.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::registry::{Known, Registry, RegistryTimes};
@@ -21,6 +22,8 @@ pub(super) struct Workers {
     registry: Mutex<Registry>,
     /// Those that have asked for their id and not registered since.
     expected: Mutex<BTreeSet<WorkerId>>,
+    /// Whether an operator has said that every worker has registered.
+    all_present: AtomicBool,
     chance: Mutex<Stream>,
     replica: Replica,
     uploads: Arc<Uploads>,
@@ -34,6 +37,7 @@ impl Workers {
         Self {
             registry: Mutex::new(Registry::new(times)),
             expected: Mutex::default(),
+            all_present: AtomicBool::new(false),
             chance: Mutex::new(chance::stream("worker-ids")),
             replica,
             uploads,
@@ -113,6 +117,16 @@ impl Workers {
     /// Whether it is no use to wait for a worker that has this block.
     pub(super) fn is_gone(&self, block: BlockId) -> bool {
         self.with(|registry, now| registry.is_gone(block, now))
+    }
+
+    /// Every worker of the cluster has registered.
+    pub(super) fn expect_no_more(&self) {
+        self.all_present.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the block is known to be on no worker. Unlike [`Self::is_gone`], this does not follow from waiting.
+    pub(super) fn is_destroyed(&self, block: BlockId) -> bool {
+        self.with(|registry, _| registry.is_on_none(block, self.all_present.load(Ordering::Relaxed)))
     }
 
     /// Adds to each row how many bytes of its blocks the workers have.

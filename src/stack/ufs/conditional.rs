@@ -28,6 +28,14 @@ pub(super) struct Conditions {
     pub guard_puts: OnceLock<bool>,
 }
 
+/// What a copy may replace.
+#[derive(Clone, Copy)]
+pub(super) enum Over<'a> {
+    Any,
+    /// The object with this fingerprint, or none.
+    Only(Option<&'a str>),
+}
+
 impl Bucket {
     /// `request` is told whether to name its condition.
     async fn conditionally<F: Future<Output = UfsResult<()>>>(&self, request: impl Fn(bool) -> F) -> UfsResult<()> {
@@ -54,12 +62,16 @@ impl Bucket {
         }
     }
 
-    /// Copies an object of about `length` bytes over what `to` holds now.
-    pub async fn copy(&self, url: &str, (from, length): (&str, u64), to: &BucketUrl) -> UfsResult<()> {
+    /// Copies an object of about `length` bytes over what `to` holds now. [`UfsError::Changed`] if `over` does not allow that.
+    pub async fn copy(&self, url: &str, (from, length): (&str, u64), to: &BucketUrl, over: Over<'_>) -> UfsResult<()> {
         let there = &match self.stat(to).await {
             Err(UfsError::NotFound(_)) => None,
             found => Some(found?.0.fingerprint),
         };
+        if matches!(over, Over::Only(expected) if expected != there.as_deref()) {
+            return Err(UfsError::Changed(to.to_string()));
+        }
+
         let copy = |conditional: bool| async move {
             let options = CopyOptions {
                 if_not_exists: conditional && there.is_none(),

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
-use self::names::{aside, copy, is, is_temporary, make_dirs, parent, rename, settle};
+use self::names::{aside, copy, is, is_temporary, make_dirs, parent, rename, require_storable, settle};
 use super::writable::local_path;
 use super::{Dated, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
 use crate::base::lock;
@@ -188,9 +188,13 @@ impl UnderStore for LocalStore {
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {
+        Box::pin(async move { Ok(self.stat_dated(url).await?.0) })
+    }
+
+    fn stat_dated<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Dated> {
         Box::pin(async move {
             let path = self.path(url).await?;
-            unix::status(path).await.map(|found| entry(path, &found).0).map_err(|error| match error.kind() {
+            unix::status(path).await.map(|found| entry(path, &found)).map_err(|error| match error.kind() {
                 ErrorKind::NotADirectory => UfsError::NotFound(url.into()),
                 _ => failed(url, &error),
             })
@@ -229,14 +233,7 @@ impl UnderStore for LocalStore {
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move {
             let Place { path, root } = self.own(url, false).await?;
-            if !url.ends_with('/') && is(unix::status(&path).await, Type::Dir) {
-                return Err(failed(url, &ErrorKind::IsADirectory.into()));
-            }
-            let mut dir = parent(&path);
-            while dir.len() > root.len() && unix::status(dir).await.is_err() {
-                dir = parent(dir);
-            }
-            changed(url, unix::require_writable(dir).await)
+            changed(url, require_storable(&path, &root, url.ends_with('/')).await)
         })
     }
 

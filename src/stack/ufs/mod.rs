@@ -93,6 +93,12 @@ pub trait UnderStore: Send + Sync {
     /// One file.
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry>;
 
+    /// As [`Self::stat`], with the modification time.
+    #[doc(hidden)]
+    fn stat_dated<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Dated> {
+        Box::pin(async move { Ok((self.stat(url).await?, None)) })
+    }
+
     /// Exactly the `length` bytes at `offset` of the version named by `fingerprint`.
     ///
     /// # Errors
@@ -172,6 +178,21 @@ pub trait UnderStore: Send + Sync {
     fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
         let _ = (to, dir);
         Box::pin(async move { Err(UfsError::read_only(from)) })
+    }
+
+    /// Renames a file over the version `expected`, or without one to a free name. [`UfsError::Changed`] if `to` holds anything else.
+    #[doc(hidden)]
+    fn replace<'a>(&'a self, from: &'a str, to: &'a str, expected: Option<&'a str>) -> UfsFuture<'a, ()> {
+        Box::pin(async move {
+            let there = match self.stat(to).await {
+                Err(UfsError::NotFound(_)) => None,
+                found => Some(found?.fingerprint),
+            };
+            if there.as_deref() != expected {
+                return Err(UfsError::Changed(to.into()));
+            }
+            self.rename(from, to, false).await
+        })
     }
 
     /// Copies a file, replacing what has the name, or with `dir` a directory and all below.

@@ -134,6 +134,10 @@ impl UnderStore for Mounted {
         Box::pin(self.call(url, move || self.store.stat(url)))
     }
 
+    fn stat_dated<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Dated> {
+        Box::pin(self.call(url, move || self.store.stat_dated(url)))
+    }
+
     fn read<'a>(&'a self, url: &'a str, fingerprint: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes> {
         Box::pin(self.call(url, move || self.store.read(url, fingerprint, offset, length)))
     }
@@ -148,6 +152,10 @@ impl UnderStore for Mounted {
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
         Box::pin(self.call(to, move || self.store.rename(from, to, dir)))
+    }
+
+    fn replace<'a>(&'a self, from: &'a str, to: &'a str, expected: Option<&'a str>) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(to, move || self.store.replace(from, to, expected)))
     }
 
     fn copy<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {

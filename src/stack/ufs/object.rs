@@ -18,7 +18,7 @@ use opendal::{Executor, HttpTransporter, OperationContext, Operator};
 
 use super::access::{Access, Dialect};
 use super::bucket::{BucketUrl, KEY_BYTES_MAX, is_part};
-use super::conditional::Conditions;
+use super::conditional::{Conditions, Over};
 use super::fence::{Expected, Fence, fingerprint, if_match, sealed};
 use super::http::{Call, HttpClient};
 use super::location::Location;
@@ -235,7 +235,7 @@ impl ObjectStore {
     }
 
     /// Copies all, and with `remove` takes each away from where it was.
-    async fn relocate(&self, from: &str, to: &str, dir: bool, remove: bool) -> UfsResult<()> {
+    async fn relocate(&self, from: &str, to: &str, dir: bool, remove: bool, over: Over<'_>) -> UfsResult<()> {
         let (source, target): (BucketUrl, BucketUrl) = (from.parse()?, to.parse()?);
         if (source.scheme, &source.bucket) != (target.scheme, &target.bucket) {
             return Err(UfsError::Unsupported(format!("{from} and {to} lie in two buckets")));
@@ -268,7 +268,7 @@ impl ObjectStore {
                 (Duration::from_secs(length / SLOWEST_COPY), BucketUrl { key: target, ..place.clone() });
             // A copy is two requests.
             self.retry
-                .run_longer(from, more + self.retry.per_try(), || bucket.copy(from, (&source, length), &target))
+                .run_longer(from, more + self.retry.per_try(), || bucket.copy(from, (&source, length), &target, over))
                 .await?;
             if remove { self.retry.run(from, || bucket.delete(from, &source, None)).await } else { Ok(()) }
         };
@@ -325,10 +325,15 @@ impl UnderStore for ObjectStore {
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {
+        Box::pin(async move { Ok(self.stat_dated(url).await?.0) })
+    }
+
+    fn stat_dated<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Dated> {
         Box::pin(async move {
             let place: BucketUrl = url.parse()?;
             let bucket = self.bucket(&place)?;
-            Ok(self.retry.run(url, || bucket.stat(&place)).await?.0)
+            let metadata = self.retry.run(url, || bucket.head(&place)).await?;
+            Ok(dated(place.name(), &metadata))
         })
     }
 
@@ -398,11 +403,15 @@ impl UnderStore for ObjectStore {
     }
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.relocate(from, to, dir, true))
+        Box::pin(self.relocate(from, to, dir, true, Over::Any))
+    }
+
+    fn replace<'a>(&'a self, from: &'a str, to: &'a str, expected: Option<&'a str>) -> UfsFuture<'a, ()> {
+        Box::pin(self.relocate(from, to, false, true, Over::Only(expected)))
     }
 
     fn copy<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.relocate(from, to, dir, false))
+        Box::pin(self.relocate(from, to, dir, false, Over::Any))
     }
 
     fn knows(&self, url: &str) -> bool {

@@ -70,6 +70,7 @@ macro_rules! forward_to_store {
             list_with_hidden(url) -> Vec<UfsEntry>;
             probe(url) -> ();
             stat(url) -> UfsEntry;
+            stat_dated(url) -> Dated;
             create(url) -> Box<dyn UfsWriter>;
             create_sized(url, length: u64) -> Box<dyn UfsWriter>;
             create_like(url, length: u64, like: &'a str) -> Box<dyn UfsWriter>;
@@ -81,6 +82,7 @@ macro_rules! forward_to_store {
             prune(url) -> ();
             settle(url) -> ();
             rename(url, to: &'a str, dir: bool) -> ();
+            replace(url, to: &'a str, expected: Option<&'a str>) -> ();
             copy(url, to: &'a str, dir: bool) -> ();
         }
     };

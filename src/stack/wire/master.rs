@@ -119,6 +119,12 @@ pub enum Admin {
     Reload { path: String },
     /// `fs updateMount`: set these options of a mount, such as new keys. Answered when that is committed.
     UpdateMount { path: String, options: MountOptions },
+    /// The under-store of a mount lies at another URL now. Answered when that is committed. Since protocol version 4, as is the next.
+    #[doc(hidden)]
+    MoveStore { path: String, url: String },
+    /// Every worker of the cluster has registered, so a block that none of them has is lost.
+    #[doc(hidden)]
+    AllWorkersPresent,
 }
 
 /// A change that goes through the journal.

@@ -4,7 +4,7 @@
 //! write something new, the second test fails and names the files to add; `CONTRIBUTING.md` lists the versions.
 #![expect(clippy::disallowed_methods, reason = "the files that are kept lie on this machine")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::*;
@@ -55,13 +55,7 @@ fn stored() -> Stored {
     });
     jindo.run_for(Duration::from_secs(5));
     let mut files = vec![(BACKUP.to_owned(), backup)];
-    for (disk, root) in [(jindo.disk, "/root/jindofsx-meta"), (jindo.cache, "/dev/shm")] {
-        let on_disk = |fs: &FileSystem| -> Stored {
-            let walk: BTreeMap<String, Option<&[u8]>> = fs.walk();
-            walk.into_iter().filter_map(|(path, bytes)| Some((format!("{root}{path}"), bytes?.to_vec()))).collect()
-        };
-        files.extend(jindo.lab.disks.look(disk, on_disk).unwrap());
-    }
+    files.extend(jindo.on_disks());
     files
 }
 

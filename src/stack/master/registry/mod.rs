@@ -221,8 +221,12 @@ impl Registry {
     /// Whether no worker will report the block, `now` after the leadership began. Having no location does not show that: its holder
     /// may be cut off, or may not have found this leader yet.
     pub(super) fn is_gone(&self, block: BlockId, now: Duration) -> bool {
-        let heard_all = now > self.times.worker_timeout.max(RegistryTimes::default().worker_timeout)
-            && self.workers.values().all(|worker| worker.standing == Standing::Live);
+        self.is_on_none(block, now > self.times.worker_timeout.max(RegistryTimes::default().worker_timeout))
+    }
+
+    /// Whether the block's holder has come back without it, or else `knows_all` workers and they live without it.
+    pub(super) fn is_on_none(&self, block: BlockId, knows_all: bool) -> bool {
+        let heard_all = knows_all && self.workers.values().all(|worker| worker.standing == Standing::Live);
         !self.places.contains_key(&block)
             && (heard_all || self.workers.values().any(|worker| worker.vanished.contains(&block)))
     }

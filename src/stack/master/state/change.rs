@@ -3,11 +3,13 @@
 //! Each function first finds every reason to refuse, then changes: nothing is half done. The children of an under-store's
 //! directory that are not loaded yet are not seen here; the leader loads them first ([`State::unloaded`]).
 
+use std::collections::BTreeMap;
+
 use super::State;
 use super::command::Outcome;
 use super::mounts::Mount;
 use super::path::{FsPath, PATH_MAX};
-use super::tree::{Kind, Stamp, block_count, block_length, blocks_fit};
+use super::tree::{Inode, Kind, Stamp, block_count, block_length, blocks_fit};
 use crate::base::planted::{Bug, planted};
 use crate::stack::ufs::access::{ANONYMOUS, is_key};
 use crate::stack::wire::master::{Change, is_staged};
@@ -123,6 +125,7 @@ impl State {
         let name = to.split().map_or("", |(_, name)| name);
         self.inherit(source, from, replaced);
         if let Some(target) = replaced {
+            self.inherit_versions(source, target);
             self.forget(target, freed);
         }
         self.tree.relocate(source, target_parent, name, at);
@@ -244,6 +247,36 @@ impl State {
         Ok(Outcome::Done)
     }
 
+    /// Gives a mount, and every inode that is stored in it, the new location of its under-store.
+    pub(super) fn move_store(&mut self, path: &str, url: &str) -> FsResult<Outcome> {
+        let point = FsPath::parse(path)?;
+        let Some(mut mount) = self.mounts.get(point).cloned() else {
+            return Err(FsError::Invalid(format!("{path} is not a mount point")));
+        };
+        let top = self.tree.walk(point)?.id;
+        let other_points: Vec<InodeId> =
+            self.mounts().filter_map(|(other, _)| Some(self.stat(other).ok()?.id)).filter(|id| *id != top).collect();
+
+        let old_url = std::mem::replace(&mut mount.url, url.into());
+        self.mounts.insert(point, mount);
+
+        let mut open = vec![top];
+        while let Some(id) = open.pop() {
+            let children = self.tree.get(id).and_then(Inode::children).into_iter().flat_map(BTreeMap::values);
+            open.extend(children.filter(|child| !other_points.contains(child)));
+
+            self.tree.edit(id, |inode| {
+                let Some(ufs) = &mut inode.ufs else { return };
+                if id == top {
+                    ufs.url = url.into();
+                } else if let Some(rest) = ufs.url.strip_prefix(old_url.trim_end_matches('/')) {
+                    ufs.url = format!("{}{rest}", url.trim_end_matches('/'));
+                }
+            });
+        }
+        Ok(Outcome::Done)
+    }
+
     fn unmount(&mut self, at: Stamp, path: FsPath<'_>, freed: &mut Vec<BlockId>) -> FsResult<Outcome> {
         if self.mounts.get(path).is_none() || path.is_root() {
             return Err(FsError::Invalid(format!("{} is not a mount point that can be detached", path.as_str())));
@@ -266,6 +299,7 @@ impl State {
         for file in &gone {
             self.wanted.remove(*file);
             self.extras.remove(*file);
+            self.replaces.forget(*file);
             self.free_file(*file, freed);
         }
         if !self.lineages.is_empty() {

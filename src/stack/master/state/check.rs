@@ -23,7 +23,8 @@ impl State {
     /// 7. what is wanted in an under-store is a completed file that is not there;
     /// 8. what can be made again is a whole file, and so is what it came from;
     /// 9. shared blocks fit the files that begin with them;
-    /// 10. all hashes are right.
+    /// 10. only files that are not stored would replace objects;
+    /// 11. all hashes are right.
     pub fn check(&self) -> Result<(), Broken> {
         self.tree.check(self.applied).map_err(Broken)?;
         self.check_mounts().map_err(Broken)?;
@@ -36,6 +37,7 @@ impl State {
         self.check_wanted().map_err(Broken)?;
         self.extras.check(&self.tree).map_err(Broken)?;
         self.check_shares().map_err(Broken)?;
+        self.check_replaces().map_err(Broken)?;
         self.check_lineages().map_err(Broken)
     }
 

@@ -7,7 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Intent;
+use super::{Intent, Replaceable};
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply};
 use crate::stack::wire::{BlockId, FileInfo, FsResult, HiddenBytes, InodeId, MountOptions, OpId, UfsRef};
 
@@ -60,7 +60,7 @@ pub enum Command {
         /// An image of the state: [`State::encode`](super::State::encode).
         image: HiddenBytes,
     },
-    /// As [`Self::Office`], for a lone master that has restarted: the numbers of new files skip ahead. Its journal may be an older copy,
+    /// As [`Self::Office`], for each later leader: the numbers of new files skip ahead. Its journal may be an older copy,
     /// and workers may hold blocks under the numbers that came next in another copy.
     Renumber {
         /// The office's name.
@@ -107,6 +107,33 @@ pub enum Part {
     End(OpId),
     /// An older version of this wanted file is about to come to its place in the under-store.
     Shadow(InodeId),
+    /// All masters speak protocol version 4. This kind of entry and those after it need that.
+    GuardUploads,
+    /// The upload of a file may replace these objects too.
+    MayReplace {
+        /// Which.
+        file: InodeId,
+        /// The objects.
+        versions: Vec<Replaceable>,
+    },
+    /// The object at the place of a file that is not stored replaces the file.
+    Supersede {
+        /// Which.
+        file: InodeId,
+        /// The object, or a directory.
+        object: UfsEntry,
+        /// The proposing leader's wall clock, milliseconds since the epoch.
+        wall_ms: u64,
+        /// Block size of the new file, in bytes, at least 1.
+        block_size: u64,
+    },
+    /// The under-store of a mount lies elsewhere now.
+    MoveStore {
+        /// The mount point.
+        path: String,
+        /// Where.
+        url: String,
+    },
 }
 
 impl Command {
@@ -214,6 +241,12 @@ impl fmt::Display for Command {
             }
             Self::Part(Part::End(op)) => write!(f, "End of {:x}.{}", op.client, op.seq),
             Self::Part(Part::Shadow(file)) => write!(f, "Shadow {}", file.0),
+            Self::Part(Part::GuardUploads) => write!(f, "GuardUploads"),
+            Self::Part(Part::MayReplace { file, versions }) => {
+                write!(f, "{} may replace {} objects", file.0, versions.len())
+            }
+            Self::Part(Part::Supersede { file, object, .. }) => write!(f, "Supersede {} by {}", file.0, object.ufs.url),
+            Self::Part(Part::MoveStore { path, .. }) => write!(f, "MoveStore {path}"),
             Self::UpdateMount { path, .. } => write!(f, "UpdateMount {path}"),
             Self::Restore { image } => write!(f, "Restore {image:?}"),
             Self::LoadUfs(listing) => write!(f, "LoadUfs {} with {} entries", listing.dir, listing.entries.len()),

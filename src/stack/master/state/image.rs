@@ -14,6 +14,7 @@ use super::lineage::Lineages;
 use super::mounts::{Mount, MountTable};
 use super::offices::{Office, Offices};
 use super::path::FsPath;
+use super::replaces::Replaces;
 use super::retry::{Recorded, RetryCache};
 use super::shares::{Head, Shares};
 use super::through::WantedFiles;
@@ -31,8 +32,10 @@ const WITH_LINEAGES: u16 = 3;
 const WITH_EXTRAS: u16 = 4;
 /// Then also intents.
 const WITH_INTENTS: u16 = 5;
-/// Intents are optional, and shared blocks follow. A state is written in the oldest version that holds it.
-const VERSION: u16 = 6;
+/// Intents are optional, and shared blocks follow.
+const WITH_SHARES: u16 = 6;
+/// Then whether a block was ever shared, and the objects that uploads may replace. A state is written in the oldest version that holds it.
+const VERSION: u16 = 7;
 
 /// Why bytes are not a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -115,9 +118,13 @@ impl State {
         };
         let lineages: Vec<(InodeId, &Vec<InodeId>)> = self.lineages.iter().collect();
         let extras: Vec<(InodeId, &Extra)> = self.extras.iter().collect();
-        let written = if self.shares.begun {
-            let later = (&self.upgraded, self.shares.iter().collect::<Vec<_>>());
+        let heads: Vec<(InodeId, &Head)> = self.shares.iter().collect();
+        let written = if self.replaces.begun {
+            let later = (&self.upgraded, heads, self.shares.begun, self.replaces.image());
             postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages, extras, &self.restoring, later))
+        } else if self.shares.begun {
+            let later = (&self.upgraded, heads);
+            postcard::to_stdvec(&(MAGIC, WITH_SHARES.to_le_bytes(), image, lineages, extras, &self.restoring, later))
         } else if let Some(upgraded) = &self.upgraded {
             postcard::to_stdvec(&(
                 MAGIC,
@@ -166,7 +173,7 @@ impl State {
             (restoring, rest) = (parts, more);
         }
         let (mut upgraded, mut shares) = (None, Shares::default());
-        if version == VERSION {
+        if version >= WITH_SHARES {
             let ((found, heads), more) =
                 postcard::take_from_bytes::<(_, Vec<(InodeId, Head)>)>(rest).map_err(|e| malformed(&e.to_string()))?;
             heads.into_iter().for_each(|(file, head)| shares.insert(file, head));
@@ -174,6 +181,13 @@ impl State {
         } else if version == WITH_INTENTS {
             let (found, more) = postcard::take_from_bytes(rest).map_err(|e| malformed(&e.to_string()))?;
             (upgraded, rest) = (Some(found), more);
+        }
+        let mut replaces = Replaces::default();
+        if version == VERSION {
+            let ((has_shared, noted), more) = postcard::take_from_bytes(rest).map_err(|e| malformed(&e.to_string()))?;
+            shares.begun = has_shared;
+            replaces = Replaces::of(noted);
+            rest = more;
         }
         if !rest.is_empty() {
             return Err(malformed("bytes follow its end"));
@@ -204,6 +218,7 @@ impl State {
             lineages,
             extras,
             shares,
+            replaces,
             restoring,
             upgraded,
             applied: image.applied,

@@ -1,6 +1,6 @@
 //! What an under-store's listing does to the namespace.
 //!
-//! Rule: what clients wrote here is never overwritten, and a new version of a file is a new inode, so that a block cached
+//! Rule: a listing never overwrites what clients wrote here, and a new version of a file is a new inode, so that a block cached
 //! from the old version can never be served for the new one. An entry that a later listing lacks stays, as in Alluxio
 //! without metadata sync.
 
@@ -84,33 +84,67 @@ impl State {
         let there = self.tree.get(dir).and_then(Inode::children).and_then(|children| children.get(entry.name.as_str()));
         let there = there.and_then(|id| self.tree.get(*id));
         let mounted = there.is_some_and(|inode| inode.is_dir() && self.mounted(path, &entry.name));
-        let fingerprint = if entry.dir { String::new() } else { entry.ufs.fingerprint.clone() };
-        let ufs = UfsRef { url: entry.ufs.url.clone(), fingerprint };
         match if mounted { Verdict::Keep } else { judge(there, entry) } {
             Verdict::Keep => return false,
             Verdict::Adopt(id) => self.tree.edit(id, |inode| {
-                inode.ufs = Some(Box::new(ufs));
+                inode.ufs = Some(Box::new(place_of(entry)));
                 inode.version = index;
                 if let Kind::Dir { loaded, .. } = &mut inode.kind {
                     *loaded = false;
                 }
             }),
-            Verdict::Make(old) => {
-                // Masters of version 1 drop them, and all must do the same.
-                let same_kind = there.is_some_and(|old| old.is_dir() == entry.dir);
-                let kept = old.filter(|_| same_kind && self.is_upgraded()).map(|old| self.extras.attributes(old));
-                if let Some(old) = old {
-                    self.forget(old, freed);
-                }
-                let kind = match entry.dir {
-                    true => Kind::dir(false),
-                    false => Kind::File { length: entry.length, block_size: listing.block_size, completed: true },
-                };
-                let new = self.tree.create(dir, &entry.name, Some(ufs), kind, at);
-                self.extras.edit(new, |extra| extra.attributes = kept.unwrap_or_default());
-            }
+            Verdict::Make(old) => self.make_inode(at, dir, entry, listing.block_size, old, freed),
         }
         true
+    }
+
+    /// Puts the object at the place of a file that is not stored into the namespace, in place of that file.
+    pub(super) fn supersede(
+        &mut self,
+        at: Stamp,
+        file: InodeId,
+        object: &UfsEntry,
+        block_size: u64,
+        freed: &mut Vec<BlockId>,
+    ) -> FsResult<Outcome> {
+        let Some(inode) = self.tree.get(file).filter(|inode| !inode.is_dir() && inode.ufs.is_none()) else {
+            return Err(FsError::NotFound(format!("file {} that is not in an under-store", file.0)));
+        };
+        if *inode.name != object.name || block_size == 0 || !blocks_fit(object.length, block_size) {
+            return Err(FsError::Invalid(format!("{} cannot replace file {}", object.ufs.url, file.0)));
+        }
+        self.tree.room_for(1)?;
+
+        let dir = inode.parent;
+        let at = Stamp { wall_ms: object.mtime_ms.unwrap_or(at.wall_ms), ..at };
+        self.make_inode(at, dir, object, block_size, Some(file), freed);
+        self.tree.edit(dir, |inode| inode.version = at.index);
+        Ok(Outcome::Done)
+    }
+
+    /// Makes the inode of an object in `dir`, in place of `old`.
+    fn make_inode(
+        &mut self,
+        at: Stamp,
+        dir: InodeId,
+        entry: &UfsEntry,
+        block_size: u64,
+        old: Option<InodeId>,
+        freed: &mut Vec<BlockId>,
+    ) {
+        // Masters of version 1 drop the attributes, and all must do the same.
+        let same_kind = old.and_then(|old| self.tree.get(old)).is_some_and(|old| old.is_dir() == entry.dir);
+        let kept = old.filter(|_| same_kind && self.is_upgraded()).map(|old| self.extras.attributes(old));
+        if let Some(old) = old {
+            self.forget(old, freed);
+        }
+
+        let kind = match entry.dir {
+            true => Kind::dir(false),
+            false => Kind::File { length: entry.length, block_size, completed: true },
+        };
+        let new = self.tree.create(dir, &entry.name, Some(place_of(entry)), kind, at);
+        self.extras.edit(new, |extra| extra.attributes = kept.unwrap_or_default());
     }
 
     /// Whether the entry `name` of the directory at `path` is a mount point or has one below.
@@ -118,6 +152,11 @@ impl State {
         let parent = if path.is_root() { "" } else { path.as_str() };
         FsPath::parse(&format!("{parent}/{name}")).is_ok_and(|path| self.mounts.holds(path))
     }
+}
+
+fn place_of(entry: &UfsEntry) -> UfsRef {
+    let fingerprint = if entry.dir { String::new() } else { entry.ufs.fingerprint.clone() };
+    UfsRef { url: entry.ufs.url.clone(), fingerprint }
 }
 
 fn judge(there: Option<&Inode>, entry: &UfsEntry) -> Verdict {

@@ -18,6 +18,7 @@ mod load;
 mod mounts;
 mod offices;
 mod path;
+mod replaces;
 mod restore;
 mod retry;
 mod shares;
@@ -36,6 +37,8 @@ pub(crate) use intents::Stage;
 pub use mounts::Mount;
 pub use offices::Standing;
 pub use path::{FsPath, NAME_MAX, PATH_MAX};
+#[doc(hidden)]
+pub use replaces::{Digest, Replaceable};
 pub use retry::{RETRY_CACHE_SIZE, Recorded};
 pub use through::{Effect, PERSISTENCE_DIR, Wanted};
 
@@ -45,6 +48,7 @@ use intents::Upgraded;
 use lineage::Lineages;
 use mounts::MountTable;
 use offices::Offices;
+use replaces::Replaces;
 use retry::RetryCache;
 use shares::Shares;
 use through::WantedFiles;
@@ -64,6 +68,7 @@ pub struct State {
     lineages: Lineages,
     extras: Extras,
     shares: Shares,
+    replaces: Replaces,
     /// The parts of a backup that have been journaled so far.
     restoring: Vec<u8>,
     upgraded: Option<Upgraded>,
@@ -101,6 +106,7 @@ impl State {
             lineages: Lineages::default(),
             extras: Extras::default(),
             shares: Shares::default(),
+            replaces: Replaces::default(),
             restoring: Vec::new(),
             upgraded: None,
             applied: 0,
@@ -149,6 +155,12 @@ impl State {
             Command::Part(Part::Begin(intent)) => Ok(self.begin(intent)),
             Command::Part(Part::End(op)) => Ok(self.end(*op)),
             Command::Part(Part::Shadow(file)) => self.shadow(*file),
+            Command::Part(Part::GuardUploads) => Ok(self.guard_uploads()),
+            Command::Part(Part::MayReplace { file, versions }) => self.note_versions(*file, versions),
+            Command::Part(Part::Supersede { file, object, wall_ms, block_size }) => {
+                self.supersede(Stamp { index, wall_ms: *wall_ms }, *file, object, *block_size, &mut freed)
+            }
+            Command::Part(Part::MoveStore { path, url }) => self.move_store(path, url),
             Command::Persisted { file, url, fingerprint } => self.persist(*file, url, fingerprint, &mut freed),
             Command::Office { name } => {
                 self.offices.take(index, *name);
@@ -307,6 +319,7 @@ impl State {
         all.wrapping_add(self.lineages.hash())
             .wrapping_add(self.extras.hash())
             .wrapping_add(self.shares.hash())
+            .wrapping_add(self.replaces.hash())
             .wrapping_add(self.restoring.len() as u128)
             .wrapping_add(self.upgraded.as_ref().map_or(0, Upgraded::hash))
     }

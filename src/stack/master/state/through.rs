@@ -278,6 +278,7 @@ impl State {
         let ufs = UfsRef { url: url.into(), fingerprint: fingerprint.into() };
         self.tree.edit(file, |inode| inode.ufs = Some(Box::new(ufs)));
         self.wanted.remove(file);
+        self.replaces.landed(file);
         self.extras.edit(file, |extra| extra.shadows = false);
         if wanted.write == WriteType::Through {
             self.uncache(file, freed);

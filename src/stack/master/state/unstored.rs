@@ -39,6 +39,11 @@ impl State {
         self.extras.shadows(file)
     }
 
+    /// Whether an incomplete file is a symbolic link.
+    pub(crate) fn is_link(&self, file: InodeId) -> bool {
+        self.extras.attributes(file).link.is_some()
+    }
+
     /// An older version of a wanted file is about to come to its place.
     pub(super) fn shadow(&mut self, file: InodeId) -> FsResult<Outcome> {
         if !self.is_wanted(file) {

@@ -10,6 +10,9 @@ use crate::rt::fs::{self, File};
 use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::master::STAGING_PREFIX;
 
+/// In a directory with this mode bit, only the owner of a file or of the directory may replace the file.
+const STICKY: u32 = 0o1000;
+
 pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/")
 }
@@ -119,6 +122,72 @@ pub(super) async fn copy(from: &str, to: &str) -> io::Result<()> {
     copied
 }
 
+/// Moves an upload to another file system that is mounted within the store. The name `to` is not synced.
+async fn land_copy(temporary: &str, to: &str) -> io::Result<()> {
+    let aside = aside(to);
+    let landed = async {
+        unix::copy(temporary, &aside).await?;
+        let _not_every_file_system_has_modes = fit(&aside, to).await;
+        File::open(&aside).await?.sync_all().await?;
+
+        // This fails if a later leader has removed the upload meanwhile, so that it cannot land.
+        fs::remove_file(temporary).await?;
+        fs::rename(&aside, to).await
+    };
+
+    let landed = landed.await;
+    if landed.is_err() {
+        let _may_not_exist = fs::remove_file(&aside).await;
+    }
+    landed
+}
+
+/// Fails if a file, or a directory with files, could never be uploaded to `path` in the store at `root`.
+pub(super) async fn require_storable(path: &str, root: &str, is_dir: bool) -> io::Result<()> {
+    let dir = nearest_directory(parent(path), root).await?;
+    unix::require_writable(dir).await?;
+    // Every upload passes through there.
+    unix::require_writable(nearest_directory(&format!("{root}/{PERSISTENCE_DIR}"), root).await?).await?;
+
+    let old = match unix::status(path).await {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        found => found?,
+    };
+    match (old.kind == Type::Dir, is_dir) {
+        (true, true) => Ok(()),
+        (true, false) => Err(ErrorKind::IsADirectory.into()),
+        (false, true) => Err(ErrorKind::NotADirectory.into()),
+        (false, false) => require_replaceable(path, dir).await,
+    }
+}
+
+/// The innermost directory at or above `path` that exists. Fails if something else has the name of one.
+async fn nearest_directory<'p>(mut path: &'p str, root: &str) -> io::Result<&'p str> {
+    loop {
+        match unix::status(path).await {
+            Ok(found) if found.kind == Type::Dir => return Ok(path),
+            Ok(_) => return Err(ErrorKind::NotADirectory.into()),
+            Err(error) if error.kind() == ErrorKind::NotFound && path.len() > root.len() => path = parent(path),
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Fails if no rename can replace the file at `path` in `dir`. Its mode does not matter for that.
+async fn require_replaceable(path: &str, dir: &str) -> io::Result<()> {
+    let old = unix::link_status(path).await?;
+    let dir = unix::status(dir).await?;
+    if dir.mode & STICKY != 0 && ![0, dir.owner.0, old.owner.0].contains(&unix::user()) {
+        return Err(ErrorKind::PermissionDenied.into());
+    }
+
+    match unix::require_writable(path).await {
+        // The file is immutable.
+        Err(error) if error.raw_os_error() == Some(libc::EPERM) && old.kind == Type::File => Err(error),
+        _ => Ok(()),
+    }
+}
+
 /// One `rename(2)`, except that a link to a file is listed as that file, and could point elsewhere from another directory, or to itself.
 pub(super) async fn rename(old: &Place, new: &Place) -> io::Result<()> {
     let (from, to) = (&*old.path, &*new.path);
@@ -134,7 +203,12 @@ pub(super) async fn rename(old: &Place, new: &Place) -> io::Result<()> {
     if source.kind == Type::Link && (parent(from) != parent(to) || target.is_some()) {
         copy(&unix::canonical(from).await?, to).await?;
     } else if source.kind == Type::Dir || source.links == 1 || !unix::link_status(to).await.is_ok_and(same_file) {
-        fs::rename(from, to).await?;
+        match fs::rename(from, to).await {
+            Err(error) if error.kind() == ErrorKind::CrossesDevices && is_temporary(from) => {
+                land_copy(from, to).await?
+            }
+            renamed => renamed?,
+        }
         settle(to, &new.root).await?;
         return if is_temporary(from) || parent(from) == parent(to) {
             Ok(())

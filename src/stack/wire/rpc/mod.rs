@@ -73,7 +73,7 @@ pub struct MasterProtocol;
 impl Protocol for MasterProtocol {
     const NAME: &'static str = "master";
     const VERSION: u16 = 1;
-    const NEWEST: u16 = 3;
+    const NEWEST: u16 = 4;
     type Request = MasterRequest;
     type Response = MasterReply;
 

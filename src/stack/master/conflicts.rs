@@ -1,0 +1,307 @@
+//! An upload replaces only the object that it was meant to replace. A conflict keeps both contents.
+//!
+//! The later write keeps the name, and the other content is stored beside it as `NAME.conflict-TAG`. A file that was closed in this term
+//! is the later write. One from an earlier term may come from a restored journal, so the modification times decide.
+//! Limit: a directory has no conditional rename, so another program's write in the instant between check and rename is replaced.
+
+use ring::digest::{Context, SHA256};
+
+use super::persist::step;
+use super::service::{Service, wall_ms};
+use super::state::{Command, Digest, NAME_MAX, Part, Replaceable, UfsEntry};
+use super::term::Term;
+use crate::base::planted::Defect;
+use crate::rt::chance;
+use crate::stack::ufs::bucket::KEY_BYTES_MAX;
+use crate::stack::ufs::{self, Dated, UfsError, UfsResult, writable};
+use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId, UfsRef};
+
+/// What stands between the name of a file and the tag of its conflict copy.
+pub const CONFLICT_MARK: &str = ".conflict-";
+/// Bytes of an object that are read at once to compute its digest.
+const DIGEST_CHUNK: u64 = 4 << 20;
+/// How often one attempt looks at a target that keeps changing.
+const LOOKS_MAX: usize = 3;
+
+/// Computes a [`Digest`].
+pub(super) struct Digester {
+    context: Context,
+    length: u64,
+}
+
+impl Digester {
+    pub fn new() -> Self {
+        Self { context: Context::new(&SHA256), length: 0 }
+    }
+
+    pub fn add(&mut self, bytes: &[u8]) {
+        self.context.update(bytes);
+        self.length += bytes.len() as u64;
+    }
+
+    pub fn finish(self) -> Digest {
+        let mut hash = [0; 16];
+        hash.copy_from_slice(&self.context.finish().as_ref()[..16]);
+        Digest { length: self.length, hash }
+    }
+}
+
+/// A whole temporary object.
+pub(super) struct Uploaded<'a> {
+    /// Whose content it is.
+    pub file: InodeId,
+    pub temporary: &'a str,
+    pub digest: Digest,
+}
+
+/// Where an upload has ended.
+#[derive(PartialEq)]
+pub(super) enum Landed {
+    AtItsPlace,
+    /// Beside a newer object, which the namespace now has in place of the file.
+    Beside,
+}
+
+/// What an upload does about the object at its place.
+enum Resolution {
+    Replace,
+    KeepCopyAndReplace,
+    GiveWay,
+}
+
+impl Service {
+    /// Moves an upload to `target`, the place of `newest`. That is its file or a later version. The caller has locked the path.
+    pub(super) async fn put_in_place(
+        &self,
+        term: &Term,
+        uploaded: &Uploaded<'_>,
+        newest: InodeId,
+        target: &str,
+    ) -> FsResult<Landed> {
+        for _ in 0..LOOKS_MAX {
+            let found = step(0, self.dated(target)).await?;
+            if let Some(object) = &found {
+                match self.resolve(term, uploaded, newest, target, object).await? {
+                    Resolution::Replace => {}
+                    Resolution::KeepCopyAndReplace => self.keep_copy(target, object.0.length).await?,
+                    Resolution::GiveWay => return self.give_way(term, uploaded, target, object).await,
+                }
+            }
+
+            let fingerprint = found.map(|(object, _)| object.fingerprint);
+            let sent = Replaceable::Sent { file: uploaded.file, url: target.into(), digest: uploaded.digest };
+            let versions = fingerprint.iter().cloned().map(Replaceable::Stored).chain([sent]).collect();
+            self.note_versions(term, newest, versions).await?;
+
+            let replaced = async { Ok(self.ufs.replace(uploaded.temporary, target, fingerprint.as_deref()).await) };
+            match step(uploaded.digest.length, replaced).await? {
+                Ok(()) => return Ok(Landed::AtItsPlace),
+                // Also if this very request was carried out and its answer was lost.
+                Err(UfsError::Changed(_)) => {}
+                Err(error) if !error.retryable() && self.clear_parents(target).await? => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(FsError::Unavailable(format!("{target} keeps changing in the under-store")))
+    }
+
+    /// Journals that the upload of `file` may replace these objects too.
+    pub(super) async fn note_versions(&self, term: &Term, file: InodeId, versions: Vec<Replaceable>) -> FsResult<()> {
+        if self.replica.read(|state, _| state.guards_uploads()) {
+            self.journal(term, Command::Part(Part::MayReplace { file, versions })).await?.result?;
+        }
+        Ok(())
+    }
+
+    async fn resolve(
+        &self,
+        term: &Term,
+        uploaded: &Uploaded<'_>,
+        newest: InodeId,
+        target: &str,
+        found: &Dated,
+    ) -> FsResult<Resolution> {
+        let object = &found.0;
+        let can_give_way = newest == uploaded.file && self.replica.read(|state, _| state.guards_uploads());
+        if object.dir && can_give_way {
+            return Ok(Resolution::GiveWay);
+        }
+        if object.dir {
+            return Err(FsError::IsADirectory(target.into()));
+        }
+        if Defect::UploadReplacesAnyObject.is_planted() {
+            return Ok(Resolution::Replace);
+        }
+
+        let mut versions = self.replica.read(|state, _| state.replaceable(newest, target));
+        versions.push(Replaceable::Sent { file: uploaded.file, url: target.into(), digest: uploaded.digest });
+        if self.find_among(&versions, target, object).await?.is_some() {
+            return Ok(Resolution::Replace);
+        }
+
+        let file = self.replica.read(|state, _| state.stat(&state.path_of(newest)))?;
+        let may_be_outdated = term.inherited(&file) && !is_older(found, &file);
+        // An unrecorded object may be an older version of the file, so it must not take the file's place.
+        let is_unrecorded = versions.contains(&Replaceable::Unrecorded);
+        Ok(if may_be_outdated && can_give_way && !is_unrecorded {
+            Resolution::GiveWay
+        } else if may_be_outdated || !is_unrecorded {
+            Resolution::KeepCopyAndReplace
+        } else {
+            Resolution::Replace
+        })
+    }
+
+    /// The version that the object at `url` is. It is read only if its fingerprint does not tell, and its length fits an upload.
+    pub(super) async fn find_among<'v>(
+        &self,
+        versions: &'v [Replaceable],
+        url: &str,
+        object: &ufs::UfsEntry,
+    ) -> FsResult<Option<&'v Replaceable>> {
+        let is_stored =
+            |version: &&Replaceable| matches!(version, Replaceable::Stored(own) if *own == object.fingerprint);
+        if let Some(version) = versions.iter().find(is_stored) {
+            return Ok(Some(version));
+        }
+
+        let sent = |version: &Replaceable| match version {
+            Replaceable::Sent { digest, .. } if !object.dir => Some(*digest),
+            _ => None,
+        };
+        if !versions.iter().filter_map(sent).any(|digest| digest.length == object.length) {
+            return Ok(None);
+        }
+
+        let digest = self.digest_of(url, object).await?;
+        Ok(versions.iter().find(|version| sent(version) == Some(digest)))
+    }
+
+    /// The fingerprint of the object at the place of a pending file, if its upload would replace that object.
+    pub(super) async fn replaced_by_upload(&self, file: InodeId, url: &str) -> FsResult<Option<String>> {
+        let Some(object) = step(0, self.version(url)).await? else { return Ok(None) };
+        let versions = self.replica.read(|state, _| state.replaceable(file, url));
+
+        let is_meant =
+            versions.contains(&Replaceable::Unrecorded) || self.find_among(&versions, url, &object).await?.is_some();
+        Ok(is_meant.then_some(object.fingerprint))
+    }
+
+    pub(super) async fn digest_of(&self, url: &str, object: &ufs::UfsEntry) -> FsResult<Digest> {
+        let mut digester = Digester::new();
+        while digester.length < object.length {
+            let length = DIGEST_CHUNK.min(object.length - digester.length);
+            let bytes = step(length, self.ufs.read(url, &object.fingerprint, digester.length, length)).await?;
+            digester.add(&bytes);
+        }
+        Ok(digester.finish())
+    }
+
+    /// Copies an object that is about to be replaced to a name of its own.
+    pub(super) async fn keep_copy(&self, url: &str, length: u64) -> FsResult<()> {
+        let copy = conflict_url(url);
+        step(length, self.ufs.copy(url, &copy, false)).await?;
+
+        tracing::warn!(url, copy, "conflict: the cache did not know this object, and keeps a copy of it");
+        self.observer.count_conflict();
+        Ok(())
+    }
+
+    async fn give_way(&self, term: &Term, uploaded: &Uploaded<'_>, url: &str, found: &Dated) -> FsResult<Landed> {
+        let copy = conflict_url(url);
+        step(uploaded.digest.length, self.ufs.rename(uploaded.temporary, &copy, false)).await?;
+
+        tracing::warn!(url, copy, "conflict: the object is newer than the file, which is stored beside it");
+        self.observer.count_conflict();
+
+        self.supersede(term, uploaded.file, url, found).await?;
+        Ok(Landed::Beside)
+    }
+
+    /// The object at `url` takes the place of a file that is not stored. The caller has locked the path.
+    pub(super) async fn supersede(&self, term: &Term, file: InodeId, url: &str, found: &Dated) -> FsResult<()> {
+        let (ufs::UfsEntry { name, dir, length, fingerprint }, mtime_ms) = found.clone();
+        let url = if dir { format!("{url}/") } else { url.to_owned() };
+        let object = UfsEntry { name, dir, length, ufs: UfsRef { url, fingerprint }, mtime_ms };
+
+        let path = self.replica.read(|state, _| state.locate(file)).unwrap_or_default();
+        tracing::info!(path, "replaced in the under-store");
+
+        let part = Part::Supersede { file, object, wall_ms: wall_ms(), block_size: self.config.ufs_block_size };
+        self.journal(term, Command::Part(part)).await?.result?;
+        term.uploads.settled(file);
+        Ok(())
+    }
+
+    /// Renames a file that a local store has in place of a directory above `url`. Returns whether there was one.
+    async fn clear_parents(&self, url: &str) -> FsResult<bool> {
+        let mut above = url;
+        while let Some((parent, _)) = above.rsplit_once('/')
+            && matches!(writable::local_path(parent), Some(Ok(_)))
+        {
+            above = parent;
+            match step(0, self.version(parent)).await {
+                Ok(None) => {}
+                Ok(Some(found)) if !found.dir => {
+                    let copy = conflict_url(parent);
+                    step(found.length, self.ufs.rename(parent, &copy, false)).await?;
+
+                    tracing::warn!(url = parent, copy, "conflict: a file had the name of a directory, and is renamed");
+                    self.observer.count_conflict();
+                    return Ok(true);
+                }
+                Ok(Some(_)) | Err(_) => break,
+            }
+        }
+        Ok(false)
+    }
+
+    /// The object at `url`, if there is one.
+    pub(super) async fn dated(&self, url: &str) -> UfsResult<Option<Dated>> {
+        match self.ufs.stat_dated(url).await {
+            Err(UfsError::NotFound(_)) => Ok(None),
+            found => found.map(Some),
+        }
+    }
+}
+
+/// Whether the object is known to have been written before the file. Buckets tell whole seconds.
+pub(super) fn is_older((_, mtime_ms): &Dated, file: &FileInfo) -> bool {
+    mtime_ms.is_some_and(|mtime_ms| mtime_ms / 1000 < file.mtime_ms / 1000)
+}
+
+/// A new URL beside `url`.
+fn conflict_url(url: &str) -> String {
+    with_tag(url, chance::stream("conflict").bits() as u32)
+}
+
+/// A name that would get too long loses its end.
+fn with_tag(url: &str, tag: u32) -> String {
+    let suffix = format!("{CONFLICT_MARK}{tag:08x}");
+    let name_at = url.rfind('/').map_or(0, |slash| slash + 1);
+
+    let mut end = name_at + NAME_MAX - suffix.len();
+    if writable::local_path(url).is_none() {
+        end = end.min(KEY_BYTES_MAX - suffix.len()).max(name_at);
+    }
+    format!("{}{suffix}", &url[..url.floor_char_boundary(end)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_conflict_copy_fits_its_store() {
+        assert_eq!(with_tag("s3://b/d/report.csv", 0xbeef), "s3://b/d/report.csv.conflict-0000beef");
+
+        let longest_name = format!("file:///srv/{}", "é".repeat(127));
+        let copy = with_tag(&longest_name, 1);
+        assert_eq!(copy, format!("file:///srv/{}.conflict-00000001", "é".repeat(118)));
+
+        let directories = ["d".repeat(200), "d".repeat(200), "d".repeat(200), "d".repeat(200)].join("/");
+        let longest_key = format!("s3://b/{directories}/{}", "n".repeat(220));
+        assert_eq!(writable::check(&longest_key), Ok(()));
+        assert_eq!(writable::check(&with_tag(&longest_key, 1)), Ok(()));
+    }
+}

@@ -1,0 +1,199 @@
+//! Which objects the upload of a pending file is meant to replace. Any other object at its place is a conflict.
+//!
+//! A journal that was restored from a snapshot repeats its uploads, long after later versions were stored. So a file notes the object of
+//! the version that it replaces, and a leader notes the content of each upload before that can land.
+//! Limit: nothing is noted until all masters speak protocol version 4.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use super::command::Outcome;
+use super::hash::SetHash;
+use crate::stack::wire::{FsError, FsResult, InodeId};
+
+/// Versions that one file keeps. Each attempt to upload it names the stored one again, so that one is never the oldest.
+const VERSIONS_MAX: usize = 16;
+/// Uploads that are remembered after their files have gone.
+const STRAYS_MAX: usize = 64;
+
+/// Names bytes, whichever object holds them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Digest {
+    pub(crate) length: u64,
+    /// The first half of their SHA-256.
+    pub(crate) hash: [u8; 16],
+}
+
+/// An object that an upload may replace.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Replaceable {
+    /// The object with this fingerprint.
+    Stored(String),
+    /// An upload that may have landed. Its fingerprint is known only afterwards.
+    Sent {
+        /// Whose content it is.
+        file: InodeId,
+        /// Where it was sent.
+        url: String,
+        /// What was sent.
+        digest: Digest,
+    },
+    /// The object of an older version, from before versions were noted.
+    Unrecorded,
+}
+
+/// What an image holds: the versions by file, and the strays.
+pub(super) type Image = (Vec<(InodeId, Vec<Replaceable>)>, VecDeque<Replaceable>);
+
+#[derive(Debug, Default, Clone)]
+pub(super) struct Replaces {
+    /// Whether all masters speak protocol version 4.
+    pub begun: bool,
+    by_file: BTreeMap<InodeId, Vec<Replaceable>>,
+    /// Uploads whose requests may still arrive, although no file waits for them. The oldest is first.
+    strays: VecDeque<Replaceable>,
+    hash: SetHash,
+}
+
+impl Replaces {
+    pub fn of((by_file, strays): Image) -> Self {
+        let mut replaces = Self { begun: true, ..Self::default() };
+        for (file, versions) in by_file {
+            replaces.add(file, versions);
+        }
+        replaces.add_strays(strays);
+        replaces
+    }
+
+    pub fn image(&self) -> Image {
+        (self.by_file.clone().into_iter().collect(), self.strays.clone())
+    }
+
+    pub fn hash(&self) -> u128 {
+        self.hash.get().wrapping_add(u128::from(self.begun) << 1)
+    }
+
+    fn take(&mut self, file: InodeId) -> Vec<Replaceable> {
+        let Some(versions) = self.by_file.remove(&file) else { return Vec::new() };
+        self.hash.remove(&(file, &versions));
+        versions
+    }
+
+    fn add(&mut self, file: InodeId, more: Vec<Replaceable>) {
+        if !self.begun || more.is_empty() {
+            return;
+        }
+
+        let mut versions = self.take(file);
+        versions.extend(more);
+        versions.drain(..versions.len().saturating_sub(VERSIONS_MAX));
+
+        self.hash.add(&(file, &versions));
+        self.by_file.insert(file, versions);
+    }
+
+    fn add_strays(&mut self, versions: impl IntoIterator<Item = Replaceable>) {
+        for version in versions {
+            if !matches!(version, Replaceable::Sent { .. }) {
+                continue;
+            }
+            self.hash.add(&version);
+            self.strays.push_back(version);
+
+            if self.strays.len() > STRAYS_MAX
+                && let Some(oldest) = self.strays.pop_front()
+            {
+                self.hash.remove(&oldest);
+            }
+        }
+    }
+
+    /// The file is gone.
+    pub fn forget(&mut self, file: InodeId) {
+        let versions = self.take(file);
+        self.add_strays(versions);
+    }
+
+    /// The file's last upload has landed. The earlier ones may still be under way.
+    pub fn landed(&mut self, file: InodeId) {
+        let mut versions = self.take(file);
+        versions.pop();
+        self.add_strays(versions);
+    }
+}
+
+impl State {
+    /// Whether uploads replace only the objects that they are meant to replace.
+    pub(crate) fn guards_uploads(&self) -> bool {
+        self.replaces.begun
+    }
+
+    /// The objects that the upload of `file` to `url` may replace.
+    pub(crate) fn replaceable(&self, file: InodeId, url: &str) -> Vec<Replaceable> {
+        let Replaces { begun, by_file, strays, .. } = &self.replaces;
+        if !begun {
+            return vec![Replaceable::Unrecorded];
+        }
+
+        // A file that was removed or renamed may have left an upload under this name.
+        let is_sent_here = |version: &&Replaceable| matches!(version, Replaceable::Sent { url: to, .. } if to == url);
+        let left = by_file.values().flatten().chain(strays).filter(is_sent_here);
+        self.noted_versions(file).iter().chain(left).cloned().collect()
+    }
+
+    /// The part of [`Self::replaceable`] that belongs to the file, wherever it is moved.
+    pub(crate) fn noted_versions(&self, file: InodeId) -> &[Replaceable] {
+        self.replaces.by_file.get(&file).map_or(&[], Vec::as_slice)
+    }
+
+    /// Versions are noted from now on. Repeating it is harmless.
+    pub(super) fn guard_uploads(&mut self) -> Outcome {
+        if !self.replaces.begun {
+            self.replaces.begun = true;
+            for (file, extra) in self.extras.iter() {
+                if extra.shadows {
+                    self.replaces.add(file, vec![Replaceable::Unrecorded]);
+                }
+            }
+        }
+        Outcome::Done
+    }
+
+    pub(super) fn note_versions(&mut self, file: InodeId, versions: &[Replaceable]) -> FsResult<Outcome> {
+        if self.tree.get(file).is_none_or(|inode| inode.is_dir() || inode.ufs.is_some()) {
+            return Err(FsError::NotFound(format!("file {} that is not in an under-store", file.0)));
+        }
+        self.replaces.add(file, versions.to_vec());
+        Ok(Outcome::Done)
+    }
+
+    /// `source` takes the place of `replaced`, and so may replace its object. Called before that inode is removed.
+    pub(super) fn inherit_versions(&mut self, source: InodeId, replaced: InodeId) {
+        if self.tree.get(source).is_none_or(|inode| inode.is_dir() || inode.ufs.is_some()) {
+            return;
+        }
+
+        let mut versions = self.replaces.take(replaced);
+        if let Some(object) = self.tree.get(replaced).and_then(|inode| inode.ufs.as_ref()) {
+            versions.push(Replaceable::Stored(object.fingerprint.clone()));
+        }
+        self.replaces.add(source, versions);
+    }
+
+    /// Only files that are not stored have versions, and the hash is right.
+    pub(super) fn check_replaces(&self) -> Result<(), String> {
+        for file in self.replaces.by_file.keys() {
+            if self.tree.get(*file).is_none_or(|inode| inode.is_dir() || inode.ufs.is_some()) {
+                return Err(format!("inode {} would replace an object, and is no pending file", file.0));
+            }
+        }
+
+        if self.replaces.begun && Replaces::of(self.replaces.image()).hash() != self.replaces.hash() {
+            return Err("replaceable objects: hash differs".into());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,171 @@
+//! Files that cannot be read from the workers, although the under-store has an object of their name. A restore leaves such files.
+//!
+//! Rule: a file gives way to another content only when no worker is expected to bring its blocks back. It gives way to an older object
+//! only if an operator asks for that with `loadMetadata`.
+
+use super::conflicts::is_older;
+use super::persist::step;
+use super::service::Service;
+use super::state::{Command, Replaceable};
+use super::term::Term;
+use crate::base::lock;
+use crate::stack::path_locks::Mode;
+use crate::stack::ufs::{Dated, child_url};
+use crate::stack::wire::master::is_staged;
+use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, InodeId};
+
+/// Why a file is looked at.
+#[derive(Clone, Copy, PartialEq)]
+enum Occasion {
+    /// Its upload has failed, or a client opens it.
+    Use,
+    LoadMetadata,
+}
+
+impl Service {
+    /// Makes a pending file whose blocks are gone readable from its object, if that is not older. Returns whether it is pending no more.
+    pub(super) async fn recover_pending(&self, term: &Term, file: InodeId) -> FsResult<bool> {
+        let pending = || {
+            let wanted = self.replica.read(|state, _| state.wanted_file(file))?;
+            let info = self.replica.read(|state, _| state.stat(&state.path_of(file))).ok()?;
+            Some((wanted.target, info))
+        };
+        let Some((url, info)) = pending() else { return Ok(false) };
+        if !term.inherited(&info) || !self.is_lost(term, &info, &self.missing_blocks(term, file)) {
+            return Ok(false);
+        }
+
+        let path = self.replica.read(|state, _| state.path_of(file));
+        let _turn = term.paths.lock(&path, Mode::Exclusive).await;
+        if pending().is_none_or(|(now, _)| now != url) {
+            return Ok(false);
+        }
+
+        match step(0, self.dated(&url)).await? {
+            Some(found) => self.take_object(term, &info, &url, &found, Occasion::Use).await,
+            None => Ok(false),
+        }
+    }
+
+    /// The files in `dir` that wait for their upload and lack a block, and those that a writer of an earlier term did not close.
+    pub(super) fn stranded(&self, term: &Term, dir: &str) -> Vec<FileInfo> {
+        let mut files = self.replica.read(|state, _| state.list(dir).unwrap_or_default());
+        files.retain(|file| {
+            if file.dir || file.ufs.is_some() || is_staged(&file.name) {
+                return false;
+            }
+            if file.completed {
+                return !self.missing_blocks(term, file.id).is_empty();
+            }
+            term.inherited(file) && self.replica.read(|state, _| state.goes_through(dir) && !state.is_link(file.id))
+        });
+        files
+    }
+
+    /// Gives the stranded files of `dir` the objects that its listing has found at `url`. The caller has locked the directory.
+    pub(super) async fn recover_listed(&self, term: &Term, dir: &str, url: &str, listed: &[Dated]) -> FsResult<()> {
+        for file in self.stranded(term, dir) {
+            let Some(found) = listed.iter().find(|(object, _)| object.name == file.name) else { continue };
+            let url = child_url(url, &file.name, false)?;
+
+            if !file.completed {
+                if !is_older(found, &file) && self.guard_uploads(term).await? {
+                    self.supersede(term, file.id, &url, found).await?;
+                }
+                continue;
+            }
+
+            term.past_safe_mode()?;
+            let (live, lost) = term.workers.summaries();
+            if live.is_empty() && lost.is_empty() {
+                return Err(FsError::Unavailable("no worker has registered yet".into()));
+            }
+            if !self.take_object(term, &file, &url, found, Occasion::LoadMetadata).await? {
+                tracing::warn!(url, "not taken for the file: a worker that is away may have other content");
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the file is read from the object from now on.
+    async fn take_object(
+        &self,
+        term: &Term,
+        file: &FileInfo,
+        url: &str,
+        found: &Dated,
+        occasion: Occasion,
+    ) -> FsResult<bool> {
+        let object = &found.0;
+        let versions = self.replica.read(|state, _| state.replaceable(file.id, url));
+
+        // Its own upload has landed, and the journal lacks that.
+        let mut own = versions.clone();
+        own.retain(|version| matches!(version, Replaceable::Sent { file: sent, .. } if *sent == file.id));
+        if self.find_among(&own, url, object).await?.is_some() {
+            return self.count_as_stored(term, file.id, url, object.fingerprint.clone()).await;
+        }
+
+        // The upload takes lost shared blocks from the object of the older version.
+        let mut missing = self.missing_blocks(term, file.id);
+        let head = self.replica.read(|state, _| state.stored_head(file.id));
+        if head.is_some_and(|head| head.fingerprint == object.fingerprint) {
+            let needed = self.replica.read(|state, _| state.needed_blocks(file.id));
+            missing.retain(|block| needed.contains(block));
+        }
+
+        let is_first_version = !self.replica.read(|state, _| state.shadows(file.id));
+        let looks_same = is_first_version && object.length == file.length;
+        let is_outdated =
+            self.find_among(&versions, url, object).await?.is_some() || is_older(found, file) && !looks_same;
+        let gives_way = if is_outdated {
+            occasion == Occasion::LoadMetadata && missing.iter().any(|block| term.workers.is_destroyed(*block))
+        } else {
+            self.is_lost(term, file, &missing)
+        };
+        if !gives_way {
+            return Ok(false);
+        }
+
+        if self.guard_uploads(term).await? {
+            tracing::warn!(url, is_outdated, "no worker has the file's blocks: its object takes its place");
+            self.supersede(term, file.id, url, found).await?;
+            return Ok(true);
+        }
+        if occasion == Occasion::Use || object.dir {
+            return Ok(false);
+        }
+        // Older masters lack that entry. With a fingerprint that no object has, the listing replaces the file by the object.
+        self.count_as_stored(term, file.id, url, "replaced".into()).await
+    }
+
+    async fn count_as_stored(&self, term: &Term, file: InodeId, url: &str, fingerprint: String) -> FsResult<bool> {
+        self.journal(term, Command::Persisted { file, url: url.into(), fingerprint }).await?.result?;
+        term.uploads.settled(file);
+        Ok(true)
+    }
+
+    /// The blocks of a pending file that no live worker has.
+    fn missing_blocks(&self, term: &Term, file: InodeId) -> Vec<BlockId> {
+        let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Vec::new() };
+        let blocks = || wanted.blocks.iter().map(|(block, _)| *block);
+
+        let places = term.workers.locations(blocks());
+        blocks().zip(places).filter(|(_, places)| places.is_empty()).map(|(block, _)| block).collect()
+    }
+
+    /// Whether it is no use to wait for one of the file's `missing` blocks.
+    fn is_lost(&self, term: &Term, file: &FileInfo, missing: &[BlockId]) -> bool {
+        if missing.is_empty() || term.safe_mode() {
+            return false;
+        }
+
+        // A backup comes without blocks.
+        let (live, lost) = term.workers.summaries();
+        let is_from_backup = lock(&self.restored).is_some_and(|index| file.version <= index);
+        if is_from_backup && !live.is_empty() && lost.is_empty() {
+            return true;
+        }
+        missing.iter().any(|block| term.workers.is_gone(*block) || term.workers.is_destroyed(*block))
+    }
+}
