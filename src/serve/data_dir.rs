@@ -33,6 +33,11 @@ pub fn create(dir: &Path) -> Result {
     DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(Error::at(dir))
 }
 
+/// Whether it is a directory that is not empty.
+pub fn has_entries(dir: &Path) -> bool {
+    fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some())
+}
+
 /// Holds a directory until the file is closed.
 pub fn lock(dir: &Path) -> Result<File> {
     create(dir)?;

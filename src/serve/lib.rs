@@ -11,7 +11,8 @@
 //! | `stores` | under-stores, and the checks of a mount |
 //! | `private` | the files that no mount serves |
 //! | `fs` | the cache's own commands |
-//! | `up`, `child` | a whole cluster on one machine |
+//! | `up`, `supervisor`, `child` | a whole cluster on one machine |
+//! | `journals`, `known_stores` | what `up` checks before it starts a member |
 //!
 //! Nothing here is simulated, so nothing here decides about data: that is the stack's.
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "this package is the real side of the cache")]
@@ -26,8 +27,10 @@ pub mod child;
 pub mod config;
 mod data_dir;
 pub mod fs;
+mod journals;
 #[cfg(target_os = "linux")]
 mod kernel;
+mod known_stores;
 pub mod mount;
 #[cfg(target_os = "linux")]
 mod mount_point;
@@ -36,6 +39,7 @@ pub mod process;
 pub mod servers;
 pub mod status;
 pub mod stores;
+mod supervisor;
 pub mod up;
 
 /// Why a command ended early.

@@ -1,30 +1,27 @@
 //! `stormglass up`: a whole cluster on this machine. Each member is a process, and is started again when it dies.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
-use crate::child::Child;
 use crate::config::{Address, CLIENT_FILE, Config, DATA, PORTS, SERVER_FILE, Settings};
+use crate::known_stores::{KnownStores, directory_of};
 use crate::private::{self, is_beside_members, resolve};
 use crate::process::Stop;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::rt::{Either, select2};
 use crate::stack::client::FileSystemClient;
-use crate::stack::ufs::access::options_of;
-use crate::stack::ufs::http::HttpClient;
+use crate::stack::master::CONFLICT_MARK;
+use crate::stack::ufs::access::{check_written, options_of};
 use crate::stack::ufs::writable;
 use crate::stack::wire::master::{Admin, Change};
 use crate::stack::wire::{FsError, MountInfo};
-use crate::{Error, Result, data_dir, mount, status, stores};
+use crate::supervisor::{Cluster, Member, POLL, of_masters};
+use crate::{Error, Result, data_dir, journals, mount, stores};
 
 /// The default under-store, in the data directory.
 const STORE: &str = "store";
-const POLL: Duration = Duration::from_millis(100);
-const RESTART_AFTER: Duration = Duration::from_secs(1);
-/// How long the end waits for the next file to be uploaded, and for the mount to publish its files.
-const STALLED: Duration = Duration::from_secs(600);
-/// How long a server may take to end.
-const GRACE: Duration = Duration::from_secs(30);
+/// How often a running cluster is asked for new mounts and conflicts.
+const WATCH: Duration = Duration::from_secs(2);
 /// Room in a cluster's ports: masters, workers and the mount.
 const MEMBERS_MAX: u16 = 32;
 
@@ -40,6 +37,9 @@ pub struct Up {
     /// An option of the under-store, such as fs.s3.endpoint=http://127.0.0.1:9000.
     #[arg(long, value_name = "NAME=VALUE", requires = "store")]
     option: Vec<String>,
+    /// Accept a store directory that is not the one used before: another one at the same path, or the one that --store names now.
+    #[arg(long)]
+    store_moved: bool,
     /// Directory for the configuration, journals, blocks and logs.
     #[arg(long, value_name = "DIR", default_value = DATA)]
     data: PathBuf,
@@ -66,32 +66,6 @@ pub struct Plan {
 impl Default for Plan {
     fn default() -> Self {
         Self { masters: None, workers: 1, quota: 10 << 30, mounts: Vec::new() }
-    }
-}
-
-struct Member {
-    name: String,
-    args: Vec<String>,
-    /// Its RPC port; HTTP is on the next.
-    port: u16,
-    /// Its process, or when to start one.
-    child: std::result::Result<Child, Instant>,
-}
-
-struct Cluster<'a> {
-    logs: PathBuf,
-    members: Vec<Member>,
-    say: &'a dyn Fn(&str),
-    /// False if the stores are not this cluster's, so that the end waits for no upload.
-    can_upload: bool,
-    /// The directory of the mount, once that was started.
-    point: Option<PathBuf>,
-}
-
-impl Drop for Cluster<'_> {
-    fn drop(&mut self) {
-        self.members.clear();
-        self.point.iter().for_each(|point| mount::uncover(point));
     }
 }
 
@@ -131,16 +105,30 @@ impl Up {
         let config = self.configure(&data, &plan)?;
         config.authenticate("up")?;
         private::belong_to(&data);
+
+        // Before any member starts: a leader goes on with its uploads at once.
+        journals::require_majority(&data, config.masters.len())?;
+        let mut known = KnownStores::read(&data)?;
+        self.require_known_stores(&mut known, &data, &plan.mounts)?;
+
         let client = FileSystemClient::new(config.client_options());
         let mut cluster = Cluster {
             logs: data.join("logs"),
             members: self.servers(&data, &config, &plan),
             say,
             can_upload: true,
+            has_served: false,
             point: None,
         };
         data_dir::create(&cluster.logs)?;
-        let served = select2(stop.asked(), self.serve(&mut cluster, &client, (&data, plan))).await;
+        let served = select2(stop.asked(), self.serve(&mut cluster, &client, (&data, plan), &mut known)).await;
+        // `fs unmount` may have run just now.
+        if matches!(served, Either::Left(()))
+            && cluster.has_served
+            && let Ok(mounts) = client.mounts(false, Instant::now() + WATCH).await
+        {
+            follow_or_warn(&mut known, &mounts, say);
+        }
         let stopped = match select2(stop.asked(), cluster.stop()).await {
             Either::Left(()) => Err(Error::Failed("stopped at once; the next start goes on with the uploads".into())),
             Either::Right(stopped) => stopped,
@@ -154,9 +142,8 @@ impl Up {
         } else {
             format!("file://{}", std::fs::canonicalize(store).map_err(Error::at(Path::new(store)))?.display())
         };
-        if let Some(option) = self.option.iter().position(|option| !option.contains('=')) {
-            return Err(Error::Refused(format!("--option number {} has no `=`; write NAME=VALUE", option + 1)));
-        }
+        check_written(self.option.iter().map(String::as_str))
+            .map_err(|(number, mistake)| Error::Refused(format!("--option number {number} {mistake}")))?;
         Ok(MountInfo {
             path: "/".into(),
             read_only: !writable::is(&url),
@@ -222,20 +209,34 @@ impl Up {
         masters.chain(workers).collect()
     }
 
-    async fn serve(&self, cluster: &mut Cluster<'_>, client: &FileSystemClient, (data, plan): (&Path, Plan)) -> Result {
+    async fn serve(
+        &self,
+        cluster: &mut Cluster<'_>,
+        client: &FileSystemClient,
+        (data, plan): (&Path, Plan),
+        known: &mut KnownStores,
+    ) -> Result {
         let mounted = cluster.until(client.mounts(false, client.deadline())).await?.map_err(failed)?;
-        mounted
-            .iter()
-            .try_for_each(|mount| self.require_own(mount, data))
-            .inspect_err(|_| cluster.can_upload = false)?;
+        for mount in &mounted {
+            let Some(store) = directory_of(mount) else { continue };
+            let is_own = match self.new_place(&mount.path, store, &plan.mounts) {
+                Ok(Some(_)) => Ok(()),
+                Ok(None) => self.require_own(&mount.path, store, data),
+                Err(error) => Err(error),
+            };
+            is_own.inspect_err(|_| cluster.can_upload = false)?;
+        }
         let formed = async {
             self.mount_stores(client, data, &mounted, plan.mounts).await?;
             while client.workers(client.deadline()).await.map_err(failed)?.len() < plan.workers.into() {
                 sleep(POLL).await;
             }
+            client.admin(Admin::AllWorkersPresent, client.deadline()).await.map_err(failed)?;
             client.mounts(false, client.deadline()).await.map_err(failed)
         };
         let mounts = cluster.until(formed).await??;
+        known.follow(&mounts)?;
+        cluster.has_served = true;
         mounts.iter().for_each(|mount| (cluster.say)(&format!("{} is stored in {}", mount.path, mount.url)));
         if let Some(point) = &self.mount {
             if mount::is_mounted(point) {
@@ -271,13 +272,53 @@ impl Up {
             "ready{at}. Logs are in {}. Ctrl-C stops the cluster.",
             self.data.join("logs").display()
         ));
-        cluster.until(std::future::pending()).await
+
+        let masters = cluster.masters();
+        cluster.until(watch(client, known, &masters, cluster.say)).await
+    }
+
+    /// Refuses a directory that is not the store that the cluster has used, unless `--store-moved` accepts it.
+    fn require_known_stores(&self, known: &mut KnownStores, data: &Path, wanted: &[MountInfo]) -> Result {
+        for (point, store) in known.all() {
+            if self.new_place(&point, &store.directory, wanted)?.is_some() {
+                continue;
+            }
+            self.require_own(&point, &store.directory, data)?;
+
+            let Some(difference) = store.difference() else { continue };
+            if self.store_moved && store.directory.is_dir() {
+                known.forget(&point);
+                continue;
+            }
+            return Err(Error::Refused(format!(
+                "{} is not the store that {} has used for {point}: {difference}. Is its disk mounted? If the store was moved \
+                 or replaced on purpose, add --store-moved, and name a new path with --store",
+                store.directory.display(),
+                self.data.display()
+            )));
+        }
+        Ok(())
+    }
+
+    /// The mount that `--store-moved` puts in the place of the directory `old` at `point`, if its path differs.
+    fn new_place<'m>(&self, point: &str, old: &Path, wanted: &'m [MountInfo]) -> Result<Option<&'m MountInfo>> {
+        let Some(mount) = wanted.iter().find(|mount| self.store_moved && mount.path == point) else { return Ok(None) };
+        let Some(new) = directory_of(mount).filter(|new| *new != old) else { return Ok(None) };
+
+        // The masters upload to the old path until the move is in their journal.
+        if old.exists() && resolve(old) != resolve(new) {
+            return Err(Error::Refused(format!(
+                "{} still exists, and could get uploads that belong in {}; rename or remove it first",
+                old.display(),
+                new.display()
+            )));
+        }
+        Ok(Some(mount))
     }
 
     /// The journal has the absolute path of a store, also of one in the data directory. A copy must not change the original's.
-    fn require_own(&self, mount: &MountInfo, data: &Path) -> Result {
-        let Some(Ok(store)) = writable::local_path(&mount.url) else { return Ok(()) };
-        let (store, own) = (Path::new(store), resolve(data).join(STORE));
+    fn require_own(&self, point: &str, store: &Path, data: &Path) -> Result {
+        let own = resolve(data).join(STORE);
         if store == own {
             return data_dir::create(store);
         }
@@ -290,9 +331,8 @@ impl Up {
         let files = self.data.join(store.file_name().unwrap_or_default());
         let (data, original) = (self.data.display(), original.display());
         Err(Error::Refused(format!(
-            "{data} was copied or moved from {original}, and still stores {} in {}; put it back there, or serve its stored files \
+            "{data} was copied or moved from {original}, and still stores {point} in {}; put it back there, or serve its stored files \
              with `up --data NEW --store {}`",
-            mount.path,
             store.display(),
             files.display()
         )))
@@ -311,6 +351,17 @@ impl Up {
             wanted.push(self.root_mount(&data.join(STORE).to_string_lossy())?);
             stores::complete(&mut wanted[0]);
         }
+
+        let mut mounted = mounted.to_vec();
+        for mount in &mut mounted {
+            let Some(old) = directory_of(mount) else { continue };
+            if let Some(new) = self.new_place(&mount.path, old, &wanted)? {
+                let request = Admin::MoveStore { path: mount.path.clone(), url: new.url.clone() };
+                client.admin(request, client.deadline()).await.map_err(failed)?;
+                mount.url.clone_from(&new.url);
+            }
+        }
+
         for MountInfo { path, url, read_only, options } in wanted {
             let done = match mounted.iter().find(|mount| mount.path == path) {
                 Some(there)
@@ -318,7 +369,7 @@ impl Up {
                 {
                     let (data, there) = (self.data.display(), &there.url);
                     return Err(Error::Refused(format!(
-                        "in {data}, {path} is already mounted from {there}; name another --data"
+                        "in {data}, {path} is already mounted from {there}; name another --data, or add --store-moved if a directory was moved"
                     )));
                 }
                 Some(_) => client.admin(Admin::UpdateMount { path, options }, client.deadline()).await,
@@ -334,96 +385,29 @@ impl Up {
     }
 }
 
-impl Cluster<'_> {
-    /// Keeps the members running until `done` is.
-    async fn until<T>(&mut self, done: impl Future<Output = T>) -> Result<T> {
-        let mut done = std::pin::pin!(done);
-        loop {
-            self.supervise()?;
-            if let Either::Left(done) = select2(&mut done, sleep(POLL)).await {
-                return Ok(done);
-            }
+/// Follows the mounts of a running cluster, and reports its conflicts. It never ends.
+async fn watch(client: &FileSystemClient, known: &mut KnownStores, masters: &[SocketAddr], say: &dyn Fn(&str)) {
+    let mut reported = 0;
+    loop {
+        let conflicts = of_masters(masters, "master_conflicts_total").await.into_iter().sum();
+        if conflicts > reported {
+            say(&format!(
+                "conflicts in the under-store: {}. Both contents are kept, one as NAME{CONFLICT_MARK}TAG; the masters' logs name them.",
+                conflicts - reported
+            ));
+        }
+        reported = conflicts;
+
+        sleep(WATCH).await;
+        if let Ok(mounts) = client.mounts(false, Instant::now() + WATCH).await {
+            follow_or_warn(known, &mounts, say);
         }
     }
+}
 
-    fn supervise(&mut self) -> Result {
-        for member in &mut self.members {
-            let Member { name, args, port, child } = member;
-            match child.as_mut().map(|child| (child.ended(), child)) {
-                Ok((Some(status), child)) if status.code() == Some(Error::REFUSED.into()) => {
-                    return Err(Error::Refused(format!("{name}: {}", child.last_words())));
-                }
-                Ok((Some(status), _)) => {
-                    (self.say)(&format!("{name} ended with {status}, and is started again"));
-                    *child = Err(Instant::now() + RESTART_AFTER);
-                }
-                Err(due) if *due <= Instant::now() => {
-                    let log = self.logs.join(format!("{name}.log"));
-                    let started = Child::start(name, args, &log).map_err(|error| {
-                        Error::Refused(format!("cannot start {name} with the log {}: {error}", log.display()))
-                    })?;
-                    let rpc = if name == "mount" { String::new() } else { Address::local(*port).to_string() };
-                    (self.say)(&format!(
-                        "{name:<9} pid {:<7} {rpc:<15}  http://127.0.0.1:{}/metrics",
-                        started.id(),
-                        *port + 1
-                    ));
-                    *child = Ok(started);
-                }
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-
-    /// The mount first, then the uploads, then workers and masters.
-    async fn stop(&mut self) -> Result {
-        let mut all = Ok(());
-        if let Some(Member { child: Ok(mut mount), .. }) = self.members.pop_if(|member| member.name == "mount")
-            && mount.ended().is_none()
-            && !mount.stop(STALLED).await
-        {
-            all = Err(Error::Failed(format!(
-                "the mount did not end well; see {}",
-                self.logs.join("mount.log").display()
-            )));
-        }
-        self.point.take().iter().for_each(|point| mount::uncover(point));
-        let known = if self.can_upload { self.unpersisted().await } else { Some(0) };
-        if known.is_none() {
-            (self.say)("no master tells whether every file is in the under-store. Keep the data directory.");
-        }
-        let (mut left, mut since, mut told) = (known.unwrap_or(0), Instant::now(), false);
-        while left > 0 && since.elapsed() < STALLED {
-            if !std::mem::replace(&mut told, true) {
-                (self.say)(&format!("waiting for files to reach the under-store: {left}. Ctrl-C stops at once."));
-            }
-            sleep(POLL).await;
-            let before = left;
-            left = self.unpersisted().await.unwrap_or(left);
-            since = if left < before { Instant::now() } else { since };
-        }
-        if left > 0 {
-            all = Err(Error::Failed(format!(
-                "files that are only in the cache: {left}. Keep the data directory; the next start uploads them."
-            )));
-        }
-        while let Some(member) = self.members.pop() {
-            if let Ok(child) = member.child {
-                child.stop(GRACE).await;
-            }
-        }
-        all
-    }
-
-    /// The most that a master knows of: a standby may lag.
-    async fn unpersisted(&self) -> Option<u64> {
-        sleep(POLL * 2).await;
-        let (http, mut most) = (HttpClient::new(false), None);
-        for member in self.members.iter().filter(|member| member.name.starts_with("master")) {
-            let address = (Ipv4Addr::LOCALHOST, member.port + 1).into();
-            most = most.max(status::metric(&http, address, "master_unpersisted_files").await);
-        }
-        most
+/// A full disk must not stop a cluster that runs.
+fn follow_or_warn(known: &mut KnownStores, mounts: &[MountInfo], say: &dyn Fn(&str)) {
+    if let Err(error) = known.follow(mounts) {
+        say(&format!("cannot note the stores: {error}"));
     }
 }

@@ -1,6 +1,7 @@
 //! The commands of a real cluster, and the live engine. What needs FUSE or an outside server is in `tests/real`.
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]
 
+mod restores;
 mod stores;
 mod up;
 
@@ -59,7 +60,9 @@ fn mounts_expose_nothing(dir: &Path) {
     for file in ["key", "hard.json", "master/identity.json", "top/stormglass-data/server.json"] {
         fails(dir, &format!("fs cat /links/{file}"), 255, "");
     }
-    assert!(run("fs --config stormglass-data/client.json mount").contains("fs.s3a.secret.key=******"));
+    run(&format!("fs updateMount --option aws.sekretKye={SECRET} --option aws.secretKey{SECRET}= /links"));
+    let shown = run("fs --config stormglass-data/client.json mount");
+    assert!(shown.contains("fs.s3a.secret.key=******") && !shown.contains(SECRET), "{shown}");
 }
 
 #[test]
@@ -195,6 +198,8 @@ fn an_option_that_would_weaken_a_guarantee_unnoticed_is_refused() {
         ("goosefs.user.file.writetype.default=through", "CACHE_THROUGH"),
         ("alluxio.user.file.writetype=THROUGH", "writetype.default"),
         ("alluxio.user.file.metadata.sync.interval=soon", "30s"),
+        ("aws.secretKey:made-up-key", "--option number 1 has no `=`"),
+        ("aws.secretKey:made-up-key==", "--option number 1 has no name"),
     ] {
         fails(dir, &format!("up --store store --option {option}"), 2, why);
         fails(dir, &format!("fs --config conf/server.json updateMount --option {option} /"), 2, why);

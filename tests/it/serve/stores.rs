@@ -69,3 +69,21 @@ fn a_rename_keeps_contents_and_private_modes() {
     fs::create_dir(at("taken")).unwrap();
     assert_eq!(["taken", "taken/", "free"].map(|name| run(stores.admit(&url(name))).is_ok()), [false, true, true]);
 }
+
+#[test]
+fn a_write_that_could_never_be_uploaded_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let url = |name: &str| format!("file://{}", dir.path().join(name).display());
+    let stores = AllStores::default();
+    stores.learn(&[MountInfo { path: "/".into(), url: url(""), read_only: false, options: MountOptions::default() }]);
+    let admits = |name: &str| run(stores.admit(&url(name))).is_ok();
+    fs::write(dir.path().join("file"), "").unwrap();
+
+    let too_long = format!("{}f", "directory/".repeat(409));
+    assert_eq!(["file", "new/dir/file"].map(admits), [true; 2]);
+    assert_eq!(["file/", "file/below", "file/far/below", &too_long].map(admits), [false; 4]);
+
+    // Uploads pass through a directory of this name.
+    fs::write(dir.path().join(".alluxio_ufs_persistence"), "").unwrap();
+    assert!(!admits("file"));
+}
