@@ -323,5 +323,32 @@ fn differs_in_place(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
     });
     let hazard = || interrupted(run, path, SimTime::ZERO, at).then_some(Reason::StoreChangedFirst);
     let stale = || run.stale_directories().any(|dir| within(path, &dir)).then_some(Reason::NoReference);
-    undone.then_some(Reason::OlderState).or_else(hazard).or_else(stale)
+    // A backup or a snapshot knows nothing of later writes, nor of what became of its unfinished ones.
+    let was_pending = run.evidence.restored_unstored.iter().any(|(own, since)| own == path && *since <= at);
+    let is_outdated = run.imports().any(|import| import.at <= at && written_since(run, import, path).next().is_some());
+    (undone || was_pending || is_outdated).then_some(Reason::OlderState).or_else(hazard).or_else(stale)
+}
+
+/// The operations before a restore that wrote, replaced or removed the file at `path` after the version that the restore brings back.
+pub(super) fn written_since<'a>(run: Run<'a>, restore: &Import, path: &str) -> impl Iterator<Item = &'a Operation> {
+    let restored_file = match &restore.kind {
+        ImportKind::Restore { entries, .. } => {
+            entries.iter().find(|entry| entry.path == path && !entry.dir).and_then(|entry| entry.id)
+        }
+        _ => None,
+    };
+    let history = &run.record.history[..];
+    let completes = |op: &&Operation| matches!(op.call, Call::Complete { file, .. } if Some(file) == restored_file);
+    let own_write = restored_file.and_then(|_| history.iter().find(completes));
+
+    let is_later = move |op: &&Operation| {
+        // The version may have been staged, and then came to its place by a rename.
+        let is_own = own_write.is_some_and(|own| {
+            op.invoked <= own.invoked || matches!(&op.call, Call::Rename { from, .. } if from == own.call.path())
+        });
+        let writes = matches!(op.call, Call::Complete { .. }) && op.call.path() == path;
+        op.invoked <= restore.at && !is_own && (writes || removes(op, path))
+    };
+    let candidates = if restored_file.is_some() { history } else { &[] };
+    candidates.iter().filter(is_later)
 }

@@ -20,6 +20,8 @@ pub(crate) struct Evidence {
     pub imports: Option<Vec<Import>>,
     /// The operations whose intent a restored journal holds, and when it was restored.
     pub resumed: Vec<(crate::stack::wire::OpId, SimTime)>,
+    /// The files below writable mounts that restored metadata did not count as stored, each with the time of the restore.
+    pub restored_unstored: Vec<(String, SimTime)>,
     pub audits: Vec<Audit>,
     pub stores: Vec<super::store_keeps::StoreLog>,
     pub checkpoints: Vec<Checkpoint>,
@@ -146,6 +148,8 @@ pub(crate) enum ImportKind {
     Revalidate {
         url: String,
         length: Option<u64>,
+        /// The directory that has the file's name in the under-store, if one has, and all below it.
+        directory: Vec<Imported>,
     },
 }
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::conflicts::conflict_of;
 use super::copies::{interrupted, store_differs};
 use super::deadlines::{IN_FLIGHT, REACTION};
 use super::evidence::{Import, ImportKind, Run, Window};
@@ -17,6 +18,7 @@ use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::master::is_staged;
 use crate::world::store_log::{Author, StoreChange};
 
+mod conflicts;
 #[cfg(test)]
 mod tests;
 
@@ -61,6 +63,8 @@ struct Store<'a> {
     objects: BTreeMap<&'a str, Object<'a>>,
     /// When the cache last put an object at each path.
     last_stored: BTreeMap<&'a str, SimTime>,
+    /// When each content was first stored, under any name.
+    first_seen: BTreeMap<u64, SimTime>,
     tally: Tally,
 }
 
@@ -68,8 +72,15 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     let removes = |op: &&Operation| matches!(op.call, Call::Delete { .. } | Call::Rename { .. }) && may_hold(op);
     let of = |log| {
         let removals = run.record.history.iter().filter(removes).collect();
-        let (objects, last_stored, tally) = Default::default();
-        let mut store = Store { run, log, removals, objects, last_stored, tally };
+        let mut store = Store {
+            run,
+            log,
+            removals,
+            objects: BTreeMap::new(),
+            last_stored: BTreeMap::new(),
+            first_seen: BTreeMap::new(),
+            tally: Tally::default(),
+        };
         store.replay();
         store.surplus();
         store.ages();
@@ -105,6 +116,12 @@ impl<'a> Store<'a> {
             let old = match *object {
                 Some(content) => {
                     let original = self.original(path, content, *at);
+                    self.first_seen.entry(content).or_insert(*at);
+                    // A copy that moves with its directory is no new conflict.
+                    if let Some(other) = conflict_of(path).filter(|_| original.is_none() && *by == Author::Process) {
+                        self.judge_conflict(other, *at);
+                    }
+
                     let born = original.map_or(*at, |original| original.born);
                     let is_older = self.run.lives.last().is_some_and(|life| life >= at);
                     let inherited = if is_older { Some(&**path) } else { original.and_then(|it| it.inherited) };
@@ -113,9 +130,15 @@ impl<'a> Store<'a> {
                 }
                 None => self.objects.remove(path.as_str()),
             };
-            let judged = old.filter(|_| *by == Author::Process && !is_temporary(path)).and_then(|old| match object {
+            let old = old.filter(|old| *by == Author::Process && !is_temporary(path) && Some(old.content) != *object);
+            if let Some(old) = old.filter(|old| object.is_some() && !old.theirs) {
+                self.judge_replacement(path, old, *at);
+            }
+
+            let judged = old.and_then(|old| match object {
+                _ if self.has_conflict_copy(path, old.content) => Some((old, true)),
                 None => Some((old, self.is_deleted(path, old, *at) || self.has_moved(path, old, *at))),
-                Some(new) => (old.theirs && *new != old.content).then(|| (old, self.is_written(path, *at))),
+                Some(_) => old.theirs.then(|| (old, self.is_written(path, *at))),
             });
             if object.is_some() && *by == Author::Process {
                 self.last_stored.insert(path, *at);
@@ -206,7 +229,7 @@ impl<'a> Store<'a> {
             .or(late.then_some(Reason::Blocked))
     }
 
-    /// At the end, each object that the cache wrote is a file.
+    /// At the end, each object that the cache wrote is a file. Conflict copies were judged when they were stored.
     fn surplus(&mut self) {
         let Some(tree) = &self.run.record.final_tree else { return };
         if !self.is_mounted(self.run.ended) {
@@ -215,7 +238,7 @@ impl<'a> Store<'a> {
         let files: BTreeSet<&str> =
             tree.entries.iter().filter(|(_, seen)| !seen.dir).map(|(path, _)| &**path).collect();
         let objects = std::mem::take(&mut self.objects);
-        for (&path, &object) in objects.iter().filter(|(_, object)| !object.theirs) {
+        for (&path, &object) in objects.iter().filter(|(path, object)| !object.theirs && conflict_of(path).is_none()) {
             // A rename that leaves its source behind has made a copy, and the copy inherits nothing.
             let shares = |(other, it): (&&str, &Object<'_>)| *other != path && it.inherited == object.inherited;
             let inherited = object.inherited.filter(|name| *name == path || !objects.iter().any(shares));

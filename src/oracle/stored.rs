@@ -4,7 +4,7 @@
 
 use super::copies::store_differs;
 use super::coverage::Reason;
-use super::evidence::{ImportKind, Run};
+use super::evidence::{Copies, ImportKind, Run};
 use super::fault_ledger::Effect;
 use super::history::Call;
 use super::judge::Finding;
@@ -29,7 +29,15 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
             ImportKind::Revalidate { url, .. } => {
                 let replaced =
                     run.ledger().find(&Effect::ObjectReplaced(url.clone()), SimTime::ZERO, import.at).is_some();
-                match store_differs(run, &import.path, import.at) {
+                // S2 asks for the cause of that loss.
+                let mut audited = run.evidence.audits.iter().filter(|audit| audit.at <= import.at);
+                let lacks_blocks = |file: &Copies| {
+                    let is_pending = file.path == import.path && file.object.is_none();
+                    is_pending && !(file.missing.is_empty() && file.unattended.is_empty())
+                };
+                let destroyed = audited.any(|audit| audit.files.values().any(lacks_blocks));
+
+                match store_differs(run, &import.path, import.at).or(destroyed.then_some(Reason::CopiesDestroyed)) {
                     _ if replaced => tally.check(None),
                     Some(reason) => tally.skip(reason),
                     None => tally.check(Some(Violation::ProgramBroken {

@@ -14,9 +14,9 @@ use crate::oracle::history::SCANNER;
 use crate::oracle::model::{split, within};
 use crate::oracle::{FinalTree, Operation, UfsVersion};
 use crate::rt::backend::world_now;
-use crate::scenario::Scenario;
 use crate::scenario::mounts::is_writable;
 use crate::scenario::target::Role;
+use crate::scenario::{Fault, Scenario, Step};
 use crate::stack::client::FileSystemClient;
 use crate::stack::fuse::{DataTimes, Fuse, FuseOptions};
 use crate::stack::ufs::Stores;
@@ -97,8 +97,10 @@ impl Workload {
                 &root[mount.path().trim_end_matches('/').len()..]
             );
             let outside = cluster.store_of(lab, &url).and_then(|store| store.outside(&url));
-            // On Kubernetes a restore would bring revoked keys back, so a scenario has to ask for this with the log-only load.
-            let changes_keys = cluster.kubernetes.is_none() || scenario.spec.workload.paths == 2;
+            // A restore would bring revoked keys back. Where one can happen, a scenario has to ask for this with the log-only load.
+            let restores = |step: &Step| matches!(step.fault(), Some(Fault::RestoreVolumes(_)));
+            let may_restore = cluster.kubernetes.is_some() || scenario.spec.steps.iter().any(restores);
+            let changes_keys = !may_restore || scenario.spec.workload.paths == 2;
             if let Some(Outside::Bucket(server, place)) = outside.as_ref().filter(|_| changes_keys) {
                 load.keys.get_or_init(|| Keys::new(server.clone(), place.scheme, mount.path()));
             }

@@ -40,6 +40,8 @@ pub struct Vary {
     pub length: bool,
     /// Draw the write type of the first writable mount. A dataset without one gets a bucket or a directory for its clients in half of the storms.
     pub stores: bool,
+    /// Without Kubernetes, restore the journals, the workers' disks or both from a snapshot with pending uploads.
+    pub restores: bool,
     /// JSON pointers of the values that the scenario and its manifests set.
     #[serde(skip)]
     pub(crate) written: Vec<String>,
@@ -48,7 +50,8 @@ pub struct Vary {
 /// Equal if they say the same, whichever files they came from.
 impl PartialEq for Vary {
     fn eq(&self, other: &Self) -> bool {
-        (self.sizes, self.length, self.stores) == (other.sizes, other.length, other.stores)
+        (self.sizes, self.length, self.stores, self.restores)
+            == (other.sizes, other.length, other.stores, other.restores)
     }
 }
 

@@ -26,6 +26,7 @@ mod knobs;
 
 mod operations;
 
+mod restores;
 mod sizes;
 mod stores;
 mod tolerated;
@@ -104,7 +105,7 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
         sizes::draw(&mut spec, scenario, seed);
     }
     if storm.vary.stores {
-        stores::draw(&mut spec, scenario, seed);
+        stores::draw(&mut spec, scenario, storm.vary.restores, seed);
     }
     // The file's own faults keep their times.
     if !spec.steps.iter().any(|step| step.fault().is_some()) {

@@ -12,15 +12,16 @@ use crate::scenario::{Scenario, Spec, UnderStore};
 const NAME: &str = "storm-output";
 const ENDPOINT: &str = "s3.storm.example";
 
-/// Manifests that commands apply by name stay as they are.
-pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
+/// Manifests that commands apply by name stay as they are. A storm that `restores` always gets a store, and mostly uploads in the background.
+pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, restores: bool, seed: Seed) {
     let (mut rng, mounts) = (chance(seed, "stores", 0), &scenario.dataset.spec.mounts);
     let writable = mounts.iter().position(is_writable);
     let fixed = spec.tachyon.is_some() || spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand);
-    if fixed || writable.is_none() && (mounts.iter().any(|mount| mount.path() == "/") || !rng.ratio(1, 2)) {
+    if fixed || writable.is_none() && (mounts.iter().any(|mount| mount.path() == "/") || !(restores || rng.ratio(1, 2)))
+    {
         return;
     }
-    let write_type = rng.pick(&WRITE_TYPES);
+    let write_type = if restores && rng.ratio(2, 3) { Some(&"ASYNC_THROUGH") } else { rng.pick(&WRITE_TYPES) };
     let directory = rng.ratio(1, 2) && !spec.under_stores.iter().any(UnderStore::is_directory);
     let url = if directory { format!("file:///srv/{NAME}/") } else { format!("s3://{NAME}/") };
     if writable.is_none() {

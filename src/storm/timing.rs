@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::faults::Drawing;
 use super::tolerated::Minority;
-use super::{chance, failovers, fencing, operations, volumes};
+use super::{chance, failovers, fencing, operations, restores, volumes};
 use crate::base::Seed;
 use crate::harness::storm::{Generator, arrivals, with_waits};
 use crate::harness::variation::{Branch, Faults};
@@ -25,7 +25,8 @@ const PROMPTED_AFTER: std::ops::RangeInclusive<u64> = 6..=13;
 /// and may last long too: what is given up after minutes needs minutes in which little else happens.
 pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variation: &[Branch]) -> Vec<Step> {
     let scene = Scene::of(scenario);
-    let minority = Minority::draw(&scene, &scenario.spec, seed);
+    // A restore stops all masters.
+    let minority = Minority::draw(&scene, &scenario.spec, seed).filter(|_| !storm.vary.restores);
     let drawing = Drawing { scenario, scene: &scene, minority: minority.as_ref() };
     let requested = Fault::on_request().filter(|_| !storm.faults.is_empty());
     let kinds: Vec<&str> = super::names().chain(requested).filter(|kind| allowed(storm, kind)).collect();
@@ -62,6 +63,9 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     told.extend(typed(storm, generator.stretch, &struck, seed).into_iter().filter(|(_, step)| spares_masters(step)));
     if storm.faults.is_empty() && minority.is_none() {
         told.extend(volumes::draw(scenario, storm.lasting.0, &mut chance(seed, "volumes", 0)));
+    }
+    if storm.vary.restores {
+        told.extend(restores::draw(scenario, storm.lasting.0, &mut chance(seed, "restores", 0)));
     }
     if storm.faults.is_empty() {
         told.extend(operations::draw(scenario, spare, storm.lasting.0, &mut chance(seed, "operations", 0)));

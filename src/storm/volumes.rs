@@ -44,7 +44,13 @@ pub(super) fn draw(scenario: &Scenario, end: Duration, dice: &mut Stream) -> Vec
         4 => return node_loss(scenario, master, dice).into_iter().map(|step| (second, step)).collect(),
         _ => Vec::new(),
     };
-    faults.into_iter().map(|(at, fault)| (at, Step::Fault(fault))).collect()
+
+    let mut steps = Vec::new();
+    if !faults.is_empty() {
+        steps.extend(super::restores::hold_uploads(scenario, first));
+    }
+    steps.extend(faults.into_iter().map(|(at, fault)| (at, Step::Fault(fault))));
+    steps
 }
 
 /// A StatefulSet replaces the pod of a silent node only when an operator deletes it by force.

@@ -23,8 +23,12 @@ impl Model {
                 self.read_only.retain(|mount| mount != path);
                 let _removed = self.cut(path, NOBODY);
             }
-            ImportKind::Revalidate { length, .. } => {
+            ImportKind::Revalidate { length, directory, .. } => {
                 let Some(old) = self.cut(path, NOBODY) else { return };
+                // It hides the file that is added below.
+                for entry in directory {
+                    self.add(entry, import.index);
+                }
                 let length = length.unwrap_or(self.attr(old).length);
                 self.add(&Imported { path: path.clone(), dir: false, length, completed: true, id: None }, import.index);
             }

@@ -2,13 +2,15 @@
 
 use super::*;
 use crate::base::HostId;
-use crate::oracle::evidence::Evidence;
+use crate::oracle::evidence::{Evidence, Imported};
 use crate::oracle::fault_ledger::Cause;
 use crate::oracle::record::Outage;
 use crate::oracle::testing::{History, at, file};
 use crate::oracle::{FinalTree, RunRecord};
+use crate::stack::wire::InodeId;
 
 const TEMPORARY: &str = "/m/.alluxio_ufs_persistence/1-2";
+const COPY: &str = "/m/f.conflict-0000beef";
 
 struct Case {
     history: History,
@@ -265,5 +267,43 @@ fn a_closed_file_is_stored_in_time() {
         (closed().import(50, ImportKind::Unmount), "unmounted NoReference"),
         (closed().fault(30, Layer::Service).import(50, ImportKind::Unmount), "unmounted NoReference"),
         (closed().fault(30, Layer::Power).import(50, ImportKind::Unmount), "Blocked NoReference"),
+    ]);
+}
+
+/// `/m/f` is written twice and stored, and at 100 ms the metadata goes back to when its first version was pending.
+fn restored_after_a_later_version(files: &[&'static str]) -> Case {
+    let first = Imported { path: "/m/f".into(), dir: false, length: 5, completed: true, id: Some(InodeId(1)) };
+    store(files)
+        .with(|case| case.evidence.stores[0].timed = false)
+        .asked(|asked| _ = asked.complete("/m/f", 1, 5).span(10, 20).acked(1))
+        .put(25, "/m/f", 1)
+        .asked(|asked| _ = asked.complete("/m/f", 2, 5).span(30, 40).acked(2))
+        .put(50, "/m/f", 2)
+        .import(100, ImportKind::Restore { mounts: vec![("/m".into(), false)], entries: vec![first] })
+}
+
+#[test]
+fn an_upload_after_a_restore_keeps_a_newer_object() {
+    let restored = || restored_after_a_later_version(&["/m/f"]);
+    let renamed_over = |asked: &mut History| _ = asked.rename("/m/g", "/m/f").span(105, 115).acked(3);
+    expect([
+        (restored().put(110, "/m/f", 1), "overwritten"),
+        (restored().put(105, COPY, 2).put(110, "/m/f", 1), "OlderState"),
+        (restored().put(105, COPY, 1).put(110, "/m/f", 1), "overwritten OlderState"),
+        (restored().put(110, COPY, 1), "OlderState"),
+        (restored().asked(renamed_over).put(110, "/m/f", 3), ""),
+    ]);
+}
+
+#[test]
+fn a_conflict_copy_needs_a_cause() {
+    let written = |asked: &mut History| _ = asked.create("/m/f").span(20, 21).acked(1);
+    expect([
+        (store(&["/m/f"]).put(10, "/m/f", 1).put(30, COPY, 1).put(31, "/m/f", 2), "conflict"),
+        (store(&["/m/f"]).theirs(10, "/m/f", 1).asked(written).put(30, COPY, 1).put(31, "/m/f", 2), ""),
+        (
+            restored_after_a_later_version(&["/m/g"]).put(110, "/m/g", 3).put(120, "/m/g.conflict-00000000", 3),
+            "conflict OlderState",
+        ),
     ]);
 }

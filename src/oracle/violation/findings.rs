@@ -33,6 +33,8 @@ const FINDINGS: &[(&str, Mark)] = &[
     ("InvalidApiObject", Mark::FieldPath),
     ("ObjectDropped", Mark::Store("dropped")),
     ("ForeignObjectDestroyed", Mark::Store("destroyed")),
+    ("NewerObjectOverwritten", Mark::Store("overwritten")),
+    ("NeedlessConflict", Mark::Store("conflict")),
     ("ObjectLeftBehind", Mark::Store("surplus")),
     ("TemporaryObjectLeft", Mark::Store("temporary")),
     ("UploadLate", Mark::Store("late")),

@@ -236,19 +236,7 @@ impl Runner<'_, Simulated<'_>> {
         self.system.auditor.former.retain(|old| snapshot.committed.is_none_or(|back| back.cluster != old.cluster));
         self.system.auditor.events.clear();
         self.system.workload.recorder().rewind(snapshot.contents);
-        // The masters will commit the whole tail.
-        if let Some((_, journal)) = self.journals().into_iter().max_by_key(|(_, journal)| journal.last())
-            && let Some(state) = self.replay(&journal, journal.last().index)
-        {
-            self.system.auditor.restored = journal.last().index;
-            if let Some(committed) =
-                self.system.auditor.committed.as_mut().filter(|committed| journal.holds(committed.entry))
-            {
-                committed.entry = journal.last();
-            }
-            self.system.auditor.evidence.resumed.extend(state.unfinished().map(|op| (op, at)));
-            self.import_state(&state, 1, at);
-        }
+        self.import_restored_journals(at);
         Effect::RolledBack(snapshot.at)
     }
 

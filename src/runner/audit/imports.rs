@@ -55,10 +55,13 @@ impl Runner<'_, Simulated<'_>> {
                 else {
                     return;
                 };
-                let now = self.store_tree(point, url).iter().find(|entry| entry.path == path).map(|entry| entry.length);
+                let mut there = self.store_tree(point, url);
+                there.retain(|entry| within(&entry.path, &path));
+                let now = there.first().map(|entry| entry.length);
+                let directory = if there.first().is_some_and(|entry| entry.dir) { there } else { Vec::new() };
                 let url = format!("{}{}", url.trim_end_matches('/'), &path[point.trim_end_matches('/').len()..]);
                 let length = self.system.auditor.logs.replaced_length(&path, &url).or(now);
-                (path, ImportKind::Revalidate { url, length })
+                (path, ImportKind::Revalidate { url, length, directory })
             }
             _ => return,
         };
@@ -92,6 +95,12 @@ impl Runner<'_, Simulated<'_>> {
     /// The model starts from `state`, and from the under-stores where that has not listed them.
     pub(super) fn import_state(&mut self, state: &State, index: u64, at: SimTime) {
         let tree = checkpoint(state, index, at);
+        for (path, _) in &tree.entries {
+            if state.goes_through(path) && state.stat(path).is_ok_and(|file| !file.dir && file.ufs.is_none()) {
+                self.system.auditor.evidence.restored_unstored.push((path.clone(), at));
+            }
+        }
+
         let known =
             |(path, Seen { id, dir, length, completed, .. })| Imported { path, dir, length, completed, id: Some(id) };
         let mut entries: Vec<Imported> = tree.entries.into_iter().map(known).collect();

@@ -9,6 +9,7 @@
 //! | `exits` | why a process exited |
 //! | `claims` | whether a reported success took effect |
 //! | `imports` | what mounts, backups and snapshots bring into the namespace |
+//! | `tails` | which entries of restored journals survive |
 //! | `quorum` | which masters vote |
 //! | `tolerance` | when the faults were within tolerance |
 //! | `end_state` | what must hold once the load has ended |
@@ -23,6 +24,7 @@ mod logs;
 mod quorum;
 mod storage;
 mod stores;
+mod tails;
 mod tolerance;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,6 +79,8 @@ pub(super) struct Auditor {
     events: BTreeSet<NamespaceEvent>,
     /// The index up to which a restored snapshot already has the events.
     restored: u64,
+    /// Restored journals, until the masters have decided between their tails.
+    tails: Option<tails::Tails>,
     /// URLs by mount point.
     mounts: BTreeMap<String, String>,
     /// The mount points and URLs of all incarnations.
@@ -127,6 +131,7 @@ impl Auditor {
         self.keep_checkpoint();
         self.incarnation += 1;
         self.restored = 0;
+        self.tails = None;
         self.mounts.clear();
         self.quorum = quorum::Quorum::default();
     }
@@ -193,6 +198,7 @@ impl Runner<'_, Simulated<'_>> {
                 }
                 _ => self.new_cluster(seen),
             }
+            self.follow_tails(seen.entry);
             events.extend(own);
         }
         events.into_iter().for_each(|event| self.import(event));

@@ -9,7 +9,7 @@ const EDITS: &str = "programs: [edits], operations: 150, think_time: {min: 10ms,
 const WRITES: &str = "programs: [writes]";
 
 /// A bug, a part of its signature, the store, the workload and the steps.
-const CASES: [(&str, &str, &str, &str, &str); 15] = [
+const CASES: [(&str, &str, &str, &str, &str); 16] = [
     ("rotation-deletes-object", "object-dropped", BUCKET, EDITS, "[{wait: 8s}]"),
     ("rename-compares-names", "foreign-object-destroyed", BUCKET, EDITS, "[{wait: 8s}]"),
     ("published-by-path", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
@@ -78,6 +78,22 @@ const CASES: [(&str, &str, &str, &str, &str); 15] = [
   - store_fails: {target: under_stores, answers: error, for: 10s}
   - wait: 3s
   - run: goosefs fs unmount /data",
+    ),
+    (
+        "upload-replaces-any-object",
+        "newer-object-overwritten",
+        BUCKET,
+        "programs: [rewrites], file_size: {min: 1, max: 4Ki}, think_time: {min: 100ms, max: 200ms}",
+        "
+  - wait: 3s
+  - store_fails: {target: under_stores, answers: error, for: 5s}
+  - wait: 4s
+  - snapshot_volumes: {target: [masters, workers], name: old}
+  - wait: 15s
+  - power_loss: {target: [masters, workers, fuses], restart_after: 1s}
+  - restore_volumes: {target: [masters, workers], name: old}
+  - wait: 40s
+verdict: data_loss",
     ),
     (
         "shared-block-evicted",
