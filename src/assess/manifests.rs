@@ -149,7 +149,7 @@ impl Manifests {
 
     /// A sentence for each property that looks misspelt.
     pub(super) fn typos(&self) -> Vec<String> {
-        let typos = self.objects.iter().flat_map(|object| properties::typos(&object["spec"]));
+        let typos = self.objects.iter().flat_map(properties::typos);
         typos.map(|(name, meant)| format!("The property `{name}` does nothing; did you mean `{meant}`?")).collect()
     }
 

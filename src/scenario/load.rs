@@ -14,7 +14,8 @@ use super::manifest::ManifestSource;
 use super::objects::Objects;
 use super::profile::{self, Profiled};
 use super::yaml::{Document, text_of};
-use super::{Scenario, Spec, mounts, properties, tachyon};
+use super::{Scenario, Spec, mounts, on_hosts, properties, tachyon};
+use crate::kube::kind::fields::jvm_properties;
 
 /// Gives the bytes of a file, or why there are none.
 pub type Reader<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
@@ -116,6 +117,7 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
     };
     scenario.read_extras(&whole);
     scenario.notes.extend(scenario.foreign_profile().into_iter().chain(scenario.ignored_properties()));
+    scenario.notes.extend(on_hosts::note(&scenario));
     if profile.is_some() && (scenario.spec.storm.is_some() || scenario.spec.tachyon.is_some()) {
         let message = "a storm and Tachyon are judged by what our own cache promises".into();
         problems.push(Problem { place: profile::KEY.into(), message, help: "leave `profile` out".into() });
@@ -160,7 +162,11 @@ pub(crate) fn tell(document: &Document, problems: Vec<Problem>) -> Vec<Diagnosti
         return Vec::new();
     }
     let places = document.places();
-    let place = |problem: Problem| {
+    let place = |mut problem: Problem| {
+        if let Some(option) = jvm_option(document, &problem.place) {
+            problem.place = option;
+        }
+
         // The name of a property has dots of its own.
         let (way, name) =
             problem.place.split_once("properties.").map_or((&*problem.place, None), |(way, name)| (way, Some(name)));
@@ -170,6 +176,18 @@ pub(crate) fn tell(document: &Document, problems: Vec<Problem>) -> Vec<Diagnosti
     let mut mistakes: Vec<Diagnostic> = problems.into_iter().map(place).collect();
     mistakes.sort_by_key(|mistake| mistake.place.as_ref().map(|place| (place.line, place.column)));
     mistakes
+}
+
+/// The place of the option in `jvmOptions` that set the property at `place`, if one did.
+fn jvm_option(document: &Document, place: &str) -> Option<String> {
+    let (part, name) = place.split_once(".properties.")?;
+    let pointer = format!("/{}", part.replace('.', "/"));
+
+    let runtime: Value = document.parse_manifest().ok()?;
+    let all = jvm_properties(runtime["kind"].as_str()?, &runtime);
+    let last = all.iter().rfind(|property| property.part == pointer && property.name == name)?;
+
+    Some(format!("{part}.jvmOptions.{}", last.index))
 }
 
 /// Reads the scenario's manifests, and the files that its steps may name.

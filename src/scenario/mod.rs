@@ -51,6 +51,8 @@ pub(crate) mod objects;
 pub(crate) mod profile;
 pub(crate) mod properties;
 
+mod on_hosts;
+
 pub mod schema;
 
 pub mod text;

@@ -168,8 +168,9 @@ impl Objects {
         document: &Document,
         spec: fn(K) -> S,
     ) -> Result<Manifest<S>, LoadError> {
-        let mut value: Value = document.parse_manifest()?;
-        let mut judged = fields::judge(kind, &value);
+        let written: Value = document.parse_manifest()?;
+        let mut judged = fields::judge(kind, &written);
+        let mut value = fields::with_jvm_properties(kind, &written).into_owned();
         judged.idle.iter().for_each(|field| field.take_from(&mut value));
         if !self.kubernetes {
             let meta = value.get("metadata").and_then(Value::as_object).into_iter().flat_map(|meta| meta.keys());

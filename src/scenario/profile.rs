@@ -33,8 +33,10 @@ pub const STREAM_TIMEOUT: Duration = Duration::from_secs(180);
 pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1800);
 /// A lone master uses the UFS journal, and waits so long for other writers to end.
 const QUIET: Duration = Duration::from_secs(5);
+/// GooseFS still has this property: Tencent's manual sets the time of a failover with it.
+const ELECTION_TIMEOUT: &str = "master.embedded.journal.election.timeout";
 /// Properties that were removed before Alluxio 2.7.
-const REMOVED: [&str; 2] = ["master.embedded.journal.election.timeout", "master.embedded.journal.heartbeat.interval"];
+const REMOVED: [&str; 2] = [ELECTION_TIMEOUT, "master.embedded.journal.heartbeat.interval"];
 
 /// The upstream release whose failover, timeouts and defaults the cache takes on. Default: none; our cache is safer and faster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -72,7 +74,11 @@ impl Profile {
 
     /// Whether a release ignores a property, which is named without its prefix.
     pub fn ignores(profile: Option<Self>, property: &str) -> bool {
-        profile.is_some() && REMOVED.contains(&property)
+        match profile {
+            None => false,
+            Some(Self::GooseFs) if property == ELECTION_TIMEOUT => false,
+            Some(_) => REMOVED.contains(&property),
+        }
     }
 
     /// Adds the write type that Fluid sets, unless the user has set one.
@@ -113,14 +119,38 @@ impl Scenario {
         (!fits).then(|| "the profile is that of another runtime, so the figures predict nothing of this one".into())
     }
 
-    /// The removed properties that its runtime sets, as a note for the report.
-    pub(super) fn ignored_properties(&self) -> Option<String> {
-        let (spec, prefix) = (self.runtime.spec(), self.runtime.flavor().prefix());
-        let is_set = |name: &String| [&spec, &spec["master"]].iter().any(|part| !part["properties"][name].is_null());
-        let set = Vec::from_iter(REMOVED.iter().map(|name| format!("{prefix}{name}")).filter(is_set));
-        self.profile()
-            .filter(|_| !set.is_empty())
-            .map(|_| format!("removed before Alluxio 2.7, and ignored: {}", set.join(", ")))
+    /// The full name of a property, if the runtime sets it for the masters.
+    fn set_for_masters(&self, property: &str) -> Option<String> {
+        let spec = self.runtime.spec();
+        let name = format!("{}{property}", self.runtime.flavor().prefix());
+
+        let is_set = [&spec, &spec["master"]].iter().any(|part| !part["properties"][&name].is_null());
+        is_set.then_some(name)
+    }
+
+    /// The properties that its runtime sets and its profile ignores, as a note for the report.
+    pub(crate) fn ignored_properties(&self) -> Option<String> {
+        let ignored = REMOVED.iter().filter(|name| Profile::ignores(self.profile(), name));
+        let set = Vec::from_iter(ignored.filter_map(|name| self.set_for_masters(name)));
+        if set.is_empty() {
+            return None;
+        }
+
+        let why = match self.profile()? {
+            Profile::GooseFs => "not known to act in GooseFS",
+            Profile::Alluxio29 | Profile::Alluxio27 => "removed before Alluxio 2.7",
+        };
+        Some(format!("{why}, and ignored: {}", set.join(", ")))
+    }
+
+    /// How GooseFS is assumed to read its election timeout, if the runtime sets it.
+    pub(crate) fn assumed_election_timeout(&self) -> Option<String> {
+        if self.profile() != Some(Profile::GooseFs) {
+            return None;
+        }
+
+        let name = self.set_for_masters(ELECTION_TIMEOUT)?;
+        Some(format!("`{name}` is taken as the shortest election timeout, and twice its value as the longest."))
     }
 }
 

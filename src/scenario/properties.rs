@@ -8,6 +8,7 @@ use super::check::{self, Problem};
 use super::diagnostic::slips;
 use super::profile::Profile;
 use super::{Parameters, RuntimeManifest, Scenario, Span};
+use crate::kube::kind::fields::jvm_properties;
 use crate::stack::wire::property::{bytes, duration};
 
 /// Reads a property's text as a parameter's value.
@@ -104,15 +105,18 @@ pub(crate) fn image_defaults(scenario: &Scenario) -> Parameters {
     applied(parameters, &own)
 }
 
-/// The properties in a runtime's `spec` that are nearly spelt as one that acts, each with that one.
-pub(crate) fn typos(spec: &Value) -> Vec<(&str, String)> {
+/// The properties of a runtime that are nearly spelt as one that acts, each with that one.
+pub(crate) fn typos(runtime: &Value) -> Vec<(&str, String)> {
+    let spec = &runtime["spec"];
     let others = ["user.file.writetype.default", "user.file.metadata.sync.interval", "master.journal.folder"];
     let known = TABLE.iter().map(|(name, ..)| *name).chain(others);
     let known = Vec::from_iter(known.flat_map(|name| [format!("alluxio.{name}"), format!("goosefs.{name}")]));
     let places = [spec, &spec["master"], &spec["worker"], &spec["fuse"]];
     let names = places.into_iter().filter_map(|place| place["properties"].as_object()).flat_map(|all| all.keys());
+    let options = jvm_properties(runtime["kind"].as_str().unwrap_or_default(), runtime);
+    let names = names.map(String::as_str).chain(options.iter().map(|option| option.name));
     let nearest = |name: &str| known.iter().filter_map(|known| Some((slips(name, known)?, known.clone()))).min();
-    names.filter_map(|name| Some((&**name, nearest(name).filter(|(slips, _)| *slips > 0)?.1))).collect()
+    names.filter_map(|name| Some((name, nearest(name).filter(|(slips, _)| *slips > 0)?.1))).collect()
 }
 
 /// Whether the masters keep a UFS journal, as Fluid has a lone one do.
@@ -173,7 +177,10 @@ mod tests {
         let name = |end| format!("alluxio.master.embedded.journal.election.timeout.{end}");
         let spec =
             json!({"master": {"properties": {name("mxa"): "1s", name("min"): "1s", "alluxio.web.threads": "1"}}});
-        assert_eq!(typos(&spec), [(&*name("mxa"), name("max"))]);
+        assert_eq!(typos(&json!({"spec": spec})), [(&*name("mxa"), name("max"))]);
+
+        let runtime = json!({"kind": "AlluxioRuntime", "spec": {"jvmOptions": [format!("-D{}=1s", name("mni"))]}});
+        assert_eq!(typos(&runtime), [(&*name("mni"), name("min"))]);
     }
 
     #[test]

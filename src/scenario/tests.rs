@@ -195,6 +195,69 @@ fn a_real_manifest_is_taken_and_what_has_no_effect_is_noted() {
     assert_eq!(good().notes, Vec::<String>::new());
 }
 
+/// The good scenario, which has no Kubernetes, with these lines at its top and at the end of its runtime.
+fn tuned(scenario: &str, runtime: &str) -> Result<Scenario, LoadError> {
+    try_load(format!("{scenario}{GOOD}").into(), &format!("{RUNTIME}{runtime}"))
+}
+
+#[test]
+fn properties_and_jvm_options_act_on_hosts_with_the_precedence_of_the_chart() {
+    let property = |time: &str| format!("properties: {{goosefs.worker.block.heartbeat.interval: {time}}}");
+    let option = |time: &str| format!("jvmOptions: [-Xmx1g, -Dgoosefs.worker.block.heartbeat.interval={time}]");
+
+    for (runtime, want) in [
+        (format!("  {}\n", property("2s")), 2),
+        (format!("  {}\n  {}\n", option("3s"), property("2s")), 3),
+        (format!("  {}\n  worker: {{{}}}\n", option("3s"), property("4s")), 4),
+        (format!("  worker: {{{}, {}}}\n", option("5s"), property("4s")), 5),
+    ] {
+        let scenario = tuned("", &runtime).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(scenario.spec.parameters.worker.heartbeat, Span::secs(want), "{runtime}");
+    }
+}
+
+#[test]
+fn a_mistake_in_a_jvm_option_is_shown_at_that_option() {
+    let error = tuned("", "  jvmOptions:\n    - -Xmx1g\n    - -Dgoosefs.master.worker.timeout=soon\n").unwrap_err();
+
+    assert!(error.to_string().contains("write a time"), "{error}");
+    assert!(error.0[0].place.as_ref().is_some_and(|place| place.text.ends_with("timeout=soon")), "{error}");
+}
+
+#[test]
+fn a_property_that_hosts_cannot_follow_is_noted_or_refused() {
+    let with = |property: &str| tuned("", &format!("  properties: {{goosefs.{property}}}\n"));
+
+    for harmless in ["master.journal.folder: /journal", "master.journal.type: EMBEDDED", "master.rpc.port: '1'"] {
+        let notes = with(harmless).unwrap().notes.join("\n");
+        assert!(notes.starts_with("without effect unless the scenario has `kubernetes`"), "{harmless}: {notes}");
+    }
+
+    for decisive in [
+        "master.journal.folder: /dev/shm/journal",
+        "master.journal.type: UFS",
+        "master.journal.init.from.backup: /backup.gz",
+        "worker.tieredstore.level0.dirs.quota: 1GB",
+    ] {
+        let error = with(decisive).unwrap_err().to_string();
+        assert!(error.contains("add `kubernetes: {}`"), "{decisive}: {error}");
+    }
+}
+
+#[test]
+fn goosefs_has_the_election_timeout_that_alluxio_has_removed() {
+    let runtime = "  properties: {goosefs.master.embedded.journal.election.timeout: 60s}\n";
+
+    let goosefs = tuned("profile: goosefs\n", runtime).unwrap();
+    let timeout = &goosefs.spec.parameters.raft.election_timeout;
+    assert_eq!([timeout.min, timeout.max], [60, 120].map(Span::secs));
+    assert_eq!(goosefs.notes, Vec::<String>::new());
+
+    let alluxio = tuned("profile: alluxio-2.9\n", runtime).unwrap();
+    assert_eq!(alluxio.spec.parameters, Parameters::default());
+    assert!(alluxio.notes.iter().any(|note| note.starts_with("removed before Alluxio 2.7")), "{:?}", alluxio.notes);
+}
+
 #[test]
 fn a_dataset_has_labels_and_annotations_as_any_object() {
     let marked = DATASET.replacen("  name: hbase\n", "  name: hbase\n  labels: {a: b}\n  annotations: {c: d}\n", 1);

@@ -156,7 +156,7 @@ impl Kind {
     /// # Errors
     /// A value that does not fit.
     pub fn decode(&self, value: &Value) -> Decoded {
-        (self.decode)(value)
+        (self.decode)(&fields::with_jvm_properties(&self.kind, value))
     }
 
     /// What [`Kind::decode`] gives, if `json` is what the kind's type writes to the last byte: then it has no field that the

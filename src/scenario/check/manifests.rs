@@ -10,8 +10,8 @@ use crate::kube::fluid::api::{self, Level};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::kind::fields;
 use crate::kube::quantity::Quantity;
-use crate::scenario::Scenario;
 use crate::scenario::mounts::is_writable;
+use crate::scenario::{Scenario, on_hosts};
 use crate::stack::wire::{MountOptions, WriteType};
 
 /// Problems of the dataset.
@@ -150,6 +150,7 @@ pub fn runtime(scenario: &Scenario) -> Vec<Problem> {
     }
     if direct {
         needs_kubernetes(&mut found, &runtime.spec(), fields::RUNTIME_ALONE);
+        found.0.extend(on_hosts::problems(scenario));
     }
     found.0
 }
@@ -163,7 +164,7 @@ fn needs_kubernetes(found: &mut Problems, spec: &impl Serialize, honoured: &str)
                     let place = format!("{place}.{name}");
                     if !honoured.split(' ').any(|field| field == name) {
                         found.add(place, format!("`{name}` needs Fluid's controllers"), ADD_KUBERNETES);
-                    } else if name != "options" {
+                    } else if !matches!(name.as_str(), "options" | "properties") {
                         walk(found, &place, value, honoured);
                     }
                 }

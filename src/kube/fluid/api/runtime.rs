@@ -1,7 +1,8 @@
 //! The `AlluxioRuntime` and `GooseFSRuntime` kinds: how many masters, workers and which tiers cache a dataset.
 //!
 //! Follows fluid-cloudnative/fluid v1.0.8 `alluxioruntime_types.go` and `goosefsruntime_types.go`, which are the same
-//! but for the names. Differs: no images, ports, JVM options, job masters of their own, API gateway or environment.
+//! but for the names. Differs: no images, ports, job masters of their own, API gateway or environment. The properties in
+//! `jvmOptions` are moved to `properties` when an object is read, and other options of the JVM are dropped.
 
 use std::collections::BTreeMap;
 

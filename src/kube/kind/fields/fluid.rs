@@ -3,7 +3,7 @@
 //! A field that acts is one of its type in `kube::fluid::api`, which knows no other; the rest is named here only, and does
 //! not get into the store.
 
-use super::Rule::{Acts, Idle, In, Only};
+use super::Rule::{Acts, Idle, In, JvmOptions, Only};
 use super::kubernetes::{METADATA, OBJECT};
 use super::{Fields, Rule};
 
@@ -19,7 +19,8 @@ pub(super) const KINDS: &[(&str, &Fields)] = &[
 /// What acts of a Dataset where no Kubernetes is simulated.
 pub const DATASET_ALONE: &str = "mounts mountPoint name path readOnly options";
 /// What acts of a runtime there.
-pub const RUNTIME_ALONE: &str = "replicas tieredstore levels mediumtype path quota quotaList high low master";
+pub const RUNTIME_ALONE: &str =
+    "replicas tieredstore levels mediumtype path quota quotaList high low master worker fuse properties jvmOptions";
 
 const DATASET: &Fields = &[
     ("accessModes dataRestoreLocation nodeAffinity placement sharedEncryptOptions sharedOptions tolerations", Acts),
@@ -35,10 +36,14 @@ const NO_STORE: &str = "only web locations, buckets, pvc://, local:// and file:/
 
 const ALLUXIO: &Fields = &[
     ("replicas volumes", Acts),
-    ("master", In(&[("replicas", Acts), ASKS, NETWORK, ALLUXIO_OWN, ENV, PORTS, IMAGE])),
-    ("worker", In(&[("replicas", Idle), ASKS, NETWORK, ALLUXIO_OWN, ENV, PORTS, IMAGE])),
-    ("fuse", In(&[("cleanPolicy", Acts), ("global", Only("false", GLOBAL)), ASKS, NETWORK, ALLUXIO_OWN, ENV, IMAGE])),
+    ("master", In(&[("replicas", Acts), ASKS, NETWORK, ALLUXIO_OWN, JVM, ENV, PORTS, IMAGE])),
+    ("worker", In(&[("replicas", Idle), ASKS, NETWORK, ALLUXIO_OWN, JVM, ENV, PORTS, IMAGE])),
+    (
+        "fuse",
+        In(&[("cleanPolicy", Acts), ("global", Only("false", GLOBAL)), ASKS, NETWORK, ALLUXIO_OWN, JVM, ENV, IMAGE]),
+    ),
     ("properties", In(ALLUXIO_PROPERTIES)),
+    JVM,
     ("tieredstore", In(TIERS)),
     ("apiGateway", In(&[("enabled", Only("false", "no API gateway is simulated")), ("*", Idle)])),
     ("data", In(&[("replicas", Only("0 1", COPIES)), ("pin", Only("false", "every block may be evicted"))])),
@@ -54,8 +59,7 @@ const ALLUXIO: &Fields = &[
     ),
     ("hadoopConfig", Only("", "HDFS is not simulated")),
     (
-        "alluxioVersion disablePrometheus goosefsVersion imagePullSecrets initUsers jobMaster jobWorker jvmOptions \
-         podMetadata runAs",
+        "alluxioVersion disablePrometheus goosefsVersion imagePullSecrets initUsers jobMaster jobWorker podMetadata runAs",
         Idle,
     ),
 ];
@@ -69,18 +73,17 @@ const ASKS: (&str, Rule) = ("nodeSelector resources volumeMounts", Acts);
 /// Pod addresses are not routed, so the cache always uses the node's network.
 const NETWORK: (&str, Rule) = ("networkMode", Idle);
 const ALLUXIO_OWN: (&str, Rule) = ("properties", In(ALLUXIO_PROPERTIES));
+const JVM: (&str, Rule) = ("jvmOptions", JvmOptions);
 /// The cache's programs are told properties by variables, too.
 const ENV: (&str, Rule) = ("env", In(&[("*_JAVA_OPTS", Only("", "write `properties` instead")), ("*", Idle)]));
 const PORTS: (&str, Rule) = ("ports", Only("", "ports are taken from the runtime's range"));
 /// The program is built in.
-const IMAGE: (&str, Rule) = (
-    "args enabled image imagePullPolicy imagePullSecrets imageTag jvmOptions labels logConfig metrics podMetadata",
-    Idle,
-);
+const IMAGE: (&str, Rule) =
+    ("args enabled image imagePullPolicy imagePullSecrets imageTag labels logConfig metrics podMetadata", Idle);
 
 /// What the charts set may be set otherwise. `sim::scenario::properties` reads the times and sizes. Other times are refused; what is
 /// left tunes pools, buffers, logs and the like.
-const ALLUXIO_PROPERTIES: &Fields = &[
+pub(super) const ALLUXIO_PROPERTIES: &Fields = &[
     (
         "*.master.embedded.journal.addresses *.master.embedded.journal.port *.master.hostname *.master.journal.folder \
          *.master.journal.type *.master.rpc.addresses *.master.rpc.port *.worker.rpc.port *.worker.tieredstore.* \
@@ -124,9 +127,9 @@ const TIERS: &Fields = &[(
 const JINDO: &Fields = &[
     ("replicas secret volumes", Acts),
     ("networkmode", Idle),
-    ("master", In(&[("replicas", Acts), JINDO_ASKS, JINDO_OWN, ENV, PORTS, IMAGE])),
-    ("worker", In(&[("replicas", Idle), JINDO_ASKS, JINDO_OWN, ENV, PORTS, IMAGE])),
-    ("fuse", In(&[("cleanPolicy", Acts), JINDO_ASKS, JINDO_OWN, ENV, IMAGE])),
+    ("master", In(&[("replicas", Acts), JINDO_ASKS, JINDO_OWN, JINDO_JVM, ENV, PORTS, IMAGE])),
+    ("worker", In(&[("replicas", Idle), JINDO_ASKS, JINDO_OWN, JINDO_JVM, ENV, PORTS, IMAGE])),
+    ("fuse", In(&[("cleanPolicy", Acts), JINDO_ASKS, JINDO_OWN, JINDO_JVM, ENV, IMAGE])),
     ("properties", In(JINDO_PROPERTIES)),
     ("tieredstore", In(TIERS)),
     ("hadoopConfig", Only("", "HDFS is not simulated")),
@@ -135,6 +138,7 @@ const JINDO: &Fields = &[
 
 const JINDO_ASKS: (&str, Rule) = ("disabled nodeSelector resources tolerations volumeMounts", Acts);
 const JINDO_OWN: (&str, Rule) = ("properties", In(JINDO_PROPERTIES));
+const JINDO_JVM: (&str, Rule) = ("jvmOptions", Idle);
 
 const JINDO_PROPERTIES: &Fields = &[
     ("fs.jindofsx.namespace.rpc.address namespace.backend.* namespace.meta-dir namespace.rpc.port", Acts),

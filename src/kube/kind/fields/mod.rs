@@ -6,6 +6,7 @@
 //! a type knows a field at all is for [`super::strict`].
 
 mod fluid;
+mod jvm;
 mod kubernetes;
 mod page;
 
@@ -14,6 +15,8 @@ use std::fmt;
 use serde_json::Value;
 
 pub use fluid::{DATASET_ALONE, RUNTIME_ALONE};
+#[doc(hidden)]
+pub use jvm::{JvmProperty, jvm_properties, with_jvm_properties};
 pub use page::{page, pages};
 
 /// What becomes of a field.
@@ -28,6 +31,8 @@ enum Rule {
     Only(&'static str, &'static str),
     /// It acts beside a field that says this word, and is refused without; why.
     Beside(&'static str, &'static str, &'static str),
+    /// Options of a JVM. One that sets a property of the cache counts as that property; the others have no effect.
+    JvmOptions,
 }
 
 /// Names, separated by spaces, and what becomes of them; the first that fits counts. `*` stands for any text.
@@ -109,7 +114,7 @@ impl Judged {
 pub fn judge(kind: &str, object: &Value) -> Judged {
     let mut judged = Judged::default();
     if let Some(fields) = fields_of(kind) {
-        walk(object, fields, &mut Vec::new(), &mut judged);
+        walk(kind, object, fields, &mut Vec::new(), &mut judged);
     }
     judged
 }
@@ -144,12 +149,12 @@ fn fields_of(kind: &str) -> Option<&'static Fields> {
     all.find(|(name, _)| *name == kind).map(|(_, fields)| *fields)
 }
 
-fn walk(value: &Value, fields: &'static Fields, at: &mut Vec<String>, judged: &mut Judged) {
+fn walk(kind: &str, value: &Value, fields: &'static Fields, at: &mut Vec<String>, judged: &mut Judged) {
     match value {
         Value::Array(items) => {
             for (i, item) in items.iter().enumerate() {
                 at.push(i.to_string());
-                walk(item, fields, at, judged);
+                walk(kind, item, fields, at, judged);
                 at.pop();
             }
         }
@@ -160,7 +165,7 @@ fn walk(value: &Value, fields: &'static Fields, at: &mut Vec<String>, judged: &m
                 let why = match rule(fields, name) {
                     Some(Rule::Acts) => None,
                     Some(Rule::In(inner)) => {
-                        walk(value, inner, at, judged);
+                        walk(kind, value, inner, at, judged);
                         None
                     }
                     Some(Rule::Idle) => {
@@ -170,6 +175,10 @@ fn walk(value: &Value, fields: &'static Fields, at: &mut Vec<String>, judged: &m
                     Some(Rule::Only(words, why)) => (!says(words, &text(value))).then_some(*why),
                     Some(Rule::Beside(other, word, why)) => {
                         own.get(*other).is_none_or(|other| text(other) != *word).then_some(*why)
+                    }
+                    Some(Rule::JvmOptions) => {
+                        jvm::judge(kind, value, at, judged);
+                        None
                     }
                     // What is switched off asks for nothing.
                     None => (!matches!(text(value).as_str(), "false" | "0")).then_some(NOT_BUILT),

@@ -51,6 +51,7 @@ fn lines(at: &str, fields: &Fields, known: &mut Vec<(Vec<Line>, String)>) -> Vec
                 Rule::Only("", why) => format!("refused: {why}"),
                 Rule::Only(words, why) => format!("refused unless {}: {why}", words.replace(' ', " or ")),
                 Rule::Beside(other, word, why) => format!("refused unless beside `{other}: {word}`: {why}"),
+                Rule::JvmOptions => "`-Dname=value` as in `properties`; other options have no effect".to_owned(),
                 Rule::In(inner) => {
                     let own = lines("", inner, &mut Vec::new());
                     match known.iter().find(|(lines, _)| *lines == own) {
