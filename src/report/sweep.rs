@@ -10,7 +10,7 @@ use super::Paint;
 use super::table::{render, table};
 use crate::oracle::Verdict;
 use crate::outcome::Outcome;
-use crate::outcome::outage::{Access, Outage, Spread};
+use crate::outcome::outage::{Access, Outage, Spread, UNKNOWN};
 use crate::outcome::totals::Totals;
 
 /// Failing seeds that are listed one by one.
@@ -53,11 +53,16 @@ pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
 
 fn outages(out: &mut String, outcomes: &[Outcome]) {
     let row = |access: Access| {
-        let spread = Spread::of(outcomes.iter().filter_map(|outcome| Outage::of(outcome, access)))?;
+        let name = format!("{}s", access.name());
+        let Some(spread) = Spread::of(outcomes.iter().filter_map(|outcome| Outage::of(outcome, access))) else {
+            let was_made = outcomes.iter().any(|outcome| Outage::is_unmeasured(outcome, access));
+            let cells = [&name, UNKNOWN, UNKNOWN, UNKNOWN, "0", UNKNOWN, UNKNOWN];
+            return was_made.then(|| cells.map(String::from).to_vec());
+        };
         let times = [spread.median_ms, spread.p95_ms, spread.max_ms].map(super::assess::seconds);
         let counts =
             [spread.runs.to_string(), spread.unrecovered.to_string(), format!("{} of {}", spread.failed, spread.calls)];
-        Some([format!("{}s", access.name())].into_iter().chain(times).chain(counts).collect())
+        Some([name].into_iter().chain(times).chain(counts).collect())
     };
     let rows: Vec<_> = Access::ALL.into_iter().filter_map(row).collect();
     if !rows.is_empty() {

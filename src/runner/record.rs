@@ -160,7 +160,7 @@ impl Runner<'_, Simulated<'_>> {
         outcome.failovers = self.watch.failovers.clone();
         outcome.faults = record.faults.clone();
         outcome.counters = self.system.workload.counters();
-        outcome.counters.extend(self.system.workload.recorder().stalls.counters(self.now()));
+        outcome.counters.extend(self.system.workload.recorder().stalls.counters(&record.faults, self.now()));
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
         outcome.counters.insert("raft.snapshots_installed".into(), self.watch.installed.values().sum());
         if self.cluster.of(Role::Master).len() > 1 {

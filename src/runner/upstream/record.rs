@@ -75,7 +75,7 @@ impl Runner<'_, Upstream<'_>> {
             ended,
             ..self.outcome
         };
-        outcome.counters.extend(recorder.stalls.counters(ended));
+        outcome.counters.extend(recorder.stalls.counters(&record.faults, ended));
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
         outcome.tables.extend(recorder.stalls.by_fault(&record.faults, ended));
         judge(&record, &evidence, &mut outcome);
