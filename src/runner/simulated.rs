@@ -273,6 +273,9 @@ impl Runner<'_, Simulated<'_>> {
         if self.cluster.kubernetes.as_mut().is_some_and(Kubernetes::give_up_drains) {
             self.outcome.notes.push(DRAIN_HELD_UP.into());
         }
+        if let Some(kubernetes) = &mut self.cluster.kubernetes {
+            kubernetes.note_tolerated_taints(&mut self.outcome.notes);
+        }
         // First, so that a drain explains only the pods that it evicts.
         self.follow_pods(None);
         if self.cluster.kubernetes.as_mut().is_some_and(|kubernetes| kubernetes.retry_drains(now)) {

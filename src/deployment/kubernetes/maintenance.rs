@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::{Taint, Toleration};
 use serde_json::{Value, json};
 
 use super::Kubernetes;
 use crate::base::SimTime;
 use crate::kube::clock;
 use crate::kube::kind::ObjectKey;
+use crate::kube::matching::taint::{NO_EXECUTE, tolerates};
 use crate::kube::store::{Object, Part, Patch, Validation};
 
 /// Key of the taint that [`Barrier::Taint`] sets.
@@ -30,6 +32,22 @@ pub(super) struct Barriers(BTreeMap<(usize, Barrier), u32>);
 /// The note of a run in which a drain did not finish.
 pub(crate) const DRAIN_HELD_UP: &str = "a PodDisruptionBudget held up a drain until the node was uncordoned";
 
+/// The note of a run in which a taint left a master on its node.
+pub(crate) const MASTER_NOT_EVICTED: &str =
+    "a master tolerated a NoExecute taint until it was removed, and was not evicted";
+/// The same for a worker.
+pub(crate) const WORKER_NOT_EVICTED: &str =
+    "a worker tolerated a NoExecute taint until it was removed, and was not evicted";
+
+/// The masters and workers that tolerate a `NoExecute` taint.
+#[derive(Debug, Default)]
+pub(super) struct Tolerating {
+    /// By tainted node, the pods that it had when the taint was set: their UIDs, and the note if they stay.
+    pods: BTreeMap<usize, Vec<(String, &'static str)>>,
+    /// For taints that have been removed.
+    notes: Vec<&'static str>,
+}
+
 /// How long `kubectl drain` waits before it retries an eviction that a budget refused.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
@@ -38,7 +56,15 @@ impl Kubernetes {
     pub fn shut(&mut self, node: usize, barrier: Barrier) -> bool {
         let wanted = self.barriers.0.entry((node, barrier)).or_default();
         *wanted += 1;
-        *wanted == 1 && self.set(node, barrier, true)
+        if *wanted > 1 {
+            return false;
+        }
+
+        if barrier == Barrier::Taint(NO_EXECUTE) {
+            let pods = self.tolerating_pods(node);
+            self.tolerating.pods.insert(node, pods);
+        }
+        self.set(node, barrier, true)
     }
 
     /// Takes it away again, unless somebody else wants it.
@@ -48,6 +74,47 @@ impl Kubernetes {
         if *wanted == 0 {
             self.barriers.0.remove(&(node, barrier));
             self.set(node, barrier, false);
+
+            if barrier == Barrier::Taint(NO_EXECUTE) {
+                // The replacement of an evicted pod may be on the node again, with another UID.
+                let before = self.tolerating.pods.remove(&node).unwrap_or_default();
+                let stayed = self.tolerating_pods(node).into_iter().filter(|pod| before.contains(pod));
+                self.tolerating.notes.extend(stayed.map(|(_, note)| note));
+            }
+        }
+    }
+
+    /// The masters and workers on a node that tolerate our `NoExecute` taint, at least for a while.
+    fn tolerating_pods(&self, node: usize) -> Vec<(String, &'static str)> {
+        let node = self.nodes[node].machine.id.node.as_str();
+        let taint = Taint { key: MAINTENANCE.into(), effect: NO_EXECUTE.into(), ..Taint::default() };
+
+        let mut found = Vec::new();
+        for pod in self.objects("pods") {
+            let note = match pod.labels().get("role") {
+                Some(role) if role.ends_with("-master") => MASTER_NOT_EVICTED,
+                Some(role) if role.ends_with("-worker") => WORKER_NOT_EVICTED,
+                _ => continue,
+            };
+            if pod.is_deleting() || pod.at("spec.nodeName").and_then(Value::as_str) != Some(node) {
+                continue;
+            }
+
+            let tolerations = pod.at("spec.tolerations").cloned().unwrap_or_default();
+            let tolerations: Vec<Toleration> = serde_json::from_value(tolerations).unwrap_or_default();
+            if tolerations.iter().any(|toleration| tolerates(toleration, &taint)) {
+                found.push((pod.uid().to_owned(), note));
+            }
+        }
+        found
+    }
+
+    /// Adds a note, once, if a taint has been removed that did not evict a master or a worker.
+    pub(crate) fn note_tolerated_taints(&mut self, notes: &mut Vec<String>) {
+        for note in self.tolerating.notes.drain(..) {
+            if !notes.iter().any(|own| own == note) {
+                notes.push(note.into());
+            }
         }
     }
 

@@ -29,8 +29,8 @@ pub(crate) use self::images::{Log, Outside, Server, knows_image};
 pub use self::machine::{Container, Home, Lived, Machine, Part};
 use self::machine::{Identity, MachineTimes};
 pub use self::maintenance::Barrier;
-use self::maintenance::Barriers;
-pub(crate) use self::maintenance::DRAIN_HELD_UP;
+use self::maintenance::{Barriers, Tolerating};
+pub(crate) use self::maintenance::{DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED};
 pub use self::node::Node;
 use self::plane::Plane;
 pub use self::plane::{API, Component};
@@ -99,6 +99,7 @@ pub struct Kubernetes {
     /// Whether a round of Fluid's asked the masters in vain.
     unanswered: Arc<AtomicBool>,
     barriers: Barriers,
+    tolerating: Tolerating,
     /// When each drain that a budget may hold up is retried, by node.
     drains: BTreeMap<usize, SimTime>,
 }
@@ -190,6 +191,7 @@ impl Kubernetes {
             ended: None,
             unanswered,
             barriers: Barriers::default(),
+            tolerating: Tolerating::default(),
             drains: BTreeMap::new(),
         }
     }

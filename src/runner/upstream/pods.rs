@@ -87,6 +87,9 @@ impl Runner<'_, Upstream<'_>> {
         if self.cluster.kubernetes.as_mut().is_some_and(Kubernetes::give_up_drains) {
             self.outcome.notes.push(DRAIN_HELD_UP.into());
         }
+        if let Some(kubernetes) = &mut self.cluster.kubernetes {
+            kubernetes.note_tolerated_taints(&mut self.outcome.notes);
+        }
         self.cluster.kubernetes.as_mut().map(|kubernetes| kubernetes.retry_drains(now));
         let stopped = ran.into_iter().filter(|worker| !self.cluster.members[*worker].running());
         let files = Vec::from_iter(stopped.map(|worker| (worker, self.files_of(worker))));
