@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Failure, Row};
+use crate::deployment::kubernetes::MASTER_NOT_EVICTED;
 
 /// Stalls closer together than this are of one group.
 const APART_MS: u64 = 5000;
@@ -25,9 +26,14 @@ pub(super) fn two_groups(stalls: &[u64]) -> Option<String> {
     (gap >= APART_MS && groups.iter().all(is_group)).then(|| format!("two groups, {low} and {high}"))
 }
 
-/// The longer of the median stalls of cold reads and of writes.
+/// The longer of the median stalls of cold reads and of writes; 0 if the row has [no stalls](has_stalls).
 fn median(row: &Row) -> u64 {
     row.reads.iter().chain(&row.writes).map(|spread| spread.median_ms).max().unwrap_or_default()
+}
+
+/// Whether a client measured a stall of cold reads or of writes.
+pub(super) fn has_stalls(row: &Row) -> bool {
+    row.reads.is_some() || row.writes.is_some()
 }
 
 /// The failures in which one of two configurations is worse: only it loses data, or it stalls longer by a quarter and by [`APART_MS`].
@@ -36,7 +42,8 @@ pub(crate) fn comparison(a: &[Row], b: &[Row]) -> Vec<String> {
     for (letter, own, other) in [("A", a, b), ("B", b, a)] {
         let both = || own.iter().zip(other).filter(|(own, other)| own.runs > 0 && other.runs > 0);
         let loses = both().filter(|(own, other)| !own.losses.is_empty() && other.losses.is_empty());
-        let slower = both().filter(|(own, other)| median(own) >= median(other) + APART_MS.max(median(other) / 4));
+        let timed = both().filter(|(own, other)| has_stalls(own) && has_stalls(other));
+        let slower = timed.filter(|(own, other)| median(own) >= median(other) + APART_MS.max(median(other) / 4));
         let loses = Vec::from_iter(loses.map(|(own, _)| &*own.name));
         let slower =
             Vec::from_iter(slower.map(|(own, other)| {
@@ -58,7 +65,8 @@ pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
     let measured = || rows.iter().filter(|row| row.runs > 0);
     // These two stall for as long as they last.
     let lasts = |row: &&Row| [Failure::FUSE_CRASH, Failure::STORE_OUTAGE].contains(&&*row.name);
-    let worst = measured().filter(|row| !lasts(row)).max_by_key(|row| median(row));
+    let timed = || measured().filter(|row| has_stalls(row));
+    let worst = timed().filter(|row| !lasts(row)).max_by_key(|row| median(row));
     let stuck = measured().filter(|row| row.reads.iter().chain(&row.writes).any(|spread| spread.unrecovered > 0));
     let mut lines = Vec::from_iter(stuck.map(|row| format!("After {}, some clients never recover.", row.name)));
     lines.extend(worst.map(|row| {
@@ -69,9 +77,21 @@ pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
             row.about
         )
     }));
-    lines.extend(measured().filter(lasts).map(|row| {
+    lines.extend(timed().filter(lasts).map(|row| {
         format!("In {} the median stall is {}; it can last as long as the failure.", row.name, seconds(median(row)))
     }));
+    for row in measured() {
+        if !has_stalls(row) {
+            lines.push(format!("In {} no client made a call during the failure; add --clients.", row.name));
+        }
+        if row.notes.iter().any(|note| note.ends_with(MASTER_NOT_EVICTED)) {
+            lines.push(format!(
+                "In {} a master tolerated the taint and was not evicted. If its toleration has `tolerationSeconds`, a longer \
+                 --for shows the eviction.",
+                row.name
+            ));
+        }
+    }
     let mut advice: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     measured()
         .for_each(|row| row.losses.iter().for_each(|lost| advice.entry(&lost.cause).or_default().push(&row.name)));
@@ -92,6 +112,15 @@ pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stall_that_nobody_measured_is_not_called_zero() {
+        let row = Row { name: "zone-loss".into(), runs: 1, ..Row::default() };
+
+        let said = of(&[row], false).join(" ");
+
+        assert!(said.contains("In zone-loss no client made a call") && !said.contains("0 s"), "{said}");
+    }
 
     #[test]
     fn two_groups_need_a_wide_gap_and_two_runs_each() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::{Failure, Setup, conclusion};
-use crate::deployment::kubernetes::DRAIN_HELD_UP;
+use crate::deployment::kubernetes::{DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED};
 use crate::oracle::{LossKind, Verdict};
 use crate::outcome::Outcome;
 use crate::outcome::outage::{Access, Outage, Spread};
@@ -96,7 +96,9 @@ impl Configuration {
     pub fn new(setup: &Setup, failures: Vec<Row>) -> Self {
         let (profile, mut conclusion) =
             (setup.scenario.profile(), conclusion::of(&failures, setup.scenario.spec.workload.writes()));
-        conclusion.extend(setup.typos.iter().cloned());
+        conclusion.extend(setup.warnings.iter().cloned());
+        conclusion.extend(setup.scenario.ignored_properties().map(|note| format!("These properties are {note}.")));
+        conclusion.extend(setup.scenario.assumed_election_timeout());
         // The simulated recording of `one-restored` has it.
         if profile.is_some() && setup.master_claim.is_some() && has_ufs_journal(&setup.scenario.runtime) {
             conclusion.push(
@@ -173,7 +175,13 @@ impl Row {
             row.problems.push(Problem { verdict: Verdict::Vacuous, what, replay: first.reproduce(program) });
         }
         // The pod whose FUSE process is killed makes no warm reads, and those of other clients would say nothing of it.
-        let is_measured = |access| access != Access::WarmRead || failure.name != Failure::FUSE_CRASH;
+        // The same goes for writes, if that pod makes none.
+        let is_measured = |access| match access {
+            _ if failure.name != Failure::FUSE_CRASH => true,
+            Access::Read => true,
+            Access::Write => setup.pod_writes(),
+            Access::WarmRead => false,
+        };
         let outages = |access| {
             counted.iter().filter_map(move |outcome| Outage::of(outcome, access).filter(|_| is_measured(access)))
         };
@@ -190,8 +198,21 @@ impl Row {
             row.notes.push("a storm runs our own cache, which fails over faster than upstream".into());
         }
         row.runs = counted.len();
-        let held_up = counted.iter().filter(|outcome| is_held_up(outcome)).count();
-        row.notes.extend((held_up > 0).then(|| format!("in {held_up} of {} runs {DRAIN_HELD_UP}", row.runs)));
+        for note in [DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED] {
+            let runs = counted.iter().filter(|outcome| outcome.notes.iter().any(|own| own == note)).count();
+            if runs > 0 {
+                row.notes.push(format!("in {runs} of {} runs {note}", row.runs));
+            }
+        }
+        for (access, calls) in [(Access::Read, "cold read"), (Access::Write, "write")] {
+            let runs = counted.iter().filter(|outcome| Outage::is_unmeasured(outcome, access)).count();
+            if runs > 0 {
+                let total = row.runs;
+                row.notes.push(format!(
+                    "in {runs} of {total} runs no {calls} was made during the failure, so none was measured"
+                ));
+            }
+        }
         if failure.name == Failure::FUSE_CRASH && row.reads.is_some_and(|reads| reads.unrecovered > 0) {
             row.notes.push("the mount stays dead until the pod is deleted; compare --fuse-recovery".into());
         }
@@ -219,6 +240,10 @@ impl Row {
             };
             let what = format!("{seen}, and --max-outage is {most:?}");
             row.exceeded.push(Problem { verdict: Verdict::Liveness, what, replay: replay.clone() });
+        }
+        if limits.outage.is_some() && !conclusion::has_stalls(&row) {
+            let what = "no client made a call during the failure, so --max-outage cannot be checked".into();
+            row.exceeded.push(Problem { verdict: Verdict::Vacuous, what, replay: replay.clone() });
         }
         // Without writers a journal holds nothing that the under-stores lack.
         for lost in row.losses.iter().filter(|_| limits.no_loss && setup.scenario.spec.workload.writes()) {

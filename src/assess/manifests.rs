@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::tidy;
 use crate::kube::csi::disk::DISK_DRIVER;
 use crate::kube::fluid::api::{DatasetSpec, Manifest};
+use crate::kube::kind::fields::jvm_properties;
 use crate::scenario::chaos::is_chaos;
 use crate::scenario::diagnostic::Diagnostic;
 use crate::scenario::documents::objects_in;
@@ -153,6 +154,23 @@ impl Manifests {
         typos.map(|(name, meant)| format!("The property `{name}` does nothing; did you mean `{meant}`?")).collect()
     }
 
+    /// A sentence that names the properties in `jvmOptions` which the simulation does not read, if there are any.
+    pub(super) fn idle_jvm_properties(&self) -> Option<String> {
+        let mut names = BTreeSet::new();
+        for object in &self.objects {
+            for property in jvm_properties(object["kind"].as_str().unwrap_or_default(), object) {
+                // A mistyped option, such as `-Dname:value`, has its value in its name, and that may be a credential.
+                let name = property.name.split(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c)).next();
+                if !property.acts {
+                    names.extend(name);
+                }
+            }
+        }
+
+        let names = Vec::from_iter(names).join(", ");
+        (!names.is_empty()).then(|| format!("These properties in `jvmOptions` have no effect on the figures: {names}."))
+    }
+
     /// The first dataset and its runtime, with the files for their Secrets. It has no nodes and no steps.
     ///
     /// # Errors
@@ -186,9 +204,11 @@ impl Manifests {
     /// Stand-ins for the namespaces, Secrets, claims and storage classes that the files only name, in the order to create them.
     pub(super) fn stand_ins(&self) -> Vec<Value> {
         let object = |kind: &str, namespace: &str, name: &str| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": namespace}});
-        let namespaces = self.objects.iter().filter_map(|object| object["metadata"]["namespace"].as_str());
+        let experiments = Vec::from_iter(self.experiments.iter().flat_map(|(_, text)| objects_in(text)));
+        let namespaces =
+            self.objects.iter().chain(&experiments).filter_map(|object| object["metadata"]["namespace"].as_str());
         let namespaces: BTreeSet<&str> =
-            namespaces.filter(|name| !matches!(*name, "default" | "kube-system" | "fluid-system")).collect();
+            namespaces.filter(|name| !matches!(*name, "" | "default" | "kube-system" | "fluid-system")).collect();
         let namespaces = namespaces.into_iter().filter(|name| !self.has("Namespace", name));
         let mut all: Vec<Value> = namespaces
             .map(|name| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))

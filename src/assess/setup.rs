@@ -52,7 +52,8 @@ pub struct Setup {
     /// The same as a file has it, before the manifests' properties are applied.
     base: Spec,
     pub(super) master_claim: Option<String>,
-    pub(super) typos: Vec<String>,
+    /// Sentences about properties that do nothing.
+    pub(super) warnings: Vec<String>,
     lasting: Span,
 }
 
@@ -161,7 +162,7 @@ impl Setup {
             scenario,
             base,
             master_claim: manifests.master_claim(),
-            typos: manifests.typos(),
+            warnings: manifests.typos().into_iter().chain(manifests.idle_jvm_properties()).collect(),
             lasting: choices.lasting,
         })
     }
@@ -206,19 +207,22 @@ impl Setup {
         spec(all).unwrap_or_else(|_| self.base.clone())
     }
 
+    /// Whether the pod writes through its FUSE mount. Fluid 1.0 mounts a dataset without `accessModes` read-only.
+    pub(super) fn pod_writes(&self) -> bool {
+        let names_modes = !self.scenario.dataset.spec.access_modes.is_empty();
+        let is_writable_by_default = self.base.kubernetes.as_ref().is_some_and(|own| own.fluid != FluidVersion::V10);
+
+        self.scenario.spec.workload.writes() && (names_modes || is_writable_by_default)
+    }
+
     /// A pod on the first node that reads, and writes if the clients do, through its FUSE mount.
     fn pod(&self) -> ManifestSource {
         let Scenario { dataset, spec, .. } = &self.scenario;
         let mount = dataset.spec.mounts.first().map(Mount::path).unwrap_or_default();
         let quoted = |path: String| format!("'/data{}'", path.replace('\'', r"'\''"));
         let read = quoted(format!("{}/data/part-0.bin", mount.trim_end_matches('/')));
-        let may_write = dataset
-            .spec
-            .access_modes
-            .first()
-            .map_or(self.base.kubernetes.as_ref().is_some_and(|own| own.fluid != FluidVersion::V10), |_| true);
-        let write = (spec.workload.writes() && may_write)
-            .then(|| format!("echo x > {}; ", quoted(format!("{}/pod.txt", spec.workload.root))));
+        let write =
+            self.pod_writes().then(|| format!("echo x > {}; ", quoted(format!("{}/pod.txt", spec.workload.root))));
         let script = format!("while true; do cat {read} > /dev/null; {}sleep 1; done", write.unwrap_or_default());
         let pod = json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": POD, "namespace": dataset.metadata.namespace},

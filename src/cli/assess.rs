@@ -235,7 +235,14 @@ fn setups(args: &Args) -> Option<(Vec<Setup>, Vec<Failure>)> {
     let sets: Vec<Vec<String>> = os::or_error(sets.map(|named| files(named)).collect())?;
     let read: Result<Vec<Manifests>, LoadError> =
         sets.iter().map(|paths| Manifests::read_tidily(paths, &os::read, &is_file)).collect();
-    let all = read.map_err(|error| scenario::print(&error)).ok()?;
+    let mut all = read.map_err(|error| scenario::print(&error)).ok()?;
+
+    // Every experiment runs on both configurations, so both need its namespace.
+    let experiments = Vec::from_iter(all.iter().flat_map(|manifests| manifests.experiments.clone()));
+    for manifests in &mut all {
+        manifests.experiments.clone_from(&experiments);
+    }
+
     if all.iter().flat_map(|manifests| &manifests.experiments).any(|(path, _)| !is_file(path)) {
         os::err(
             "error: each run reads the Chaos Mesh experiments again, so they cannot come from a pipe; save them to a file\n",

@@ -10,10 +10,12 @@ use crate::base::visible_line;
 use crate::harness::report::junit::markup;
 use crate::oracle::LossKind;
 use crate::outcome::Table;
-use crate::outcome::outage::Spread;
+use crate::outcome::outage::{Spread, UNKNOWN};
 
 /// What `+` after a time means.
 pub(super) const LOWER_BOUND: &str = "+ a client had not recovered when the run ended; the time is a lower bound";
+/// What `-` in place of the times means.
+const UNMEASURED: &str = "- not measured: no client made such a call during the failure, or the failure was not run";
 const CONCLUSION: &str = "conclusion";
 /// Problems of one row that are listed.
 const LISTED: usize = 3;
@@ -40,16 +42,28 @@ pub(super) fn rows(assessment: &Assessment) -> Vec<(String, usize, &Row)> {
     (0..count).flat_map(of).collect()
 }
 
-pub(super) fn has_lower_bounds(assessment: &Assessment) -> bool {
+fn has_lower_bounds(assessment: &Assessment) -> bool {
     rows(assessment).iter().any(|(.., row)| {
         row.reads.iter().chain(&row.writes).chain(&row.warm_reads).any(|spread| spread.unrecovered > 0)
     })
 }
 
-/// The table of outages.
+/// What the marks in the table of outages mean.
+pub(super) fn marks(assessment: &Assessment) -> Vec<&'static str> {
+    let mut marks = Vec::new();
+    if has_lower_bounds(assessment) {
+        marks.push(LOWER_BOUND);
+    }
+    if rows(assessment).iter().any(|(.., row)| [row.reads, row.warm_reads, row.writes].contains(&None)) {
+        marks.push(UNMEASURED);
+    }
+    marks
+}
+
+/// The table of outages. Its title explains the three figures of a cell.
 pub(super) fn figures(assessment: &Assessment) -> Table {
     let times = |spread: Option<Spread>| match spread {
-        None => "-".to_owned(),
+        None => UNKNOWN.to_owned(),
         Some(spread) => {
             let times =
                 [spread.median_ms, spread.p95_ms, spread.max_ms].map(|millis| format!("{:.1}", millis as f64 / 1000.0));
@@ -70,7 +84,11 @@ pub(super) fn figures(assessment: &Assessment) -> Table {
         vec![name, row.runs.to_string(), times(row.reads), times(row.warm_reads), times(row.writes), failed, lost]
     };
     let columns = ["FAILURE", "RUNS", "COLD READS", "WARM READS", "WRITES", "FAILED CALLS", "RUNS WITH LOSS"];
-    table("outages: median / p95 / max", &columns, rows(assessment).into_iter().map(line).collect())
+    table(
+        "longest stall of a run: median / p95 / max over the runs",
+        &columns,
+        rows(assessment).into_iter().map(line).collect(),
+    )
 }
 
 /// A titled list whose items may end in a command.
@@ -144,14 +162,16 @@ pub fn text(assessment: &Assessment, paint: Paint) -> String {
         .chain(&assumed(assessment))
         .chain(&others)
         .for_each(|section| list(&mut out, section));
-    out += &render(&figures(assessment), 0);
-    out.extend(has_lower_bounds(assessment).then(|| format!("{LOWER_BOUND}\n")));
+    let figures = figures(assessment);
+    let _ = writeln!(out, "{}", paint.strong(&figures.title));
+    out += &render(&figures, 0);
+    out.extend(marks(assessment).iter().map(|mark| format!("{mark}\n")));
     out.push('\n');
     failed.iter().for_each(|section| list(&mut out, section));
     out + &paint.faint(assessment.method) + "\n"
 }
 
-/// A table as HTML, which Markdown takes too.
+/// A table as HTML below its title, which Markdown takes too.
 pub(super) fn html_table(table: &Table) -> String {
     let row = |tag: &str, cells: &[String]| {
         format!(
@@ -160,7 +180,8 @@ pub(super) fn html_table(table: &Table) -> String {
         )
     };
     format!(
-        "<table>\n{}{}</table>\n",
+        "<p>{}</p>\n<table>\n{}{}</table>\n",
+        markup(&table.title),
         row("th", &table.columns),
         table.rows.iter().map(|cells| row("td", cells)).collect::<String>()
     )
@@ -187,10 +208,10 @@ pub(super) fn html_sections(sections: &[Section]) -> String {
 /// For a GitHub job summary.
 pub fn markdown(assessment: &Assessment) -> String {
     let result = if assessment.exit_code() == 0 { "passed" } else { "failed" };
-    let bound = if has_lower_bounds(assessment) { format!("<p>{LOWER_BOUND}</p>\n") } else { String::new() };
+    let marks = String::from_iter(marks(assessment).iter().map(|mark| format!("<p>{mark}</p>\n")));
     let sections = html_sections(&[assumed(assessment), details(assessment)].concat());
     format!(
-        "### stormglass assess: {result}\n\n{}{}{bound}{sections}\n{}\n",
+        "### stormglass assess: {result}\n\n{}{}{marks}{sections}\n{}\n",
         html_sections(&conclusions(assessment)),
         html_table(&figures(assessment)),
         assessment.method
@@ -210,4 +231,30 @@ pub fn junit(assessment: &Assessment) -> String {
     };
     let cases: Vec<Case> = rows(assessment).into_iter().filter(|(.., row)| row.skipped.is_none()).map(case).collect();
     ci::junit_with_output(&cases, "figures", &text(assessment, Paint::PLAIN))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::assess_page::page;
+
+    #[test]
+    fn every_format_explains_the_figures_and_the_dash() {
+        let reads =
+            Spread { runs: 3, median_ms: 1000, p95_ms: 2000, max_ms: 3000, failed: 0, calls: 9, unrecovered: 0 };
+        let row = Row { name: "drain".into(), runs: 3, reads: Some(reads), ..Row::default() };
+        let assessment = Assessment::new(vec![Configuration {
+            files: Vec::new(),
+            conclusion: Vec::new(),
+            calibrated: false,
+            assumptions: Vec::new(),
+            failures: vec![row],
+        }]);
+
+        for report in [text(&assessment, Paint::PLAIN), markdown(&assessment), junit(&assessment), page(&assessment)] {
+            for said in ["1.0 / 2.0 / 3.0 s", "median / p95 / max", "- not measured"] {
+                assert!(report.contains(said), "{said}: {report}");
+            }
+        }
+    }
 }

@@ -3,12 +3,11 @@
 use std::fmt::Write;
 
 use super::assess::{
-    LOWER_BOUND, assumed, conclusions, details, figures, has_lower_bounds, html_sections, html_table, letter, rows,
-    seconds,
+    LOWER_BOUND, assumed, conclusions, details, figures, html_sections, html_table, letter, marks, rows, seconds,
 };
 use crate::assess::Assessment;
 use crate::harness::report::junit::markup;
-use crate::outcome::outage::Access;
+use crate::outcome::outage::{Access, UNKNOWN};
 
 /// What every such page begins with.
 pub const HEAD: &str = "<!doctype html>\n<!-- written by stormglass assess -->\n";
@@ -25,13 +24,13 @@ pub fn page(assessment: &Assessment) -> String {
     };
     let names: String = assessment.configurations.iter().enumerate().map(name).collect();
     let plots: String = Access::ALL.into_iter().filter_map(|access| plot(assessment, access)).collect();
-    let bound = if has_lower_bounds(assessment) { LOWER_BOUND } else { "" };
+    let legend = marks(assessment).join("<br>");
     let mut sections = details(assessment);
     sections.reverse();
     format!(
         "{HEAD}<html lang=\"en\">\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
          <title>stormglass assess</title>\n<style>{}</style>\n<h1>Outage and data loss by failure</h1>\n{names}{}\
-         <p class=\"faint\">{}</p>\n<div class=\"plots\">{plots}</div>\n<div class=\"wide\">{}</div>\n<p class=\"faint\">{bound}</p>\n{}{}</html>\n",
+         <p class=\"faint\">{}</p>\n<div class=\"plots\">{plots}</div>\n<div class=\"wide\">{}</div>\n<p class=\"faint\">{legend}</p>\n{}{}</html>\n",
         include_str!("assess.css"),
         html_sections(&conclusions(assessment)),
         assessment.method,
@@ -89,6 +88,8 @@ fn plot(assessment: &Assessment, access: Access) -> Option<String> {
                     x(spread.max_ms) + 7.0
                 );
             }
+        } else {
+            let _ = write!(marks, r#"<text x="{}" y="{y}">{UNKNOWN}<title>not measured</title></text>"#, LABELS + 4.0);
         }
         marks += "</g>\n";
     }

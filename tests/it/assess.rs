@@ -310,6 +310,44 @@ fn a_budget_that_spares_no_master_holds_up_the_drain() {
 }
 
 #[test]
+fn a_taint_that_evicts_nothing_is_explained() {
+    let tolerating = |seconds: u32| {
+        let toleration =
+            format!("tolerations: [{{operator: Exists, effect: NoExecute, tolerationSeconds: {seconds}}}]");
+        cache("Alluxio", BUCKET, "").replace("accessModes", &format!("{toleration}, accessModes"))
+    };
+    let folder = Folder::new(&[("a.yaml", &tolerating(120)), ("b.yaml", &tolerating(2))]);
+
+    let (code, rows) = folder.assess("a.yaml --against b.yaml --only taint --for 10s --clients 1");
+
+    let [stays, leaves] = [0, 1].map(|side| rows[side][0]["notes"].to_string());
+    assert_eq!(code, Some(0));
+    assert!(stays.contains("a master tolerated") && !leaves.contains("tolerated"), "{stays} {leaves}");
+    assert!(folder.read("assessment/index.html").contains("a longer --for shows the eviction"));
+}
+
+#[test]
+fn jvm_options_reach_the_pods_and_an_experiment_gets_its_namespace() {
+    let timeout = "-Dalluxio.master.embedded.journal.election.timeout";
+    let fields = format!(
+        "master: {{replicas: 3, jvmOptions: [{timeout}.min=2s, {timeout}.max=4s, -Dalluxio.option.secretKey=hush-option]}}"
+    );
+    let chaos = "{apiVersion: chaos-mesh.org/v1alpha1, kind: PodChaos, metadata: {name: trial, namespace: chaos-mesh}, \
+                 spec: {action: container-kill, mode: all, containerNames: [alluxio-master], \
+                 selector: {namespaces: [default], labelSelectors: {role: alluxio-master}}}}";
+    let folder = Folder::new(&[("a.yaml", &cache("Alluxio", BUCKET, &fields)), ("chaos.yaml", chaos)]);
+
+    let (code, rows) = folder.assess("a.yaml --against cache.yaml chaos.yaml --only chaos --for 10s --clients 1");
+
+    let [tuned, usual] = [0, 1].map(|side| rows[side][0]["reads"]["max_ms"].as_u64().unwrap());
+    assert_eq!(code, Some(0));
+    assert!(tuned + 5_000 < usual, "{tuned} ms against {usual} ms");
+
+    let page = folder.read("assessment/index.html");
+    assert!(page.contains("no effect on the figures: alluxio.option.secretKey.") && !page.contains("hush"), "{page}");
+}
+
+#[test]
 fn experiments_stall_clients_for_as_long_as_they_last() {
     let kinds = [
         ("PodChaos", "action: pod-failure, mode: fixed, value: '2', duration: 35s", 34_000..70_000),
