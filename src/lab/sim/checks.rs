@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use super::crash_loop::CRASH_LOOP;
 use super::machine::Machine;
 use super::tell::{fail, mistake};
 use super::{Crash, Host, Sim, TEST};
@@ -16,8 +17,6 @@ type AtFinish = Box<dyn FnOnce(&Reporter)>;
 
 /// Until a program that may crash is started again, as a supervisor does.
 const BACK_AFTER: Duration = Duration::from_secs(1);
-/// So many crashes and no good start are worth a warning.
-const CRASH_LOOP: usize = 3;
 
 /// In the panics of tokio's own timers, sockets and tasks.
 const NO_RUNTIME: &str = "must be called from the context of a Tokio";
@@ -191,6 +190,7 @@ impl Sim {
             // A guest reports its panic, and then its exit code.
             let is_new = |host: &mut Host| host.process.is_some_and(|process| host.crashed.insert(process));
             if self.running(&name).is_none() && self.with(&name, is_new) {
+                self.with(&name, |host| host.streak.note_crash(at));
                 self.after(BACK_AFTER, move |sim| sim.start(&name));
             }
         }
@@ -210,6 +210,8 @@ impl Sim {
         for (name, host) in self.hosts.borrow().iter() {
             if host.starts >= CRASH_LOOP && host.crashed.len() == host.starts {
                 self.reporter.warn(format!("`{name}` crashed after each of its starts"));
+            } else if host.may_crash && host.streak.is_loop(self.lab.now()) {
+                self.reporter.warn(format!("`{name}` ended the test in a crash loop"));
             }
         }
     }

@@ -5,6 +5,7 @@
 
 mod at_disk_call;
 mod checks;
+mod crash_loop;
 mod draw;
 mod excuse;
 mod faults;
@@ -139,6 +140,7 @@ struct Host {
     /// How often its program was started, and its processes that crashed.
     starts: usize,
     crashed: BTreeSet<ProcessId>,
+    streak: crash_loop::CrashStreak,
     power_losses: u64,
 }
 
@@ -307,7 +309,8 @@ impl Sim {
         self.start(name);
     }
 
-    /// Allows the program of `name` to panic or return an error; it restarts one second later.
+    /// Allows the program of `name` to panic or return an error; it restarts one second later. A test that ends while
+    /// the program keeps crashing gets a warning.
     pub fn may_crash(&self, name: &str) {
         self.with(name, |host| host.may_crash = true);
     }
@@ -442,6 +445,7 @@ impl Sim {
             may_crash: false,
             starts: 0,
             crashed,
+            streak: crash_loop::CrashStreak::default(),
             power_losses: 0,
         };
         self.hosts.borrow_mut().insert(name.to_owned(), host);
@@ -483,6 +487,7 @@ impl Sim {
             self.with(name, |host| {
                 (host.process, host.latest, host.starts) = (Some(process), Some(process), host.starts + 1)
             });
+            self.with(name, |host| host.streak.note_start(self.lab.now()));
             self.evict_lost_pages(name);
         }
     }

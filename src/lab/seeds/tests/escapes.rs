@@ -66,6 +66,31 @@ fn a_host_that_may_crash_restarts_every_second() {
     });
 }
 
+#[test]
+fn a_host_that_ends_the_test_in_a_crash_loop_gets_a_warning() {
+    seeds(0..1).run(|sim| {
+        for (name, good_start) in [("broken", u32::MAX), ("recovered", 6)] {
+            let starts = Cell::new(0);
+            sim.host(name, move || {
+                let start = starts.replace(starts.get() + 1);
+                async move {
+                    if start == 0 || start == good_start {
+                        std::future::pending::<()>().await;
+                    }
+                    Err::<(), _>("corrupt")
+                }
+            });
+            sim.may_crash(name);
+            sim.run_for(SEC);
+            sim.kill(name).end();
+        }
+
+        sim.run_for(20 * SEC);
+        sim.finish();
+        assert!(sim.reporter.take_warnings().iter().eq(["`broken` ended the test in a crash loop"]));
+    });
+}
+
 /// The first seed runs twice.
 #[test]
 fn addresses_are_the_same_in_every_run() {
