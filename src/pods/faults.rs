@@ -35,7 +35,7 @@ pub enum Kind {
     Kill,
     /// [`Sim::freeze`] of a pod's containers.
     Freeze,
-    /// [`Sim::partition`] between two pods.
+    /// [`Sim::partition`] between a pod and another, or a client.
     Partition,
     /// [`Cluster::restore_volumes`]. It loses acknowledged writes, so [`Cluster::storm`] leaves it out.
     RestoreVolumes,
@@ -56,6 +56,8 @@ const KINDS: [(Kind, &str); 9] = [
 
 /// Pods take seconds to move, so these storms are thinner than the lab's.
 const DENSITY: u32 = 2;
+/// The host of `guest::call`: the peer of a pod that has no other.
+const TEST_HOST: &str = "test";
 const TAINT: &str = "stormglass.dev/storm=true:NoExecute";
 
 /// The words that name an object to `kubectl`, from `NAME` or `NAME.NAMESPACE`.
@@ -137,7 +139,8 @@ impl<'s> Cluster<'s> {
                 Kind::Kill => Step::Kill { target, restart_after: lasting },
                 Kind::Freeze => Step::Freeze { target, lasting },
                 Kind::Partition => {
-                    let to = Some((*rng.pick(&pods.iter().filter(|pod| **pod != target).collect::<Vec<_>>())?).clone());
+                    let others: Vec<&String> = pods.iter().filter(|pod| **pod != target).collect();
+                    let to = Some(rng.pick(&others).map_or(TEST_HOST, |pod| pod.as_str()).to_owned());
                     Step::Partition { from: target, to, direction: Direction::Both, lasting }
                 }
                 Kind::RestoreVolumes => Step::RestoreVolumes { target, lasting },

@@ -97,12 +97,13 @@ struct Targets {
 }
 
 impl Targets {
-    /// Only a `full` storm cuts the links of the test's own host while there are others.
+    /// The test's own host is a peer while a call runs on it, and always in a `full` storm.
     fn of(sim: &Sim, full: bool) -> Self {
+        let test_is_peer = full || sim.client_hosts().iter().any(|name| name == TEST);
         let hosts = sim.hosts.borrow();
         Self {
             servers: hosts.iter().filter(|(_, host)| host.program.is_some()).map(|(name, _)| name.clone()).collect(),
-            peers: hosts.keys().filter(|name| full || *name != TEST).cloned().collect(),
+            peers: hosts.keys().filter(|name| test_is_peer || *name != TEST).cloned().collect(),
             has_test: hosts.contains_key(TEST),
         }
     }
@@ -188,8 +189,7 @@ impl Sim {
         kinds(own, names).into_iter().filter(|name| names.contains(name)).collect()
     }
 
-    /// As [`Self::full_storm`], with the kinds of [`Kind`] only. It stops no host that is added later, and leaves the links of the
-    /// test's own host alone if there are others.
+    /// As [`Self::full_storm`], with the kinds of [`Kind`] only. It stops no host that is added later.
     pub fn storm(&self, lasts: Duration) {
         self.storm_of(&Kind::ALL, lasts);
     }
@@ -198,6 +198,18 @@ impl Sim {
     pub fn storm_of(&self, kinds: &[Kind], lasts: Duration) {
         let chosen = KINDS.iter().filter(|(kind, ..)| kinds.contains(kind));
         self.storm_on_hosts(&chosen.map(|(_, name, _)| *name).collect::<Vec<_>>(), lasts, false);
+    }
+
+    /// The hosts without a program or a container on which a client runs now.
+    pub(super) fn client_hosts(&self) -> Vec<String> {
+        let mut names = Vec::new();
+        for (name, host) in self.hosts.borrow().iter() {
+            let serves = host.program.is_some() || !host.containers.is_empty();
+            if !serves && host.clients.iter().any(|client| self.lab.world.running(*client)) {
+                names.push(name.clone());
+            }
+        }
+        names
     }
 
     fn storm_on_hosts(&self, kinds: &[&'static str], lasts: Duration, full: bool) {

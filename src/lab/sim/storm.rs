@@ -3,10 +3,10 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::Sim;
 use super::planned::Planned;
 use super::tally::StormTally;
 use super::tell::mistake;
+use super::{Sim, TEST};
 use crate::base::{Seed, SimTime, Stream};
 use crate::harness::fault::Step;
 use crate::harness::inject::Placed;
@@ -18,6 +18,8 @@ use crate::harness::variation::{Branch, Faults, Trigger};
 
 /// The generator's times are made for a storm of so many seconds, and scaled from there.
 const NOMINAL: u32 = 120;
+/// The host on which a cluster runs `kubectl`. It has no connection to a pod.
+const KUBECTL: &str = "kubectl";
 
 /// Injects the steps that it knows, and gives the others back.
 pub type Injector = Rc<dyn Fn(&Sim, Step) -> Option<Step>>;
@@ -99,7 +101,8 @@ impl Sim {
     ) {
         let drawn = pods();
         let peer = |of: &str, rng: &mut Stream| {
-            rng.pick(&Vec::from_iter(drawn.iter().filter(|pod| *pod != of))).map(|pod| (*pod).clone())
+            let others = Vec::from_iter(drawn.iter().filter(|pod| *pod != of));
+            Some(rng.pick(&others).map_or_else(|| TEST.into(), |pod| (*pod).clone()))
         };
         let named = |kind: &str, rng: &mut Stream, lasting| {
             let target = rng.pick(if Entry::named(kind)?.hits == Hits::Machine { &nodes } else { &drawn })?.clone();
@@ -108,7 +111,7 @@ impl Sim {
         let draw: Draw<'_> =
             &|kind, rng, lasting| draw(kind, rng, lasting).map(Planned::Step).or_else(|| named(kind, rng, lasting));
         let known = drawn.clone();
-        let aim: Aim = Rc::new(move |_, fault, rng| {
+        let aim: Aim = Rc::new(move |sim, fault, rng| {
             let named = match fault {
                 Planned::Step(step) => pods_of(step),
                 Planned::Named(fault) if fault.kind.hits != Hits::Machine => {
@@ -117,6 +120,7 @@ impl Sim {
                 _ => return,
             };
             let mut now = pods();
+            let other_pods = now.len().saturating_sub(1);
             // A Deployment's pods get new names. One that is only being replaced keeps its faults.
             if now.iter().any(|pod| !known.contains(pod)) {
                 for pod in named.into_iter().flatten() {
@@ -125,8 +129,24 @@ impl Sim {
                     }
                 }
             }
+            if let (_, Some(peer)) = fault.hosts_mut() {
+                sim.aim_at_clients(peer, other_pods, rng);
+            }
         });
         self.start_storm(Storm { kinds, lasts, density, draw, aim, injector, on_pods: true });
+    }
+
+    /// Gives each running client the same chance to be the `peer` of a link fault as each of the other pods.
+    fn aim_at_clients(&self, peer: &mut String, other_pods: usize, rng: &mut Stream) {
+        let mut clients = self.client_hosts();
+        clients.retain(|name| name != KUBECTL);
+
+        if !clients.is_empty() {
+            let drawn = rng.below((clients.len() + other_pods) as u64);
+            if let Some(client) = clients.get(drawn as usize) {
+                peer.clone_from(client);
+            }
+        }
     }
 
     pub(super) fn start_storm(&self, Storm { kinds, lasts, density, draw, aim, injector, on_pods }: Storm<'_>) {

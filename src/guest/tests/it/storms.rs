@@ -35,6 +35,45 @@ fn a_client_that_starts_later_is_cut_off_too() {
     });
 }
 
+/// Sends back what it gets, and keeps its connections open.
+fn echo() -> io::Result<()> {
+    for peer in TcpListener::bind("0.0.0.0:80")?.incoming().flatten() {
+        std::thread::spawn(move || io::copy(&mut &peer, &mut &peer));
+    }
+    Ok(())
+}
+
+/// Uses one connection for 20 seconds. Returns whether it lasted.
+fn ping((): ()) -> bool {
+    let pings = || -> io::Result<()> {
+        let mut stream = TcpStream::connect("web:80")?;
+        for _ in 0..100 {
+            stream.write_all(&[7])?;
+            stream.read_exact(&mut [0])?;
+            sleep(200 * MS);
+        }
+        Ok(())
+    };
+    pings().is_ok()
+}
+
+/// The servers do not talk to each other, and a test whose storms have no effect fails.
+#[test]
+fn link_faults_reach_a_call_among_several_servers() {
+    let ping_in_storm = |sim: &Sim, kind| {
+        guest::server(sim, "web", echo);
+        guest::server(sim, "other", park);
+        sim.run_for(SEC);
+        sim.storm_of(&[kind], 20 * SEC);
+        guest::call(sim, ping, ())
+    };
+
+    seeds(10).catch(|sim| assert!(ping_in_storm(sim, Kind::ResetConnections)));
+    for kind in [Kind::Partition, Kind::PartitionOneWay, Kind::SlowLink, Kind::LossyLink] {
+        seeds(4).run(|sim| assert!(ping_in_storm(sim, kind)));
+    }
+}
+
 #[test]
 fn a_test_that_ends_before_its_storm_fails() {
     let result = std::panic::catch_unwind(|| {

@@ -257,6 +257,27 @@ fn a_storm_also_deletes_the_pods_that_replace_others() {
     });
 }
 
+/// The pods have no connections to each other, and a test whose storms have no effect fails.
+#[test]
+fn link_faults_reach_a_call() {
+    // The server answers after an empty line.
+    let keep_asking = |()| {
+        for _ in 0..60 {
+            let stream = TcpStream::connect("web-0.web.default.svc.cluster.local:80");
+            std::thread::sleep(SEC / 2);
+            let _ = stream.and_then(|mut stream| stream.write_all(b"\r\n"));
+        }
+    };
+
+    for (replicas, kind) in [(1, "reset_connections"), (2, "reset_connections"), (1, "partition")] {
+        seeds(0..3).run(|sim| {
+            let cluster = deployed(sim, &MANIFEST.replace("replicas: 2", &format!("replicas: {replicas}")));
+            cluster.storm_named(&[kind], 30 * SEC);
+            guest::call(sim, keep_asking, ());
+        });
+    }
+}
+
 #[test]
 fn only_the_image_that_may_crash_does() {
     let with = |sim: &Sim, excused: &str| {
