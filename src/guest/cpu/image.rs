@@ -72,6 +72,7 @@ unsafe extern "C" fn __libc_start_main(
             answer: Cell::new(0),
             turn: Cell::new(Turn::default()),
             watchdog,
+            hints: super::hints::Hints::default(),
             heap: super::heap::Heap::new(),
             stacks: super::thread::Stacks::default(),
             images: Images { fresh, world, world_environment: Cell::new(null_mut()), current: Cell::new(null_mut()) },

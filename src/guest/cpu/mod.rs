@@ -15,6 +15,9 @@
 //! |---|---|
 //! | `trap` | signal handlers: system calls, `rdtsc`, faults |
 //! | `spin` | threads that make no calls |
+//! | `path` | the instructions that such a thread repeats |
+//! | `hints` | traps at `pause`, and in loops that are known to wait |
+//! | `code` | lengths of instructions, and jumps |
 //! | `locks` | preemption at atomic instructions |
 //! | `thread` | stacks, creation, and the switch |
 //! | `image` | statics, environment and constructors of a process |
@@ -22,9 +25,12 @@
 //! | `symbols` | functions of glibc that are replaced |
 #![expect(unsafe_code, reason = "the one place that switches stacks and replaces functions of glibc")]
 
+mod code;
 mod heap;
+mod hints;
 mod image;
 mod locks;
+mod path;
 mod spin;
 mod symbols;
 mod thread;
@@ -37,6 +43,7 @@ use std::sync::atomic::{AtomicPtr, Ordering};
 use stormglass_kernel::real::{Arg, Ptr};
 use stormglass_lab::rt::escape;
 
+pub use self::hints::{Loop, find_hints};
 pub use self::image::{Image, Start};
 pub use self::thread::{Entry, Thread};
 
@@ -48,6 +55,10 @@ pub enum Request {
     Preempt,
     /// It runs a loop that only another thread can end.
     Spin,
+    /// It has used up its spin hints.
+    Yield,
+    /// It has long run a loop that may be real work. Where it was stopped depends on real time.
+    Suspect(Loop),
     /// `pthread_create`; the new thread's handle goes to `handle`.
     Spawn { entry: Entry, stack: usize, detached: bool, handle: Ptr },
     /// `pthread_detach`, or a `pthread_join` that succeeded.
@@ -67,8 +78,8 @@ pub enum Request {
 pub enum Fatal {
     Signal(i32),
     StackOverflow,
-    /// It ran for too long without a system call.
-    Spin,
+    /// It ran for too long without a system call, last in this loop.
+    Spin(Option<Loop>),
     /// No other thread has ended its loop.
     Stuck,
     /// It called the kernel's vDSO itself, which has the machine's clock.
@@ -101,8 +112,12 @@ pub struct Turn {
     pub readings: u32,
     /// CPU time since the thread's last system call.
     pub ticks: u32,
-    /// Its latest turns that ended with [`Request::Spin`].
+    /// Its latest turns that ended with [`Request::Spin`] or [`Request::Suspect`]; 0 once it has left that loop.
     pub spins: u32,
+    /// Spin hints until [`Request::Yield`]; 0 for never.
+    pub hints: u32,
+    /// Ticks in one loop until [`Request::Suspect`]; 0 for never.
+    pub suspect_after: u32,
     /// It is preempted after so many atomic instructions, if they come soon; 0 for never.
     pub atomics: u32,
 }
@@ -125,6 +140,7 @@ struct Cpu {
     answer: Cell<i64>,
     turn: Cell<Turn>,
     watchdog: spin::Watchdog,
+    hints: hints::Hints,
     heap: heap::Heap,
     stacks: thread::Stacks,
     images: image::Images,

@@ -3,13 +3,17 @@
 //! The timer runs on real CPU time, so the place at which it interrupts must not matter. It single-steps the thread until registers and memory
 //! repeat. Such a loop can end only by another thread's write, and any number of its rounds leaves the same state. The thread is then stepped
 //! to an instruction that depends only on the loop and the simulated time, and preempted there.
+//!
+//! If only the instructions repeat, the loop counts or works. Stopping it is not deterministic, and serves only to find out which.
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
 
 use libc::{REG_EFL, REG_RIP, REG_RSP, c_int, mcontext_t, siginfo_t, ucontext_t};
 
-use super::{Cpu, Fatal, Request, guest, heap, image, locks, thread_pointer, trap};
+use super::hints::Loop;
+use super::path::{self, Point};
+use super::{Cpu, Fatal, Request, Turn, guest, heap, image, locks, thread_pointer, trap};
 
 pub(super) const TICKS_PER_SECOND: u32 = 100;
 /// The flag that raises SIGTRAP after each instruction.
@@ -25,17 +29,45 @@ const FLOATS: usize = 416;
 /// A thread that is preempted so often in a row waits for good.
 const MOST_SPINS: u32 = 12;
 
-/// An instruction pointer and a stack pointer.
-type Point = [i64; 2];
+/// One round of the loop in which a thread is stopped.
+#[derive(Default, Clone, Copy)]
+struct Round {
+    steps: usize,
+    fingerprint: u64,
+    /// The loop, if its state does not repeat.
+    suspect: Option<Loop>,
+}
+
+impl Round {
+    fn of(points: &[Point]) -> Self {
+        let fingerprint = points.iter().copied().map(path::fingerprint).fold(0, u64::wrapping_add);
+        Self { steps: points.len(), fingerprint, suspect: None }
+    }
+}
+
+/// A check whether a thread that was stopped in a loop is still in it.
+#[derive(Clone, Copy)]
+pub(super) struct Recheck {
+    steps: usize,
+    /// What the fingerprints of these steps add up to if it is.
+    expected: u64,
+    /// Of its turn, which has 0 for both meanwhile.
+    spins: u32,
+    hints: u32,
+}
 
 #[derive(Default, Clone, Copy)]
 pub(super) enum Probe {
     #[default]
     Off,
     /// Steps until the state is this one again.
-    Round { registers: [i64; 18], progress: [u32; 3], stack: u32, rest: u32 },
+    Round { registers: [i64; 18], progress: [u32; 4], stack: u32, rest: u32 },
+    /// The state gives no place to stop. Steps on, to see whether the instructions repeat.
+    Path,
     /// Steps to the point, for at most so many instructions.
     Approach(Point, usize),
+    /// Steps through the first rounds after a stop.
+    Recheck(Recheck),
     /// Steps to an atomic instruction.
     Locks(locks::Search),
     /// It is there, and about to switch.
@@ -49,7 +81,12 @@ pub(super) struct Watchdog {
     /// False under a debugger, which takes SIGTRAP for itself.
     pub may_step: Cell<bool>,
     /// Ticks in a row with this progress.
-    quiet: Cell<(u32, [u32; 3])>,
+    quiet: Cell<(u32, [u32; 4])>,
+    /// Whether the turn began in a loop, so that the next is probed at once.
+    is_eager: Cell<bool>,
+    /// The loop that the turn's last probe has seen.
+    latest_loop: Cell<Option<Loop>>,
+    round: Cell<Round>,
     pub probe: Cell<Probe>,
     /// The round so far. It never grows beyond its first capacity: a handler must not allocate.
     points: RefCell<Vec<Point>>,
@@ -62,6 +99,9 @@ impl Watchdog {
             limit: Cell::new(0),
             may_step: Cell::new(false),
             quiet: Cell::default(),
+            is_eager: Cell::new(false),
+            latest_loop: Cell::new(None),
+            round: Cell::default(),
             probe: Cell::default(),
             points: Vec::with_capacity(LONGEST).into(),
         }
@@ -70,13 +110,16 @@ impl Watchdog {
     pub fn begin_turn(&self, ticks: u32) {
         self.ticks.set(ticks);
         self.quiet.take();
+        self.is_eager.take();
+        self.latest_loop.take();
         self.probe.take();
     }
 }
 
-/// Changes whenever the thread allocates, frees or reads a clock.
-fn progress(cpu: &Cpu) -> [u32; 3] {
-    [cpu.turn.get().clocks[0] as u32, cpu.turn.get().fuel, cpu.heap.uses.get()]
+/// Changes whenever the thread allocates, frees, reads a clock or traps at a hint.
+fn progress(cpu: &Cpu) -> [u32; 4] {
+    let turn = cpu.turn.get();
+    [turn.clocks[0] as u32, turn.fuel, turn.hints, cpu.heap.uses.get()]
 }
 
 fn registers(context: &mcontext_t) -> [i64; 18] {
@@ -120,13 +163,14 @@ pub(super) unsafe extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, context: *m
         own_stack.contains(&(context.gregs[REG_RSP as usize] as usize)) && context.gregs[REG_EFL as usize] & STEP == 0;
     if matches!(
         (dog.probe.get(), free),
-        (Probe::Stopping | Probe::Locks(_), _) | (Probe::Round { .. } | Probe::Approach(..), false)
+        (Probe::Stopping | Probe::Locks(_) | Probe::Recheck(_), _)
+            | (Probe::Round { .. } | Probe::Path | Probe::Approach(..), false)
     ) {
         return;
     }
     dog.ticks.update(|ticks| ticks + 1);
     if dog.ticks.get() > dog.limit.get() {
-        return cpu.fail(Fatal::Spin);
+        return cpu.fail(Fatal::Spin(dog.latest_loop.get()));
     }
     if !free {
         return;
@@ -136,7 +180,7 @@ pub(super) unsafe extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, context: *m
     dog.quiet.set((quiet, progress));
     dog.probe.take();
     // Stepping is slow, so real work is probed after 8 ticks, 32, 128 and so on.
-    let due = if quiet < 8 { cpu.turn.get().spins > 0 } else { quiet.is_power_of_two() && quiet.ilog2() % 2 == 1 };
+    let due = if quiet < 8 { dog.is_eager.get() } else { quiet.is_power_of_two() && quiet.ilog2() % 2 == 1 };
     if due && dog.may_step.get() && cpu.heap.range().len() <= LARGEST {
         context.gregs[REG_EFL as usize] |= STEP;
         dog.points.borrow_mut().clear();
@@ -165,11 +209,27 @@ fn step(cpu: &Cpu, context: &mcontext_t) -> Probe {
             let points = &mut *cpu.watchdog.points.borrow_mut();
             points.push(here);
             if first[REG_RIP as usize] != here[0] || first != registers(context) || own != stack(context) {
-                return if points.len() < LONGEST { probe } else { Probe::Off };
+                return if points.len() < LONGEST { probe } else { examine(cpu, points) };
             }
-            let point = (shared == rest(cpu)).then(|| choose(points, cpu.turn.get().clocks[0])).flatten();
-            point.map_or(Probe::Off, |point| Probe::Approach(point, points.len()))
+            if shared != rest(cpu) {
+                return Probe::Path;
+            }
+            cpu.watchdog.round.set(Round::of(points));
+            if let Some(point) = choose(points, cpu.turn.get().clocks[0]) {
+                return Probe::Approach(point, points.len());
+            }
+            points.clear();
+            Probe::Path
         }
+        Probe::Path if cpu.watchdog.quiet.get().1 == progress(cpu) => {
+            let points = &mut *cpu.watchdog.points.borrow_mut();
+            if points.len() == LONGEST {
+                return examine(cpu, points);
+            }
+            points.push(here);
+            probe
+        }
+        Probe::Recheck(recheck) => step_recheck(cpu, recheck, here),
         Probe::Approach(point, _) if point == here => {
             // Other threads use this handler's stack too, so the switch is left to one that runs on the thread's own.
             trap::handle_for_guest(cpu, libc::SIGTRAP, on_stop, 0);
@@ -179,6 +239,43 @@ fn step(cpu: &Cpu, context: &mcontext_t) -> Probe {
         Probe::Locks(search) => locks::step(cpu, search, context),
         _ => Probe::Off,
     }
+}
+
+/// Notes the loop of a path whose state does not repeat, and stops the thread in it if the turn asks for that.
+fn examine(cpu: &Cpu, points: &mut [Point]) -> Probe {
+    let dog = &cpu.watchdog;
+    let round = path::period(points).map(|period| Round::of(&points[..period]));
+
+    // One more point shows where the last instruction of the round leads.
+    let length = round.map_or(points.len(), |round| round.steps + 1);
+    let Some((jump, found)) = path::backward_jump(&mut points[..length]) else { return Probe::Off };
+    dog.latest_loop.set(Some(found));
+
+    let is_due = (1..=dog.quiet.get().0).contains(&cpu.turn.get().suspect_after);
+    match round {
+        Some(round) if is_due && !cpu.hints.was_tried(found) => {
+            dog.round.set(Round { suspect: Some(found), ..round });
+            Probe::Approach(jump, round.steps)
+        }
+        _ => Probe::Off,
+    }
+}
+
+/// Threads that hand a lock back and forth are stopped again and again, but each time in a new wait.
+fn step_recheck(cpu: &Cpu, mut recheck: Recheck, here: Point) -> Probe {
+    recheck.steps -= 1;
+    recheck.expected = recheck.expected.wrapping_sub(path::fingerprint(here));
+    if recheck.steps > 0 {
+        return Probe::Recheck(recheck);
+    }
+
+    if recheck.expected == 0 {
+        cpu.turn.update(|turn| Turn { spins: recheck.spins, ..turn });
+    } else {
+        cpu.turn.update(|turn| Turn { hints: recheck.hints, ..turn });
+        cpu.hints.arm(recheck.hints > 0);
+    }
+    Probe::Off
 }
 
 /// A point that a round passes once, wherever it began. It varies with the time, lest the thread always stop with a lock held.
@@ -199,5 +296,16 @@ unsafe extern "C" fn on_stop(_: c_int, _: *mut siginfo_t, context: *mut ucontext
     if cpu.turn.get().spins >= MOST_SPINS {
         return cpu.fail(Fatal::Stuck);
     }
-    cpu.ask(Request::Spin);
+    let round = cpu.watchdog.round.get();
+    cpu.ask(round.suspect.map_or(Request::Spin, Request::Suspect));
+
+    // Two rounds, since the first may still use a value that was read before the stop.
+    let turn = cpu.turn.get();
+    let expected = round.fingerprint.wrapping_mul(2);
+    let recheck = Recheck { steps: 2 * round.steps, expected, spins: turn.spins, hints: turn.hints };
+    cpu.watchdog.probe.set(Probe::Recheck(recheck));
+    cpu.watchdog.is_eager.set(true);
+    cpu.turn.set(Turn { spins: 0, hints: 0, ..turn });
+    // SAFETY: as above.
+    unsafe { (*context).uc_mcontext.gregs[REG_EFL as usize] |= STEP };
 }

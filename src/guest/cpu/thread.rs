@@ -184,6 +184,9 @@ impl Thread {
         cpu.answer.set(answer);
         cpu.turn.set(*turn);
         cpu.watchdog.begin_turn(turn.ticks);
+        if turn.hints > 0 {
+            cpu.hints.arm(true);
+        }
         cpu.running.set((context, self.stack.0));
         // SAFETY: the context is as `new` or the last `switch` left it. Nothing else runs on this thread until the guest switches back.
         unsafe {

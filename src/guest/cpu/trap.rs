@@ -10,7 +10,7 @@ use libc::{
 pub(super) use stormglass_kernel::real::raw;
 
 use super::thread::{self, GUARD};
-use super::{Cpu, Fatal, cpu, guest, locks, spin, thread_pointer};
+use super::{Cpu, Fatal, cpu, guest, hints, locks, spin, thread_pointer};
 
 // The only instructions whose system calls are never trapped. Unwinders know a signal frame by exactly these bytes.
 global_asm!(
@@ -30,7 +30,7 @@ unsafe extern "C" {
 
 const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
 const SA_RESTORER: c_int = 0x0400_0000;
-const FAULTS: [c_int; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
+const FAULTS: [c_int; 3] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGFPE];
 /// Profilers use SIGPROF.
 const TICK: c_int = libc::SIGVTALRM;
 const SIGNAL_STACK: usize = 1 << 20;
@@ -74,6 +74,7 @@ fn trap_rdtsc(on: bool) -> io::Result<()> {
 /// Installs the handlers, and switches the traps on for the calling thread.
 pub(super) fn install() -> io::Result<()> {
     handle(libc::SIGSYS, Some(on_call), 0)?;
+    handle(libc::SIGILL, Some(hints::on_hint), 0)?;
     handle(TICK, Some(spin::on_tick), libc::SA_ONSTACK)?;
     handle(libc::SIGTRAP, Some(spin::on_step), libc::SA_ONSTACK)?;
     FAULTS.into_iter().try_for_each(|signal| handle(signal, Some(on_fault), libc::SA_ONSTACK))?;

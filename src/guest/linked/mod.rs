@@ -1,6 +1,7 @@
 //! Linked guests: Rust functions of the test's own binary as processes of the simulated kernel.
 
 mod signal;
+mod spinning;
 mod threads;
 
 use std::cell::Cell;
@@ -20,6 +21,7 @@ const MAIN_STACK: usize = 8 << 20;
 pub struct Linked {
     process: Rc<Process>,
     threads: threads::Threads,
+    rivals: spinning::Rivals,
     signals: signal::Actions,
     may_panic: bool,
     /// The simulated second in which its memory was last measured.
@@ -62,6 +64,7 @@ pub async fn run(kernel: Rc<Kernel>, guest: Guest, main: Box<dyn FnOnce() -> u8>
     let linked = Rc::new_cyclic(|this| Linked {
         process: Rc::new(Process::new(kernel.clone(), Rc::new(settings), stream, Handle(this.clone()))),
         threads: threads::Threads::default(),
+        rivals: spinning::Rivals::default(),
         signals: signal::Actions::default(),
         may_panic,
         measured: Cell::new(None),

@@ -8,15 +8,15 @@ use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
-use std::time::Duration;
 
 use stormglass_kernel::linux::{Errno, Result, require};
 use stormglass_kernel::real::{self, Arg};
 use stormglass_lab::base::TaskId;
 use stormglass_lab::rt::backend::Engine;
-use stormglass_lab::rt::{escape, time::sleep};
+use stormglass_lab::rt::escape;
 
 use super::Linked;
+use super::spinning::Spinner;
 use crate::Exit;
 use crate::cpu::{self, Entry, Fatal, Request, Thread, Turn};
 
@@ -39,6 +39,10 @@ enum State {
 pub struct Threads(RefCell<BTreeMap<usize, State>>);
 
 impl Threads {
+    pub fn running(&self) -> usize {
+        self.0.borrow().values().filter(|state| matches!(state, State::Running { .. })).count()
+    }
+
     pub fn abort_all(&self, engine: &dyn Engine) {
         let tasks = self.0.take().into_values().filter_map(|state| match state {
             State::Running { task, .. } => task,
@@ -59,7 +63,7 @@ fn may_preempt_after(number: i64, trapped: bool) -> bool {
 }
 
 impl Linked {
-    fn has_rivals(&self) -> bool {
+    pub(super) fn has_rivals(&self) -> bool {
         self.threads.0.borrow().len() > 1
     }
 
@@ -78,6 +82,9 @@ impl Linked {
 
     /// Starts a thread, and returns its `pthread_t`.
     pub fn spawn(self: &Rc<Self>, entry: Entry, stack: usize, id: u32, detached: bool) -> Result {
+        if self.threads.running() == 1 {
+            self.expect_rivals();
+        }
         let thread = Thread::new(entry, stack, id).ok_or(Errno(libc::EAGAIN))?;
         let (handle, process) = (thread.handle(), self.clone());
         let task = real::spawn(&*self.kernel.world, "thread", async move {
@@ -99,32 +106,39 @@ impl Linked {
 
     /// Runs a thread until it ends.
     async fn serve(self: &Rc<Self>, mut thread: Thread, id: u32) {
-        let (scheduler, mut answer, mut ticks, mut spins) = (&self.scheduler, 0, 0, 0);
+        let (scheduler, mut answer, mut ticks) = (&self.scheduler, 0, 0);
+        let mut spinner = Spinner::default();
+        let mut turns = 0;
         let _alive = self.kernel.names.alive(id);
-        for turns in 0.. {
+        loop {
             let (fuel, has_rivals) = (self.fuel(), self.has_rivals());
-            let atomics = if has_rivals && spins == 0 { scheduler.temper.atomics(turns) } else { 0 };
-            let mut turn = Turn { clocks: self.clocks(), fuel, readings: 0, ticks, spins, atomics };
+            let atomics = if has_rivals && !spinner.is_spinning() { scheduler.temper.atomics(turns) } else { 0 };
+            let mut turn = Turn { clocks: self.clocks(), fuel, ticks, atomics, ..spinner.next_turn(self) };
             let request = thread.resume(answer, &mut turn);
             scheduler.reading.set(turn.clocks[0]);
-            if self.exceeds_memory_limit() {
+            let has_left_loop = spinner.end_turn(self, &turn, &request);
+            if self.has_ended() || self.exceeds_memory_limit() {
                 return pending().await;
             }
             let (is_call, before) = (matches!(request, Request::Call { .. }), self.kernel.world.now());
-            spins = if matches!(request, Request::Spin) { spins + 1 } else { 0 };
+            turns += u64::from(!matches!(request, Request::Yield));
             let preemptible;
             (answer, preemptible) = match request {
                 Request::Call { number: libc::SYS_exit, .. } => return self.end_thread(thread),
                 Request::Call { number, args, trapped } => {
-                    (self.system_call(id, number, args).await, may_preempt_after(number, trapped))
+                    let call = self.rivals.during_call(number, self.system_call(id, number, args));
+                    (call.await, may_preempt_after(number, trapped))
                 }
                 Request::Preempt => {
                     scheduler.preempt(before, self.has_rivals()).await;
                     (0, true)
                 }
-                Request::Spin => {
-                    // Each round costs real time, so the waits grow fast: 90 s in all.
-                    sleep(Duration::from_micros(4 << (2 * spins))).await;
+                Request::Yield => {
+                    spinner.give_way(self).await;
+                    (0, false)
+                }
+                Request::Spin | Request::Suspect(_) => {
+                    spinner.give_way(self).await;
                     (0, true)
                 }
                 other => (
@@ -135,9 +149,10 @@ impl Linked {
             if self.has_ended() {
                 return pending().await;
             }
-            // A loop of calls that let no other thread run is a spin loop too.
-            ticks =
-                if spins > 0 || is_call && (preemptible || self.kernel.world.now() > before) { 0 } else { turn.ticks };
+            // The CPU limit also ends threads that only hand over to each other, and a loop of calls that let no other thread run.
+            let is_same_wait = spinner.spins > 0 && !has_left_loop;
+            let has_let_others_run = is_call && (preemptible || self.kernel.world.now() > before);
+            ticks = if is_same_wait || has_let_others_run { 0 } else { turn.ticks };
             if preemptible {
                 let steps = fuel.saturating_sub(turn.fuel.max(1)).min(LONGEST_TURN) + turn.readings;
                 scheduler.charge(self.kernel.world.now(), steps).await;
@@ -180,7 +195,7 @@ impl Linked {
                 backtrace.into_iter().for_each(|backtrace| self.print_backtrace(&backtrace));
             }
             Request::Fatal(why, backtrace) => self.crash(why, &backtrace),
-            Request::Call { .. } | Request::Preempt | Request::Spin => {}
+            Request::Call { .. } | Request::Preempt | Request::Spin | Request::Yield | Request::Suspect(_) => {}
         }
         Ok(0)
     }
@@ -222,7 +237,10 @@ impl Linked {
                 self.tell("error", "a thread has overflowed its stack".into());
                 libc::SIGSEGV
             }
-            Fatal::Spin => {
+            Fatal::Spin(latest_loop) => {
+                if let Some(at) = latest_loop {
+                    self.retry_if_starved(at);
+                }
                 let limit = self.settings.spin_limit;
                 reporter.mistake(format!(
                     "a thread of `{host}` ran for {limit} s of CPU time without a system call. No other thread runs meanwhile, so a \

@@ -27,7 +27,7 @@ pub(super) const ANSWER: &str = "STORMGLASS_ANSWER";
 /// The spin loops that earlier starts of this run have found.
 const CUTS: &str = "STORMGLASS_CUTS";
 /// Ends the log of such a start.
-pub(super) const RESTART: &str = "an executable is in a spin loop; the run starts again and cuts it";
+pub(super) const RESTART: &str = "a thread may be in a spin loop; the run starts again with a cut for it";
 
 pub(super) fn cuts() -> Vec<u64> {
     text(CUTS).unwrap_or_default().split(',').flat_map(str::parse).collect()

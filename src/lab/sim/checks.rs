@@ -38,7 +38,7 @@ struct Findings {
     at_finish: Vec<AtFinish>,
     counts: BTreeMap<String, u64>,
     machine: Machine,
-    /// The spin loops of executables that this run may cut, those that it has cut, and one more that it needs.
+    /// The spin loops that this run may cut, those that it has cut, and one more that it needs.
     cuts: BTreeSet<u64>,
     used_cuts: Vec<u64>,
     needed_cut: Option<u64>,
@@ -93,6 +93,20 @@ impl Reporter {
     /// Asks for the run to start again with one more cut. The caller ends this one.
     pub fn needs_cut(&self, cut: u64) {
         self.0.borrow_mut().needed_cut.get_or_insert(cut);
+    }
+
+    /// As [`Self::needs_cut`], in place of the cut that was asked for before.
+    pub fn needs_cut_instead(&self, cut: u64) {
+        self.0.borrow_mut().needed_cut = Some(cut);
+    }
+
+    /// This run's cuts from `lowest` on. They count as used.
+    pub fn use_cuts_from(&self, lowest: u64) -> Vec<u64> {
+        let findings = &mut *self.0.borrow_mut();
+        let cuts: Vec<u64> = findings.cuts.range(lowest..).copied().collect();
+        findings.used_cuts.retain(|cut| *cut < lowest);
+        findings.used_cuts.extend(&cuts);
+        cuts
     }
 
     pub(crate) fn add_cuts(&self, cuts: &[u64]) {

@@ -9,8 +9,10 @@
 )]
 #![expect(deprecated, reason = "released tests use the entry points that take closures")]
 
+mod channels;
 mod executables;
 mod faults;
+mod locks;
 mod loud;
 mod processes;
 mod signatures;
@@ -27,6 +29,16 @@ use stormglass_guest::{Sim, seeds};
 
 const MS: Duration = Duration::from_millis(1);
 const SEC: Duration = Duration::from_secs(1);
+
+/// Runs `work` on so many threads, and gives each its number.
+fn on_threads(count: u64, work: impl Fn(u64) + Sync) {
+    let work = &work;
+    std::thread::scope(|scope| {
+        for number in 0..count {
+            scope.spawn(move || work(number));
+        }
+    });
+}
 
 /// Asserts that the test fails, and that its message has all these parts.
 fn fails_with(parts: &[&str], test: impl Fn(&Sim) + Sync) {

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use stormglass_guest::{self as guest, Guest, seeds};
 
-use crate::{SEC, fails_with};
+use crate::{MS, SEC, fails_with, on_threads};
 
 #[test]
 fn a_spin_lock_lets_its_holder_run() {
@@ -52,7 +52,7 @@ fn a_loop_that_nobody_ends_fails_with_its_backtrace() {
 /// Its count would depend on the machine's speed. Nothing but memory shows that it counts.
 #[test]
 #[expect(unsafe_code, reason = "a compiler would count in a register")]
-fn a_loop_that_counts_is_never_preempted() {
+fn a_loop_that_counts_without_a_hint_outlasts_no_long_sleep() {
     #[inline(never)]
     fn counts(count: &AtomicU64, stop: &AtomicBool) {
         // SAFETY: adds to a word, and reads a byte.
@@ -70,4 +70,89 @@ fn a_loop_that_counts_is_never_preempted() {
             });
         });
     });
+}
+
+/// Two threads take 15 turns each, and count the rounds that they wait. Nearly every turn begins with a wait.
+fn take_turns(wait: fn(&mut u64)) {
+    let turn = AtomicU64::new(0);
+    on_threads(2, |me| {
+        let mut rounds = 0;
+        for _ in 0..15 {
+            while turn.load(SeqCst) % 2 != me {
+                wait(&mut rounds);
+            }
+            turn.fetch_add(1, SeqCst);
+        }
+        // The first seed runs twice, and must print the same.
+        println!("{rounds} {:?}", Instant::now());
+    });
+    assert_eq!(turn.into_inner(), 30);
+}
+
+#[test]
+fn a_loop_with_a_hint_counts_the_same_in_each_run() {
+    fn count(rounds: &mut u64) {
+        *rounds += 1;
+        spin_loop();
+    }
+    seeds(0..4).run(|sim| guest::call(sim, |()| take_turns(count), ()));
+}
+
+#[test]
+fn many_short_waits_are_not_one_endless_wait() {
+    seeds(0..1).run(|sim| guest::call(sim, |()| take_turns(|_| ()), ()));
+}
+
+#[test]
+fn threads_that_wait_for_each_other_fail() {
+    #[inline(never)]
+    fn counts_for_good(_: u64) {
+        let mut rounds = 0u64;
+        loop {
+            rounds = black_box(rounds + 1);
+            spin_loop();
+        }
+    }
+    fails_with(&["without a system call", "counts_for_good"], |sim| {
+        Guest::new().spin_limit(SEC).call(sim, |()| on_threads(2, counts_for_good), ());
+    });
+}
+
+/// On a slow machine the work gets a trial, and on a fast one it does not. Both must give the same run.
+#[test]
+fn real_work_is_never_stopped_by_the_timer() {
+    let work = |()| {
+        let ticks = AtomicU64::new(0);
+        on_threads(2, |number| {
+            let before = ticks.load(SeqCst);
+            if number == 0 {
+                let mut rounds = 0u64;
+                while rounds < 200_000_000 {
+                    rounds = black_box(rounds) + 1;
+                }
+                assert_eq!(ticks.load(SeqCst), before);
+            } else {
+                for _ in 0..100 {
+                    ticks.fetch_add(1, SeqCst);
+                    std::thread::sleep(MS);
+                }
+            }
+        });
+    };
+    seeds(0..1).run(|sim| guest::call(sim, work, ()));
+}
+
+#[test]
+fn a_long_delay_loop_takes_little_simulated_time() {
+    let delay = |()| {
+        std::thread::spawn(|| std::thread::sleep(60 * SEC));
+        std::thread::sleep(SEC);
+
+        let started = Instant::now();
+        for _ in 0..1_000_000 {
+            spin_loop();
+        }
+        started.elapsed()
+    };
+    seeds(0..1).run(|sim| assert!(guest::call(sim, delay, ()) < MS));
 }
