@@ -534,3 +534,25 @@ fn slow_disks_excuse_no_election_after_the_heal() {
     assert_eq!(assess(Run::new(&late.record, &late.evidence)).0.violations, []);
     late.with(|case| case.evidence.slow_votes = Duration::from_secs(31)).caught("NoLeader");
 }
+
+#[test]
+fn a_file_gives_way_to_its_object_only_after_a_loss_or_a_restore() {
+    let gives_way = |case: Case| {
+        let kind = ImportKind::Revalidate { url: "s3://b/f".into(), length: Some(3), directory: Vec::new() };
+        let import = Import { at: at(9_500), index: 3, path: "/f".into(), kind };
+        let case = case.with(|case| case.evidence.imports.get_or_insert_default().push(import));
+
+        let tally = super::stored::tally(Run::new(&case.record, &case.evidence));
+        (tally.violations.len(), tally.skipped.keys().copied().collect::<Vec<_>>())
+    };
+    let restored_pending =
+        |path: &str| healthy().with(|case| case.evidence.restored_unstored.push((path.into(), at(5_000))));
+
+    assert_eq!(gives_way(healthy().block_missing()), (0, vec![Reason::CopiesDestroyed]));
+    assert_eq!(gives_way(restored_pending("/f")), (0, vec![Reason::OlderState]));
+
+    let worker_away = healthy().copies(|copies| copies.unattended = vec![BlockId::new(FILE, 0)]);
+    for bug in [healthy(), worker_away, restored_pending("/g")] {
+        assert_eq!(gives_way(bug), (1, vec![]));
+    }
+}

@@ -30,12 +30,10 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                 let replaced =
                     run.ledger().find(&Effect::ObjectReplaced(url.clone()), SimTime::ZERO, import.at).is_some();
                 // S2 asks for the cause of that loss.
-                let mut audited = run.evidence.audits.iter().filter(|audit| audit.at <= import.at);
-                let lacks_blocks = |file: &Copies| {
-                    let is_pending = file.path == import.path && file.object.is_none();
-                    is_pending && !(file.missing.is_empty() && file.unattended.is_empty())
-                };
-                let destroyed = audited.any(|audit| audit.files.values().any(lacks_blocks));
+                let last_audit = run.evidence.audits.iter().rfind(|audit| audit.at <= import.at);
+                let lacks_blocks =
+                    |file: &Copies| file.path == import.path && file.object.is_none() && !file.missing.is_empty();
+                let destroyed = last_audit.is_some_and(|audit| audit.files.values().any(lacks_blocks));
 
                 match store_differs(run, &import.path, import.at).or(destroyed.then_some(Reason::CopiesDestroyed)) {
                     _ if replaced => tally.check(None),

@@ -4,6 +4,7 @@ use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 use serde::{Deserialize, Serialize};
 
@@ -77,6 +78,12 @@ pub fn write_secret(path: &Path, value: &impl Serialize) -> Result {
         File::open(std::path::absolute(path)?.parent().unwrap_or(path))?.sync_all()
     };
     write().map_err(Error::at(path))
+}
+
+/// When a member first used this data directory, in milliseconds since the epoch.
+pub fn claimed_ms(data: &Path) -> Option<u64> {
+    let claimed = fs::metadata(data.join(IDENTITY)).ok()?.modified().ok()?;
+    u64::try_from(claimed.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()
 }
 
 /// The directory of the block files in the data directory of one of this cluster's workers.

@@ -29,7 +29,7 @@ enum Sign {
     /// A file of this name in its directory of uploads.
     Marker(String),
     NotEmpty,
-    /// It was empty and read-only.
+    /// It was missing, or empty and read-only.
     None,
 }
 
@@ -121,6 +121,11 @@ impl KnownStores {
         self.stores.clone().into_iter().collect()
     }
 
+    /// The directory that was mounted at `point`.
+    pub fn directory_at(&self, point: &str) -> Option<&Path> {
+        self.stores.get(point).map(|store| store.directory.as_path())
+    }
+
     /// The next [`Self::follow`] adopts whatever is mounted at `point`.
     pub fn forget(&mut self, point: &str) {
         self.stores.remove(point);
@@ -132,7 +137,7 @@ impl KnownStores {
         for mount in mounts {
             let Some(directory) = directory_of(mount) else { continue };
             let store = match self.stores.get(&mount.path) {
-                Some(known) if known.directory == directory => known.clone(),
+                Some(known) if known.directory == directory && known.sign != Sign::None => known.clone(),
                 _ => KnownStore::adopt(directory, mount.read_only),
             };
             stores.insert(mount.path.clone(), store);

@@ -37,12 +37,34 @@ impl Guard for PrivateFiles {
         blocking(dir, check_below)
     }
 
+    #[cfg(target_os = "linux")]
+    fn check_replaceable(&self, path: &str) -> Finding<()> {
+        blocking(path, check_replaceable)
+    }
+
     fn hidden(&self, dir: &str) -> Finding<BTreeSet<String>> {
         blocking(dir, |dir| {
             let entries = fs::read_dir(dir)?.collect::<io::Result<Vec<_>>>()?;
             Ok(entries.into_iter().filter(is_hidden).filter_map(|entry| entry.file_name().into_string().ok()).collect())
         })
     }
+}
+
+/// Refuses a file that is immutable, append-only, a mount point, or in an append-only directory.
+#[cfg(target_os = "linux")]
+fn check_replaceable(path: &Path) -> io::Result<()> {
+    use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
+
+    let attributes =
+        |path: &Path, flags| statx(CWD, path, flags, StatxFlags::empty()).map(|found| found.stx_attributes);
+    let Ok(own) = attributes(path, AtFlags::SYMLINK_NOFOLLOW) else { return Ok(()) };
+    let dir = attributes(path.parent().unwrap_or(path), AtFlags::empty())?;
+
+    let is_fixed = own.intersects(StatxAttributes::IMMUTABLE | StatxAttributes::APPEND | StatxAttributes::MOUNT_ROOT);
+    if is_fixed || dir.contains(StatxAttributes::APPEND) {
+        return Err(io::Error::new(ErrorKind::PermissionDenied, "the file cannot be replaced"));
+    }
+    Ok(())
 }
 
 /// Sets the ID of this process's cluster.

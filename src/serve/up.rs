@@ -221,7 +221,9 @@ impl Up {
             let Some(store) = directory_of(mount) else { continue };
             let is_own = match self.new_place(&mount.path, store, &plan.mounts) {
                 Ok(Some(_)) => Ok(()),
-                Ok(None) => self.require_own(&mount.path, store, data),
+                Ok(None) => {
+                    self.require_own(&mount.path, store, data).and(self.require_checked(known, &mount.path, store))
+                }
                 Err(error) => Err(error),
             };
             is_own.inspect_err(|_| cluster.can_upload = false)?;
@@ -231,7 +233,10 @@ impl Up {
             while client.workers(client.deadline()).await.map_err(failed)?.len() < plan.workers.into() {
                 sleep(POLL).await;
             }
-            client.admin(Admin::AllWorkersPresent, client.deadline()).await.map_err(failed)?;
+
+            let claimed = |number| data_dir::claimed_ms(&data.join(format!("worker-{number}"))).unwrap_or(u64::MAX);
+            let since_ms = (1..=plan.workers).map(claimed).max().unwrap_or(u64::MAX);
+            client.admin(Admin::AllWorkersPresent { since_ms }, client.deadline()).await.map_err(failed)?;
             client.mounts(false, client.deadline()).await.map_err(failed)
         };
         let mounts = cluster.until(formed).await??;
@@ -286,18 +291,31 @@ impl Up {
             self.require_own(&point, &store.directory, data)?;
 
             let Some(difference) = store.difference() else { continue };
-            if self.store_moved && store.directory.is_dir() {
+            if self.store_moved {
                 known.forget(&point);
                 continue;
             }
             return Err(Error::Refused(format!(
                 "{} is not the store that {} has used for {point}: {difference}. Is its disk mounted? If the store was moved \
-                 or replaced on purpose, add --store-moved, and name a new path with --store",
+                 or replaced on purpose, add --store-moved. Name a new path with --store, or change it with `fs unmount` and `fs mount` then",
                 store.directory.display(),
                 self.data.display()
             )));
         }
         Ok(())
+    }
+
+    /// Refuses another directory than the one that was checked. Journals that were restored can name a path that the store has left.
+    fn require_checked(&self, known: &KnownStores, point: &str, store: &Path) -> Result {
+        let Some(checked) = known.directory_at(point).filter(|checked| *checked != store && !self.store_moved) else {
+            return Ok(());
+        };
+        Err(Error::Refused(format!(
+            "the journals in {} store {point} in {}, but the cluster last used {}; name the right one with --store, and add --store-moved",
+            self.data.display(),
+            store.display(),
+            checked.display()
+        )))
     }
 
     /// The mount that `--store-moved` puts in the place of the directory `old` at `point`, if its path differs.

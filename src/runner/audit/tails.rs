@@ -7,6 +7,7 @@ use crate::base::SimTime;
 use crate::oracle::evidence::ImportKind;
 use crate::runner::{Runner, Simulated};
 use crate::stack::master::offline::StoredJournal;
+use crate::stack::master::state::{Standing, State};
 use crate::stack::observe::EntryId;
 
 /// Restored journals that end at different entries.
@@ -39,12 +40,19 @@ impl Runner<'_, Simulated<'_>> {
 
     /// A master has applied `entry`. If it is newer than the restore, the journals that hold it show which tail has survived.
     pub(super) fn follow_tails(&mut self, entry: EntryId) {
-        let is_new = |tails: &mut Tails| tails.journals.iter().all(|journal| journal.last() < entry);
-        let Some(Tails { journals, at }) = self.system.auditor.tails.take_if(is_new) else { return };
-        let Some((_, current)) = self.journals().into_iter().find(|(_, journal)| journal.holds(entry)) else { return };
+        let is_new = |tails: &Tails| tails.journals.iter().all(|journal| journal.last() < entry);
+        if !self.system.auditor.tails.as_ref().is_some_and(is_new) {
+            return;
+        }
 
-        let with_survivor = journals.iter().filter_map(|journal| Some((last_common(journal, &current)?, journal)));
-        let Some((survivor, journal)) = with_survivor.max_by_key(|(survivor, _)| *survivor) else { return };
+        // A later entry will do if this one is in a snapshot already.
+        let holder = self.journals().into_iter().find(|(_, journal)| journal.holds(entry));
+        let Some(now) = holder.and_then(|(_, journal)| self.replay(&journal, entry.index)) else { return };
+        let Some(Tails { journals, at }) = self.system.auditor.tails.take() else { return };
+
+        let with_survivor = |journal| Some((self.last_survivor(journal, &now, entry.index)?, journal));
+        let kept = journals.iter().filter_map(with_survivor).max_by_key(|(survivor, _)| *survivor);
+        let Some((survivor, journal)) = kept else { return };
         if journals.iter().all(|journal| journal.last() <= survivor) {
             return;
         }
@@ -58,6 +66,15 @@ impl Runner<'_, Simulated<'_>> {
         self.import_journal(journal, survivor.index, at);
     }
 
+    /// The last entry of a restored journal that is part of `now`, a state at `index`. Its journal may have dropped those entries.
+    fn last_survivor(&self, restored: &StoredJournal, now: &State, index: u64) -> Option<EntryId> {
+        let survives = |id: &EntryId| {
+            let mark = self.replay(restored, id.index).and_then(|then| then.mark(id.index));
+            mark.is_some_and(|mark| now.judge(mark, index) == Standing::Ours)
+        };
+        Vec::from_iter(restored.ids()).into_iter().rfind(survives)
+    }
+
     /// Starts the model from a journal's state at `index`. Returns whether it could be replayed.
     fn import_journal(&mut self, journal: &StoredJournal, index: u64, at: SimTime) -> bool {
         let Some(state) = self.replay(journal, index) else { return false };
@@ -67,9 +84,4 @@ impl Runner<'_, Simulated<'_>> {
         self.import_state(&state, 1, at);
         true
     }
-}
-
-/// The last entry that both journals hold.
-fn last_common(restored: &StoredJournal, current: &StoredJournal) -> Option<EntryId> {
-    restored.ids().filter(|id| current.holds(*id)).last()
 }

@@ -57,8 +57,8 @@ impl Service {
                 self.hurry_all(term);
                 Ok(())
             }
-            Admin::AllWorkersPresent => {
-                term.workers.expect_no_more();
+            Admin::AllWorkersPresent { since_ms } => {
+                term.workers.expect_no_more(since_ms);
                 self.hurry_all(term);
                 Ok(())
             }

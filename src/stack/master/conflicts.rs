@@ -13,6 +13,7 @@ use super::term::Term;
 use crate::base::planted::Defect;
 use crate::rt::chance;
 use crate::stack::ufs::bucket::KEY_BYTES_MAX;
+use crate::stack::ufs::local::is_copy;
 use crate::stack::ufs::{self, Dated, UfsError, UfsResult, writable};
 use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId, UfsRef};
 
@@ -140,7 +141,7 @@ impl Service {
         }
 
         let file = self.replica.read(|state, _| state.stat(&state.path_of(newest)))?;
-        let may_be_outdated = term.inherited(&file) && !is_older(found, &file);
+        let may_be_outdated = term.inherited(&file) && !self.is_older(found, &file);
         // An unrecorded object may be an older version of the file, so it must not take the file's place.
         let is_unrecorded = versions.contains(&Replaceable::Unrecorded);
         Ok(if may_be_outdated && can_give_way && !is_unrecorded {
@@ -159,8 +160,11 @@ impl Service {
         url: &str,
         object: &ufs::UfsEntry,
     ) -> FsResult<Option<&'v Replaceable>> {
-        let is_stored =
-            |version: &&Replaceable| matches!(version, Replaceable::Stored(own) if *own == object.fingerprint);
+        let is_stored = |version: &&Replaceable| match version {
+            Replaceable::Stored(own) if writable::local_path(url).is_some() => is_copy(own, &object.fingerprint),
+            Replaceable::Stored(own) => *own == object.fingerprint,
+            _ => false,
+        };
         if let Some(version) = versions.iter().find(is_stored) {
             return Ok(Some(version));
         }
@@ -256,6 +260,12 @@ impl Service {
         Ok(false)
     }
 
+    /// Whether the object is known to have been written before the file. Buckets tell whole seconds.
+    pub(super) fn is_older(&self, (_, mtime_ms): &Dated, file: &FileInfo) -> bool {
+        let written_ms = self.replica.read(|state, _| state.written_ms(file));
+        mtime_ms.is_some_and(|mtime_ms| mtime_ms / 1000 < written_ms / 1000)
+    }
+
     /// The object at `url`, if there is one.
     pub(super) async fn dated(&self, url: &str) -> UfsResult<Option<Dated>> {
         match self.ufs.stat_dated(url).await {
@@ -263,11 +273,6 @@ impl Service {
             found => found.map(Some),
         }
     }
-}
-
-/// Whether the object is known to have been written before the file. Buckets tell whole seconds.
-pub(super) fn is_older((_, mtime_ms): &Dated, file: &FileInfo) -> bool {
-    mtime_ms.is_some_and(|mtime_ms| mtime_ms / 1000 < file.mtime_ms / 1000)
 }
 
 /// A new URL beside `url`.

@@ -1,9 +1,8 @@
 //! Files that cannot be read from the workers, although the under-store has an object of their name. A restore leaves such files.
 //!
-//! Rule: a file gives way to another content only when no worker is expected to bring its blocks back. It gives way to an older object
-//! only if an operator asks for that with `loadMetadata`.
+//! Rule: a file gives way to another content only when no worker is expected to bring its blocks back. Unless an operator asks for that
+//! with `loadMetadata`, the object must also be newer, and every disk that could hold the blocks must have been reported.
 
-use super::conflicts::is_older;
 use super::persist::step;
 use super::service::Service;
 use super::state::{Command, Replaceable};
@@ -69,7 +68,7 @@ impl Service {
             let url = child_url(url, &file.name, false)?;
 
             if !file.completed {
-                if !is_older(found, &file) && self.guard_uploads(term).await? {
+                if !self.is_older(found, &file) && self.guard_uploads(term).await? {
                     self.supersede(term, file.id, &url, found).await?;
                 }
                 continue;
@@ -117,11 +116,17 @@ impl Service {
         let is_first_version = !self.replica.read(|state, _| state.shadows(file.id));
         let looks_same = is_first_version && object.length == file.length;
         let is_outdated =
-            self.find_among(&versions, url, object).await?.is_some() || is_older(found, file) && !looks_same;
-        let gives_way = if is_outdated {
-            occasion == Occasion::LoadMetadata && missing.iter().any(|block| term.workers.is_destroyed(*block))
-        } else {
-            self.is_lost(term, file, &missing)
+            self.find_among(&versions, url, object).await?.is_some() || self.is_older(found, file) && !looks_same;
+        let is_destroyed = missing.iter().any(|block| term.workers.is_destroyed(*block));
+        let gives_way = match occasion {
+            Occasion::LoadMetadata if is_outdated => is_destroyed,
+            Occasion::LoadMetadata => self.is_lost(term, file, &missing),
+            Occasion::Use => {
+                let is_newer =
+                    !(is_outdated || self.is_older(found, file) || versions.contains(&Replaceable::Unrecorded));
+                let written_ms = self.replica.read(|state, _| state.written_ms(file));
+                is_newer && is_destroyed && term.workers.has_all_disks_of(written_ms)
+            }
         };
         if !gives_way {
             return Ok(false);

@@ -3,7 +3,6 @@
 //! Lock order: the registry's lock, then the replica's.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::registry::{Known, Registry, RegistryTimes};
@@ -22,8 +21,8 @@ pub(super) struct Workers {
     registry: Mutex<Registry>,
     /// Those that have asked for their id and not registered since.
     expected: Mutex<BTreeSet<WorkerId>>,
-    /// Whether an operator has said that every worker has registered.
-    all_present: AtomicBool,
+    /// Since when every worker has had its data directory, once an operator has said that all have registered.
+    present_since_ms: Mutex<Option<u64>>,
     chance: Mutex<Stream>,
     replica: Replica,
     uploads: Arc<Uploads>,
@@ -37,7 +36,7 @@ impl Workers {
         Self {
             registry: Mutex::new(Registry::new(times)),
             expected: Mutex::default(),
-            all_present: AtomicBool::new(false),
+            present_since_ms: Mutex::default(),
             chance: Mutex::new(chance::stream("worker-ids")),
             replica,
             uploads,
@@ -120,13 +119,19 @@ impl Workers {
     }
 
     /// Every worker of the cluster has registered.
-    pub(super) fn expect_no_more(&self) {
-        self.all_present.store(true, Ordering::Relaxed);
+    pub(super) fn expect_no_more(&self, since_ms: u64) {
+        *lock(&self.present_since_ms) = Some(since_ms);
+    }
+
+    /// Whether every directory that was in use at this time has been reported. A worker may run on an empty one while its disk is away.
+    pub(super) fn has_all_disks_of(&self, at_ms: u64) -> bool {
+        lock(&self.present_since_ms).is_some_and(|since_ms| since_ms <= at_ms)
     }
 
     /// Whether the block is known to be on no worker. Unlike [`Self::is_gone`], this does not follow from waiting.
     pub(super) fn is_destroyed(&self, block: BlockId) -> bool {
-        self.with(|registry, _| registry.is_on_none(block, self.all_present.load(Ordering::Relaxed)))
+        let knows_all = lock(&self.present_since_ms).is_some();
+        self.with(|registry, _| registry.is_on_none(block, knows_all))
     }
 
     /// Adds to each row how many bytes of its blocks the workers have.

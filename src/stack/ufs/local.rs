@@ -32,6 +32,11 @@ pub trait Guard: Send + Sync + std::panic::RefUnwindSafe {
     fn check(&self, path: &str) -> Finding<()>;
     /// Refuses a directory with such a path below it.
     fn check_below(&self, dir: &str) -> Finding<()>;
+    /// Refuses an existing file that its attributes, or a mount on it, keep from being replaced.
+    fn check_replaceable(&self, path: &str) -> Finding<()> {
+        let _ = path;
+        Box::pin(async { Ok(()) })
+    }
     /// The entries that a listing leaves out.
     fn hidden(&self, dir: &str) -> Finding<BTreeSet<String>>;
 }
@@ -71,6 +76,13 @@ fn changed<T>(url: &str, done: io::Result<T>) -> UfsResult<T> {
 pub fn fingerprint(found: &Status) -> String {
     let (seconds, nanoseconds) = found.modified.unwrap_or_default();
     format!("{:x}-{seconds:x}.{nanoseconds:x}-{:x}", found.inode, found.len)
+}
+
+/// Whether two fingerprints name one version, or copies that have kept its modification time, as those of `cp -a` do.
+pub(crate) fn is_copy(one: &str, other: &str) -> bool {
+    let time_and_length = |fingerprint: &str| Some(fingerprint.split_once('-')?.1.to_owned());
+    let has_time = |rest: &String| !rest.starts_with("0.0-");
+    one == other || time_and_length(one).filter(has_time).is_some_and(|rest| Some(rest) == time_and_length(other))
 }
 
 fn entry(path: &str, found: &Status) -> Dated {
@@ -233,7 +245,12 @@ impl UnderStore for LocalStore {
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move {
             let Place { path, root } = self.own(url, false).await?;
-            changed(url, require_storable(&path, &root, url.ends_with('/')).await)
+            let is_dir = url.ends_with('/');
+            changed(url, require_storable(&path, &root, is_dir).await)?;
+            match &self.guard {
+                Some(guard) if !is_dir => changed(url, guard.check_replaceable(&path).await),
+                _ => Ok(()),
+            }
         })
     }
 

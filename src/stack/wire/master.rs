@@ -122,9 +122,9 @@ pub enum Admin {
     /// The under-store of a mount lies at another URL now. Answered when that is committed. Since protocol version 4, as is the next.
     #[doc(hidden)]
     MoveStore { path: String, url: String },
-    /// Every worker of the cluster has registered, so a block that none of them has is lost.
+    /// Every worker of the cluster has registered. Each has had its data directory since this time, in milliseconds since the epoch.
     #[doc(hidden)]
-    AllWorkersPresent,
+    AllWorkersPresent { since_ms: u64 },
 }
 
 /// A change that goes through the journal.

@@ -49,6 +49,9 @@ fn another_directory_is_taken_for_the_store_only_on_request() {
     assert!(run(dir, "fs ls /sub").contains("/sub/old"));
     up.stop();
 
+    stdout(
+        Command::new("sh").args(["-c", "mkdir snapshot && cp -a stormglass-data/master-? snapshot"]).current_dir(dir),
+    );
     fs::rename(dir.join("store"), dir.join("moved")).unwrap();
     fails(dir, "up", 2, "it is missing");
     fs::create_dir(dir.join("store")).unwrap();
@@ -68,6 +71,10 @@ fn another_directory_is_taken_for_the_store_only_on_request() {
     Up::start(dir, &["--store-moved"]).stop();
     fs::rename(dir.join("moved"), dir.join("away")).unwrap();
     fails(dir, "up", 2, "moved is not the store");
+
+    let restore = "mv away moved && mkdir store && rm -r stormglass-data/master-? && mv snapshot/* stormglass-data";
+    stdout(Command::new("sh").args(["-c", restore]).current_dir(dir));
+    fails(dir, "up", 2, "but the cluster last used");
 }
 
 #[test]

@@ -77,5 +77,9 @@ fn an_open_directory_is_listed_under_its_new_name() {
 
         let names: Vec<String> = posix.readdir(dir).await.unwrap().into_iter().map(|(name, ..)| name).collect();
         assert_eq!(names, ["b.bin"]);
+
+        posix.getattr(dir).await.unwrap();
+        posix.mkdir(dir, "made", 0o755, OWNER).await.unwrap();
+        posix.fuse().client().stat_posix("/moved/made").await.unwrap();
     });
 }

@@ -1,6 +1,7 @@
 //! The disks go back to a snapshot with a pending upload, and the bucket does not.
 
-use stormglass::stack::wire::master::Admin;
+use stormglass::stack::wire::Attributes;
+use stormglass::stack::wire::master::{Admin, PosixChange};
 
 use super::*;
 
@@ -105,10 +106,14 @@ fn a_file_without_blocks_is_read_from_a_newer_object_once_no_worker_is_expected(
     let told = restored(snapshot.clone(), LATER);
     told.admin(Admin::Reload { path: "/".into() });
     assert_eq!(told.observer.sizes().unpersisted, 1, "another worker may still bring the block");
-    told.admin(Admin::AllWorkersPresent);
+    told.admin(Admin::AllWorkersPresent { since_ms: LATER * 1000 });
+    assert_eq!(told.read_report(), Err(Errno::EIO), "the worker's directory is newer than the file");
+    told.admin(Admin::AllWorkersPresent { since_ms: 0 });
 
     let waited = restored(snapshot, LATER);
-    waited.run_for(Duration::from_secs(300));
+    waited.run_for(Duration::from_secs(600));
+    assert_eq!(waited.observer.sizes().unpersisted, 1, "waiting alone drops no file");
+    waited.admin(Admin::Reload { path: "/".into() });
 
     for jindo in [told, waited] {
         assert_eq!(jindo.read_report().unwrap(), THEIRS);
@@ -117,9 +122,25 @@ fn a_file_without_blocks_is_read_from_a_newer_object_once_no_worker_is_expected(
 }
 
 #[test]
+fn a_time_that_a_client_has_set_does_not_make_its_file_the_older_one() {
+    let before = Jindo::writing(56, 64 << 20, "ASYNC_THROUGH");
+    before.fuse(|fuse| async move { put(&fuse, "first", 1).await.unwrap() });
+    before.run_for(Duration::from_secs(5));
+    before.store.set_faults(S3Faults { errors: Ratio { num: 1, den: 1 }, ..S3Faults::default() });
+    before.fuse(|fuse| async move {
+        put(&fuse, "report", 100).await.unwrap();
+        let set = PosixChange::Set { path: "/report".into(), attributes: Attributes::default(), mtime_ms: Some(0) };
+        fuse.client().change(Change::Posix(set), fuse.client().deadline()).await.answer().unwrap();
+    });
+
+    let jindo = restored(before.on_disks(), EARLIER);
+    assert_eq!(jindo.object("d/report", "report"), Some((100, true)));
+}
+
+#[test]
 fn only_an_operator_brings_an_older_object_back() {
     let jindo = restored(without_blocks(snapshot_while_pending(100)), EARLIER);
-    jindo.admin(Admin::AllWorkersPresent);
+    jindo.admin(Admin::AllWorkersPresent { since_ms: 0 });
     assert_eq!(jindo.read_report(), Err(Errno::EIO));
 
     jindo.admin(Admin::Reload { path: "/".into() });

@@ -58,6 +58,32 @@ impl Posix {
         if let Some(asked) = fresh {
             return self.known(node).map(|stat| Stat { age: asked.elapsed(), ..stat });
         }
+        match self.getattr_by_name(node).await {
+            // A descriptor or a working directory follows its directory through another mount's rename.
+            Err(Errno::ESTALE) if self.known(node)?.kind == Kind::Dir && self.follow(node).await? => {
+                self.getattr_by_name(node).await
+            }
+            found => found,
+        }
+    }
+
+    /// Looks a node up under the path that it has now, which gives it that place here. Returns whether it has one.
+    async fn follow(&self, node: NodeId) -> Result<bool, Errno> {
+        let inode = lock(&self.table).get(node)?.inode();
+        let Some(path) = self.client().locate(inode).await? else { return Ok(false) };
+
+        let mut reached = NodeId::ROOT;
+        for name in path.split('/').filter(|name| !name.is_empty()) {
+            let found = self.lookup(reached, name).await;
+            // The kernel has not asked for it. A directory stays known while a name below it is.
+            self.forget(reached, u64::from(reached != NodeId::ROOT));
+            reached = found.map_err(|errno| self.stale_if_gone(errno))?.node;
+        }
+        self.forget(reached, u64::from(reached != NodeId::ROOT));
+        Ok(reached == node)
+    }
+
+    async fn getattr_by_name(&self, node: NodeId) -> Result<Stat, Errno> {
         let (path, _guard) = self.path(node, None).await.map_err(|errno| self.stale_if_gone(errno))?;
         let asked = lock(&self.recent).ask();
         let found = self.client().stat_posix(&path).await;

@@ -102,6 +102,9 @@ impl State {
             self.writable(path)?;
             self.extras.edit(id, |extra| extra.attributes.update(attributes));
             if let PosixChange::Set { mtime_ms: Some(mtime_ms), .. } = *change {
+                if let Some(file) = self.tree.get(id).filter(|_| self.wanted.contains(id)) {
+                    self.replaces.keep_close_time(id, file.mtime_ms);
+                }
                 self.tree.edit(id, |inode| inode.mtime_ms = mtime_ms);
             }
         }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::State;
 use super::command::Outcome;
 use super::hash::SetHash;
-use crate::stack::wire::{FsError, FsResult, InodeId};
+use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId};
 
 /// Versions that one file keeps. Each attempt to upload it names the stored one again, so that one is never the oldest.
 const VERSIONS_MAX: usize = 16;
@@ -45,8 +45,13 @@ pub enum Replaceable {
     Unrecorded,
 }
 
-/// What an image holds: the versions by file, and the strays.
-pub(super) type Image = (Vec<(InodeId, Vec<Replaceable>)>, VecDeque<Replaceable>);
+/// What a snapshot holds.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Image {
+    by_file: BTreeMap<InodeId, Vec<Replaceable>>,
+    strays: VecDeque<Replaceable>,
+    closed_ms: BTreeMap<InodeId, u64>,
+}
 
 #[derive(Debug, Default, Clone)]
 pub(super) struct Replaces {
@@ -55,21 +60,26 @@ pub(super) struct Replaces {
     by_file: BTreeMap<InodeId, Vec<Replaceable>>,
     /// Uploads whose requests may still arrive, although no file waits for them. The oldest is first.
     strays: VecDeque<Replaceable>,
+    /// When a file was closed whose modification time a client has set since, in milliseconds since the epoch.
+    closed_ms: BTreeMap<InodeId, u64>,
     hash: SetHash,
 }
 
 impl Replaces {
-    pub fn of((by_file, strays): Image) -> Self {
+    pub fn of(Image { by_file, strays, closed_ms }: Image) -> Self {
         let mut replaces = Self { begun: true, ..Self::default() };
         for (file, versions) in by_file {
             replaces.add(file, versions);
+        }
+        for (file, at_ms) in closed_ms {
+            replaces.keep_close_time(file, at_ms);
         }
         replaces.add_strays(strays);
         replaces
     }
 
     pub fn image(&self) -> Image {
-        (self.by_file.clone().into_iter().collect(), self.strays.clone())
+        Image { by_file: self.by_file.clone(), strays: self.strays.clone(), closed_ms: self.closed_ms.clone() }
     }
 
     pub fn hash(&self) -> u128 {
@@ -111,14 +121,30 @@ impl Replaces {
         }
     }
 
+    /// The first time counts.
+    pub fn keep_close_time(&mut self, file: InodeId, at_ms: u64) {
+        if self.begun && !self.closed_ms.contains_key(&file) {
+            self.hash.add(&(file, at_ms));
+            self.closed_ms.insert(file, at_ms);
+        }
+    }
+
+    fn drop_close_time(&mut self, file: InodeId) {
+        if let Some(at_ms) = self.closed_ms.remove(&file) {
+            self.hash.remove(&(file, at_ms));
+        }
+    }
+
     /// The file is gone.
     pub fn forget(&mut self, file: InodeId) {
+        self.drop_close_time(file);
         let versions = self.take(file);
         self.add_strays(versions);
     }
 
     /// The file's last upload has landed. The earlier ones may still be under way.
     pub fn landed(&mut self, file: InodeId) {
+        self.drop_close_time(file);
         let mut versions = self.take(file);
         versions.pop();
         self.add_strays(versions);
@@ -147,6 +173,11 @@ impl State {
     /// The part of [`Self::replaceable`] that belongs to the file, wherever it is moved.
     pub(crate) fn noted_versions(&self, file: InodeId) -> &[Replaceable] {
         self.replaces.by_file.get(&file).map_or(&[], Vec::as_slice)
+    }
+
+    /// When a file that is not stored was written, by its leader's clock. Its modification time can be a client's choice, as with `cp -p`.
+    pub(crate) fn written_ms(&self, file: &FileInfo) -> u64 {
+        self.replaces.closed_ms.get(&file.id).copied().unwrap_or(file.mtime_ms)
     }
 
     /// Versions are noted from now on. Repeating it is harmless.
@@ -185,7 +216,7 @@ impl State {
 
     /// Only files that are not stored have versions, and the hash is right.
     pub(super) fn check_replaces(&self) -> Result<(), String> {
-        for file in self.replaces.by_file.keys() {
+        for file in self.replaces.by_file.keys().chain(self.replaces.closed_ms.keys()) {
             if self.tree.get(*file).is_none_or(|inode| inode.is_dir() || inode.ufs.is_some()) {
                 return Err(format!("inode {} would replace an object, and is no pending file", file.0));
             }

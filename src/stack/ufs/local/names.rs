@@ -173,19 +173,14 @@ async fn nearest_directory<'p>(mut path: &'p str, root: &str) -> io::Result<&'p 
     }
 }
 
-/// Fails if no rename can replace the file at `path` in `dir`. Its mode does not matter for that.
+/// Fails if the file at `path` is another user's, and `dir` keeps this one from replacing it.
 async fn require_replaceable(path: &str, dir: &str) -> io::Result<()> {
     let old = unix::link_status(path).await?;
     let dir = unix::status(dir).await?;
     if dir.mode & STICKY != 0 && ![0, dir.owner.0, old.owner.0].contains(&unix::user()) {
         return Err(ErrorKind::PermissionDenied.into());
     }
-
-    match unix::require_writable(path).await {
-        // The file is immutable.
-        Err(error) if error.raw_os_error() == Some(libc::EPERM) && old.kind == Type::File => Err(error),
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
 /// One `rename(2)`, except that a link to a file is listed as that file, and could point elsewhere from another directory, or to itself.
