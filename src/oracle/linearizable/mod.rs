@@ -58,7 +58,11 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     let mut sorted = order::sort(history.iter().copied());
     let mut tally = Tally::default();
     tally.violations.extend(order::against_time(&sorted.placed));
-    tally.violations.extend(order::shared_indexes(&sorted.placed));
+
+    // One journal entry has a whole listing, which is one change however many files it replaces.
+    let mut changes = sorted.placed.clone();
+    changes.dedup_by(|later, earlier| are_of_one_listing(later.op, earlier.op, &imports));
+    tally.violations.extend(order::shared_indexes(&changes));
 
     let of_clients = |sorted: &order::Sorted<'_>| sorted.placed.iter().filter(|p| p.op.op.client != MADE_UP).count();
     let acked = of_clients(&sorted) + sorted.unplaced as usize;
@@ -110,6 +114,17 @@ fn place_of(import: &Import, seq: u64) -> Operation {
     Operation { client: IMPORT, op: OpId { client: MADE_UP, seq }, call, invoked: SimTime::ZERO, attempts: 1, outcome }
 }
 
+/// Whether both operations stand for revalidations of different files in one directory, at one index.
+fn are_of_one_listing(first: &Operation, second: &Operation, imports: &[&Import]) -> bool {
+    let revalidation = |op: &Operation| {
+        let import = imports.get(op.op.seq as usize)?;
+        (op.client == IMPORT && matches!(import.kind, ImportKind::Revalidate { .. })).then_some(*import)
+    };
+    let (Some(first), Some(second)) = (revalidation(first), revalidation(second)) else { return false };
+
+    first.index == second.index && first.path != second.path && split(&first.path).0 == split(&second.path).0
+}
+
 /// A whole tree as one listing for each directory.
 fn listings(tree: &Checkpoint, invoked: SimTime) -> Vec<Operation> {
     let mut listings: BTreeMap<&str, Vec<Seen>> = BTreeMap::from([("/", vec![])]);
@@ -138,6 +153,7 @@ fn listings(tree: &Checkpoint, invoked: SimTime) -> Vec<Operation> {
 mod tests {
     use super::*;
     use crate::oracle::FinalTree;
+    use crate::oracle::evidence::Evidence;
     use crate::oracle::history::Refusal;
     use crate::oracle::testing::{History, at, file, seen};
     use crate::oracle::violation::Violation;
@@ -165,6 +181,30 @@ mod tests {
         h.delete("/d").span(10, 11).acked(6);
         h.stat("/d/g").span(12, 13).acked_with(6, no(Refusal::NotFound));
         assert_eq!(names(&h), [""; 0]);
+    }
+
+    #[test]
+    fn one_listing_may_replace_several_files_and_shares_its_index_with_nothing_else() {
+        let import = |path: &str, kind| Import { at: at(5), index: 7, path: path.into(), kind };
+        let replaced = |path| import(path, ImportKind::Revalidate { url: String::new(), length: None });
+
+        for (imports, client_index, shared) in [
+            (vec![replaced("/m/a"), replaced("/m/b"), replaced("/m/c")], 6, false),
+            (vec![replaced("/m/a"), replaced("/m/b")], 7, true),
+            (vec![replaced("/m/a"), replaced("/m/a")], 6, true),
+            (vec![replaced("/m/a"), replaced("/n/b")], 6, true),
+            (vec![replaced("/m/a"), import("/m/b", ImportKind::Unmount)], 6, true),
+        ] {
+            let mut history = History::default();
+            history.mkdir("/d").span(0, 9).acked(client_index);
+            let record = RunRecord { history: history.ops, ..RunRecord::default() };
+            let evidence = Evidence { imports: Some(imports), ..Evidence::default() };
+
+            let found = tally(Run::new(&record, &evidence)).finding.violations;
+            let names: Vec<&str> = found.iter().map(Violation::name).collect();
+            let wanted: &[&str] = if shared { &["TwoChangesOneIndex"] } else { &[] };
+            assert_eq!(names, wanted, "{:?}", evidence.imports);
+        }
     }
 
     #[test]
