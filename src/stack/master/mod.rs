@@ -18,6 +18,7 @@
 //! | `conflicts` | an upload meets an object that it was not meant to replace |
 //! | `stranded` | files whose blocks are gone, and whose objects are there |
 //! | `through`, `transfer`, `unmount` | changes that an under-store must make first, or must be waited for |
+//! | `listings` | what a bucket's listing has missed |
 //! | `upgrade` | when the journal may hold entries of a newer protocol version |
 //! | `jobs` | under-store work that outlasts a request |
 //! | `query` | reads with POSIX attributes, and in pages |
@@ -32,6 +33,7 @@ mod conflicts;
 mod group;
 mod jobs;
 mod lineage;
+mod listings;
 mod loading;
 mod members;
 pub mod offline;

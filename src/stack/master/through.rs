@@ -5,6 +5,7 @@
 //! one term only.
 
 use super::jobs::Job;
+use super::listings::same_as;
 use super::service::{Service, paths, wall_ms};
 use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage, Wanted};
 use super::term::Term;
@@ -217,11 +218,13 @@ impl Service {
         let Intent { op, change, effect, stage } = work.intent.clone();
         // A journal that may be an old copy must not repeat its deletes.
         term.may_answer(&MasterRequest::Report)?;
+        let source = paths(&change).next().unwrap_or_default();
         if let (Effect::Rename { from, to, dir: true }, Stage::Copying, None) = (&effect, stage, &work.copies.foreign)
             && !work.resumed
         {
-            let foreign = self.in_time(self.versions(to, true)).await?;
-            if self.in_time(self.would_replace(from, &foreign)).await? {
+            let foreign = self.in_time(self.existing(to)).await?;
+            let expected = self.expected_below(term, source, from);
+            if self.in_time(self.would_replace(from, &expected, &foreign)).await? {
                 return Err(FsError::NotEmpty(paths(&change).last().unwrap_or_default().into()));
             }
             work.copies.foreign = Some(foreign);
@@ -245,12 +248,12 @@ impl Service {
             }
             (None, Ok(Some(_))) => return Err(FsError::Busy(paths(&change).collect::<Vec<_>>().join(", "))),
         }
-        let source = paths(&change).next().unwrap_or_default();
         let known = self.replica.read(|state, _| state.stored_files(source));
         match &effect {
             Effect::Delete { url, dir: true } if work.resumed => {
                 let known = [known, self.objects_of_pending(source).await?].concat();
-                self.in_time(self.remove_known(url, &known)).await?;
+                let expected = self.expected_below(term, source, url);
+                self.in_time(self.remove_known(url, &known, &expected)).await?;
             }
             Effect::Delete { url, dir } => {
                 let version = known.first().filter(|(_, file)| work.resumed && file.url == *url);
@@ -258,6 +261,10 @@ impl Service {
                 let unknown = work.resumed && version.is_none() && !url.ends_with('/');
                 if unknown && self.in_time(self.version(url)).await?.is_some() {
                     return Err(FsError::Busy(source.into()));
+                }
+                if *dir {
+                    let expected = self.expected_below(term, source, url);
+                    self.in_time(self.remove_unlisted(url, &expected)).await?;
                 }
                 self.in_time(self.delete(url, *dir, version.map(|(_, file)| &*file.fingerprint))).await?;
             }
@@ -283,7 +290,8 @@ impl Service {
                     let target = paths(&change).last().unwrap_or_default();
                     self.keep_unknown_targets((from, to, *dir), target).await?;
                 }
-                self.copy(term, (from, to, *dir), known, &mut work.copies.sources).await?;
+                let expected = self.expected_below(term, source, from);
+                self.copy(term, (from, to, *dir), known, &expected, &mut work.copies.sources).await?;
                 self.note_copied_versions(term, (from, to), source).await?;
             }
         }
@@ -306,9 +314,14 @@ impl Service {
         }
         self.confirm(term).await?;
         if done.as_ref().is_ok_and(|reply| reply.result.is_ok()) {
-            self.in_time(self.remove_copied((from, to, *dir), work.copies.sources.as_ref())).await
+            // A later leader has not seen the sources, and finds their names in the journal.
+            let sources = work.copies.sources.as_ref();
+            let expected = sources.map_or_else(|| self.expected_below(term, new, to), same_as);
+            self.in_time(self.remove_copied((from, to, *dir), &expected, sources)).await
         } else if *dir && self.exists(old) && (work.resumed || work.copies.foreign.is_some()) {
-            self.in_time(self.remove_copies((from, to), work.copies.foreign.as_ref(), self.exists(new))).await
+            let expected = self.expected_below(term, old, from);
+            self.in_time(self.remove_copies((from, to), &expected, work.copies.foreign.as_ref(), self.exists(new)))
+                .await
         } else {
             Ok(())
         }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use futures_util::future::try_join;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+use super::listings::{Expected, same_as};
 use super::service::Service;
 use super::state::{Command, Part, Replaceable};
 use super::term::Term;
@@ -80,11 +81,12 @@ impl Service {
     }
 
     /// Whether copies of the directory `from` would replace any of these objects by other content.
-    pub(super) async fn would_replace(&self, from: &str, targets: &Versions) -> UfsResult<bool> {
+    pub(super) async fn would_replace(&self, from: &str, expected: &Expected, targets: &Versions) -> UfsResult<bool> {
         if targets.is_empty() {
             return Ok(false);
         }
-        let sources = self.versions(from, true).await?;
+        let listed = self.versions(from, true).await?;
+        let sources = self.corrected(from, listed, expected).await?;
         Ok(targets
             .iter()
             .any(|(rest, target)| sources.get(rest).is_some_and(|source| source.fingerprint != target.fingerprint)))
@@ -96,14 +98,24 @@ impl Service {
         term: &Term,
         (from, to, dir): Move<'_>,
         known: Vec<(InodeId, UfsRef)>,
+        expected: &Expected,
         copied: &mut Option<Versions>,
     ) -> FsResult<()> {
-        let sources = self.in_time(self.versions(from, dir)).await?;
+        let listed = self.in_time(self.versions(from, dir)).await?;
+        let sources = self.in_time(self.corrected(from, listed, expected)).await?;
         if dir || !known.is_empty() || !sources.is_empty() {
             for copies in self.in_time(self.copy_all((from, to, dir), known)).await?.chunks(COPIES_MAX) {
                 self.journal(term, Command::Part(Part::Copies(copies.to_vec()))).await?;
             }
         }
+
+        // The objects of pending files are not among the known ones, and a listing may have missed them too.
+        for (rest, fingerprint) in expected {
+            if fingerprint.is_none() && sources.contains_key(rest) {
+                self.in_time(self.copy_if_missing(&format!("{from}{rest}"), &format!("{to}{rest}"))).await?;
+            }
+        }
+
         *copied = Some(sources);
         Ok(())
     }
@@ -180,6 +192,13 @@ impl Service {
         Ok(())
     }
 
+    async fn copy_if_missing(&self, from: &str, to: &str) -> UfsResult<()> {
+        if self.version(to).await?.is_none() {
+            self.ufs.copy(from, to, false).await?;
+        }
+        Ok(())
+    }
+
     async fn copy_all(
         &self,
         (from, to, dir): Move<'_>,
@@ -211,8 +230,13 @@ impl Service {
     }
 
     /// Removes the old names of exactly the versions that were copied. A later leader does not know `copied`, and goes by the copies.
-    pub(super) async fn remove_copied(&self, (from, to, dir): Move<'_>, copied: Option<&Versions>) -> UfsResult<()> {
-        let (old, new) = try_join(self.versions(from, dir), self.versions(to, dir)).await?;
+    pub(super) async fn remove_copied(
+        &self,
+        (from, to, dir): Move<'_>,
+        expected: &Expected,
+        copied: Option<&Versions>,
+    ) -> UfsResult<()> {
+        let (old, new) = self.both_sides((from, to, dir), expected).await?;
         let has = |all: Option<&Versions>, rest: &str, object: &UfsEntry| {
             all.and_then(|all| all.get(rest)).is_some_and(|other| other.fingerprint == object.fingerprint)
         };
@@ -227,10 +251,11 @@ impl Service {
     pub(super) async fn remove_copies(
         &self,
         (from, to): (&str, &str),
+        expected: &Expected,
         foreign: Option<&Versions>,
         keep: bool,
     ) -> UfsResult<()> {
-        let (old, new) = try_join(self.versions(from, true), self.versions(to, true)).await?;
+        let (old, new) = self.both_sides((from, to, true), expected).await?;
         let is_copy = |rest: &str, object: &UfsEntry| {
             old.get(rest).is_some_and(|source| match foreign {
                 // The copy of a multipart object has another fingerprint.
@@ -242,12 +267,29 @@ impl Service {
         if keep { self.ufs.make_dir(to).await } else { Ok(()) }
     }
 
+    /// The objects under the old name of a rename, where the `expected` ones should be, and under the new name.
+    async fn both_sides(&self, (from, to, dir): Move<'_>, expected: &Expected) -> UfsResult<(Versions, Versions)> {
+        let (old, new) = try_join(self.versions(from, dir), self.versions(to, dir)).await?;
+        let old = self.corrected(from, old, expected).await?;
+        let new = self.corrected(to, new, &same_as(&old)).await?;
+
+        Ok((old, new))
+    }
+
     /// Removes a directory as far as the journal knows it. Other objects may have come since a client asked.
-    pub(super) async fn remove_known(&self, top: &str, known: &[(InodeId, UfsRef)]) -> UfsResult<()> {
+    pub(super) async fn remove_known(
+        &self,
+        top: &str,
+        known: &[(InodeId, UfsRef)],
+        expected: &Expected,
+    ) -> UfsResult<()> {
         let known: BTreeMap<_, _> =
             known.iter().filter_map(|(_, file)| Some((file.url.strip_prefix(top)?, &file.fingerprint))).collect();
         let is_known = |rest: &str, object: &UfsEntry| known.get(rest) == Some(&&object.fingerprint);
-        match self.remove_those(top, true, self.versions(top, true).await?, is_known).await {
+        let listed = self.versions(top, true).await?;
+        let objects = self.corrected(top, listed, expected).await?;
+
+        match self.remove_those(top, true, objects, is_known).await {
             Err(UfsError::Changed(url)) => {
                 tracing::warn!(url, "stays in the under-store: it may be newer than the delete of its directory");
                 Ok(())
