@@ -53,6 +53,8 @@ struct Object<'a> {
     inherited: Option<&'a str>,
     /// Whether another program wrote it.
     theirs: bool,
+    /// Whether a delayed request stored it, or the object that renames copied it from, after its file was removed.
+    stray: bool,
 }
 
 struct Store<'a> {
@@ -103,6 +105,15 @@ fn takes(op: &Operation, path: &str) -> bool {
     matches!(&op.call, Call::Delete { path: top, .. } | Call::Rename { from: top, .. } if within(path, top))
 }
 
+/// Whether the operation can put a file at `path`.
+fn writes(op: &Operation, path: &str) -> bool {
+    match &op.call {
+        Call::Create { path: made } => made == path,
+        Call::Rename { to, .. } => within(path, to),
+        _ => false,
+    }
+}
+
 /// Each kind of finding is one program, so that each gets a signature of its own.
 fn broken(what: &str, seen: String) -> Violation {
     Violation::ProgramBroken { program: format!("{STORE}{what}"), seen }
@@ -126,7 +137,8 @@ impl<'a> Store<'a> {
                     let is_older = self.run.lives.last().is_some_and(|life| life >= at);
                     let inherited = if is_older { Some(&**path) } else { original.and_then(|it| it.inherited) };
                     let theirs = theirs.contains(&content);
-                    self.objects.insert(path, Object { content, since: *at, born, inherited, theirs })
+                    let stray = original.map_or_else(|| self.is_stray(path, *at), |original| original.stray);
+                    self.objects.insert(path, Object { content, since: *at, born, inherited, theirs, stray })
                 }
                 None => self.objects.remove(path.as_str()),
             };
@@ -205,13 +217,8 @@ impl<'a> Store<'a> {
     /// Whether a client wrote a file of this name, or renamed one to it, since the cache last stored one there. The last writer wins.
     fn is_written(&self, path: &str, at: SimTime) -> bool {
         let since = self.last_stored.get(path).copied().unwrap_or(SimTime::ZERO);
-        let writes = |op: &Operation| match &op.call {
-            Call::Create { path: made } => made == path,
-            Call::Rename { to, .. } => within(path, to),
-            _ => false,
-        };
         let unfinished = |op: &Operation| op.answer().is_none() || op.returned() >= Some(since);
-        self.run.history.iter().any(|op| op.invoked <= at && may_hold(op) && writes(op) && unfinished(op))
+        self.run.history.iter().any(|op| op.invoked <= at && may_hold(op) && writes(op, path) && unfinished(op))
     }
 
     /// Why an object may have been removed unasked. A late request cannot be told from a new object with the same content, and a frozen
@@ -279,17 +286,32 @@ impl<'a> Store<'a> {
         if self.log.stale.iter().any(listed_stale) {
             return Some(Reason::NoReference);
         }
-        // A request can be held up on its way, or with the master that is about to send it.
+        let last = self.removals_until(ended).find(|op| takes(op, path));
+        let late = is_temporary(path) || last.is_some_and(|op| op.invoked <= object.since);
+        (object.stray || late && self.may_be_delayed(object.since)).then_some(Reason::Blocked)
+    }
+
+    /// Whether a fault may have held up a request that arrived `at`: on its way, or with the master that was about to send it.
+    fn may_be_delayed(&self, at: SimTime) -> bool {
         let delays = |(position, entry): (usize, &Entry)| {
             (matches!(entry.effect.layer(), Some(Layer::Network | Layer::Scheduling | Layer::Disk))
                 || self.log.slow.contains(&position))
-                && entry.from <= object.since
-                && object.since <= entry.until.min(ended) + REACTION
+                && entry.from <= at
+                && at <= entry.until.min(self.run.ended) + REACTION
         };
-        let delayed = run.ledger().entries.iter().enumerate().any(delays);
-        let last = self.removals_until(ended).find(|op| takes(op, path));
-        let late = is_temporary(path) || last.is_some_and(|op| op.invoked <= object.since);
-        (delayed && late).then_some(Reason::Blocked)
+        self.run.ledger().entries.iter().enumerate().any(delays)
+    }
+
+    /// Whether an object that arrives `at` is delayed and of no file: its path was removed, and nobody has written to it since.
+    fn is_stray(&self, path: &str, at: SimTime) -> bool {
+        let removed = |op: &&Operation| op.acked_change() && takes(op, path) && op.returned() <= Some(at);
+        let Some(removal) = self.removals_until(at).find(removed) else { return false };
+
+        let rewrites = |op: &Operation| {
+            let is_later = op.answer().is_none() || op.returned() >= Some(removal.invoked);
+            op.invoked <= at && is_later && may_hold(op) && writes(op, path)
+        };
+        self.may_be_delayed(at) && !self.run.history.iter().any(rewrites)
     }
 
     /// Whether a client took the name between the start of a cluster and its mount. That cluster never sees the object.

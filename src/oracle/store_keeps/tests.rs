@@ -229,6 +229,26 @@ fn an_object_of_no_file_needs_a_cause() {
 }
 
 #[test]
+fn an_object_that_arrived_after_its_delete_keeps_its_cause_through_a_rename() {
+    let deleted = || store(&[]).asked(|asked| _ = asked.delete("/m/d/f").span(20, 30).acked(1));
+    let created_again = || deleted().asked(|asked| _ = asked.create("/m/d/f").span(32, 35).acked(2));
+    let renamed_later = |case: Case, stored_at| {
+        case.put(stored_at, "/m/d/f", 1)
+            .asked(|asked| _ = asked.rename("/m/d", "/m/e").span(500_000, 500_030).acked(3))
+            .put(500_010, "/m/e/f", 1)
+            .removed(500_020, "/m/d/f")
+    };
+
+    expect([
+        (renamed_later(deleted().fault(5, Layer::Network), 40), "Blocked"),
+        (renamed_later(deleted(), 40), "surplus"),
+        // The delete has missed it.
+        (renamed_later(deleted().fault(5, Layer::Network), 10), "surplus"),
+        (renamed_later(created_again().fault(5, Layer::Network), 40), "surplus"),
+    ]);
+}
+
+#[test]
 fn a_closed_file_is_stored_in_time() {
     let of_length =
         |length| store(&["/m/f"]).asked(|asked| _ = asked.complete("/m/f", 1, length).span(10, 20).acked(1));
