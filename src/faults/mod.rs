@@ -136,6 +136,14 @@ impl Faults {
 
     /// Why the fault cannot be injected as things are.
     pub(crate) fn refusal(&self, cluster: &Cluster, fault: &Fault, members: &[usize]) -> Option<&'static str> {
+        // A scenario's check refuses this already, unless a `moment` has changed who the `victim` is.
+        if matches!(fault, Fault::Restart(restart) if restart.new_address)
+            && cluster.kubernetes.is_some()
+            && members.iter().any(|member| !cluster.of(Role::UnderStore).contains(member))
+        {
+            return Some("on Kubernetes only an under-store can restart with `new_address`");
+        }
+
         let Fault::RestoreVolumes(image) = fault else { return None };
         cannot_restore(cluster, &self.images.holders(cluster, members, &image.name))
     }
