@@ -35,6 +35,7 @@ impl Runner<'_, Simulated<'_>> {
         let screen = self.execute(run, self.files())?;
         self.command_ended(screen.status);
         self.after_command(&entries, screen.status);
+        self.note_command(run, &screen);
         self.show_screen(screen);
         Ok(())
     }

@@ -32,6 +32,7 @@ mod simulated;
 mod steps;
 mod stuck;
 mod system;
+mod unfinished;
 mod observers;
 mod feedback;
 pub(crate) mod live;

@@ -29,6 +29,9 @@ const SERVED: u64 = 5;
 impl Runner<'_, Simulated<'_>> {
     pub(super) fn heal_and_recover(&mut self) -> Result<(), End> {
         self.heal()?;
+        if self.scenario.is_storm() {
+            self.finish_commands()?;
+        }
         if !self.torn_down() {
             self.converge()?;
         }

@@ -11,6 +11,7 @@ use super::moments::Moments;
 use super::observers::Observers;
 use super::prompt::Prompt;
 use super::restore::Requests;
+use super::unfinished::Unfinished;
 use super::{End, Runner, SLICE, System, chaos, panics, recovery, shell, stuck};
 use crate::base::{ProcessId, Seed, SimTime};
 use crate::deployment::cluster::{Life, build};
@@ -49,6 +50,7 @@ pub(crate) struct Simulated<'a> {
     pub(super) experiments: chaos::Experiments,
     pub(super) recovery: recovery::Recovery,
     pub(super) waits: stuck::Waits,
+    pub(super) unfinished: Unfinished,
     /// The oracles have their evidence: what follows is no longer observed.
     pub(super) recorded: bool,
     /// Hosts whose programs are to be started.
@@ -163,6 +165,7 @@ impl<'a> Runner<'a> {
             experiments: chaos::Experiments::of(scenario),
             recovery: recovery::Recovery::default(),
             waits: stuck::Waits::default(),
+            unfinished: Unfinished::default(),
             recorded: false,
             starts: shell::Starts::default(),
             requests: Requests::default(),
