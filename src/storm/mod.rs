@@ -25,6 +25,7 @@ mod fencing;
 mod knobs;
 
 mod operations;
+mod postponed;
 
 mod restores;
 mod sizes;
@@ -158,5 +159,7 @@ pub fn text(spec: &Spec) -> String {
     text::text(&text::value(spec))
 }
 
+#[cfg(test)]
+mod regression_tests;
 #[cfg(test)]
 mod tests;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::faults::Drawing;
 use super::tolerated::Minority;
-use super::{chance, failovers, fencing, operations, restores, volumes};
+use super::{chance, failovers, fencing, operations, postponed, restores, volumes};
 use crate::base::Seed;
 use crate::harness::storm::{Generator, arrivals, with_waits};
 use crate::harness::variation::{Branch, Faults};
@@ -84,6 +84,12 @@ pub fn overlaid(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> Vec<St
     // Its own faults are often long and severe: layers would hit little.
     let variation: Vec<Branch> = variation.iter().map(|branch| Branch { layers: 0, ..branch.clone() }).collect();
     generator(seed, lasting, &kinds).vary(&mut added, &variation, Duration::ZERO, &drawing);
+
+    let fault_wait = scenario.spec.parameters.fault_wait.map_or(Duration::ZERO, |wait| wait.0);
+    for (at, step) in &mut added {
+        *at = postponed::time_of(step, *at, &own, fault_wait);
+    }
+
     own.extend(added);
     own.sort_by_key(|(at, _)| *at);
     with_waits(own, lasting, Step::Wait)
