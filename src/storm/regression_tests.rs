@@ -1,6 +1,9 @@
 //! The regression scenarios that a hunt with a corpus can draw.
 
-#![expect(clippy::disallowed_methods, reason = "the tests read the scenario files")]
+#![expect(clippy::disallowed_methods, reason = "the tests read the scenario files, and run a script")]
+
+use std::collections::BTreeSet;
+use std::process::Command;
 
 use super::{can_vary, timing, varied};
 use crate::base::Seed;
@@ -61,4 +64,19 @@ fn an_api_server_that_stays_down_is_stopped_after_the_last_command() {
         stops += 1;
     }
     assert!(stops > 0);
+}
+
+#[test]
+fn the_nightly_stage_runs_each_on_sixteen_seeds() {
+    let output = Command::new(".ci/nightly").arg("regressions").env("PROGRAM", "echo").output().unwrap();
+    let printed = String::from_utf8(output.stdout).unwrap();
+
+    let swept: BTreeSet<String> = printed
+        .lines()
+        .filter(|line| line.contains("--seeds 16..32"))
+        .filter_map(|line| line.split(' ').nth(1).map(str::to_owned))
+        .collect();
+    let drawn: BTreeSet<String> = drawable().into_iter().map(|scenario| scenario.path).collect();
+
+    assert_eq!(swept, drawn);
 }
