@@ -186,7 +186,8 @@ mod tests {
     #[test]
     fn one_listing_may_replace_several_files_and_shares_its_index_with_nothing_else() {
         let import = |path: &str, kind| Import { at: at(5), index: 7, path: path.into(), kind };
-        let replaced = |path| import(path, ImportKind::Revalidate { url: String::new(), length: None });
+        let replaced =
+            |path| import(path, ImportKind::Revalidate { url: String::new(), length: None, directory: Vec::new() });
 
         for (imports, client_index, shared) in [
             (vec![replaced("/m/a"), replaced("/m/b"), replaced("/m/c")], 6, false),

@@ -104,3 +104,51 @@ fn stored_shared_blocks_open_whole() {
     assert_eq!(stored.blocks("/m/b").unwrap().1, blocks);
     assert_eq!((stored.persisted(blocks[0].0), stored.stored_head(InodeId(5)).unwrap().length), (false, 3));
 }
+
+/// After [`sharing_entries`]: an upload that may have landed, a newer object that replaces its file, a next version, and a moved store.
+fn guarding_entries() -> Vec<Command> {
+    let change = |seq, change| Command::Change { op: OpId { client: 4, seq }, wall_ms: 4000, change };
+    let ufs = UfsRef { url: s("s3://b/b"), fingerprint: s("newer") };
+    let object = UfsEntry { name: s("b"), dir: false, length: 9, ufs, mtime_ms: Some(8) };
+    vec![
+        Command::Part(Part::GuardUploads),
+        Command::Part(Part::MayReplace { file: InodeId(5), versions: vec![Replaceable::Stored(s("etag")), sent()] }),
+        Command::Part(Part::Supersede { file: InodeId(5), object, wall_ms: 4000, block_size: 10 }),
+        change(1, Change::Create { path: s("/m/next"), block_size: 10 }),
+        change(2, Change::Complete { file: InodeId(7), length: 0 }),
+        change(3, Change::Rename { from: s("/m/next"), to: s("/m/b") }),
+        Command::Part(Part::MoveStore { path: s("/m"), url: s("s3://other/") }),
+    ]
+}
+
+fn sent() -> Replaceable {
+    Replaceable::Sent { file: InodeId(5), url: s("s3://b/b"), digest: Digest { length: 5, hash: [7; 16] } }
+}
+
+#[test]
+fn stored_versions_of_uploads_open_whole() {
+    let mut bench = Bench::new();
+    for entry in [entries(), upgraded_entries(), sharing_entries()].concat() {
+        bench.command(&entry);
+    }
+    for entry in &guarding_entries() {
+        assert!(bench.command(entry).result.is_ok(), "{entry}");
+    }
+
+    let stored = State::decode(include_bytes!("version-7.state")).unwrap();
+    assert_eq!(postcard::from_bytes::<Vec<Command>>(include_bytes!("guarding.entries")).unwrap(), guarding_entries());
+    assert_eq!(stored.state_hash(), bench.state.state_hash());
+    assert_eq!(stored.replaceable(InodeId(7), "s3://b/b"), [Replaceable::Stored(s("newer")), sent()]);
+    assert_eq!(stored.stat("/m/c").unwrap().ufs.unwrap().url, "s3://other/c");
+}
+
+#[test]
+fn a_pending_file_of_an_earlier_release_replaces_an_unrecorded_object() {
+    let mut guarded = Bench::new();
+    guarded.command(&Command::Part(Part::GuardUploads));
+    let image = HiddenBytes(include_bytes!("version-6.state").to_vec());
+    assert!(guarded.command(&Command::Restore { image }).result.is_ok());
+
+    assert!(guarded.state.guards_uploads());
+    assert_eq!(guarded.state.replaceable(InodeId(5), "s3://b/b"), [Replaceable::Unrecorded]);
+}
