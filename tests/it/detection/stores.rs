@@ -20,7 +20,7 @@ const CASES: [(&str, &str, &str, &str, &str); 16] = [
         "not-recovered",
         BUCKET,
         "programs: [edits], paths: 2, think_time: {min: 1s, max: 2s}",
-        "[{wait: 40s}, {kill: leader}, {wait: 300s}]",
+        "[{wait: 45s}, {kill: leader}, {wait: 300s}]",
     ),
     ("stored-file-unsynced", "lost-acked-bytes", DIRECTORY, WRITES, "[{wait: 5s}, {power_loss: masters}]"),
     ("stored-name-unsynced", "lost-acked-bytes", DIRECTORY, WRITES, "[{wait: 5s}, {power_loss: masters}]"),

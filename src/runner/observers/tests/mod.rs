@@ -309,7 +309,9 @@ fn rows_follow_what_kubernetes_hears_of_a_node() {
 
 #[test]
 fn a_pod_is_not_surplus_because_it_was_replaced() {
-    let steps = ["freeze: workers", "run: kubectl create -f load.yaml", "wait: 100ms"];
+    // The controller may look at a new load only when it tries again, after 20 s.
+    let begun = "run: kubectl wait dataload/demo-load '--for=jsonpath={.status.phase}=Executing' --timeout=30s";
+    let steps = ["freeze: workers", "run: kubectl create -f load.yaml", begun, "wait: 100ms"];
     let found = behind_the_ledger(&steps, "kubectl delete pod -l job-name=demo-load-loader-job");
     let unexplained = |one: &String| one.contains("pod demo-load-loader-job-") && one.contains("without a cause");
     assert!(found.iter().any(unexplained), "{found:?}");
