@@ -26,6 +26,7 @@ impl Store<'_> {
     pub(super) fn judge_conflict(&mut self, path: &str, at: SimTime) {
         let reason = match self.objects.get(path).copied() {
             Some(other) if other.theirs => return self.tally.check(None),
+            Some(other) if self.was_hidden(path, other, at) => Some(Reason::OlderState),
             Some(other) => self.why_left(path, other).or_else(|| store_differs(self.run, path, at)),
             // A directory has the name.
             None => self.last_restore(at).map(|_| Reason::OlderState),
@@ -66,6 +67,14 @@ impl Store<'_> {
             broken("overwritten", seen)
         });
         self.tally.check(lost);
+    }
+
+    /// Whether the cluster of this time has never seen an earlier cluster's object, because a client took its name before the mount.
+    fn was_hidden(&self, path: &str, object: Object<'_>, at: SimTime) -> bool {
+        let Some(begun) = self.run.lives.iter().copied().rfind(|life| *life <= at) else { return false };
+        // A hidden object moves with its directory.
+        let has_moved = object.since > begun;
+        object.born <= begun && (has_moved || self.is_hidden(path, begun))
     }
 
     fn last_restore(&self, at: SimTime) -> Option<&Import> {

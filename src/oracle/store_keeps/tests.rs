@@ -318,7 +318,16 @@ fn an_upload_after_a_restore_keeps_a_newer_object() {
 #[test]
 fn a_conflict_copy_needs_a_cause() {
     let written = |asked: &mut History| _ = asked.create("/m/f").span(20, 21).acked(1);
+    // The second of three clusters gets a file before its mount.
+    let new_clusters = |created: &str| {
+        let mount = || ImportKind::Mount { read_only: false, entries: Vec::new() };
+        let case = store(&["/m/f"]).put(10, "/m/f", 1).asked(|asked| _ = asked.create(created).span(45, 46).acked(1));
+        let case = case.with(|case| case.lives = vec![at(40), at(90)]).import(50, mount()).import(95, mount());
+        case.put(60, COPY, 1).put(61, "/m/f", 2)
+    };
     expect([
+        (new_clusters("/m/f"), "OlderState"),
+        (new_clusters("/m/g"), "conflict"),
         (store(&["/m/f"]).put(10, "/m/f", 1).put(30, COPY, 1).put(31, "/m/f", 2), "conflict"),
         (store(&["/m/f"]).theirs(10, "/m/f", 1).asked(written).put(30, COPY, 1).put(31, "/m/f", 2), ""),
         (

@@ -102,23 +102,26 @@ fn an_upload_that_has_landed_already_is_no_conflict() {
 
 #[test]
 fn a_file_without_blocks_is_read_from_a_newer_object_once_no_worker_is_expected() {
-    let snapshot = without_blocks(snapshot_while_pending(100));
-    let told = restored(snapshot.clone(), LATER);
+    let told = restored(without_blocks(snapshot_while_pending(100)), LATER);
     told.admin(Admin::Reload { path: "/".into() });
     assert_eq!(told.observer.sizes().unpersisted, 1, "another worker may still bring the block");
     told.admin(Admin::AllWorkersPresent { since_ms: LATER * 1000 });
     assert_eq!(told.read_report(), Err(Errno::EIO), "the worker's directory is newer than the file");
-    told.admin(Admin::AllWorkersPresent { since_ms: 0 });
 
-    let waited = restored(snapshot, LATER);
+    told.admin(Admin::AllWorkersPresent { since_ms: 0 });
+    assert_eq!(told.read_report().unwrap(), THEIRS);
+    assert_eq!(told.observer.sizes().unpersisted, 0);
+}
+
+#[test]
+fn a_leader_that_does_not_know_its_workers_waits_for_them_and_for_an_operator() {
+    let waited = restored(without_blocks(snapshot_while_pending(100)), LATER);
     waited.run_for(Duration::from_secs(600));
     assert_eq!(waited.observer.sizes().unpersisted, 1, "waiting alone drops no file");
-    waited.admin(Admin::Reload { path: "/".into() });
 
-    for jindo in [told, waited] {
-        assert_eq!(jindo.read_report().unwrap(), THEIRS);
-        assert_eq!(jindo.observer.sizes().unpersisted, 0);
-    }
+    waited.admin(Admin::Reload { path: "/".into() });
+    assert_eq!(waited.read_report().unwrap(), THEIRS);
+    assert_eq!(waited.observer.sizes().unpersisted, 0);
 }
 
 #[test]
