@@ -92,8 +92,7 @@ const CASES: [(&str, &str, &str, &str, &str); 16] = [
   - wait: 15s
   - power_loss: {target: [masters, workers, fuses], restart_after: 1s}
   - restore_volumes: {target: [masters, workers], name: old}
-  - wait: 40s
-verdict: data_loss",
+  - wait: 40s",
     ),
     (
         "shared-block-evicted",
