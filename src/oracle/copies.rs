@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::coverage::{LossKind, Reason};
 use super::evidence::{Audit, Copies, Import, ImportKind, Run};
 use super::fault_ledger::{Effect, Entry, Layer, SLOW_STORE};
-use super::history::{Call, Operation};
+use super::history::{Answer, Call, Operation};
 use super::model::within;
 use super::observation::FinalTree;
 use super::record::{Core, Outage};
@@ -329,18 +329,25 @@ fn differs_in_place(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
     (undone || was_pending || is_outdated).then_some(Reason::OlderState).or_else(hazard).or_else(stale)
 }
 
+/// The file that a restore brings back at `path`.
+fn restored_file(restore: &Import, path: &str) -> Option<InodeId> {
+    let ImportKind::Restore { entries, .. } = &restore.kind else { return None };
+    entries.iter().find(|entry| entry.path == path && !entry.dir)?.id
+}
+
+/// The operation that completed that file, or else made it. None if the cache has listed the file from its store.
+pub(super) fn origin_of_restored<'a>(run: Run<'a>, restore: &Import, path: &str) -> Option<&'a Operation> {
+    let restored = restored_file(restore, path)?;
+    let completes = |op: &&Operation| matches!(op.call, Call::Complete { file, .. } if file == restored);
+    let creates = |op: &&Operation| matches!((&op.call, op.answer()), (Call::Create { .. }, Some(Answer::Info(made))) if made.id == restored);
+
+    let history = &run.record.history;
+    history.iter().find(completes).or_else(|| history.iter().find(creates))
+}
+
 /// The operations before a restore that wrote, replaced or removed the file at `path` after the version that the restore brings back.
 pub(super) fn written_since<'a>(run: Run<'a>, restore: &Import, path: &str) -> impl Iterator<Item = &'a Operation> {
-    let restored_file = match &restore.kind {
-        ImportKind::Restore { entries, .. } => {
-            entries.iter().find(|entry| entry.path == path && !entry.dir).and_then(|entry| entry.id)
-        }
-        _ => None,
-    };
-    let history = &run.record.history[..];
-    let completes = |op: &&Operation| matches!(op.call, Call::Complete { file, .. } if Some(file) == restored_file);
-    let own_write = restored_file.and_then(|_| history.iter().find(completes));
-
+    let own_write = origin_of_restored(run, restore, path);
     let is_later = move |op: &&Operation| {
         // The version may have been staged, and then came to its place by a rename.
         let is_own = own_write.is_some_and(|own| {
@@ -349,6 +356,6 @@ pub(super) fn written_since<'a>(run: Run<'a>, restore: &Import, path: &str) -> i
         let writes = matches!(op.call, Call::Complete { .. }) && op.call.path() == path;
         op.invoked <= restore.at && !is_own && (writes || removes(op, path))
     };
-    let candidates = if restored_file.is_some() { history } else { &[] };
+    let candidates = if restored_file(restore, path).is_some() { &run.record.history[..] } else { &[] };
     candidates.iter().filter(is_later)
 }

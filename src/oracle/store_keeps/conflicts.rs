@@ -2,7 +2,7 @@
 
 use super::{Object, Store, broken, may_hold};
 use crate::base::SimTime;
-use crate::oracle::copies::{store_differs, written_since};
+use crate::oracle::copies::{origin_of_restored, store_differs, written_since};
 use crate::oracle::evidence::{Import, ImportKind};
 use crate::oracle::model::within;
 use crate::oracle::{Call, Operation, Reason};
@@ -44,6 +44,10 @@ impl Store<'_> {
     /// The cache replaces its own object `old`. If a restore has made it forget that object, it must keep a copy.
     pub(super) fn judge_replacement(&mut self, path: &str, old: Object<'_>, at: SimTime) {
         let Some(restore) = self.last_restore(at).filter(|restore| old.since <= restore.at) else { return };
+        // Without it, no write is known to be later than the restored file.
+        if origin_of_restored(self.run, restore, path).is_none() {
+            return;
+        }
 
         // Only a write that had ended can be told from a late upload of an earlier version.
         let first_seen = self.first_seen.get(&old.content).copied().unwrap_or(old.since);
@@ -88,7 +92,9 @@ impl Store<'_> {
             import.at >= restore.at && import.path == path && matches!(import.kind, ImportKind::Revalidate { .. })
         };
         let renames_over = |op: &Operation| {
-            let is_open = op.answer().is_none() || op.returned() >= Some(restore.at);
+            // The restored journal may hold the intent of a rename that had ended since.
+            let is_resumed = self.run.evidence.resumed.contains(&(op.op, restore.at));
+            let is_open = is_resumed || op.answer().is_none() || op.returned() >= Some(restore.at);
             let is_target = matches!(&op.call, Call::Rename { from, to } if !is_staged(from) && within(path, to));
             is_target && is_open && op.invoked <= at && may_hold(op)
         };

@@ -306,7 +306,11 @@ fn restored_after_a_later_version(files: &[&'static str]) -> Case {
 fn an_upload_after_a_restore_keeps_a_newer_object() {
     let restored = || restored_after_a_later_version(&["/m/f"]);
     let renamed_over = |asked: &mut History| _ = asked.rename("/m/g", "/m/f").span(105, 115).acked(3);
+    let renamed_before = || restored().asked(|asked| _ = asked.rename("/m/g", "/m/f").span(60, 70).acked(3));
+    let resumed = |case: &mut Case| case.evidence.resumed.extend(case.history.ops.last().map(|op| (op.op, at(100))));
     expect([
+        (renamed_before().with(resumed).put(110, "/m/f", 3), ""),
+        (renamed_before().put(110, "/m/f", 3), "overwritten"),
         (restored().put(110, "/m/f", 1), "overwritten"),
         (restored().put(105, COPY, 2).put(110, "/m/f", 1), "OlderState"),
         (restored().put(105, COPY, 1).put(110, "/m/f", 1), "overwritten OlderState"),
