@@ -68,7 +68,12 @@ impl Service {
                 dir: format!("{}/{name}", parent.dir.trim_end_matches('/')),
                 url: ufs::child_url(&parent.url, &name, true)?,
             };
-            // Between the two entries it looks unlisted.
+            if self.replica.read(|state, _| state.guards_uploads()) {
+                self.journal(term, Command::Part(Part::Adopt(own.dir))).await?;
+                continue;
+            }
+
+            // Older masters need two entries. Between them it looks unlisted, and stays so if the leader fails.
             let _turn = term.load_lock(&own.dir).exclusive().await;
             let entry = ufs::UfsEntry { name, dir: true, length: 0, fingerprint: String::new() };
             self.journal(term, Command::Part(Part::Listing(self.listing(&parent, vec![(entry, None)])?))).await?;

@@ -134,6 +134,8 @@ pub enum Part {
         /// Where.
         url: String,
     },
+    /// The directory at this path, made through the cache, stands for its place in the under-store from now on. It stays listed.
+    Adopt(String),
 }
 
 impl Command {
@@ -241,6 +243,7 @@ impl fmt::Display for Command {
             }
             Self::Part(Part::End(op)) => write!(f, "End of {:x}.{}", op.client, op.seq),
             Self::Part(Part::Shadow(file)) => write!(f, "Shadow {}", file.0),
+            Self::Part(Part::Adopt(path)) => write!(f, "Adopt {path}"),
             Self::Part(Part::GuardUploads) => write!(f, "GuardUploads"),
             Self::Part(Part::MayReplace { file, versions }) => {
                 write!(f, "{} may replace {} objects", file.0, versions.len())

@@ -8,6 +8,7 @@ use super::State;
 use super::command::{Outcome, UfsEntry, UfsListing};
 use super::path::{FsPath, valid_name};
 use super::tree::{Inode, Kind, Stamp, blocks_fit};
+use crate::stack::ufs::child_url;
 use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, UfsRef};
 
 /// What to do about one entry of a listing.
@@ -96,6 +97,21 @@ impl State {
             Verdict::Make(old) => self.make_inode(at, dir, entry, listing.block_size, old, freed),
         }
         true
+    }
+
+    /// Ties a directory to its URL, which follows from its parent's. Repeating it is harmless.
+    pub(super) fn adopt(&mut self, path: &str) -> FsResult<Outcome> {
+        let dir = self.tree.walk(FsPath::parse(path)?)?;
+        let parent = self.tree.get(dir.parent).and_then(|parent| parent.ufs.as_ref());
+        let Some(parent) = parent.filter(|_| dir.is_dir()) else {
+            return Err(FsError::Invalid(format!("{path} is no directory in a listed one")));
+        };
+
+        if dir.ufs.is_none() {
+            let ufs = UfsRef { url: child_url(&parent.url, &dir.name, true)?, fingerprint: String::new() };
+            self.tree.edit(dir.id, |inode| inode.ufs = Some(Box::new(ufs)));
+        }
+        Ok(Outcome::Done)
     }
 
     /// Puts the object at the place of a file that is not stored into the namespace, in place of that file.

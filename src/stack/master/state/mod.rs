@@ -155,6 +155,7 @@ impl State {
             Command::Part(Part::Begin(intent)) => Ok(self.begin(intent)),
             Command::Part(Part::End(op)) => Ok(self.end(*op)),
             Command::Part(Part::Shadow(file)) => self.shadow(*file),
+            Command::Part(Part::Adopt(path)) => self.adopt(path),
             Command::Part(Part::GuardUploads) => Ok(self.guard_uploads()),
             Command::Part(Part::MayReplace { file, versions }) => self.note_versions(*file, versions),
             Command::Part(Part::Supersede { file, object, wall_ms, block_size }) => {

@@ -152,3 +152,22 @@ fn a_pending_file_of_an_earlier_release_replaces_an_unrecorded_object() {
     assert!(guarded.state.guards_uploads());
     assert_eq!(guarded.state.replaceable(InodeId(5), "s3://b/b"), [Replaceable::Unrecorded]);
 }
+
+#[test]
+fn a_stored_adopt_entry_ties_a_directory_that_stays_listed() {
+    let stored: Command = postcard::from_bytes(include_bytes!("adopt.entry")).unwrap();
+    assert_eq!(stored, Command::Part(Part::Adopt(s("/m/d"))));
+
+    let mut bench = Bench::new();
+    for entry in &entries() {
+        bench.command(entry);
+    }
+    assert!(bench.command(&stored).result.is_err(), "it does not exist");
+
+    bench.mkdir("/m/d").unwrap();
+    for _ in 0..2 {
+        assert_eq!(bench.command(&stored).result, Ok(Outcome::Done));
+        assert_eq!(bench.state.stat("/m/d").unwrap().ufs.unwrap().url, "s3://b/d/");
+        assert_eq!(bench.state.unloaded("/m/d", true), Ok(None));
+    }
+}
