@@ -14,7 +14,7 @@ use super::record::{Core, Outage};
 use super::tally::Tally;
 use super::violation::Violation;
 use crate::base::SimTime;
-use crate::oracle::deadlines::IN_FLIGHT;
+use crate::oracle::deadlines::{IN_FLIGHT, SHORT};
 use crate::stack::wire::master::is_staged;
 use crate::stack::wire::{BlockId, InodeId};
 
@@ -296,37 +296,77 @@ pub(super) fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTim
 }
 
 /// Why the object of `path` may differ from what the metadata says by this time, although nobody replaced it from outside.
-///
-/// A rename takes the difference along.
 pub(super) fn store_differs(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
-    let (mut path, mut at) = (path.to_owned(), at);
-    let mut earlier = run.history.iter().rev().filter(|op| op.acked_change() || op.answer().is_none());
-    loop {
-        if let Some(reason) = differs_in_place(run, &path, at) {
-            return Some(reason);
-        }
-        (path, at) = earlier.find_map(|op| match &op.call {
-            Call::Rename { from, to } if op.invoked <= at && within(&path, to) && !is_staged(from) => {
+    names(run, path, at).find_map(|(name, until)| differs_in_place(run, &name, until))
+}
+
+/// Whether a rollback has undone a change of the file at `path`, under this name or an earlier one.
+pub(super) fn was_rolled_back(run: Run<'_>, path: &str, at: SimTime) -> bool {
+    names(run, path, at).any(|(name, until)| is_undone(run, &name, until))
+}
+
+/// `path`, and the names that renames may have moved it from, newest first. Each comes with the time until which it held.
+fn names<'a>(run: Run<'a>, path: &str, at: SimTime) -> impl Iterator<Item = (String, SimTime)> + 'a {
+    let mut earlier = run.record.history.iter().rev().filter(|op| op.acked_change() || op.answer().is_none());
+
+    std::iter::successors(Some((path.to_owned(), at)), move |(path, at)| {
+        earlier.find_map(|op| match &op.call {
+            Call::Rename { from, to } if op.invoked <= *at && within(path, to) && !is_staged(from) => {
                 Some((format!("{from}{}", &path[to.len()..]), op.invoked))
             }
             _ => None,
-        })?;
-    }
+        })
+    })
 }
 
 fn differs_in_place(run: Run<'_>, path: &str, at: SimTime) -> Option<Reason> {
-    let undone = run.ledger().during(SimTime::ZERO, at).any(|entry| {
+    if is_undone(run, path, at) || is_restored_wrong(run, path, at) {
+        Some(Reason::OlderState)
+    } else if interrupted(run, path, SimTime::ZERO, at) {
+        Some(Reason::StoreChangedFirst)
+    } else if run.stale_directories().any(|dir| within(path, &dir)) {
+        Some(Reason::NoReference)
+    } else {
+        None
+    }
+}
+
+/// Whether a rollback has undone a write or a removal of `path` by this time.
+fn is_undone(run: Run<'_>, path: &str, at: SimTime) -> bool {
+    run.ledger().during(SimTime::ZERO, at).any(|entry| {
         let Effect::RolledBack(to) = entry.effect else { return false };
         let writes = |op: &Operation| matches!(op.call, Call::Complete { .. }) && op.call.path() == path;
         let undone = |op: &&Operation| op.invoked <= entry.from && op.returned().is_none_or(|ended| ended >= to);
         run.history.iter().filter(undone).any(|op| removes(op, path) || writes(op))
-    });
-    let hazard = || interrupted(run, path, SimTime::ZERO, at).then_some(Reason::StoreChangedFirst);
-    let stale = || run.stale_directories().any(|dir| within(path, &dir)).then_some(Reason::NoReference);
-    // A backup or a snapshot knows nothing of later writes, nor of what became of its unfinished ones.
-    let was_pending = run.evidence.restored_unstored.iter().any(|(own, since)| own == path && *since <= at);
-    let is_outdated = run.imports().any(|import| import.at <= at && written_since(run, import, path).next().is_some());
-    (undone || was_pending || is_outdated).then_some(Reason::OlderState).or_else(hazard).or_else(stale)
+    })
+}
+
+/// Whether the file at `path` is still the one that a restore brought back, and that one was pending or outdated.
+///
+/// A backup or a snapshot knows nothing of later writes, nor of what became of its unfinished ones.
+fn is_restored_wrong(run: Run<'_>, path: &str, at: SimTime) -> bool {
+    let is_current = |restored: SimTime| restored <= at && !is_rewritten(run, path, restored, at);
+
+    let was_pending = run.evidence.restored_unstored.iter().any(|(own, since)| own == path && is_current(*since));
+    let is_outdated = |import: &Import| written_since(run, import, path).next().is_some() && is_current(import.at);
+    was_pending || run.imports().any(is_outdated)
+}
+
+/// Whether a client has closed a new file at `path` between the two times. The harness notes events a little late.
+fn is_rewritten(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool {
+    let closes = |op: &Operation| match &op.call {
+        Call::Complete { path: closed, .. } => closed == path,
+        Call::Rename { from, to } => is_staged(from) && to == path,
+        _ => false,
+    };
+    let is_between = |op: &Operation| op.invoked > from && op.returned().is_some_and(|ended| ended + SHORT < until);
+    // The close of a file that was open at the restore completes the restored file.
+    let began_before = |op: &Operation| match op.call {
+        Call::Complete { file, .. } => run.imports().any(|import| restored_file(import, path) == Some(file)),
+        _ => false,
+    };
+
+    run.history.iter().any(|op| op.acked_change() && closes(op) && is_between(op) && !began_before(op))
 }
 
 /// The file that a restore brings back at `path`.

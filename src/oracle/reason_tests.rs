@@ -547,12 +547,30 @@ fn a_file_gives_way_to_its_object_only_after_a_loss_or_a_restore() {
     };
     let restored_pending =
         |path: &str| healthy().with(|case| case.evidence.restored_unstored.push((path.into(), at(5_000))));
+    let restored = |case: Case| {
+        let entry = Imported { path: "/f".into(), dir: false, length: 5, completed: true, id: Some(FILE) };
+        let kind = ImportKind::Restore { mounts: Vec::new(), entries: vec![entry] };
+        let import = Import { at: at(5_000), index: 1, path: "/".into(), kind };
+        case.with(|case| case.evidence.imports.get_or_insert_default().push(import))
+    };
+    let written_again =
+        |case: Case, ms: u64| case.asked(|history| _ = history.complete("/f", ms, 5).span(ms, ms + 10).acked(3));
 
     assert_eq!(gives_way(healthy().block_missing()), (0, vec![Reason::CopiesDestroyed]));
     assert_eq!(gives_way(restored_pending("/f")), (0, vec![Reason::OlderState]));
+    assert_eq!(gives_way(restored(written_again(healthy(), 4_000))), (0, vec![Reason::OlderState]));
 
     let worker_away = healthy().copies(|copies| copies.unattended = vec![BlockId::new(FILE, 0)]);
-    for bug in [healthy(), worker_away, restored_pending("/g")] {
+    let bugs = [
+        healthy(),
+        worker_away,
+        restored_pending("/g"),
+        restored(healthy()),
+        // The file is no longer the restored one.
+        written_again(restored_pending("/f"), 6_000),
+        written_again(restored(written_again(healthy(), 4_000)), 6_000),
+    ];
+    for bug in bugs {
         assert_eq!(gives_way(bug), (1, vec![]));
     }
 }

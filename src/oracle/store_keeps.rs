@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::conflicts::conflict_of;
-use super::copies::{interrupted, store_differs};
+use super::copies::{interrupted, was_rolled_back};
 use super::deadlines::{IN_FLIGHT, REACTION};
 use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};
@@ -45,6 +45,7 @@ pub(crate) struct StoreLog {
 
 #[derive(Clone, Copy)]
 struct Object<'a> {
+    path: &'a str,
     content: u64,
     since: SimTime,
     /// When it was stored under its first name.
@@ -55,6 +56,8 @@ struct Object<'a> {
     theirs: bool,
     /// Whether a delayed request stored it, or the object that renames copied it from, after its file was removed.
     stray: bool,
+    /// Whether a rename copied it from an object that the cluster of that time had never seen.
+    moved_unseen: bool,
 }
 
 struct Store<'a> {
@@ -138,7 +141,9 @@ impl<'a> Store<'a> {
                     let inherited = if is_older { Some(&**path) } else { original.and_then(|it| it.inherited) };
                     let theirs = theirs.contains(&content);
                     let stray = original.map_or_else(|| self.is_stray(path, *at), |original| original.stray);
-                    self.objects.insert(path, Object { content, since: *at, born, inherited, theirs, stray })
+                    let moved_unseen = original.is_some_and(|original| self.was_hidden(original, *at));
+                    let object = Object { path, content, since: *at, born, inherited, theirs, stray, moved_unseen };
+                    self.objects.insert(path, object)
                 }
                 None => self.objects.remove(path.as_str()),
             };
@@ -230,8 +235,8 @@ impl<'a> Store<'a> {
             matches!(op.call, Call::Delete { .. }) && op.answer().is_none() && op.returned().is_some_and(faults)
         };
         let late = !object.theirs && self.removals_until(at).any(|op| takes(op, path) && held_up(op));
-        let undone = store_differs(self.run, path, at).filter(|reason| *reason == Reason::OlderState);
-        undone
+        was_rolled_back(self.run, path, at)
+            .then_some(Reason::OlderState)
             .or_else(|| interrupted(self.run, path, before(at, REACTION), at).then_some(Reason::StoreChangedFirst))
             .or(late.then_some(Reason::Blocked))
     }

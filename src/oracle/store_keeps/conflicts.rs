@@ -3,6 +3,7 @@
 use super::{Object, Store, broken, may_hold};
 use crate::base::SimTime;
 use crate::oracle::copies::{origin_of_restored, store_differs, written_since};
+use crate::oracle::deadlines::SHORT;
 use crate::oracle::evidence::{Import, ImportKind};
 use crate::oracle::model::within;
 use crate::oracle::{Call, Operation, Reason};
@@ -26,7 +27,7 @@ impl Store<'_> {
     pub(super) fn judge_conflict(&mut self, path: &str, at: SimTime) {
         let reason = match self.objects.get(path).copied() {
             Some(other) if other.theirs => return self.tally.check(None),
-            Some(other) if self.was_hidden(path, other, at) => Some(Reason::OlderState),
+            Some(other) if self.was_hidden(other, at) => Some(Reason::OlderState),
             Some(other) => self.why_left(path, other).or_else(|| store_differs(self.run, path, at)),
             // A directory has the name.
             None => self.last_restore(at).map(|_| Reason::OlderState),
@@ -46,7 +47,14 @@ impl Store<'_> {
         let Some(restore) = self.last_restore(at).filter(|restore| old.since <= restore.at) else { return };
         // Without it, no write is known to be later than the restored file.
         if origin_of_restored(self.run, restore, path).is_none() {
-            return;
+            return self.tally.skip(Reason::NoReference);
+        }
+
+        let is_close = |op: &&Operation| self.closed(op) == Some(path);
+        let later_closes: Vec<&Operation> = written_since(self.run, restore, path).filter(is_close).collect();
+        // The object is then no newer than the restored file.
+        if later_closes.is_empty() {
+            return self.tally.check(None);
         }
 
         // Only a write that had ended can be told from a late upload of an earlier version.
@@ -54,14 +62,14 @@ impl Store<'_> {
         let wrote_it = |op: &Operation| {
             op.acked_change() && op.invoked <= first_seen && op.returned().is_some_and(|ended| ended <= old.since)
         };
-        let is_close = |op: &&Operation| self.closed(op) == Some(path);
-        if !written_since(self.run, restore, path).filter(is_close).any(wrote_it) {
-            return;
+        if !later_closes.into_iter().any(wrote_it) {
+            return self.tally.skip(Reason::NoReference);
         }
 
         if self.is_known_again(path, restore, at) {
-            return;
+            return self.tally.check(None);
         }
+
         let lost = (!self.has_conflict_copy(path, old.content)).then(|| {
             let seen = format!(
                 "{path} was stored at {:.3} s; after the restore of older metadata at {:.3} s an upload replaced it at {at:.3} s, \
@@ -74,11 +82,10 @@ impl Store<'_> {
     }
 
     /// Whether the cluster of this time has never seen an earlier cluster's object, because a client took its name before the mount.
-    fn was_hidden(&self, path: &str, object: Object<'_>, at: SimTime) -> bool {
+    pub(super) fn was_hidden(&self, object: Object<'_>, at: SimTime) -> bool {
         let Some(begun) = self.run.lives.iter().copied().rfind(|life| *life <= at) else { return false };
         // A hidden object moves with its directory.
-        let has_moved = object.since > begun;
-        object.born <= begun && (has_moved || self.is_hidden(path, begun))
+        if object.since > begun { object.moved_unseen } else { self.is_hidden(object.path, begun) }
     }
 
     fn last_restore(&self, at: SimTime) -> Option<&Import> {
@@ -89,7 +96,8 @@ impl Store<'_> {
     fn is_known_again(&self, path: &str, restore: &Import, at: SimTime) -> bool {
         // An import is noted at the end of its slice of time, so it can follow the upload.
         let noticed = |import: &Import| {
-            import.at >= restore.at && import.path == path && matches!(import.kind, ImportKind::Revalidate { .. })
+            let is_in_time = (restore.at..=at + SHORT).contains(&import.at);
+            is_in_time && import.path == path && matches!(import.kind, ImportKind::Revalidate { .. })
         };
         let renames_over = |op: &Operation| {
             // The restored journal may hold the intent of a rename that had ended since.

@@ -308,7 +308,20 @@ fn an_upload_after_a_restore_keeps_a_newer_object() {
     let renamed_over = |asked: &mut History| _ = asked.rename("/m/g", "/m/f").span(105, 115).acked(3);
     let renamed_before = || restored().asked(|asked| _ = asked.rename("/m/g", "/m/f").span(60, 70).acked(3));
     let resumed = |case: &mut Case| case.evidence.resumed.extend(case.history.ops.last().map(|op| (op.op, at(100))));
+    let noticed = |ms| {
+        let kind = ImportKind::Revalidate { url: "s3://b/f".into(), length: Some(5), directory: Vec::new() };
+        let import = Import { at: at(ms), index: 2, path: "/m/f".into(), kind };
+        restored().with(|case| case.evidence.imports.get_or_insert_default().push(import))
+    };
+    // The second version is stored before its close has returned, so the object may be the first version's.
+    let unordered = restored().with(|case| case.evidence.stores[0].changes[1].at = at(35));
     expect([
+        (noticed(105).put(110, "/m/f", 3), ""),
+        (noticed(125).put(110, "/m/f", 3), ""),
+        (noticed(5_000).put(110, "/m/f", 3), "overwritten"),
+        (unordered.put(110, "/m/f", 1), "NoReference"),
+        // A restore is no reason to remove the newer object.
+        (restored_after_a_later_version(&[]).removed(110, "/m/f"), "dropped"),
         (renamed_before().with(resumed).put(110, "/m/f", 3), ""),
         (renamed_before().put(110, "/m/f", 3), "overwritten"),
         (restored().put(110, "/m/f", 1), "overwritten"),
@@ -329,7 +342,20 @@ fn a_conflict_copy_needs_a_cause() {
         let case = case.with(|case| case.lives = vec![at(40), at(90)]).import(50, mount()).import(95, mount());
         case.put(60, COPY, 1).put(61, "/m/f", 2)
     };
+    // A directory of the first cluster is renamed in the second.
+    let moved = |created: &str| {
+        let case = store(&["/m/e/f"]).put(10, "/m/d/f", 1).with(|case| case.lives.push(at(40)));
+        case.asked(|asked| _ = asked.create(created).span(45, 46).acked(1))
+            .import(50, ImportKind::Mount { read_only: false, entries: Vec::new() })
+            .asked(|asked| _ = asked.rename("/m/d", "/m/e").span(70, 80).acked(2))
+            .put(75, "/m/e/f", 1)
+            .removed(76, "/m/d/f")
+            .put(90, "/m/e/f.conflict-0000beef", 1)
+            .put(91, "/m/e/f", 2)
+    };
     expect([
+        (moved("/m/d/f"), "OlderState"),
+        (moved("/m/d/g"), "conflict"),
         (new_clusters("/m/f"), "OlderState"),
         (new_clusters("/m/g"), "conflict"),
         (store(&["/m/f"]).put(10, "/m/f", 1).put(30, COPY, 1).put(31, "/m/f", 2), "conflict"),
