@@ -21,7 +21,7 @@
 pub use stormglass_base::base;
 #[doc(hidden)]
 pub use stormglass_kube::kube;
-use stormglass_lab::harness;
+use stormglass_lab::{erased, harness};
 #[doc(hidden)]
 pub use stormglass_lab::{rt, trace, world};
 #[doc(hidden)]

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Failure, Manifests};
 use crate::base::Seed;
+use crate::erased;
 use crate::kube::fluid::api::Mount;
 use crate::scenario::check::Problem;
 use crate::scenario::diagnostic::Diagnostic;
@@ -114,7 +115,7 @@ impl Setup {
             }
         }
         let Scenario { spec: mut base, files, .. } = draft;
-        base.under_stores = stores.into_values().filter_map(|store| serde_json::from_value(store).ok()).collect();
+        base.under_stores = stores.into_values().filter_map(|store| erased::from_value(&store).ok()).collect();
         let read =
             |path: &str| files.get(path).map(|text| text.clone().into_bytes()).ok_or_else(|| "no such file".to_owned());
         let mut written = text::value(&base);
@@ -246,7 +247,7 @@ pub(super) fn spec(value: Value) -> Result<Spec, Diagnostic> {
         message: error.to_string(),
         help: String::new(),
     };
-    serde_json::from_value(value).map_err(invalid)
+    erased::from_value(&value).map_err(invalid)
 }
 
 /// The workload, and what it does in words.

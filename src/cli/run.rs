@@ -15,6 +15,7 @@ use super::seeds::Seeds;
 use super::{BAD_INPUT, executables, scenario, sweep};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
+use crate::erased;
 use crate::harness::search::files;
 use crate::harness::variation::Branch;
 use crate::oracle::Verdict;
@@ -263,7 +264,7 @@ fn one(scenario: &Scenario, args: &Args) -> u8 {
 fn varied(scenario: &Scenario, variation: &str, args: &Args) -> u8 {
     // seen.jsonl has the JSON inside a string, which may be pasted with or without its quotes.
     let unquoted = serde_json::from_str::<String>(&format!("\"{}\"", variation.trim_matches('"')));
-    let read = serde_json::from_str::<Vec<Branch>>(unquoted.as_deref().unwrap_or(variation))
+    let read = erased::from_json::<Vec<Branch>>(unquoted.as_deref().unwrap_or(variation))
         .map_err(|error| format!("--variation: {error}; give the field `variation` of one line of seen.jsonl, or leave the flag out if it has none"));
     let Some(variation) = os::or_error(read) else { return BAD_INPUT };
     let Some(path) = &args.write_plan else {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use stormglass_lab::base::lock;
+use stormglass_lab::erased;
 use stormglass_lab::harness::search::files;
 use stormglass_lab::session::MOST_CUTS;
 use stormglass_lab::trace::diff::first_difference;
@@ -70,7 +71,7 @@ impl Worker {
         let lost = |verdict, why: String| Outcome::without_run(order.seed, verdict, why);
         let _ = self.send(&json!(order));
         match self.answers.recv_timeout(timeout) {
-            Ok(line) => serde_json::from_str(&line)
+            Ok(line) => erased::from_json(&line)
                 .unwrap_or_else(|error| lost(Verdict::Crash, format!("the run's answer is unreadable: {error}"))),
             Err(RecvTimeoutError::Timeout) => {
                 let _ = self.child.kill();

@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_saphyr::Options;
 use stormglass_kernel::Image;
 use stormglass_kernel::settings::absolute;
+use stormglass_lab::erased;
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::session::{Answer, Machine, read_step};
 
@@ -163,7 +165,8 @@ impl Scenario {
         let Ok(text) = read(path) else { return false };
         let keys = ["servers", "image"];
         let in_flow_style = || {
-            serde_saphyr::from_str::<Value>(&text).is_ok_and(|value| keys.iter().any(|key| value.get(key).is_some()))
+            erased::from_yaml::<Value>(&text, Options::default())
+                .is_ok_and(|value| keys.iter().any(|key| value.get(key).is_some()))
         };
         keys.iter().any(|key| text.contains(key))
             && (text.lines().any(|line| line.starts_with("servers:")) || in_flow_style())
@@ -173,7 +176,7 @@ impl Scenario {
     pub fn load(path: &Path) -> Result<Self, String> {
         let failed = |why: String| format!("{}: {why}", path.display());
         // A snippet could show a secret.
-        let mut scenario: Self = serde_saphyr::from_str(&read(path)?)
+        let mut scenario: Self = erased::from_yaml(&read(path)?, Options::default())
             .map_err(|error| failed(plain(&error.without_snippet().to_string())))?;
         let folder = std::path::absolute(path).map_err(|error| failed(error.to_string()))?.with_file_name("");
         let Sources { directory, archive, paths, packages, copy } = &mut scenario.image;

@@ -10,6 +10,7 @@ use std::sync::mpsc::{Receiver, channel};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use stormglass_lab::erased;
 use stormglass_lab::harness::search::files;
 use stormglass_lab::trace::perfetto::perfetto;
 
@@ -63,8 +64,8 @@ fn create(path: &PathBuf) -> Result<Box<dyn Write>, String> {
 }
 
 fn serve(lines: &Receiver<String>) -> Option<()> {
-    let Boot { scenario, seed, cuts, alone } = serde_json::from_str(&lines.recv().ok()?).ok()?;
-    let mut orders = lines.iter().map_while(|line| serde_json::from_str::<Order>(&line).ok()).peekable();
+    let Boot { scenario, seed, cuts, alone } = erased::from_json(&lines.recv().ok()?).ok()?;
+    let mut orders = lines.iter().map_while(|line| erased::from_json::<Order>(&line).ok()).peekable();
     let (first, outputs) = (orders.peek()?.seed, alone.clone().unwrap_or_default());
     let trace = || {
         outputs

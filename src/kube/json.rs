@@ -9,6 +9,8 @@ use bytes::Bytes;
 use serde::de::{DeserializeOwned, Error};
 use serde::ser::Serialize;
 
+use crate::erased;
+
 thread_local! {
     static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
@@ -46,7 +48,7 @@ pub fn text(bytes: &[u8]) -> serde_json::Result<&str> {
 /// # Errors
 /// It is none of this type.
 pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> serde_json::Result<T> {
-    serde_json::from_str(text(bytes)?)
+    erased::from_json(text(bytes)?)
 }
 
 #[cfg(test)]

@@ -46,3 +46,6 @@ pub mod machine;
 pub mod fluid;
 
 pub mod controllers;
+
+#[doc(hidden)]
+pub mod compiled;

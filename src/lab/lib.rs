@@ -159,6 +159,10 @@ pub mod history;
 pub mod markers;
 
 #[cfg(feature = "sim")]
+#[doc(hidden)]
+pub mod erased;
+
+#[cfg(feature = "sim")]
 pub mod world;
 
 #[cfg(feature = "sim")]

@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::progress::{FaultNews, HostState, Load, Progress};
 use crate::base::SimTime;
+use crate::erased;
 use crate::outcome::{Failover, Outcome, Phase, Screen};
 use crate::scenario::{Scenario, Step};
 use crate::stack::ufs::redact::{self, Redactor};
@@ -69,7 +70,7 @@ impl<T> Redacted<T> {
         if !self.redactor.is_empty()
             && let Ok(mut json) = serde_json::to_value(&*value)
             && self.mask_json(&mut json) > 0
-            && let Ok(masked) = serde_json::from_value(json)
+            && let Ok(masked) = erased::from_value(&json)
         {
             *value = masked;
         }

@@ -14,11 +14,11 @@ use super::diagnostic::{Diagnostic, closest};
 use super::load::{Found, LoadError, none};
 use super::runtime::RuntimeManifest;
 use super::yaml::Document;
+use crate::kube::compiled::Compiled;
 use crate::kube::fluid::api::{
     API_VERSION, AlluxioRuntime, ApiVersion, Dataset, DatasetSpec, GooseFsRuntime, JindoRuntime, Manifest, ObjectMeta,
 };
 use crate::kube::kind::fields::{self, Judged};
-use crate::kube::kind::{ApiObject, strict};
 use crate::kube::store;
 
 type FoundDataset = Found<Manifest<DatasetSpec>>;
@@ -162,7 +162,7 @@ impl Objects {
     }
 
     /// An object whose type has to know every field but those without effect.
-    fn read<K: ApiObject, S>(
+    fn read<K: Compiled, S>(
         &mut self,
         kind: &str,
         document: &Document,
@@ -178,7 +178,7 @@ impl Objects {
             judged.idle.extend(other.map(|name| fields::Place(vec!["metadata".into(), name.clone()])));
         }
         self.note(kind, &judged);
-        let (decoded, mut unknown) = match strict::decode::<K>(&value) {
+        let (decoded, mut unknown) = match K::from_manifest(&value) {
             Ok((object, unknown)) => (Ok(object), unknown),
             Err(misfit) => {
                 judged.refused.retain(|field| field.place.to_string() == misfit.path);

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::kubernetes::FluidVersion;
 use super::{RuntimeManifest, Scenario, Spec};
+use crate::erased;
 use crate::oracle::model::within;
 use crate::stack::wire::MountOptions;
 
@@ -191,7 +192,7 @@ impl<'de> Deserialize<'de> for Profiled {
 
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Profiled, A::Error> {
                 let mut profile = None;
-                let spec = Spec::deserialize(MapAccessDeserializer::new(Without(map, &mut profile)))?;
+                let spec = erased::deserialize(MapAccessDeserializer::new(Without(map, &mut profile)))?;
                 Ok(Profiled(spec, profile))
             }
         }

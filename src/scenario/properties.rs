@@ -8,6 +8,7 @@ use super::check::{self, Problem};
 use super::diagnostic::slips;
 use super::profile::Profile;
 use super::{Parameters, RuntimeManifest, Scenario, Span};
+use crate::erased;
 use crate::kube::kind::fields::jvm_properties;
 use crate::stack::wire::property::{bytes, duration};
 
@@ -93,7 +94,7 @@ fn try_applied(parameters: &Parameters, settings: &[Setting]) -> Option<Paramete
             slot.clone_from(&setting.value);
         }
     }
-    serde_json::from_value(all).ok()
+    erased::from_value(&all).ok()
 }
 
 /// The parameters without what the runtime sets: the defaults of the images, which other runtimes use too.

@@ -15,6 +15,7 @@ use super::command::CommandLine;
 use super::fault::Fault;
 use super::target::{Target, Targets};
 use super::value::Span;
+use crate::erased;
 
 /// [`Step::NAMES`], and the faults that only the registry has.
 static KEYS: LazyLock<Vec<&str>> = LazyLock::new(|| Step::ACTIONS.into_iter().chain(Fault::keys()).collect());
@@ -282,7 +283,7 @@ impl<'de> Deserialize<'de> for Step {
                     "expect" => Step::Expect(map.next_value()?),
                     fault => {
                         let keyed = KeyedVariant { key: fault, map: &mut map };
-                        Step::Fault(Fault::deserialize(EnumAccessDeserializer::new(keyed))?)
+                        Step::Fault(erased::deserialize(EnumAccessDeserializer::new(keyed))?)
                     }
                 };
                 match map.next_key::<String>()? {

@@ -9,6 +9,7 @@ use serde_saphyr::options::{AliasLimits, MergeKeyPolicy, Options};
 use serde_saphyr::{Error, Location};
 
 use super::diagnostic::{Diagnostic, Place, closest};
+use crate::erased;
 
 /// Longest file that is read, in bytes.
 pub const MAX_BYTES: usize = 1 << 20;
@@ -91,12 +92,12 @@ impl Document {
     /// # Errors
     /// The first mistake, at its place.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, Diagnostic> {
-        serde_saphyr::from_str_with_options(&self.text, options()).map_err(|error| self.explain(&error))
+        erased::from_yaml(&self.text, options()).map_err(|error| self.explain(&error))
     }
 
     /// As [`Self::parse`], and with the merge keys, booleans and octal numbers of YAML 1.1, which kubectl takes.
     pub(crate) fn parse_manifest<T: DeserializeOwned>(&self) -> Result<T, Diagnostic> {
-        serde_saphyr::from_str_with_options(&self.text, manifest_options()).map_err(|error| self.explain(&error))
+        erased::from_yaml(&self.text, manifest_options()).map_err(|error| self.explain(&error))
     }
 
     /// Its documents, with the items of a `List` in its place.
@@ -139,7 +140,7 @@ impl Document {
 
     /// Where everything is in the document.
     pub fn places(&self) -> Places {
-        Places(serde_saphyr::from_str_with_options::<Node>(&self.text, manifest_options()).ok())
+        Places(erased::from_yaml::<Node>(&self.text, manifest_options()).ok())
     }
 
     fn explain(&self, error: &Error) -> Diagnostic {

@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::base::{ByteSize, Seed, lock};
+use crate::erased;
 use crate::harness::search::child::{self, Ended, Killed, MEMORY_LIMIT, Surroundings};
 use crate::harness::search::files;
 use crate::harness::search::probe::Feedback;
@@ -80,7 +81,7 @@ fn start(
         Ok(mut ended) => {
             let second =
                 ended.out.split_off(ended.out.iter().position(|byte| *byte == b'\n').unwrap_or(ended.out.len()));
-            (outcome(trial, &ended, limit), serde_json::from_slice(&second).ok())
+            (outcome(trial, &ended, limit), read_json(&second).ok())
         }
         Err(error) => (died(trial, Verdict::Crash, format!("the run could not be started: {error}")), None),
     }
@@ -117,7 +118,7 @@ fn outcome(trial: &Trial<'_>, ended: &Ended, limit: Duration) -> Outcome {
     if status.code() == Some(i32::from(UNWRITTEN)) {
         lock(&NOT_WRITTEN).push(ended.err.clone());
     }
-    match serde_json::from_slice::<Outcome>(&ended.out) {
+    match read_json::<Outcome>(&ended.out) {
         Ok(outcome) => outcome,
         Err(_) => {
             let lines: Vec<&str> = ended.err.lines().collect();
@@ -135,6 +136,11 @@ pub fn died(trial: &Trial<'_>, verdict: Verdict, message: String) -> Outcome {
     };
     let Trial { scenario, engine, seed } = *trial;
     Outcome { engine, verdict, violations: vec![violation], ..Outcome::new(scenario, seed) }
+}
+
+/// What a child has printed.
+fn read_json<T: serde::de::DeserializeOwned>(printed: &[u8]) -> serde_json::Result<T> {
+    erased::from_json(&String::from_utf8_lossy(printed))
 }
 
 #[cfg(test)]

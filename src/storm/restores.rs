@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::base::Stream;
+use crate::erased;
 use crate::scenario::{Scenario, Span, Step};
 
 /// How long before a snapshot the uploads begin to fail.
@@ -51,7 +52,7 @@ pub(super) fn hold_uploads(scenario: &Scenario, snapshot_at: Duration) -> Option
 }
 
 fn step(fault: Value) -> Step {
-    match serde_json::from_value(fault) {
+    match erased::from_value(&fault) {
         Ok(step) => step,
         Err(error) => unreachable!("a storm wrote a fault that does not parse: {error}"),
     }

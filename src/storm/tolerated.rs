@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{Scene, chance};
 use crate::base::Seed;
+use crate::erased;
 use crate::harness::inject::kinds::Hits;
 use crate::scenario::{Fault, Role, Spec, Targets};
 
@@ -57,5 +58,5 @@ fn aimed_at(fault: &Fault, target: &Targets) -> Option<Fault> {
         alone => alone,
     };
     *place = serde_json::to_value(target).ok()?;
-    serde_json::from_value(step).ok()
+    erased::from_value(&step).ok()
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::Kubernetes;
 use crate::base::SimTime;
+use crate::erased;
 use crate::kube::clock;
 use crate::kube::kind::ObjectKey;
 use crate::kube::matching::taint::{NO_EXECUTE, tolerates};
@@ -101,7 +102,7 @@ impl Kubernetes {
             }
 
             let tolerations = pod.at("spec.tolerations").cloned().unwrap_or_default();
-            let tolerations: Vec<Toleration> = serde_json::from_value(tolerations).unwrap_or_default();
+            let tolerations: Vec<Toleration> = erased::from_value(&tolerations).unwrap_or_default();
             if tolerations.iter().any(|toleration| tolerates(toleration, &taint)) {
                 found.push((pod.uid().to_owned(), note));
             }

@@ -16,6 +16,7 @@ use serde_json::value::RawValue;
 use super::error::ApiError;
 use super::http::{Connection, Http};
 use super::{malformed, memo, refusal};
+use crate::erased;
 use crate::kube::json;
 use crate::kube::kind::ApiObject;
 use crate::kube::store::Change;
@@ -114,7 +115,7 @@ enum LineKind {
 
 impl Line<'_> {
     fn object<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
-        serde_json::from_str(self.object.get())
+        erased::from_json(self.object.get())
     }
 }
 

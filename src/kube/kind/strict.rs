@@ -14,6 +14,8 @@ use serde::de::{self, DeserializeOwned, DeserializeSeed, MapAccess, SeqAccess, U
 use serde::forward_to_deserialize_any;
 use serde_json::Value;
 
+use crate::erased;
+
 /// A value that does not fit its type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}{what}", at(.path))]
@@ -36,7 +38,7 @@ fn at(path: &str) -> String {
 /// The first value that does not fit.
 pub fn decode<T: DeserializeOwned>(value: &Value) -> Result<(T, Vec<String>), Misfit> {
     let walk = Walk::default();
-    let decoded = T::deserialize(Node { value, walk: &walk });
+    let decoded = erased::deserialize(Node { value, walk: &walk });
     match decoded {
         Ok(decoded) => Ok((decoded, walk.unknown.into_inner())),
         Err(Plain(what)) => {

@@ -10,6 +10,7 @@ use super::args::{File, Patch};
 use super::change::{all_done, usage};
 use super::target::{name_of, title};
 use super::{Files, Kubectl, KubectlError, Print};
+use crate::erased;
 use crate::kube::client::ApiError;
 use crate::kube::kind::KindId;
 use crate::kube::store::strategic;
@@ -35,7 +36,7 @@ impl Kubectl {
         namespace: &str,
         print: Print<'_>,
     ) -> Result<(), KubectlError> {
-        let body: Value = serde_saphyr::from_str(&patch.patch)
+        let body: Value = erased::from_yaml(&patch.patch, Default::default())
             .map_err(|error| usage(format!("unable to parse the patch: {}", error.without_snippet())))?;
         let media = match patch.format.as_str() {
             "json" => "application/json-patch+json",

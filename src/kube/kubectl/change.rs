@@ -8,6 +8,7 @@ use super::target::{NO_NAME, name_of, namespace_of, singular, title};
 use super::wait::span;
 use super::{Files, Kubectl, KubectlError, Print};
 use crate::kube::client::ApiError;
+use crate::kube::compiled;
 use crate::kube::kind::KindId;
 use crate::kube::release::Release;
 use crate::rt::time::{Duration, Instant, sleep};
@@ -29,9 +30,7 @@ impl Kubectl {
         let mut found = Vec::new();
         for name in names {
             let text = files(name).ok_or_else(|| usage(format!("the path \"{name}\" does not exist")))?;
-            // As in YAML 1.1, `defaultMode: 0755` is octal.
-            let options = serde_saphyr::options! { legacy_octal_numbers: true };
-            let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(&text, options)
+            let documents = compiled::documents(&text)
                 .map_err(|error| usage(format!("error parsing {name}: {}", error.without_snippet())))?;
             let items = |mut document: Value| match document.get_mut("items").map(Value::take) {
                 Some(Value::Array(items)) => items,

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::failure::{Refusal, denied, too_many_requests};
 use super::{Object, Selection, Store};
+use crate::erased;
 use crate::kube::matching::selector::labels_match;
 
 fn selects(budget: &Object, pod: &Object) -> bool {
-    let selector = budget.at("spec.selector").and_then(|selector| LabelSelector::deserialize(selector).ok());
+    let selector = budget.at("spec.selector").and_then(|selector| erased::from_value::<LabelSelector>(selector).ok());
     budget.key.namespace == pod.key.namespace
         && selector.is_some_and(|selector| labels_match(&selector, pod.meta.labels.as_ref()))
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::erased;
 use crate::harness::search::files;
 use crate::sim::machine::Machine;
 use crate::sim::planned::Planned;
@@ -27,7 +28,8 @@ impl Plan {
     pub fn read(path: &Path) -> Result<Self, String> {
         let text = files::read(path).ok_or_else(|| format!("{}: cannot read this plan", path.display()))?;
         // Through JSON values, so that a step is a mapping with one key, as the shrinker has it.
-        let value: Value = serde_saphyr::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))?;
+        let value: Value =
+            erased::from_yaml(&text, Default::default()).map_err(|error| format!("{}: {error}", path.display()))?;
         for (step, number) in value["steps"].as_array().into_iter().flatten().zip(1..) {
             Planned::deserialize(step).map_err(|error| format!("{}: step {number}: {error}", path.display()))?;
         }
@@ -74,7 +76,7 @@ fn flow(value: &Value) -> String {
 fn is_plain(text: &str) -> bool {
     text.chars().all(|c| c.is_ascii_alphanumeric() || "_-/".contains(c))
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && serde_saphyr::from_str::<Value>(text).is_ok_and(|read| read == text)
+        && erased::from_yaml::<Value>(text, Default::default()).is_ok_and(|read| read == text)
 }
 
 #[cfg(test)]

@@ -9,8 +9,9 @@ use crate::base::SimTime;
 use crate::deployment::cluster::Cluster;
 use crate::deployment::kubernetes::{Component, Kubernetes};
 use crate::kube::apiserver::ApiFailure;
-use crate::kube::client::{ClientConfig, decoded};
-use crate::kube::kind::{ApiObject, ObjectKey};
+use crate::kube::client::ClientConfig;
+use crate::kube::compiled::Compiled;
+use crate::kube::kind::ObjectKey;
 use crate::kube::store::{Change, Object, Selection, Store};
 use crate::oracle::cluster::Placement;
 use crate::oracle::deadlines::IN_FLIGHT;
@@ -25,14 +26,14 @@ impl<T> Default for Typed<T> {
     }
 }
 
-impl<T: ApiObject> Typed<T> {
+impl<T: Compiled> Typed<T> {
     /// All that there are now, by namespace and name.
     fn all(&mut self, store: &Store, word: &str) -> Vec<Arc<T>> {
         let Some(kind) = store.kinds().by_word(word) else { return Vec::new() };
         let mut known = std::mem::take(&mut self.0);
         for object in store.list(kind, &Selection::default()) {
             let same = known.remove(&object.key).filter(|(version, _)| *version == object.version);
-            if let Some(one) = same.or_else(|| Some((object.version, typed(object)?))) {
+            if let Some(one) = same.or_else(|| Some((object.version, T::from_json(object.json())?))) {
                 self.0.insert(object.key.clone(), one);
             }
         }
@@ -66,10 +67,6 @@ pub(crate) struct Bindings {
     held_up: u64,
 }
 
-fn typed<T: ApiObject>(object: &Object) -> Option<Arc<T>> {
-    decoded(object.json()).ok()
-}
-
 fn node_of(object: &Object) -> Option<&str> {
     object.at("spec")?.get("nodeName")?.as_str().filter(|name| !name.is_empty())
 }
@@ -95,7 +92,7 @@ impl Bindings {
                 let waited = event.previous.as_ref().is_some_and(|pod| node_of(pod).is_none());
                 let after = node_of(&event.object);
                 if event.change != Change::Deleted && waited && after.is_some() {
-                    bound.extend(typed::<Pod>(&event.object));
+                    bound.extend(Pod::from_json(event.object.json()));
                 }
                 if event.change == Change::Added && after.is_none() {
                     self.created.insert(event.object.uid().to_owned(), now);

@@ -13,6 +13,7 @@ const MAIN: usize = 60;
 /// The layers with their ranks: a module imports from lower ranks only, so equals do not see each other.
 const LAYERS: &[(&str, usize)] = &[
     ("base", 0),
+    ("erased", 0),
     ("trace", 1),
     ("rt", 2),
     ("markers", 3),

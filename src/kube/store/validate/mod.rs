@@ -13,7 +13,6 @@ mod update;
 use std::collections::BTreeSet;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use serde::Deserialize;
 use serde_json::Value;
 
 pub(super) use self::kind_fields::is_outside;
@@ -24,6 +23,7 @@ pub(super) use self::update::update;
 use super::failure::{FieldError, Refusal, forbidden_field, invalid, invalid_value, required};
 use super::meta::Meta;
 use super::schema;
+use crate::erased;
 use crate::kube::kind::{Body, Kind};
 use crate::kube::matching::selector::{Labels, labels_match};
 
@@ -189,8 +189,8 @@ fn wanting(field: &str, what: &str) -> FieldError {
 
 /// The template's labels must satisfy the selector.
 fn unselected(spec: &Value) -> Option<FieldError> {
-    let selector = LabelSelector::deserialize(&spec["selector"]).ok()?;
-    let labels = Labels::deserialize(&spec["template"]["metadata"]["labels"]).ok();
+    let selector = erased::from_value::<LabelSelector>(&spec["selector"]).ok()?;
+    let labels = erased::from_value::<Labels>(&spec["template"]["metadata"]["labels"]).ok();
     (!labels_match(&selector, labels.as_ref())).then(|| FieldError {
         field: "spec.template.metadata.labels".into(),
         reason: "FieldValueInvalid",

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::files;
 use crate::base::Seed;
+use crate::erased;
 
 /// The HTML report in a failure folder.
 pub const REPORT: &str = "index.html";
@@ -255,7 +256,7 @@ fn write_seen<'a>(folder: &Path, runs: impl IntoIterator<Item = &'a Seen>) -> io
 }
 
 fn kept_steps(folder: &Path) -> io::Result<usize> {
-    let plan = files::read(&plan(folder)).and_then(|text| serde_saphyr::from_str::<Value>(&text).ok());
+    let plan = files::read(&plan(folder)).and_then(|text| erased::from_yaml::<Value>(&text, Default::default()).ok());
     let foreign = "it exists and is not a failure folder; move it away, or name another folder";
     let steps = plan.and_then(|plan| Some(plan.get("steps")?.as_array()?.len()));
     steps.ok_or_else(|| io::Error::new(io::ErrorKind::AlreadyExists, foreign))

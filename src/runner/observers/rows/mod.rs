@@ -12,7 +12,7 @@ use crate::base::ByteSize;
 use crate::base::SimTime;
 use crate::deployment::cluster::{Cluster, cached_bytes};
 use crate::deployment::kubernetes::{Kubernetes, Node, Part};
-use crate::kube::client::decoded;
+use crate::kube::compiled::Compiled;
 use crate::kube::fluid::api::{AlluxioRuntime, Dataset, GooseFsRuntime, JindoRuntime, RuntimeStatus};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::store::{Object, Store};
@@ -83,9 +83,9 @@ impl Workers {
 fn runtime_status(runtime: &Object, flavor: Flavor) -> Option<RuntimeStatus> {
     let json = runtime.json();
     match flavor {
-        Flavor::Alluxio => decoded::<AlluxioRuntime>(json).ok()?.status.clone(),
-        Flavor::GooseFs => decoded::<GooseFsRuntime>(json).ok()?.status.clone(),
-        Flavor::Jindo => decoded::<JindoRuntime>(json).ok()?.status.clone(),
+        Flavor::Alluxio => AlluxioRuntime::from_json(json)?.status.clone(),
+        Flavor::GooseFs => GooseFsRuntime::from_json(json)?.status.clone(),
+        Flavor::Jindo => JindoRuntime::from_json(json)?.status.clone(),
     }
 }
 
@@ -192,7 +192,7 @@ impl Rows {
         // Fluid unbinds a dataset whose runtime goes; what its row says then is an aim again.
         let runtime = find(&runtimes).filter(|runtime| !runtime.is_deleting());
         let dataset = find("datasets").filter(|_| runtime.is_some());
-        let dataset = dataset.and_then(|dataset| decoded::<Dataset>(dataset.json()).ok());
+        let dataset = dataset.and_then(|dataset| Dataset::from_json(dataset.json()));
         let Some(dataset) = dataset.as_ref().and_then(|dataset| dataset.status.as_ref()) else {
             // One that is bound again is another one to whoever judges.
             self.unbound += u32::from(std::mem::take(&mut self.bound));

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::chain::is_ready;
 use crate::base::SimTime;
 use crate::deployment::kubernetes::{Container, Kubernetes, Node, Part};
+use crate::erased;
 use crate::kube::matching::taint::{NO_EXECUTE, NO_SCHEDULE, untolerated};
 use crate::kube::store::{Object, Selection, Store};
 use crate::oracle::cluster::SetTruth;
@@ -170,7 +171,7 @@ fn running_on(node: &Node, part: fn(&Part) -> bool, counts: impl Fn(&str) -> boo
 /// Pods as a DaemonSet counts them: one that runs on where a taint keeps new ones away is misscheduled, and no more counted as ready.
 fn is_chosen(store: &Store, node: &str, set: &Object) -> bool {
     let taints = store.find_word("nodes", "", node).and_then(|node| node.at("spec.taints")).cloned();
-    let taints: Vec<Taint> = taints.and_then(|taints| serde_json::from_value(taints).ok()).unwrap_or_default();
+    let taints: Vec<Taint> = taints.and_then(|taints| erased::from_value(&taints).ok()).unwrap_or_default();
     // What the control plane puts on a node that is not well is tolerated by every DaemonSet.
     let foreign: Vec<Taint> =
         taints.into_iter().filter(|taint| !taint.key.starts_with("node.kubernetes.io/")).collect();
@@ -178,7 +179,7 @@ fn is_chosen(store: &Store, node: &str, set: &Object) -> bool {
         return true;
     }
     let tolerations = set.at("spec.template.spec.tolerations").cloned();
-    let tolerations: Vec<Toleration> = tolerations.and_then(|all| serde_json::from_value(all).ok()).unwrap_or_default();
+    let tolerations: Vec<Toleration> = tolerations.and_then(|all| erased::from_value(&all).ok()).unwrap_or_default();
     untolerated(&foreign, &tolerations, &[NO_SCHEDULE, NO_EXECUTE]).is_none()
 }
 
