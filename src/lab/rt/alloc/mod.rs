@@ -1,13 +1,17 @@
-//! The allocator of the program: mimalloc, because a run is some hundred allocations an operation.
+//! The allocator of the program: mimalloc behind a cache of recently freed blocks. A run makes some hundred allocations an operation.
 //!
 //! It looks at a clock to decide when to give memory back; that is nothing a run could see, so that [`super::interpose`]
 //! passes it on to the kernel. A library does not choose for its users: the program and the benches install it.
 #![expect(unsafe_code, reason = "an allocator is one by an unsafe trait")]
 
+mod recent;
+
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 
 use libmimalloc_sys::{self as mi, mi_option_t};
+
+use self::recent::Class;
 
 /// `mi_option_purge_delay` of mimalloc.h, which the binding leaves out.
 const PURGE_DELAY: mi_option_t = 15;
@@ -29,6 +33,7 @@ pub(super) fn works() -> bool {
 pub(super) fn keep_freed() {
     // SAFETY: sets a number, which mimalloc reads atomically.
     unsafe { mi::mi_option_set(PURGE_DELAY, -1) };
+    recent::enable();
 }
 
 /// Not with `WORKS.set`, which is a call: twice for each block, that took 4 % of a storm.
@@ -41,39 +46,78 @@ fn at_work<T>(work: impl FnOnce() -> T) -> T {
     })
 }
 
-/// Whether every block is aligned enough: all start at whole words. To ask for no more than that is the shorter way.
-const fn of_words(layout: Layout) -> bool {
-    layout.align() <= size_of::<usize>()
+/// A new block from mimalloc. One with a class has the class's size, since any thread may free it into its cache.
+#[inline(never)]
+fn allocate(layout: Layout, class: Option<Class>) -> *mut u8 {
+    let size = class.map_or(layout.size(), Class::size);
+    // SAFETY: asks for nothing but memory.
+    at_work(|| unsafe { mi::mi_malloc_aligned(size, layout.align().max(recent::ALIGN)) }).cast()
 }
 
-// SAFETY: each call is mimalloc's, with the arguments that came.
+/// Gives a block back to mimalloc.
+///
+/// # Safety
+/// It is one of mimalloc's, and no longer in use.
+#[inline(never)]
+unsafe fn free(block: *mut u8) {
+    // SAFETY: as the caller promises.
+    at_work(|| unsafe { mi::mi_free(block.cast()) });
+}
+
+// SAFETY: each block is mimalloc's. A layout always has the same class, whose blocks are large and aligned enough for it.
 unsafe impl GlobalAlloc for Allocator {
+    #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let (size, align) = (layout.size(), layout.align());
-        // SAFETY: asks for nothing but memory.
-        at_work(|| unsafe { if of_words(layout) { mi::mi_malloc(size) } else { mi::mi_malloc_aligned(size, align) } })
-            .cast()
+        let class = Class::of(layout);
+        match class.and_then(recent::take) {
+            Some(block) => block,
+            None => allocate(layout, class),
+        }
     }
 
-    unsafe fn dealloc(&self, block: *mut u8, _: Layout) {
-        // SAFETY: it is a block of this allocator, as the caller promises.
-        at_work(|| unsafe { mi::mi_free(block.cast()) });
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: it is a block of this allocator with this layout, as the caller promises.
+        unsafe {
+            if !Class::of(layout).is_some_and(|class| recent::keep(class, block)) {
+                free(block);
+            }
+        }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        let (size, align) = (layout.size(), layout.align());
-        // SAFETY: asks for nothing but memory.
-        at_work(|| unsafe { if of_words(layout) { mi::mi_zalloc(size) } else { mi::mi_zalloc_aligned(size, align) } })
-            .cast()
+        if Class::of(layout).is_none() {
+            // SAFETY: asks for nothing but memory. Fresh pages stay untouched, which sparse files rely on.
+            return at_work(|| unsafe { mi::mi_zalloc_aligned(layout.size(), layout.align()) }).cast();
+        }
+
+        // SAFETY: the layout is the caller's, and the block has its size.
+        unsafe {
+            let block = self.alloc(layout);
+            if !block.is_null() {
+                block.write_bytes(0, layout.size());
+            }
+            block
+        }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        let (block, align) = (block.cast(), layout.align());
-        // SAFETY: it is a block of this allocator, as the caller promises.
-        at_work(|| unsafe {
-            if of_words(layout) { mi::mi_realloc(block, size) } else { mi::mi_realloc_aligned(block, size, align) }
-        })
-        .cast()
+        // SAFETY: the caller promises a valid size, and a block of this allocator with that layout.
+        unsafe {
+            let resized = Layout::from_size_align_unchecked(size, layout.align());
+            match (Class::of(layout), Class::of(resized)) {
+                (None, None) => at_work(|| mi::mi_realloc_aligned(block.cast(), size, layout.align())).cast(),
+                (before, after) if before == after => block,
+                _ => {
+                    let moved = self.alloc(resized);
+                    if !moved.is_null() {
+                        moved.copy_from_nonoverlapping(block, size.min(layout.size()));
+                        self.dealloc(block, layout);
+                    }
+                    moved
+                }
+            }
+        }
     }
 }
 
@@ -82,9 +126,31 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_run_gets_the_block_that_it_has_freed_last() {
+        recent::enable();
+        let layout = Layout::from_size_align(100, 8).unwrap();
+
+        // SAFETY: each block is freed once, with its layout.
+        unsafe {
+            let blocks = [Allocator.alloc(layout), Allocator.alloc(layout)];
+            blocks.iter().for_each(|block| Allocator.dealloc(*block, layout));
+
+            let again = [Allocator.alloc(layout), Allocator.alloc(layout)];
+            assert_eq!(again, [blocks[1], blocks[0]]);
+            again.iter().for_each(|block| Allocator.dealloc(*block, layout));
+        }
+    }
+
+    #[test]
     fn blocks_are_aligned_as_asked_and_keep_what_they_hold() {
+        check_blocks();
+        recent::enable();
+        check_blocks();
+    }
+
+    fn check_blocks() {
         for align in [1, 2, 4, 8, 16, 64, 4096] {
-            for size in (1..200).chain([4_000, 70_000, 3 << 20]) {
+            for size in (1..200).chain([4_000, 70_000, 600_000, 3 << 20]) {
                 let layout = Layout::from_size_align(size, align).unwrap();
                 let larger = Layout::from_size_align(size * 3, align).unwrap();
                 // SAFETY: within the blocks, and each is freed once with the layout that it has.
