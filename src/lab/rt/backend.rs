@@ -16,6 +16,7 @@ use std::sync::OnceLock;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::io::ReadBuf;
 
 use crate::base::{HostId, ProcessId, SimTime, Stream, TaskId};
@@ -83,6 +84,16 @@ pub trait Engine {
     fn tcp_poll_read(&self, stream: SocketKey, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>>;
     /// As `AsyncWrite::poll_write`.
     fn tcp_poll_write(&self, stream: SocketKey, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>>;
+    /// Takes the bytes that have arrived, if they are a part of a buffer of [`Self::tcp_poll_write_shared`].
+    #[doc(hidden)]
+    fn tcp_read_shared(&self, _stream: SocketKey) -> Option<(Bytes, std::ops::Range<usize>)> {
+        None
+    }
+    /// As [`Self::tcp_poll_write`]. The engine may keep a part of `buf` in place of a copy.
+    #[doc(hidden)]
+    fn tcp_poll_write_shared(&self, stream: SocketKey, cx: &mut Context<'_>, buf: &Bytes) -> Poll<io::Result<usize>> {
+        self.tcp_poll_write(stream, cx, buf)
+    }
     /// Half close: FIN after what was written.
     fn tcp_shutdown(&self, stream: SocketKey) -> io::Result<()>;
     /// `TCP_USER_TIMEOUT`, if the engine has it.

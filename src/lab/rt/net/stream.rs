@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::{poll_engine, world_is_over};
@@ -262,11 +263,35 @@ enum WriteKind {
     World(Arc<Socket>),
 }
 
+impl OwnedReadHalf {
+    /// Takes the bytes that have arrived, if they are a part of a buffer that the peer has shared. Only a simulated network has those.
+    #[doc(hidden)]
+    pub fn read_shared(&mut self) -> Option<(Bytes, std::ops::Range<usize>)> {
+        match &self.0 {
+            ReadKind::Live(_) => None,
+            ReadKind::World(socket) => with_engine(|e| e.tcp_read_shared(socket.0))?,
+        }
+    }
+}
+
 impl AsyncRead for OwnedReadHalf {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match &mut self.0 {
             ReadKind::Live(half) => Pin::new(half).poll_read(cx, buf),
             ReadKind::World(socket) => socket.poll_read(cx, buf),
+        }
+    }
+}
+
+impl OwnedWriteHalf {
+    /// As `poll_write`. A simulated network keeps a part of `buf` in place of a copy.
+    #[doc(hidden)]
+    pub fn poll_write_shared(&mut self, cx: &mut Context<'_>, buf: &Bytes) -> Poll<io::Result<usize>> {
+        match &mut self.0 {
+            WriteKind::Live(half) => Pin::new(half).poll_write(cx, buf),
+            WriteKind::World(socket) => {
+                poll_engine("room to write", cx, |e, cx| e.tcp_poll_write_shared(socket.0, cx, buf))
+            }
         }
     }
 }

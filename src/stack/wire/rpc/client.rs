@@ -8,7 +8,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::marker::PhantomData;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, Waker};
 
@@ -16,6 +16,7 @@ use bytes::BytesMut;
 use tokio::io::AsyncReadExt;
 
 use super::frame::{self, Cutter};
+use super::inbox::Inbox;
 use super::link::Link;
 use super::transport::{Halves, Reader};
 use super::{FrameError, MasterProtocol, Protocol, RpcError, secure};
@@ -25,9 +26,6 @@ use crate::rt::net;
 use crate::rt::task::{self, JoinHandle};
 use crate::rt::time::{Duration, Instant, Sleep, sleep_until, timeout_at};
 use crate::stack::imitation;
-
-/// Room made for each read from the socket.
-pub(super) const READ_BYTES: usize = 4 << 10;
 
 /// Calls to one server, any number at a time, over one connection. Clones share it.
 pub struct Channel<P: Protocol> {
@@ -203,9 +201,7 @@ impl<P: Protocol> Connection<P> {
         });
         assert!(greeted.is_ok(), "a new link is open");
         let reading = Reading::<P> {
-            reader,
-            received: BytesMut::new(),
-            cutter: Cutter::new(),
+            inbox: Inbox::new(reader),
             greeted: false,
             timer: None,
             link: Arc::clone(&link),
@@ -293,9 +289,7 @@ impl<P: Protocol> Drop for Call<P> {
 
 /// The connection's task: flushes what callers could not send, reads replies, watches the earliest deadline.
 struct Reading<P: Protocol> {
-    reader: Reader,
-    received: BytesMut,
-    cutter: Cutter,
+    inbox: Inbox,
     greeted: bool,
     /// Kept until it fires; its waker is this task's.
     timer: Option<Sleep>,
@@ -333,10 +327,7 @@ impl<P: Protocol> Reading<P> {
 
     fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<RpcError> {
         loop {
-            if self.received.capacity() - self.received.len() < READ_BYTES / 4 {
-                self.received.reserve(READ_BYTES);
-            }
-            match pin!(self.reader.read_buf(&mut self.received)).poll(cx) {
+            match self.inbox.poll_read(cx) {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(Ok(0)) => return Poll::Ready(RpcError::Closed("by the peer".into())),
                 Poll::Ready(Ok(_)) => {}
@@ -350,7 +341,7 @@ impl<P: Protocol> Reading<P> {
 
     /// Hands whole frames to their callers.
     fn deliver(&mut self) -> Result<(), RpcError> {
-        while let Some(frame) = self.cutter.next(&mut self.received).map_err(RpcError::Malformed)? {
+        while let Some(frame) = self.inbox.next_frame().map_err(RpcError::Malformed)? {
             if !self.greeted {
                 frame::check_greeting::<P>(&frame).map_err(|e| RpcError::Protocol(e.to_string()))?;
                 self.greeted = true;

@@ -4,6 +4,8 @@
 //! client sends `(id, milliseconds it will wait, request)` and the server `(id, outcome, response)`, in any order. A frame
 //! must be used up to its last byte. Pure: bytes in, values out, no I/O.
 
+use std::ops::Range;
+
 use bytes::{BufMut, BytesMut};
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;
@@ -63,6 +65,16 @@ impl Cutter {
     }
 }
 
+/// Where the value of the frame is with which `bytes` begin; `None` if more bytes are needed.
+pub(super) fn whole_frame(bytes: &[u8]) -> Result<Option<Range<usize>>, FrameError> {
+    let Some((length, rest)) = bytes.split_first_chunk() else { return Ok(None) };
+    let length = u32::from_be_bytes(*length) as usize;
+    if length > FRAME_MAX {
+        return Err(FrameError::TooLarge);
+    }
+    Ok((length <= rest.len()).then_some(LENGTH_BYTES..LENGTH_BYTES + length))
+}
+
 /// Writes postcard into the tail of a buffer, up to the longest frame.
 struct Tail<'a> {
     out: &'a mut BytesMut,
@@ -73,6 +85,10 @@ impl Flavor for Tail<'_> {
     type Output = ();
 
     fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
+        // Most numbers take one byte, and a copy of unknown length is a call.
+        if let [byte] = data {
+            return self.try_push(*byte);
+        }
         if self.out.len() + data.len() > self.limit {
             return Err(postcard::Error::SerializeBufferFull);
         }

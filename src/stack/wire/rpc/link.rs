@@ -7,15 +7,15 @@
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
 
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 
 use super::RpcError;
 use super::transport::Writer;
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
 
-/// Buffers that grew beyond this are given back once they are empty.
-const KEEP_BYTES: usize = 64 << 10;
+/// A buffer with more unsent bytes is not kept: the socket gets the buffer itself, in place of a copy.
+const KEEP_BYTES: usize = 16 << 10;
 
 pub(super) struct Link {
     state: Mutex<State>,
@@ -24,6 +24,8 @@ pub(super) struct Link {
 struct State {
     /// `None` once the connection is closed.
     socket: Option<Writer>,
+    /// The unsent bytes: first `shared`, then `out`.
+    shared: Bytes,
     out: BytesMut,
     /// Wakes the connection's task.
     owner: Option<Waker>,
@@ -42,6 +44,7 @@ impl Link {
         Self {
             state: Mutex::new(State {
                 socket: Some(socket),
+                shared: Bytes::new(),
                 out: BytesMut::new(),
                 owner: None,
                 closed: None,
@@ -107,6 +110,7 @@ impl Link {
         if state.closed.is_none() {
             state.closed = Some(why);
             state.socket = None;
+            state.shared = Bytes::new();
             state.out = BytesMut::new();
             state.wake();
         }
@@ -122,7 +126,7 @@ impl Link {
     pub(super) fn has_room(&self, busy: usize, bytes: usize) -> bool {
         let mut state = lock(&self.state);
         state.starved = state.busy >= busy;
-        !state.starved && state.out.len() < bytes
+        !state.starved && state.shared.len() + state.out.len() < bytes
     }
 
     /// A request is being answered from now on, until the guard goes.
@@ -135,15 +139,22 @@ impl Link {
 impl State {
     fn write(&mut self, cx: &mut Context<'_>) -> Poll<std::io::Result<()>> {
         let Some(socket) = &mut self.socket else { return Poll::Ready(Ok(())) };
-        while !self.out.is_empty() {
-            match ready!(socket.poll_write(cx, &self.out))? {
-                0 => return Poll::Ready(Err(std::io::ErrorKind::WriteZero.into())),
-                n => self.out.advance(n),
+        while !self.shared.is_empty() || !self.out.is_empty() {
+            if self.shared.is_empty() && Threshold::KeptBuffer.exceeded(KEEP_BYTES, self.out.len()) {
+                self.shared = std::mem::take(&mut self.out).freeze();
+            }
+
+            let written = if self.shared.is_empty() {
+                ready!(socket.poll_write(cx, &self.out)).inspect(|count| self.out.advance(*count))?
+            } else {
+                ready!(socket.poll_write_shared(cx, &self.shared)).inspect(|count| self.shared.advance(*count))?
+            };
+            if written == 0 {
+                return Poll::Ready(Err(std::io::ErrorKind::WriteZero.into()));
             }
         }
-        if Threshold::KeptBuffer.exceeded(KEEP_BYTES, self.out.capacity()) {
-            self.out = BytesMut::new();
-        }
+
+        self.shared = Bytes::new();
         socket.poll_flush(cx)
     }
 

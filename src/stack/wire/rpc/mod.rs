@@ -16,6 +16,7 @@
 
 mod client;
 mod frame;
+mod inbox;
 mod keys;
 mod link;
 mod secure;

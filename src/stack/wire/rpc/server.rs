@@ -8,18 +8,15 @@
 use std::future::{Future, poll_fn};
 use std::marker::PhantomData;
 use std::net::SocketAddr;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context as Cx, Poll};
 
-use bytes::BytesMut;
-use tokio::io::AsyncReadExt;
-
-use super::client::READ_BYTES;
-use super::frame::{self, Cutter};
+use super::frame;
+use super::inbox::Inbox;
 use super::link::{Busy, Link};
 use super::spare::{Held, Spare};
-use super::transport::{Halves, Reader};
+use super::transport::Halves;
 use super::{Protocol, Role, RpcError, secure};
 use crate::rt::net::TcpListener;
 use crate::rt::task::Scope;
@@ -111,10 +108,8 @@ pub async fn serve_with<P: Protocol>(listener: TcpListener, handler: impl Handle
 }
 
 struct Serving<P: Protocol, H: Handler<P>> {
-    reader: Reader,
+    inbox: Inbox,
     role: Role,
-    received: BytesMut,
-    cutter: Cutter,
     greeted: bool,
     /// When bytes came last.
     heard: Instant,
@@ -142,10 +137,8 @@ impl<P: Protocol, H: Handler<P>> Serving<P, H> {
     fn new(accepted: (Halves, Role), peer: SocketAddr, handler: H, spare: Spare<H::Future>, limits: Limits) -> Self {
         let (Halves(reader, writer), role) = accepted;
         Self {
-            reader,
+            inbox: Inbox::new(reader),
             role,
-            received: BytesMut::new(),
-            cutter: Cutter::new(),
             greeted: false,
             heard: Instant::now(),
             idle: None,
@@ -199,10 +192,7 @@ impl<P: Protocol, H: Handler<P>> Serving<P, H> {
                 Ok(false) => return Poll::Ready(Ok(())),
                 Ok(true) => {}
             }
-            if self.received.capacity() - self.received.len() < READ_BYTES / 4 {
-                self.received.reserve(READ_BYTES);
-            }
-            match pin!(self.reader.read_buf(&mut self.received)).poll(cx) {
+            match self.inbox.poll_read(cx) {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(Ok(0)) => return Poll::Ready(Err(RpcError::Closed("by the peer".into()))),
                 Poll::Ready(Ok(_)) => self.heard = now,
@@ -214,7 +204,7 @@ impl<P: Protocol, H: Handler<P>> Serving<P, H> {
     /// Begins to answer what has arrived whole. False if there is no room for more requests now.
     fn answer_received(&mut self, cx: &mut Cx<'_>, now: Instant) -> Result<bool, RpcError> {
         while self.link.has_room(self.limits.concurrent, UNSENT_MAX) {
-            let Some(frame) = self.cutter.next(&mut self.received).map_err(RpcError::Malformed)? else {
+            let Some(frame) = self.inbox.next_frame().map_err(RpcError::Malformed)? else {
                 return Ok(true);
             };
             if self.greeted {

@@ -1,9 +1,11 @@
 //! The two halves of a connection, with or without TLS.
 
 use std::io;
+use std::ops::Range;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, ReadHalf, WriteHalf};
 use tokio_rustls::TlsStream;
 
@@ -42,10 +44,28 @@ impl AsyncRead for Reader {
     }
 }
 
+impl Reader {
+    /// Takes the bytes that have arrived, if they are a part of a buffer that the peer has shared.
+    pub fn read_shared(&mut self) -> Option<(Bytes, Range<usize>)> {
+        match self {
+            Self::Plain(half) => half.read_shared(),
+            Self::Tls(_) => None,
+        }
+    }
+}
+
 impl Writer {
     pub fn poll_write(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         match self {
             Self::Plain(half) => Pin::new(half).poll_write(cx, bytes),
+            Self::Tls(half) => Pin::new(half).poll_write(cx, bytes),
+        }
+    }
+
+    /// As [`Self::poll_write`], but the socket may keep a part of `bytes` in place of a copy.
+    pub fn poll_write_shared(&mut self, cx: &mut Context<'_>, bytes: &Bytes) -> Poll<io::Result<usize>> {
+        match self {
+            Self::Plain(half) => half.poll_write_shared(cx, bytes),
             Self::Tls(half) => Pin::new(half).poll_write(cx, bytes),
         }
     }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::io::ReadBuf;
 
 use super::net::Owner;
@@ -173,6 +174,15 @@ impl Engine for Glass {
 
     fn tcp_poll_write(&self, stream: SocketKey, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         self.poll_net(|net, ctx, _| net.poll_write(ctx, stream, cx, buf))
+    }
+
+    fn tcp_read_shared(&self, stream: SocketKey) -> Option<(Bytes, std::ops::Range<usize>)> {
+        self.owner().ok()?;
+        self.with_net(|net, ctx| net.read_shared(ctx, stream))
+    }
+
+    fn tcp_poll_write_shared(&self, stream: SocketKey, cx: &mut Context<'_>, buf: &Bytes) -> Poll<io::Result<usize>> {
+        self.poll_net(|net, ctx, _| net.poll_write_shared(ctx, stream, cx, buf))
     }
 
     fn tcp_shutdown(&self, stream: SocketKey) -> io::Result<()> {

@@ -1,17 +1,18 @@
 //! One direction of a connection: bytes written by one end, on their way to the other.
 //!
-//! Rule, kept by `check`: read <= delivered <= sent <= written (+1 for a FIN), acked <= delivered, and the ring holds
-//! exactly what is written and not read. Bytes are copied once in and once out; delivery only moves a cursor.
+//! Rule, kept by `check`: read <= delivered <= sent <= written (+1 for a FIN), acked <= delivered, and `unread` holds
+//! exactly what is written and not read. Delivery only moves a cursor.
 //! Differs: no congestion window and no slow start; a sender sees the receiver's free buffer without delay unless it
 //! stalled on it; an acknowledgement takes no time (but a cut way back eats it).
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::time::Duration;
 
-use crate::base::SimTime;
+use bytes::Bytes;
 
-/// An idle ring larger than this gives its memory back.
-const RING_KEPT: usize = 16 << 10;
+use super::unread::{Unread, Written};
+use crate::base::SimTime;
 
 /// A segment on its way: the sequence number after its last byte.
 #[derive(Debug, Clone, Copy)]
@@ -27,7 +28,7 @@ pub struct Segment {
 /// Cursors are counts of bytes since the connection began.
 #[derive(Debug)]
 pub struct Flow {
-    ring: VecDeque<u8>,
+    unread: Unread,
     /// Taken by the receiving program.
     pub read: u64,
     /// Arrived at the receiving kernel, in order.
@@ -70,7 +71,7 @@ impl Flow {
     /// An empty direction with its two buffers, in bytes.
     pub fn new(send_buffer: u32, receive_buffer: u32) -> Self {
         Self {
-            ring: VecDeque::new(),
+            unread: Unread::default(),
             read: 0,
             delivered: 0,
             acked: 0,
@@ -123,44 +124,48 @@ impl Flow {
     }
 
     /// Takes what fits of `data`; gives how much.
-    pub fn write(&mut self, data: &[u8]) -> usize {
+    pub fn write(&mut self, data: Written<'_>) -> usize {
         let n = usize::try_from(self.space()).unwrap_or(usize::MAX).min(data.len());
-        self.ring.extend(&data[..n]);
+        self.unread.push(data, n);
         self.written += n as u64;
         n
     }
 
     /// Moves readable bytes to `put`, at most `limit`; gives how many.
-    pub fn read(&mut self, limit: usize, mut put: impl FnMut(&[u8])) -> usize {
+    pub fn read(&mut self, limit: usize, put: impl FnMut(&[u8])) -> usize {
         let n = usize::try_from(self.readable()).unwrap_or(usize::MAX).min(limit);
-        let (front, back) = self.ring.as_slices();
-        let first = n.min(front.len());
-        put(&front[..first]);
-        if n > first {
-            put(&back[..n - first]);
-        }
-        self.ring.drain(..n);
-        if self.ring.is_empty() && self.ring.capacity() > RING_KEPT {
-            self.ring = VecDeque::new();
-        }
+        self.unread.visit(0, n, put);
+        self.unread.advance(n);
         self.read += n as u64;
         n
     }
 
+    /// Takes the readable bytes of a shared buffer, if those come next.
+    pub fn read_shared(&mut self) -> Option<(Bytes, Range<usize>)> {
+        let (buffer, part) = self.unread.first_shared(self.readable() as usize)?;
+        self.unread.advance(part.len());
+        self.read += part.len() as u64;
+        Some((buffer, part))
+    }
+
     /// Copies readable bytes without taking them; gives how many.
     pub fn peek(&self, into: &mut [u8]) -> usize {
-        let readable = self.ring.iter().take(self.readable() as usize);
-        into.iter_mut().zip(readable).map(|(place, byte)| *place = *byte).count()
+        let mut copied = 0;
+        self.unread.visit(0, into.len().min(self.readable() as usize), |bytes| {
+            into[copied..copied + bytes.len()].copy_from_slice(bytes);
+            copied += bytes.len();
+        });
+        copied
     }
 
     /// CRC32C of the last `bytes` that were delivered.
     pub fn digest(&self, bytes: u64) -> u64 {
         let end = self.readable() as usize;
-        let (front, back) = self.ring.as_slices();
         let start = end - (bytes as usize).min(end);
-        let in_front = &front[start.min(front.len())..end.min(front.len())];
-        let in_back = &back[start.saturating_sub(front.len())..end.saturating_sub(front.len())];
-        crc32c::crc32c_append(crc32c::crc32c(in_front), in_back).into()
+
+        let mut checksum = 0;
+        self.unread.visit(start, end, |bytes| checksum = crc32c::crc32c_append(checksum, bytes));
+        checksum.into()
     }
 
     /// The end of the next segment of at most `limit` bytes, if there is something to send and room for it.
@@ -205,7 +210,7 @@ impl Flow {
         if self.sent <= self.written {
             self.fin = false;
             self.written = self.sent;
-            self.ring.truncate((self.written - self.read) as usize);
+            self.unread.truncate((self.written - self.read) as usize);
         }
         self.disarm();
         self.stalled = false;
@@ -216,7 +221,7 @@ impl Flow {
         assert!(self.read <= self.written && self.read <= self.delivered, "{self:?}");
         assert!(self.acked <= self.delivered && self.delivered <= self.sent, "{self:?}");
         assert!(self.sent <= self.total(), "{self:?}");
-        assert_eq!(self.ring.len() as u64, self.written - self.read);
+        assert_eq!(self.unread.len() as u64, self.written - self.read);
         assert!(self.inflight.back().is_none_or(|s| s.end <= self.sent), "{self:?}");
     }
 }

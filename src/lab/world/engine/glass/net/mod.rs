@@ -24,6 +24,7 @@ mod options;
 mod slab;
 mod socket;
 mod transmit;
+mod unread;
 
 #[cfg(test)]
 mod tests;

@@ -7,11 +7,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll, Waker};
 
+use bytes::Bytes;
 use tokio::io::ReadBuf;
 
 use super::address::shown;
 use super::conn::{Conn, Holder, Phase, Side};
 use super::slab::SlabKey;
+use super::unread::Written;
 use super::{Ctx, Net, Target, errno};
 use crate::rt::backend::SocketKey;
 
@@ -64,6 +66,24 @@ impl Net {
         }
     }
 
+    /// Takes the bytes that have arrived, if they are a part of a buffer that the peer has shared.
+    pub(in crate::world::engine::glass) fn read_shared(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        stream: SocketKey,
+    ) -> Option<(Bytes, std::ops::Range<usize>)> {
+        let (conn, side) = self.held(stream)?;
+        let flow = &mut conn.flow[1 - side];
+        let shared = flow.read_shared()?;
+
+        if flow.stalled
+            && let Target::Conn(key, side) = Target::of(stream)
+        {
+            self.update_window(cx, key, 1 - side);
+        }
+        Some(shared)
+    }
+
     /// As `AsyncWrite::poll_write`. Errors: `ConnectionReset`, `BrokenPipe`, `TimedOut`.
     pub fn poll_write(
         &mut self,
@@ -72,12 +92,33 @@ impl Net {
         context: &mut Context<'_>,
         data: &[u8],
     ) -> Poll<io::Result<usize>> {
+        self.write(cx, stream, context, Written::Borrowed(data))
+    }
+
+    /// As [`Self::poll_write`], without a copy.
+    pub(in crate::world::engine::glass) fn poll_write_shared(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        stream: SocketKey,
+        context: &mut Context<'_>,
+        data: &Bytes,
+    ) -> Poll<io::Result<usize>> {
+        self.write(cx, stream, context, Written::Shared(data))
+    }
+
+    fn write(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        stream: SocketKey,
+        context: &mut Context<'_>,
+        data: Written<'_>,
+    ) -> Poll<io::Result<usize>> {
         let Some((conn, side)) = self.held(stream) else { return Poll::Ready(Err(errno(libc::EBADF))) };
         let (end, flow) = (&mut conn.end[side], &mut conn.flow[side]);
         if flow.fin || !matches!(end.phase, Phase::Up | Phase::SynSent) {
             return Poll::Ready(Err(errno(end.error.take().unwrap_or(libc::EPIPE))));
         }
-        if data.is_empty() {
+        if data.len() == 0 {
             return Poll::Ready(Ok(0));
         }
         let n = flow.write(data);
