@@ -2,11 +2,13 @@
 //!
 //! Every answer carries the journal index that it reflects, so the order is given and need not be searched: it is held
 //! against real time (`order`), and a model replayed in that order must give every answer that clients saw. Only changes
-//! whose outcome nobody knows are placed by search (`search`). The scan after settling is replayed last, as listings.
+//! whose outcome nobody knows are placed as the journal has them (`guided`), or else by search (`search`).
+//! The scan after settling is replayed last, as listings.
 
 mod components;
 mod diagnose;
 mod footprint;
+mod guided;
 mod order;
 mod search;
 
@@ -71,17 +73,19 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     tally.skip_many(Reason::NoReference, acked - replayed);
     tally.operations = Fraction { part: 0, of: acked as u64 };
 
-    let places = Whereabouts::new(history.iter().copied());
-    let search = |window| {
-        Search::new(&sorted, &history, &places, setup, window, run.bounds.search_steps).with_imports(&imports).run()
-    };
-    let placing = match search(Window::WhileAwaited) {
-        found @ Placing::Found { .. } => found,
-        _ => search(Window::AnyTime),
-    };
+    let placing = guided::replay(&sorted, setup, &imports, &guided::journaled(run)).unwrap_or_else(|| {
+        let places = Whereabouts::new(history.iter().copied());
+        let search = |window| {
+            Search::new(&sorted, &history, &places, setup, window, run.bounds.search_steps).with_imports(&imports).run()
+        };
+        match search(Window::WhileAwaited) {
+            found @ Placing::Found { .. } => found,
+            _ => search(Window::AnyTime),
+        }
+    });
     match placing {
         Placing::Found { steps, effects } if !sorted.floating.is_empty() => tally.notes.push(format!(
-            "{} of {} unknown outcomes must have taken effect ({steps} steps)",
+            "{} of {} unknown outcomes take effect in the order found ({steps} steps)",
             effects.len(),
             sorted.floating.len()
         )),

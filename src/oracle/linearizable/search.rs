@@ -6,6 +6,7 @@
 //! not commute with. "Nowhere yet" is tried first. A dead end jumps back over choices whose group cannot bear on it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use super::components::Components;
 use super::diagnose::{Evidence, explain};
@@ -335,16 +336,7 @@ impl<'a> Floating<'a> {
         places: &'a Whereabouts,
         reach: Window,
     ) -> Self {
-        let placed = &sorted.placed;
-        // Nothing that had returned before the invocation may come after it.
-        let first = placed.iter().rposition(|p| p.returned < op.invoked).map_or(0, |pos| pos + 1);
-        // Acknowledged without an index: before anything that was invoked after the answer.
-        let last = match op.returned() {
-            Some(returned) if op.answer().is_some() || reach == Window::WhileAwaited => {
-                placed.iter().position(|p| p.op.invoked > returned).unwrap_or(usize::MAX)
-            }
-            _ => usize::MAX,
-        };
+        let (first, last) = window(op, sorted, reach).into_inner();
         let writes = writes(&op.call, places)
             .into_iter()
             .map(|path| (path, solid.since(path).unwrap_or(usize::MAX)))
@@ -352,6 +344,21 @@ impl<'a> Floating<'a> {
             .collect();
         Self { ordinal, op, first, last, writes, used: false }
     }
+}
+
+/// The positions of the answers before which a change of unknown outcome may take effect.
+pub fn window(op: &Operation, sorted: &Sorted<'_>, reach: Window) -> RangeInclusive<usize> {
+    let placed = &sorted.placed;
+    // Nothing that had returned before the invocation may come after it.
+    let first = placed.iter().rposition(|p| p.returned < op.invoked).map_or(0, |pos| pos + 1);
+    // Acknowledged without an index: before anything that was invoked after the answer.
+    let last = match op.returned() {
+        Some(returned) if op.answer().is_some() || reach == Window::WhileAwaited => {
+            placed.iter().position(|p| p.op.invoked > returned).unwrap_or(usize::MAX)
+        }
+        _ => usize::MAX,
+    };
+    first..=last
 }
 
 /// Whether two changes may give different results in different orders.
