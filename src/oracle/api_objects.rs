@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::base::SimTime;
 use crate::kube::store::{Object, Selection, Store};
@@ -80,43 +80,63 @@ impl Rule {
     }
 }
 
-/// The last version of each object, by uid, with its JSON.
+/// A version of an object. Its body is parsed only as far as the rules read it.
+struct Version {
+    object: Arc<Object>,
+    created: Value,
+    generation: Value,
+}
+
+impl Version {
+    fn of(object: &Arc<Object>) -> Self {
+        let created = json!(object.meta.creation_timestamp);
+        Self { object: object.clone(), created, generation: json!(object.meta.generation) }
+    }
+
+    fn field(&self, path: &str) -> &Value {
+        match path {
+            "metadata.creationTimestamp" => &self.created,
+            "metadata.generation" => &self.generation,
+            _ => self.object.at(path).unwrap_or(&NULL),
+        }
+    }
+}
+
+/// The last version of each object, by uid.
 #[derive(Default)]
 pub(crate) struct ApiObjects {
-    seen: BTreeMap<String, (Arc<Object>, Value)>,
+    seen: BTreeMap<String, Version>,
     revision: u64,
 }
 
 impl Observer for ApiObjects {
     fn observe(&mut self, store: &Store, at: SimTime, finding: &mut Finding) {
-        if std::mem::replace(&mut self.revision, store.decisive_revision()) == self.revision {
+        let since = std::mem::replace(&mut self.revision, store.decisive_revision());
+        if since == self.revision {
             return;
         }
+
         let everything = Selection::default();
         for (id, kind) in store.kinds().iter().filter(|(_, kind)| !matches!(&*kind.kind, "Event" | "Lease")) {
-            for now in store.list(id, &everything) {
-                if self.seen.get(now.uid()).is_some_and(|(before, _)| Arc::ptr_eq(before, now)) {
-                    continue;
-                }
-                let json = now.to_value();
-                let before = self.seen.get(now.uid()).map_or(&json, |(_, before)| before);
-                check(&kind.kind, &now.key.name, [before, &json], at, finding);
-                self.seen.insert(now.uid().into(), (now.clone(), json));
+            for object in store.list(id, &everything).filter(|object| object.version > since) {
+                let now = Version::of(object);
+                let before = self.seen.get(object.uid()).unwrap_or(&now);
+                check(&kind.kind, &object.key.name, [&|path| before.field(path), &|path| now.field(path)], at, finding);
+                self.seen.insert(object.uid().into(), now);
             }
         }
     }
 }
 
-fn check(kind: &str, name: &str, [before, now]: [&Value; 2], at: SimTime, finding: &mut Finding) {
-    fn get<'a>(object: &'a Value, path: &str) -> &'a Value {
-        path.split('.').try_fold(object, |value, key| value.get(key)).unwrap_or(&NULL)
-    }
+/// The fields of a version, by their paths.
+type Fields<'f, 'v> = &'f dyn Fn(&str) -> &'v Value;
+
+fn check(kind: &str, name: &str, [before, now]: [Fields<'_, '_>; 2], at: SimTime, finding: &mut Finding) {
     for (_, field, rule) in RULES.iter().filter(|(kinds, ..)| kinds.is_empty() || kinds.contains(&kind)) {
-        let why = rule.broken(field, &|path| get(before, path), &|path| get(now, path));
-        finding.check(why.map(|why| Violation::RowImpossible {
+        finding.check(rule.broken(field, before, now).map(|why| Violation::RowImpossible {
             object: format!("{} {name}", kind.to_lowercase()),
             column: (*field).into(),
-            shown: get(now, field).to_string(),
+            shown: now(field).to_string(),
             why,
             at,
         }));
@@ -125,9 +145,11 @@ fn check(kind: &str, name: &str, [before, now]: [&Value; 2], at: SimTime, findin
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    fn field<'a>(object: &'a Value, path: &str) -> &'a Value {
+        path.split('.').try_fold(object, |value, key| value.get(key)).unwrap_or(&NULL)
+    }
 
     #[test]
     fn each_rule_fires_and_lets_a_legal_change_pass() {
@@ -144,7 +166,7 @@ mod tests {
             ("StatefulSet", set(2, 1, 2), set(1, 1, 2), Some("metadata.generation")),
         ] {
             let mut finding = Finding::default();
-            check(kind, "x", [&before, &now], SimTime::ZERO, &mut finding);
+            check(kind, "x", [&|path| field(&before, path), &|path| field(&now, path)], SimTime::ZERO, &mut finding);
             let fields: Vec<_> = finding.violations.iter().map(|found| found.cause().1).collect();
             assert_eq!(fields, Vec::from_iter(want), "{before} {now}");
         }

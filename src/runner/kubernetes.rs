@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::fluid::NODES_WITHIN;
 use super::{End, Runner, Simulated};
+use crate::deployment::kubernetes::Kubernetes;
 use crate::kube::fluid::profile::FuseNodes;
 use crate::kube::store::Object;
 use crate::scenario::target::Role;
@@ -79,7 +80,11 @@ impl Runner<'_, Simulated<'_>> {
         let meta = &self.scenario.dataset.metadata;
         let goes =
             |kind: &str| self.object(kind, &meta.namespace, &meta.name).is_none_or(|object| object.is_deleting());
-        goes("datasets") || goes(&format!("{}runtimes", self.scenario.runtime.flavor().word()))
+
+        let revision = self.cluster.kubernetes.as_ref().map_or(0, Kubernetes::decisive_revision);
+        self.system
+            .cache_goes
+            .at(revision, || goes("datasets") || goes(&format!("{}runtimes", self.scenario.runtime.flavor().word())))
     }
 
     /// Whether pods of the cache are on their way out.

@@ -11,6 +11,7 @@ mod calm;
 mod chaos;
 mod commands;
 mod core;
+mod derived;
 mod disks;
 mod expect;
 mod final_checks;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::audit::{Auditor, Logs};
+use super::derived::Derived;
 use super::disks::DiskWatch;
 use super::load::Workload;
 use super::moments::Moments;
@@ -57,6 +58,9 @@ pub(crate) struct Simulated<'a> {
     pub(super) starts: shell::Starts,
     pub(super) requests: Requests,
     pub(super) told: SimTime,
+    pub(super) cache_goes: Derived<bool>,
+    /// How many events there had been at the last look.
+    events_seen: u64,
     /// When the second that is counted began, and how many events there were then.
     second: (SimTime, u64),
 }
@@ -170,6 +174,8 @@ impl<'a> Runner<'a> {
             starts: shell::Starts::default(),
             requests: Requests::default(),
             told: SimTime::ZERO,
+            cache_goes: Derived::default(),
+            events_seen: 0,
             second: (SimTime::ZERO, 0),
         };
         let mut runner = Self::of(system, cluster, scenario, seed, progress);
@@ -287,13 +293,23 @@ impl Runner<'_, Simulated<'_>> {
         if self.healed.is_none() {
             self.follow_experiments();
         }
+
+        // Masters and clients change only in a turn of a task or by a fault, and about half of all slices have neither.
+        let events = self.system.lab.world.events();
+        let has_changed = std::mem::replace(&mut self.system.events_seen, events) != events;
+        if has_changed {
+            self.follow_journals();
+        }
         self.gather_evidence();
         self.keep_clients_up();
         self.observe();
         self.follow_blocks();
         self.follow_leader(now, self.going_down());
         self.follow_tolerance();
-        self.follow_service(now);
+        if has_changed {
+            self.follow_service(now);
+        }
+
         if now.since(self.system.told) >= SHORT {
             self.system.told = now;
             self.follow_leaderless();

@@ -6,12 +6,11 @@ use k8s_openapi::ByteString;
 use serde_json::Value;
 
 use super::{ManifestSource, Scenario};
+use crate::kube::compiled;
 
 /// The objects of a manifest file, with those of a `List` in its place.
 pub(crate) fn objects_in(text: &str) -> Vec<Value> {
-    let documents: Vec<Value> =
-        serde_saphyr::from_multiple_with_options(text, serde_saphyr::options! { legacy_octal_numbers: true })
-            .unwrap_or_default();
+    let documents = compiled::documents(text).unwrap_or_default();
     let items = |document: Value| match document["items"].as_array() {
         Some(items) if document["kind"] == "List" => items.clone(),
         _ => vec![document],
@@ -59,15 +58,21 @@ impl Scenario {
 
     /// The objects of the manifests, and those of the files that steps may apply.
     pub(crate) fn objects(&self) -> Vec<Value> {
+        self.texts().flat_map(objects_in).collect()
+    }
+
+    fn texts(&self) -> impl Iterator<Item = &str> {
         let files = self.spec.kubernetes.iter().flat_map(|kubernetes| &kubernetes.files);
         let files = files.filter_map(|name| self.files.get(name)).map(String::as_str);
-        self.spec.manifests.iter().map(|source| self.text_of(source)).chain(files).flat_map(objects_in).collect()
+        self.spec.manifests.iter().map(|source| self.text_of(source)).chain(files)
     }
 
     /// The values of the Secrets among the manifests and files, by name and key.
     pub fn secrets(&self) -> BTreeMap<String, BTreeMap<String, String>> {
         let mut all: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
-        for secret in self.objects().iter().filter(|object| object["kind"] == "Secret") {
+        // A run asks several times, and most files have none. Only an escape or a tag can hide the word.
+        let texts = self.texts().filter(|text| text.contains("Secret") || text.contains(['\\', '!']));
+        for secret in texts.flat_map(objects_in).filter(|object| object["kind"] == "Secret") {
             let Some(name) = secret["metadata"]["name"].as_str() else { continue };
             let entries = |field: &str| secret[field].as_object().into_iter().flatten();
             let decoded = entries("data").filter_map(|(key, value)| {

@@ -196,6 +196,11 @@ impl Kubernetes {
         }
     }
 
+    /// Grows with each change of an object, except of leases and events.
+    pub(crate) fn decisive_revision(&self) -> u64 {
+        self.server.look(|store| store.decisive_revision())
+    }
+
     /// Whether others find a pod by its name. One that was away is found again when kubelet, API server, controllers and DNS have all
     /// done their part.
     pub fn finds(&self, pod: &str) -> bool {

@@ -41,11 +41,32 @@ impl Content {
         }
         // A copy whose length is not known is a call: for each word that would cost more than the word.
         let (words, tail) = rest.as_chunks_mut();
+        self.fill_words(index, words);
+        tail.copy_from_slice(&self.word(index.wrapping_add(words.len() as u64))[..tail.len()]);
+    }
+
+    /// Every byte that a client reads is generated again for its check, and AVX2 halves that time.
+    fn fill_words(self, first: u64, words: &mut [[u8; WORD as usize]]) {
+        #[cfg(target_arch = "x86_64")]
+        #[expect(unsafe_code, reason = "only some processors can run that function")]
+        if std::arch::is_x86_feature_detected!("avx2") {
+            #[target_feature(enable = "avx2")]
+            fn with_avx2(content: Content, first: u64, words: &mut [[u8; WORD as usize]]) {
+                content.generate(first, words);
+            }
+
+            // SAFETY: this processor has AVX2.
+            return unsafe { with_avx2(self, first, words) };
+        }
+        self.generate(first, words);
+    }
+
+    #[inline(always)]
+    fn generate(self, mut index: u64, words: &mut [[u8; WORD as usize]]) {
         for word in words {
             *word = self.word(index);
             index = index.wrapping_add(1);
         }
-        tail.copy_from_slice(&self.word(index)[..tail.len()]);
     }
 
     /// The bytes at `offset .. offset + length`.

@@ -140,13 +140,17 @@ impl Auditor {
 impl Runner<'_, Simulated<'_>> {
     /// Call after every slice of time, after [`Self::follow_pods`].
     pub(super) fn gather_evidence(&mut self) {
-        self.follow_masters();
-        self.follow_quorum();
         self.follow_dead_mounts();
         self.follow_removed_pods();
         self.follow_exits();
         self.follow_backoffs();
         self.follow_claims();
+    }
+
+    /// Notes what the masters have committed, and which of them vote.
+    pub(super) fn follow_journals(&mut self) {
+        self.follow_masters();
+        self.follow_quorum();
     }
 
     /// Audits once more and returns all evidence.

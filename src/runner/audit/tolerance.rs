@@ -1,5 +1,7 @@
 //! The times before the heal in which the liveness bounds apply: a quorum is untouched, and the faults on the others stay the same.
 
+use std::cell::OnceCell;
+
 use crate::base::SimTime;
 use crate::deployment::cluster::Life;
 use crate::oracle::evidence::Window;
@@ -25,6 +27,8 @@ pub(super) struct Tolerance {
     led: SimTime,
     calm: bool,
     silent_worker: bool,
+    /// Finding that out parses the manifests.
+    writes_through: OnceCell<bool>,
 }
 
 fn silences(entry: &Entry) -> bool {
@@ -44,9 +48,14 @@ impl Runner<'_, Simulated<'_>> {
         let silent = calm
             && self.faults.active().any(|entry| silences(entry) && self.hits(entry, Role::Worker))
             && self.writes_through();
-        let masters = self.system.auditor.evidence.masters.len() as u32;
-        // A client may wait for each master in turn before it finds the new leader.
-        let bound = self.bounds().leader + self.scenario.spec.parameters.client.request_timeout.0 * masters.div_ceil(2);
+
+        if !same {
+            let masters = self.system.auditor.evidence.masters.len() as u32;
+            // A client may wait for each master in turn before it finds the new leader.
+            let search = self.scenario.spec.parameters.client.request_timeout.0 * masters.div_ceil(2);
+            self.system.auditor.evidence.calm.1 = self.bounds().leader + search;
+        }
+
         let (own, evidence) = (&mut self.system.auditor.tolerance, &mut self.system.auditor.evidence);
         if leads || !same {
             own.led = now;
@@ -60,7 +69,6 @@ impl Runner<'_, Simulated<'_>> {
                 }
             }
         }
-        evidence.calm.1 = bound;
         for (windows, held, holds) in [
             (&mut evidence.calm.0, &mut own.calm, calm),
             (&mut evidence.silent_workers, &mut own.silent_worker, silent),
@@ -75,7 +83,13 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     fn writes_through(&self) -> bool {
-        self.scenario.dataset.spec.mounts.iter().any(|own| self.scenario.options_of(own).write_type().waits())
+        let waits = |mount| self.scenario.options_of(mount).write_type().waits();
+        *self
+            .system
+            .auditor
+            .tolerance
+            .writes_through
+            .get_or_init(|| self.scenario.dataset.spec.mounts.iter().any(waits))
     }
 
     fn hits(&self, entry: &Entry, role: Role) -> bool {

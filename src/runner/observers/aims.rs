@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::jiff::Timestamp;
-use serde::Deserialize;
 use serde_json::Value;
 
 use crate::base::SimTime;
 use crate::deployment::cluster::Cluster;
 use crate::deployment::kubernetes::Kubernetes;
+use crate::erased;
 use crate::kube::apiserver::ApiFailure;
 use crate::kube::fluid::api::Mount;
 use crate::kube::fluid::probe::PodRef;
@@ -20,6 +20,7 @@ use crate::oracle::Reason;
 use crate::oracle::cluster::{Aim, BACK_OFF_MAX, DATASET_CONVERGES, MOUNTS_CONVERGE, PODS_CONVERGE, PODS_GO};
 use crate::oracle::deadlines::{RECOVERY, RESPONSE};
 use crate::oracle::fault_ledger::{Effect, FaultLedger, Layer};
+use crate::runner::derived::Derived;
 use crate::runner::observers::rows::chain::failed_plane;
 use crate::scenario::{ExpectedVerdict, Scenario};
 
@@ -27,6 +28,8 @@ use crate::scenario::{ExpectedVerdict, Scenario};
 #[derive(Default)]
 pub(crate) struct Aims {
     aims: BTreeMap<String, Aim>,
+    /// Each object, with what is wrong with it.
+    objects: Derived<Vec<(String, Option<String>)>>,
     looked: bool,
     /// Why aims were left out at the last look.
     pub excused: Vec<Reason>,
@@ -70,7 +73,8 @@ impl Aims {
             let aim = |(what, wrong): (String, Option<String>)| {
                 (what, "settled".into(), wrong.unwrap_or_else(|| "settled".into()), PODS_CONVERGE)
             };
-            seen.extend(super::objects::look(kubernetes).into_iter().map(aim));
+            let objects = self.objects.at(kubernetes.decisive_revision(), || super::objects::look(kubernetes));
+            seen.extend(objects.into_iter().map(aim));
         }
         seen.extend(mounts(kubernetes, scenario, ledger, &mut self.excused));
         let mut next = BTreeMap::new();
@@ -196,7 +200,7 @@ fn bound(dataset: &Object, scenario: &Scenario, within: Duration) -> Seen {
 
 /// The masters know every mount that the dataset asks for.
 fn mounted(dataset: &Object, cluster: &Cluster, scenario: &Scenario, within: Duration) -> Option<Seen> {
-    let mounts = Vec::<Mount>::deserialize(dataset.at("spec.mounts")?).ok()?;
+    let mounts = erased::from_value::<Vec<Mount>>(dataset.at("spec.mounts")?).ok()?;
     let known = cluster.leader().and_then(|leader| cluster.facts(leader)).map(|facts| facts.mounts);
     let is = match known {
         None => "not known: no master leads".to_owned(),

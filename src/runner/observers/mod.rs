@@ -29,7 +29,6 @@ use super::Runner;
 use super::audit::Logs;
 use super::stuck::Wait;
 use crate::base::SimTime;
-use crate::kube::store::Store;
 use crate::oracle::Call;
 use crate::oracle::cluster::SecretSearch;
 use crate::oracle::converge::Occupation;
@@ -73,7 +72,7 @@ impl Observers {
         lab.world.listen(Box::new(move |event| {
             logs.hear(event);
             if let Some((needles, found)) = &search {
-                needles.search_more(&mut found.borrow_mut(), &event.to_string());
+                needles.search_more(&mut found.borrow_mut(), &event.kind);
             }
         }));
         Self { trace, ..Self::default() }
@@ -99,7 +98,7 @@ impl Runner<'_, Simulated<'_>> {
         let Some(kubernetes) = &self.cluster.kubernetes else { return };
         kubernetes.server.look(|store| self.system.registered.observe(store, now));
         observers.disks.look(&self.system.lab, kubernetes, now);
-        let seen = (kubernetes.server.look(Store::decisive_revision), self.cluster.changes());
+        let seen = (kubernetes.decisive_revision(), self.cluster.changes());
         let changed = std::mem::replace(&mut observers.seen, seen) != seen;
         let due = observers.looked.is_none_or(|at| now.since(at) >= EVERY);
         if changed {

@@ -12,6 +12,7 @@ use crate::oracle::secrets::Needles;
 use crate::outcome::Screen;
 use crate::scenario::Scenario;
 use crate::stack::ufs::redact::is_credential;
+use crate::trace::Kind;
 
 /// Searches logs, command output and every API object that is no Secret. `trace` is what was found in the trace.
 pub(crate) fn search(
@@ -54,10 +55,13 @@ pub(crate) struct TraceNeedles {
 }
 
 impl TraceNeedles {
-    /// Searches one event, written as `TIME HOST KIND TEXT`.
-    pub(crate) fn search_more(&self, search: &mut SecretSearch, event: &str) {
-        let is_log = event.split(' ').nth(2) == Some("log");
-        if is_log { &self.in_logs } else { &self.elsewhere }.search_more(search, event);
+    /// Searches the text of one event. The rest of its line is fixed words and numbers.
+    pub(crate) fn search_more(&self, search: &mut SecretSearch, event: &Kind) {
+        match event {
+            Kind::Log { message, .. } => self.in_logs.search_more(search, message),
+            Kind::Harness { text, .. } => self.elsewhere.search_more(search, text),
+            other => self.elsewhere.search_more(search, &other.to_string()),
+        }
     }
 }
 

@@ -200,7 +200,15 @@ fn put(bucket: &mut Bucket, asked: Asked<'_>, key: &str) -> Answer {
             if let Some(refusal) = unmet_condition(bucket, asked, key) {
                 return refusal;
             }
-            bucket.put(key, asked.body.clone(), asked.epoch_s).etag.clone()
+
+            // The server has compared this header with the body's digest.
+            let stored =
+                match asked.header(HeaderName::from_static("x-amz-content-sha256")).filter(|digest| digest.len() == 64)
+                {
+                    Some(digest) => bucket.put_hashed(key, asked.body.clone(), digest, asked.epoch_s),
+                    None => bucket.put(key, asked.body.clone(), asked.epoch_s),
+                };
+            stored.etag.clone()
         }
         _ => {
             return asked.error(

@@ -112,8 +112,13 @@ impl Bucket {
 
     /// Makes or replaces an object.
     pub fn put(&mut self, key: &str, bytes: Bytes, mtime_s: u64) -> &Object {
-        let tag = payload_hash(&bytes);
-        self.keep(key, bytes, format!("\"{}\"", &tag[..32]), mtime_s)
+        let digest = payload_hash(&bytes);
+        self.put_hashed(key, bytes, &digest, mtime_s)
+    }
+
+    /// As [`Self::put`], with the [`payload_hash`] of the bytes.
+    pub(super) fn put_hashed(&mut self, key: &str, bytes: Bytes, digest: &str, mtime_s: u64) -> &Object {
+        self.keep(key, bytes, format!("\"{}\"", &digest[..32]), mtime_s)
     }
 
     fn keep(&mut self, key: &str, bytes: Bytes, etag: String, mtime_s: u64) -> &Object {
