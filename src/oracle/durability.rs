@@ -6,8 +6,10 @@
 //!
 //! The contents of files are checked in `copies`.
 
+use std::collections::BTreeMap;
+
 use super::facts::Facts;
-use super::history::{Call, Operation};
+use super::history::{Call, Operation, Seen};
 use super::judge::Finding;
 use super::record::RunRecord;
 use super::tally::{Tally, alone};
@@ -22,8 +24,10 @@ pub(super) fn names(record: &RunRecord) -> Finding {
     let mut finding = Finding::default();
     let Some(tree) = &record.final_tree else { return finding };
     let facts = Facts::new(record);
+    let scanned: BTreeMap<&str, &Seen> = tree.entries.iter().map(|(path, seen)| (path.as_str(), seen)).collect();
+
     for (path, write) in facts.made() {
-        let seen = tree.entries.iter().find(|(at, _)| at == path).map(|(_, seen)| seen);
+        let seen = scanned.get(path).copied();
         let evidence = match (seen, &write.call) {
             (None, _) => Some("the final scan does not show it".to_string()),
             (Some(seen), Call::Mkdir { .. }) if !seen.dir => Some(format!("the final scan shows a {seen}")),

@@ -2,6 +2,8 @@
 //!
 //! A cache lists a directory once and remembers it: a listing that failed, or came half, must not count as one.
 
+use std::collections::BTreeSet;
+
 use super::copies::store_differs;
 use super::coverage::Reason;
 use super::evidence::{Copies, ImportKind, Run};
@@ -59,7 +61,8 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
 fn seen(record: &RunRecord, mounts: &[String]) -> Tally {
     let mut finding = Tally::default();
     let Some(tree) = &record.final_tree else { return finding };
-    let stands = |path: &str| tree.entries.iter().any(|(at, _)| at == path);
+    let scanned: BTreeSet<&str> = tree.entries.iter().map(|(path, _)| path.as_str()).collect();
+    let stands = |path: &str| scanned.contains(path);
     // Nothing is promised of what is not mounted.
     let mounted: Vec<&String> = mounts.iter().filter(|mount| *mount == "/" || stands(mount)).collect();
     let taken: Vec<(&str, bool)> = record

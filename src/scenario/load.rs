@@ -97,6 +97,9 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
         is_written(&format!("/parameters{own}"))
     });
     let set = set.map_err(|problems| LoadError(tell(&runtime.document, problems)))?;
+    if spec.storm.is_none() && !is_plan && !is_written("/parameters/raft/snapshot_every") {
+        spec.parameters.raft.fit_snapshots(spec.workload.paths);
+    }
     if let Some(storm) = &mut spec.storm {
         written.extend(set.iter().map(|own| format!("/parameters{own}")));
         storm.vary.written = written;

@@ -46,12 +46,24 @@ pub struct RaftParameters {
     pub heartbeat: Span,
     /// How long a follower waits for a heartbeat before it starts an election.
     pub election_timeout: SpanRange,
-    /// Entries between two snapshots. Differs: Alluxio takes 2,000,000; here few enough that scenarios reach some.
+    /// Entries between two snapshots. Differs: Alluxio takes 2,000,000; here few enough that scenarios reach some. Without a
+    /// storm, the default grows to one entry for every 50 of `workload.paths`.
     pub snapshot_every: u64,
     /// Entries kept behind a snapshot, so that a follower that lags a little needs no snapshot.
     pub keep_entries: u64,
     /// Length at which a journal segment is closed.
     pub segment_size: Quantity,
+}
+
+impl RaftParameters {
+    /// A snapshot holds the whole namespace. At a fixed interval, the time for snapshots would grow with the square of its size.
+    pub(super) fn fit_snapshots(&mut self, paths: u32) {
+        const PATHS_PER_ENTRY: u64 = 50;
+
+        if self.snapshot_every == Self::default().snapshot_every {
+            self.snapshot_every = self.snapshot_every.max(u64::from(paths) / PATHS_PER_ENTRY);
+        }
+    }
 }
 
 impl Default for RaftParameters {

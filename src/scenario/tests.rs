@@ -335,6 +335,21 @@ fn a_scenario_has_bounds() {
 }
 
 #[test]
+fn only_a_large_written_scenario_takes_fewer_snapshots() {
+    let interval = |more: &str| {
+        let head = GOOD.split("steps:").next().expect("a head");
+        try_load(format!("{head}{more}").into(), RUNTIME).expect(more).spec.parameters.raft.snapshot_every
+    };
+    let large = "workload: {paths: 100000}\n";
+    let steps = "steps: [wait: 1s]\n";
+
+    assert_eq!(interval(&format!("workload: {{paths: 10000}}\n{steps}")), 200);
+    assert_eq!(interval(&format!("{large}{steps}")), 2000);
+    assert_eq!(interval(&format!("{large}{steps}parameters: {{raft: {{snapshot_every: 200}}}}")), 200);
+    assert_eq!(interval(&format!("{large}verdict: by_budget\nstorm: {{}}")), 200);
+}
+
+#[test]
 fn a_manifest_written_inline_is_the_same_as_one_in_a_file() {
     let indented = format!("{DATASET}---\n{RUNTIME}").replace('\n', "\n      ");
     let text = GOOD.replace("  - dataset.yaml\n  - runtime.yaml", &format!("  - inline: |\n      {indented}"));
