@@ -18,9 +18,10 @@ under_stores:
   - {url: "s3://data/", endpoint: store.example, files: [{path: a.txt, size: 70000}]}
   - {url: "https://mirror.example/docs/", files: [{path: b.txt, size: 3000}]}
 workload: {clients: 0, root: /data/work, programs: [writes], file_size: {min: 0, max: 100}}
-steps: [{wait: 2s}, {store_fails: {target: store.example, answers: slow, odds: 1/4, for: 20s}}]
+# Fluid unmounts in its next round, which can be 90 s away. Uploads must still be pending then.
+steps: [{wait: 2s}, {store_fails: {target: store.example, answers: slow, odds: 1/4, for: 100s}}]
 storm:
-  for: 20s
+  for: 100s
   faults: [store_fails]
   commands:
     - >-
