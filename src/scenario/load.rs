@@ -97,7 +97,8 @@ pub fn parse(path: &str, text: String, read: Reader<'_>) -> Result<Scenario, Loa
         is_written(&format!("/parameters{own}"))
     });
     let set = set.map_err(|problems| LoadError(tell(&runtime.document, problems)))?;
-    if spec.storm.is_none() && !is_plan && !is_written("/parameters/raft/snapshot_every") {
+    let is_interval_chosen = is_written("/parameters/raft/snapshot_every") || set.contains(&"/raft/snapshot_every");
+    if spec.storm.is_none() && !is_plan && !is_interval_chosen {
         spec.parameters.raft.fit_snapshots(spec.workload.paths);
     }
     if let Some(storm) = &mut spec.storm {

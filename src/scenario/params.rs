@@ -60,9 +60,7 @@ impl RaftParameters {
     pub(super) fn fit_snapshots(&mut self, paths: u32) {
         const PATHS_PER_ENTRY: u64 = 50;
 
-        if self.snapshot_every == Self::default().snapshot_every {
-            self.snapshot_every = self.snapshot_every.max(u64::from(paths) / PATHS_PER_ENTRY);
-        }
+        self.snapshot_every = self.snapshot_every.max(u64::from(paths) / PATHS_PER_ENTRY);
     }
 }
 

@@ -335,6 +335,13 @@ fn a_scenario_has_bounds() {
 }
 
 #[test]
+fn a_list_in_place_of_an_object_of_a_runtime_is_refused() {
+    let runtime = RUNTIME.replace("  master:\n    replicas: 3", "  master: []");
+    let refusal = try_load(GOOD.into(), &runtime).expect_err("a list").to_string();
+    assert!(refusal.contains("found a list"), "{refusal}");
+}
+
+#[test]
 fn only_a_large_written_scenario_takes_fewer_snapshots() {
     let interval = |more: &str| {
         let head = GOOD.split("steps:").next().expect("a head");
