@@ -1,7 +1,7 @@
 //! One deserializer type in front of every format, so that a type's `Deserialize` is compiled once.
 //!
 //! Serde compiles a type again for each format, and the format's parser again for each type. Here the two meet through trait objects:
-//! [`types`] is the side that is compiled for each type, and [`formats`] the side that is compiled for each format. The format still gets
+//! `types` is the side that is compiled for each type, and `formats` the side that is compiled for each format. The format still gets
 //! each request of the type, and returns its own error, with its location. `erased-serde` turns that error into text.
 //!
 //! Limit: a struct is read from a map only, never from a list of its fields.

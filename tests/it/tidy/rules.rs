@@ -114,7 +114,7 @@ fn finding(source: &Source, at: usize, what: String) -> Finding {
 
 /// The layer of a file of the library or the program, and how deep its module stands in the crate.
 fn layer(path: &str) -> Option<(&str, usize)> {
-    if APART.iter().any(|package| path.starts_with(package)) {
+    if path == "src/lab/build.rs" || APART.iter().any(|package| path.starts_with(package)) {
         return None;
     }
     let inside = path.strip_prefix(LAB).or_else(|| path.strip_prefix("src/"))?.strip_suffix(".rs")?;
@@ -255,6 +255,7 @@ pub fn prints(source: &Source) -> Vec<Finding> {
         "src/guest/tests/",
         "src/exec/worker.rs",
         "src/kernel/build.rs",
+        "src/lab/build.rs",
     ];
     if !source.path.starts_with("src/") || doors.iter().any(|door| source.path.starts_with(door)) {
         return Vec::new();
