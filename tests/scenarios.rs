@@ -3,9 +3,13 @@
 //! A scenario ends as it declares for each of its seeds, and its small outcome is the one under `snapshots/`. A planted bug
 //! is caught within [`CAUGHT_WITHIN`] seeds. `STORMGLASS_SEED=N cargo test NAME` runs one seed, `STORMGLASS_SEEDS=200` or
 //! `STORMGLASS_SEEDS=100..200` others; snapshots are compared for the default seeds only.
+//!
+//! A plain `cargo test` runs [`ALWAYS`] and a sample of the others. The feature `all-tests` runs all, and a name runs all that match it.
 
 #![expect(clippy::disallowed_methods, reason = "tests read files and the environment, and start the program")]
 
+use std::collections::BTreeMap;
+use std::io::Write;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -22,17 +26,68 @@ const FAILURES: &str = "target/failures";
 const SEEDS: Range<u64> = 0..1;
 /// A planted bug must be caught by one of so many seeds.
 const CAUGHT_WITHIN: u64 = 20;
+/// The walkthrough of each system, the leader crash, the taint and the restores.
+const ALWAYS: [&str; 13] = [
+    "a-first-scenario",
+    "goosefs-document",
+    "goosefs-leader-crash",
+    "alluxio-copies-cold-and-warm",
+    "alluxio-leader-crash",
+    "alluxio-backup-and-restore",
+    "jindo-master-moves-with-its-disk",
+    "jindo-disk-rolled-back",
+    "tachyon-master-fails",
+    "transcripts-of-alluxio",
+    "transcripts-of-goosefs",
+    "transcripts-of-jindo",
+    "transcripts-of-tachyon",
+];
+/// The sample has the first scenario of each folder, and then one in so many.
+const SAMPLE_STEP: usize = 12;
 
 fn main() -> std::io::Result<ExitCode> {
     let args = Arguments::from_args();
     let mut files = Vec::new();
     scenario_files(Path::new("scenarios"), &mut files)?;
     files.sort();
-    let trials = files.into_iter().map(|path| {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        Trial::test(name, move || test(&path))
-    });
-    Ok(libtest_mimic::run(&args, trials.collect()).exit_code())
+
+    let total = files.len();
+    // `STORMGLASS_SEEDS=200 cargo test --test scenarios` asks for more of each scenario, not for fewer scenarios.
+    let is_asked = args.filter.is_some() || !matches!(chosen_seeds(), Ok(None));
+    if !cfg!(feature = "all-tests") && !is_asked {
+        files = sample(&files);
+    }
+
+    let left_out = total - files.len();
+    let trials = files.into_iter().map(|path| Trial::test(name_of(&path), move || test(&path)));
+    let conclusion = libtest_mimic::run(&args, trials.collect());
+
+    if left_out > 0 && !args.list {
+        let others = "`cargo test --features all-tests` runs them, and the other slow tests";
+        writeln!(std::io::stderr(), "{left_out} of {total} scenarios were left out; {others}")?;
+    }
+    Ok(conclusion.exit_code())
+}
+
+fn name_of(path: &Path) -> String {
+    path.file_stem().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn sample(files: &[PathBuf]) -> Vec<PathBuf> {
+    for name in ALWAYS {
+        assert!(files.iter().any(|path| name_of(path) == name), "`ALWAYS` names {name}, which is no scenario");
+    }
+
+    let mut sample = Vec::new();
+    let mut seen_in_folder = BTreeMap::<_, usize>::new();
+    for path in files {
+        let seen = seen_in_folder.entry(path.parent()).or_default();
+        if seen.is_multiple_of(SAMPLE_STEP) || ALWAYS.contains(&name_of(path).as_str()) {
+            sample.push(path.clone());
+        }
+        *seen += 1;
+    }
+    sample
 }
 
 /// All scenario files below `dir`; manifests are none.
@@ -146,7 +201,7 @@ fn again(scenario: &Scenario, seed: u64) -> String {
 /// Compares with the snapshot whose path mirrors the scenario's.
 fn compare(scenario: &Path, small: &str) {
     let folder = Path::new("../snapshots").join(scenario.parent().unwrap_or(Path::new("")));
-    let name = scenario.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    let name = name_of(scenario);
     insta::with_settings!({ snapshot_path => folder, prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_snapshot!(name, small);
     });

@@ -69,7 +69,7 @@ fn longest_stall(trace: &str, kind: &str) -> u64 {
     longest / 1_000_000
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn the_reported_outage_is_the_longest_stall_in_the_trace() {
     let folder = Folder::new(&[]);
     let (code, rows) = folder.assess("cache.yaml --only leader-killed,under-store-outage --for 40s --max-outage 5s");
@@ -85,7 +85,7 @@ fn the_reported_outage_is_the_longest_stall_in_the_trace() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_loss_names_its_setting_and_write_through_prevents_it() {
     let folder = Folder::new(&[("<b>.yaml", &CACHE.replace("CACHE_THROUGH", "MUST_CACHE"))]);
     let (code, rows) =
@@ -110,7 +110,7 @@ fn cache(kind: &str, mount: &str, fields: &str) -> String {
 
 const BUCKET: &str = "{name: demo, mountPoint: 's3://demo/', options: {fs.s3.endpoint: store.example.org}}";
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn following_each_piece_of_advice_removes_the_loss() {
     let claim = "volumes: [{name: meta, persistentVolumeClaim: {claimName: meta}}]";
     let one_on_a_claim = |property: &str| {
@@ -190,7 +190,7 @@ fn a_second_mount_at_the_journal_is_refused() {
     assert!(output.status.code() == Some(2) && text(&output.stderr).contains("master.journal.folder"), "{output:?}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_piped_export_is_assessed_without_its_other_objects_and_none_of_its_keys_is_written() {
     let owner = "ownerReferences: [{apiVersion: data.fluid.io/v1alpha1, kind: Dataset, name: demo, uid: abc}]";
     let mount = BUCKET.replace("options: {", "options: {aws.accessKeyId: the-key-id, aws.secretKey: hush-option, ");
@@ -253,7 +253,7 @@ fn an_error_in_a_secret_shows_none_of_its_values() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_folder_with_other_files_can_be_assessed_twice() {
     let folder = Folder::new(&[("values.yaml", "replicas: 3\n")]);
     for _ in 0..2 {
@@ -262,7 +262,7 @@ fn a_folder_with_other_files_can_be_assessed_twice() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_report_warns_of_what_its_figures_do_not_show() {
     let fields = "properties: {alluxio.user.file.writetype.defualt: THROUGH}, \
                   volumes: [{name: meta, persistentVolumeClaim: {claimName: meta}}], \
@@ -288,7 +288,7 @@ fn a_warm_read_needs_no_leader() {
     assert!(stall("warm_reads") < 1_000 && stall("reads") > 15_000, "{}", rows[0]);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_fuse_crash_ends_a_pods_reads_unless_fluid_recovers_the_mount() {
     for (flag, unrecovered) in [("", 1), (" --fuse-recovery", 0)] {
         let (_, rows) = Folder::new(&[]).assess(&format!("cache.yaml --only fuse-crash --clients 1{flag}"));
@@ -297,7 +297,7 @@ fn a_fuse_crash_ends_a_pods_reads_unless_fluid_recovers_the_mount() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_budget_that_spares_no_master_holds_up_the_drain() {
     let budget = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: all}, \
                   spec: {minAvailable: 3, selector: {matchLabels: {role: alluxio-master}}}}";
@@ -309,7 +309,7 @@ fn a_budget_that_spares_no_master_holds_up_the_drain() {
     assert!(stall(0) < 1_000 && stall(1) > 5_000, "{rows:?}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_taint_that_evicts_nothing_is_explained() {
     let tolerating = |seconds: u32| {
         let toleration =
@@ -326,7 +326,7 @@ fn a_taint_that_evicts_nothing_is_explained() {
     assert!(folder.read("assessment/index.html").contains("a longer --for shows the eviction"));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn jvm_options_reach_the_pods_and_an_experiment_gets_its_namespace() {
     let timeout = "-Dalluxio.master.embedded.journal.election.timeout";
     let fields = format!(
@@ -347,7 +347,7 @@ fn jvm_options_reach_the_pods_and_an_experiment_gets_its_namespace() {
     assert!(page.contains("no effect on the figures: alluxio.option.secretKey.") && !page.contains("hush"), "{page}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn experiments_stall_clients_for_as_long_as_they_last() {
     let kinds = [
         ("PodChaos", "action: pod-failure, mode: fixed, value: '2', duration: 35s", 34_000..70_000),

@@ -68,7 +68,7 @@ fn agrees(case: &str) {
 }
 
 /// A client that asks the old leader before the new one may stall until the heal.
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
     let (model, rows) = model("long-isolation");
     let group = |first: &str, second: &str| {
@@ -110,23 +110,29 @@ fn simulated_and_live_verdicts_differ_only_by_known_findings() {
 }
 
 macro_rules! cases {
-    ($($case:ident)+) => {
+    (quick: $($quick:ident)+; slow: $($slow:ident)+;) => {
         $(#[test]
-        fn $case() {
-            agrees(&stringify!($case).replace('_', "-"));
+        fn $quick() {
+            agrees(&stringify!($quick).replace('_', "-"));
+        })+
+
+        $(#[cfg_attr(feature = "all-tests", test)]
+        fn $slow() {
+            agrees(&stringify!($slow).replace('_', "-"));
         })+
 
         #[test]
         fn every_recording_is_compared() {
             let recorded = RECORDINGS.lines().filter(|line| line.contains("\tlive\t")).count();
-            assert_eq!(recorded, [$(stringify!($case)),+].len() + 2);
+            assert_eq!(recorded, [$(stringify!($quick),)+ $(stringify!($slow),)+].len() + 2);
         }
     };
 }
 
 cases! {
-    one_kill one_sigterm one_freeze one_isolation one_worker_loss one_wiped one_restored one_backup
-    three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped three_restored three_backup
-    fast_elections short_polling long_freeze
-    slow_elections slow_retries
+    quick: one_kill one_freeze one_isolation fast_elections;
+    slow:
+        one_sigterm one_worker_loss one_wiped one_restored one_backup
+        three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped three_restored three_backup
+        short_polling long_freeze slow_elections slow_retries;
 }

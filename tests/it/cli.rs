@@ -70,7 +70,7 @@ fn json_is_one_outcome_and_the_exit_code_is_its_verdict_s() {
     assert_eq!(text(&output.stderr), "");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 #[expect(clippy::disallowed_methods, reason = "a test looks at what the program wrote")]
 fn several_scenarios_are_told_in_their_order_and_a_page_shows_one() {
     let dir = tempfile::tempdir().expect("a folder");
@@ -161,7 +161,7 @@ fn the_schema_command_prints_the_stored_schema() {
     assert_eq!(stormglass(&["schema", "Lease"]).status.code(), Some(2));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn output_that_cannot_be_written_is_an_error_of_its_own() {
     let full = || {
         #[expect(clippy::disallowed_types, reason = "a device that is always full")]
@@ -229,7 +229,7 @@ pub fn typed(args: &[&str], lines: &[&str]) -> Output {
     child.wait_with_output().expect("it ends")
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_session_at_the_prompt_is_judged_and_saved_as_a_scenario() {
     let saved = format!("{}/a-session.yaml", env!("CARGO_TARGET_TMPDIR"));
     #[expect(clippy::disallowed_methods, reason = "left by an earlier test")]

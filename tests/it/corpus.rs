@@ -57,7 +57,7 @@ fn a_branch_at_an_event_strikes_at_that_event_after_the_same_run() {
     assert!(later.iter().any(|seen| seen["class"] == "pair"));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
     let (dir, storm) = (tempfile::tempdir().expect("a folder"), short_storm("learning"));
     let [corpus, found] = ["corpus", "found"].map(|name| dir.path().join(name).to_string_lossy().into_owned());
@@ -91,7 +91,7 @@ fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
     assert!(refused.status.code() == Some(2) && text(&refused.stderr).contains("as a corpus"), "{refused:?}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_merge_keeps_a_failure_whose_seed_passed_in_another_hunt() {
     let (dir, storm) = (tempfile::tempdir().expect("a folder"), short_storm("merged"));
     let [clean, planted] = ["clean", "planted"].map(|name| dir.path().join(name).to_string_lossy().into_owned());

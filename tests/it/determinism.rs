@@ -50,7 +50,7 @@ fn what_surrounds_a_run_does_not_matter() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn each_seed_is_another_storm() {
     let runs: Vec<Child> = (0..6).map(|seed| stormglass(seed).spawn().unwrap()).collect();
     let outcomes: Vec<Outcome> = runs.into_iter().map(|run| ended(run).1).collect();

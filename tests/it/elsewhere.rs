@@ -19,7 +19,7 @@ fn stormglass(folder: &TempDir, args: &[&str]) -> Output {
     program().args(args).current_dir(folder.path()).output().unwrap()
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn scenarios_come_with_the_program() {
     let folder = folder();
     let run = stormglass(&folder, &["run", "goosefs-leader-crash", "--seed", "7", "--quiet"]);

@@ -60,7 +60,7 @@ fn a_correct_server_passes_and_repeats_with_and_without_a_fork() {
     assert_ne!(hash("run plan.yaml --format json"), hash("run s.yaml --seed 4 --format json"));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_hunt_finds_a_missing_sync_and_its_plan_shrinks_and_replays_alone() {
     let place = Place::new(&LOG.replace("SYNC: sync", "SYNC: ''"));
     let told = place.exits(10, "hunt s.yaml --seeds 0..16 --until-failures 1");

@@ -11,7 +11,7 @@ use stormglass::oracle::Verdict;
 use crate::cli::{stormglass, text, variant};
 use crate::corpus::short_storm;
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
     let dir = tempfile::tempdir().expect("a folder");
     let at = |name: &str| dir.path().join(name).to_string_lossy().into_owned();
@@ -43,7 +43,7 @@ fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
     assert!(["index.html", "README.md", "seen.jsonl"].iter().all(|file| first.join(file).exists()), "{first:?}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
     let dir = tempfile::tempdir().expect("a folder");
     let log = dir.path().join("hunt.jsonl");
@@ -73,7 +73,7 @@ fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
     assert!(text(&second.stderr).contains("another hunt is writing to "), "{second:?}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn the_shortest_hunt_catches_a_canary_and_runs_its_seed_without_one() {
     let dir = tempfile::tempdir().expect("a folder");
     let folder = dir.path().to_string_lossy();
@@ -86,7 +86,7 @@ fn the_shortest_hunt_catches_a_canary_and_runs_its_seed_without_one() {
     assert_eq!((runs.len(), hunt.status.code()), (1, Some(0)));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn the_budget_excuses_no_pod_that_its_set_never_makes_again() {
     let whole = include_str!("../../scenarios/goosefs-leader-crash.yaml");
     let story = &whole[whole.find("under_stores:").expect("an under-store")..];

@@ -1,5 +1,9 @@
 //! The integration tests: one binary, a module a subject.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![cfg_attr(
+    not(feature = "all-tests"),
+    expect(dead_code, reason = "the slow tests are plain functions without that feature")
+)]
 
 mod assess;
 mod cache;

@@ -9,7 +9,7 @@ use stormglass::stack::ufs::redact;
 
 use crate::cli::{program, text};
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn no_format_shows_credentials_or_markup() {
     let dir = tempfile::tempdir().unwrap();
     let [cache, case, chaos] =

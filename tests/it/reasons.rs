@@ -59,7 +59,7 @@ fn the_manual_lists_every_reason() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn each_hazard_has_a_scenario_that_meets_it() {
     for hazard in Reason::ALL.iter().filter(|reason| reason.is_upstream_hazard()) {
         let scenario = match hazard {
@@ -82,7 +82,7 @@ fn a_missed_remount_is_a_violation_if_the_timestamps_show_the_restart() {
     assert_finds(&run(&later, &["--plant", "mounts-only-in-setup"]), "mount table of dataset");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_dead_mount_does_not_excuse_a_pod_that_never_goes() {
     let delete = "  - run: kubectl delete -f nginx.yaml --wait=false";
     let deleted = edited("hazards/hazard-dead-fuse-mount", "dead-mount", &[("  - wait: 20s", delete)]);
@@ -90,7 +90,7 @@ fn a_dead_mount_does_not_excuse_a_pod_that_never_goes() {
     assert_finds(&run(&deleted, &["--plant", "unpublish-needs-fuse"]), "Terminating");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_dead_staging_mount_does_not_excuse_a_wrong_read_after_it() {
     let reads = ("{clients: 0}", "{clients: 1, programs: [reads], think_time: {min: 2s, max: 6s}}");
     let rots = ("uncordon node-b\n", "uncordon node-b\n  - wait: 30s\n  - bit_rot: workers\n  - wait: 30s\n");
@@ -100,14 +100,14 @@ fn a_dead_staging_mount_does_not_excuse_a_wrong_read_after_it() {
     assert_finds(&outcome, "wrong bytes");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_return_to_an_old_journal_does_not_excuse_a_wrong_read_after_it() {
     let rots = ("\nverdict", "\n  - wait: 20s\n  - bit_rot: workers\n  - wait: 20s\nverdict");
     let later = edited("jindo-master-returns-to-an-old-journal", "old-journal", &[rots]);
     assert_finds(&run(&later, &["--plant", "unverified-block"]), "wrong bytes");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_scale_in_excuses_only_the_worker_that_it_removes() {
     let scaled = |name, rest: &str| {
         let steps = format!("run: kubectl scale alluxioruntime hbase --replicas=1, wait: 100s, {rest}");
@@ -120,7 +120,7 @@ fn a_scale_in_excuses_only_the_worker_that_it_removes() {
     assert_finds(&scaled("scaled-too-far", other_goes), "the leader counts 0 of 1 workers");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_data_load_with_metadata_finds_a_replaced_object() {
     let keys = "
 kubernetes: {files: [manifests/alluxio/nginx.yaml, manifests/alluxio/dataload.yaml]}
@@ -207,7 +207,7 @@ steps:
     assert!(text(&stormglass(&["run", &on_pods]).stderr).contains("needs masters that are hosts"));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn data_loss_fails_unless_declared_or_by_budget() {
     let declaring =
         |name, verdict| edited("jindo-writes-and-a-volume-restore", name, &[("verdict: data_loss", verdict)]);
@@ -369,7 +369,7 @@ fn merge_names_a_hunt_that_stopped_before_its_last_seed() {
     assert!(text(&merged.stdout).contains("of its runs"));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn missing_names_excuse_no_slow_election_once_they_are_back() {
     let edits = [
         ("400ms, election_timeout: {min: 1200ms, max: 2400ms}", "2s, election_timeout: {min: 6s, max: 12s}"),

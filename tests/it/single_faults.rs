@@ -1,7 +1,8 @@
 //! Every kind of fault, alone, on every role that it can hit, for a second and then for a minute: one of three masters,
 //! workers or nodes is within the budget, so the cluster serves, comes back together and has nothing to be ashamed of.
 //!
-//! A new kind of fault needs a row. `STORMGLASS_CASE=disk_stall cargo test single_faults` runs those whose name holds that.
+//! A new kind of fault needs a row. `STORMGLASS_CASE=disk_stall cargo test --features all-tests single_faults` runs those
+//! whose name holds that.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -221,7 +222,7 @@ fn one_fault_alone_is_survived() {
     all_pass(false);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn one_fault_alone_is_survived_on_kubernetes() {
     all_pass(true);
 }

@@ -1,4 +1,4 @@
-//! Sweeps over many cases. `cargo test` runs a sample, and `.ci/nightly wide` all of them.
+//! Sweeps over many cases. The tests run a sample, and `.ci/nightly wide` all of them.
 
 /// Every `step`th case; all if `STORMGLASS_WIDE` is set.
 pub fn sample<T>(cases: Vec<T>, step: usize) -> Vec<T> {

@@ -73,7 +73,9 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     tally.skip_many(Reason::NoReference, acked - replayed);
     tally.operations = Fraction { part: 0, of: acked as u64 };
 
-    let placing = guided::replay(&sorted, setup, &imports, &guided::journaled(run)).unwrap_or_else(|| {
+    let is_in_budget = sorted.placed.len() as u64 <= run.bounds.search_steps;
+    let guessed = is_in_budget.then(|| guided::replay(&sorted, setup, &imports, &guided::journaled(run)));
+    let placing = guessed.flatten().unwrap_or_else(|| {
         let places = Whereabouts::new(history.iter().copied());
         let search = |window| {
             Search::new(&sorted, &history, &places, setup, window, run.bounds.search_steps).with_imports(&imports).run()

@@ -122,7 +122,7 @@ parameters: {master: {block_size: 1Ki}}",
     ),
 ];
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_plan_passes_without_its_bug_and_names_the_loss_with_it() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("plan.yaml").display().to_string();

@@ -90,7 +90,7 @@ async fn read_rows(client: &Client, ledger: &mut Ledger, seconds: u64, truth: Ca
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_planted_controller_does_not_write_that_a_set_is_gone() {
     let found = twice(Bug::StatusWriteSkipped, |client, cache| async move {
         come_up(&client).await;

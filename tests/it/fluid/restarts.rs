@@ -104,14 +104,14 @@ fn killed_after<F: Future<Output = ()> + Send + 'static>(
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_controller_that_is_killed_after_any_write_of_the_setup_completes_it() {
     let writes = writes(begun);
     assert!(writes.len() > 20, "{writes:?}");
     killed_after(writes, begun, |client| async move { is_set_up(&client).await });
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_controller_that_is_killed_after_any_write_of_a_change_of_mounts_completes_it() {
     let writes = writes(with_a_new_mount);
     assert!(writes.len() > 4, "{writes:?}");

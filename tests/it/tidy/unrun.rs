@@ -56,11 +56,18 @@ fn every_test_runs() {
         let manifest = read(&format!("{folder}Cargo.toml"));
         let why = why_unrun(&path[folder.len()..], (folder, &manifest), is_default(folder), &ci)?;
         let source = Source::new(path, &read(path));
-        let at = ["#[test]", "::test]", "tokio::test("].into_iter().find_map(|mark| source.code.find(mark))?;
+        let at =
+            ["#[test]", ", test)]", "::test]", "tokio::test("].into_iter().find_map(|mark| source.code.find(mark))?;
         let what = format!("this test never runs, because {why}: move it to tests/it");
         Some(Finding { path: path.clone(), line: source.line(at), what })
     };
     none(&paths.iter().filter(|path| path.ends_with(".rs")).filter_map(finding).collect::<Vec<_>>());
+}
+
+#[test]
+fn the_gate_runs_the_slow_tests() {
+    let gate = read_to_string(".ci/run").unwrap();
+    assert!(gate.lines().any(|line| line == "cargo test --locked --features all-tests"));
 }
 
 #[test]

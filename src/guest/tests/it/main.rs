@@ -8,6 +8,10 @@
     reason = "guests are ordinary programs"
 )]
 #![expect(deprecated, reason = "released tests use the entry points that take closures")]
+#![cfg_attr(
+    not(feature = "all-tests"),
+    expect(dead_code, reason = "the slow tests are plain functions without that feature")
+)]
 
 mod channels;
 mod executables;

@@ -183,7 +183,7 @@ fn large_blocks_of_a_killed_process_go_unless_the_test_may_share_them() {
 }
 
 /// More restarts than glibc has keys of thread-local storage. `STORMGLASS_WIDE` asks for 10,000.
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn restarts_take_at_most_200_kb_each() {
     seeds(1..2).run(|sim| {
         let (restarts, starts) =

@@ -103,7 +103,7 @@ fn many_short_waits_are_not_one_endless_wait() {
     seeds(0..1).run(|sim| guest::call(sim, |()| take_turns(|_| ()), ()));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn threads_that_wait_for_each_other_fail() {
     #[inline(never)]
     fn counts_for_good(_: u64) {
@@ -119,7 +119,7 @@ fn threads_that_wait_for_each_other_fail() {
 }
 
 /// On a slow machine the work gets a trial, and on a fast one it does not. Both must give the same run.
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn real_work_is_never_stopped_by_the_timer() {
     let work = |()| {
         let ticks = AtomicU64::new(0);

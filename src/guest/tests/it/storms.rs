@@ -217,7 +217,7 @@ fn until_the_disk_fails() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_disk_error_excuses_no_exit_long_after_it() {
     seeds(30).catch(|sim| {
         guest::server(sim, "db", || (until_the_disk_fails(), sleep(30 * SEC), Err::<(), _>("a write is missing")).2);
@@ -226,7 +226,7 @@ fn a_disk_error_excuses_no_exit_long_after_it() {
     });
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_disk_error_excuses_no_client() {
     seeds(30).catch(|sim| {
         guest::server(sim, "db", until_the_disk_fails);
@@ -298,7 +298,7 @@ fn busy(peer: &str) {
 }
 
 /// A test whose storms have no effect fails.
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn every_fault_of_the_registry_has_an_effect() {
     for kind in stormglass_guest::lab::harness::inject::kinds::REGISTRY {
         seeds(2).run(|sim| {

@@ -52,7 +52,7 @@ fn locks_taken_in_two_orders_deadlock() {
     seeds(0..200).catch(|sim| guest::call(sim, transfer, ()));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_thread_may_wait_milliseconds_for_a_cpu() {
     let race = |()| {
         for _ in 0..10 {

@@ -36,7 +36,7 @@ async fn round_trip(len: usize) -> std::io::Result<()> {
     Ok(())
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_server_outlasts_a_storm_and_shuts_down_cleanly() {
     #[tokio::main]
     async fn client() {

@@ -111,7 +111,7 @@ fn a_new_file_needs_a_sync_of_its_directory() {
     seeds(0..4).shrink_for(Duration::ZERO).catch(|sim| a_new_file_survives(sim, |writer| writer));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn with_dirsync_it_does_not() {
     seeds(0..4).run(|sim| a_new_file_survives(sim, Executable::dirsync));
 }
@@ -130,7 +130,7 @@ fn after_a_power_loss(sim: &Sim, writer: fn(Executable) -> Executable, command: 
     (0..12).map(on).collect()
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn auto_da_alloc_keeps_the_files_that_replace_others_and_no_new_one() {
     let (with, without): (fn(_) -> _, fn(_) -> _) = (Executable::auto_da_alloc, |writer| writer);
     for (writer, file, kept) in
