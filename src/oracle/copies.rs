@@ -110,7 +110,9 @@ impl<'a> Files<'a> {
             let running = |op: &Operation| op.invoked <= audit.at && at_work_until(op) >= audit.at;
             // A later leader finishes what a client asked for, however long ago that was.
             let resumed = |op: &Operation| copies.leaving && op.invoked <= audit.at && op.answer().is_none();
-            let fate = if self.changed_before_restore(*file, copies, audit) {
+            // A snapshot can catch a removal between its intent and its end, and the client may have got its answer since.
+            let is_half_removed = persisted && copies.leaving && is_undone(self.run, &copies.path, audit.at);
+            let fate = if is_half_removed || self.changed_before_restore(*file, copies, audit) {
                 Fate::Excused(Reason::OlderState)
             } else if persisted && removals(self.run, &copies.path).any(|op| running(op) || resumed(op)) {
                 self.tally.skip(Reason::NotDue);

@@ -204,6 +204,22 @@ fn copies_destroyed_needs_every_journal() {
 }
 
 #[test]
+fn a_restored_intent_excuses_a_missing_object_only_if_the_rollback_undid_its_end() {
+    let restored = |leaving, snapshot| {
+        let case = healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
+        let case = case.asked(|history| _ = history.delete("/f").span(2_000, 2_100).acked(3));
+        let case = case.fault(9_000, Effect::RolledBack(at(snapshot)));
+
+        let tally = super::copies::tally(Run::new(&case.record, &case.evidence));
+        (tally.violations.len(), tally.skipped.keys().copied().collect::<Vec<_>>())
+    };
+
+    assert_eq!(restored(true, 2_050), (0, vec![Reason::OlderState]));
+    assert_eq!(restored(false, 2_050), (1, vec![]));
+    assert_eq!(restored(true, 3_000), (1, vec![]));
+}
+
+#[test]
 fn an_intent_excuses_a_missing_object_only_with_its_unanswered_request() {
     let gone = |leaving| healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
     let asked = |case: Case| {
