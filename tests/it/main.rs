@@ -2,7 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 #![cfg_attr(
     not(feature = "all-tests"),
-    expect(dead_code, reason = "the slow tests are plain functions without that feature")
+    allow(dead_code, clippy::expect_used, reason = "the slow tests are plain functions without that feature")
 )]
 
 mod assess;

@@ -10,7 +10,7 @@
 #![expect(deprecated, reason = "released tests use the entry points that take closures")]
 #![cfg_attr(
     not(feature = "all-tests"),
-    expect(dead_code, reason = "the slow tests are plain functions without that feature")
+    allow(dead_code, clippy::expect_used, reason = "the slow tests are plain functions without that feature")
 )]
 
 mod channels;
