@@ -133,11 +133,15 @@ mod tests {
         // SAFETY: each block is freed once, with its layout.
         unsafe {
             let blocks = [Allocator.alloc(layout), Allocator.alloc(layout)];
-            blocks.iter().for_each(|block| Allocator.dealloc(*block, layout));
+            for block in blocks {
+                Allocator.dealloc(block, layout);
+            }
 
             let again = [Allocator.alloc(layout), Allocator.alloc(layout)];
             assert_eq!(again, [blocks[1], blocks[0]]);
-            again.iter().for_each(|block| Allocator.dealloc(*block, layout));
+            for block in again {
+                Allocator.dealloc(block, layout);
+            }
         }
     }
 
