@@ -110,8 +110,7 @@ impl<'a> Files<'a> {
             let running = |op: &Operation| op.invoked <= audit.at && at_work_until(op) >= audit.at;
             // A later leader finishes what a client asked for, however long ago that was.
             let resumed = |op: &Operation| copies.leaving && op.invoked <= audit.at && op.answer().is_none();
-            // A snapshot can catch a removal between its intent and its end, and the client may have got its answer since.
-            let is_half_removed = persisted && copies.leaving && is_undone(self.run, &copies.path, audit.at);
+            let is_half_removed = persisted && copies.leaving && is_removal_restored(self.run, &copies.path, audit.at);
             let fate = if is_half_removed || self.changed_before_restore(*file, copies, audit) {
                 Fate::Excused(Reason::OlderState)
             } else if persisted && removals(self.run, &copies.path).any(|op| running(op) || resumed(op)) {
@@ -340,6 +339,18 @@ fn is_undone(run: Run<'_>, path: &str, at: SimTime) -> bool {
         let writes = |op: &Operation| matches!(op.call, Call::Complete { .. }) && op.call.path() == path;
         let undone = |op: &&Operation| op.invoked <= entry.from && op.returned().is_none_or(|ended| ended >= to);
         run.history.iter().filter(undone).any(|op| removes(op, path) || writes(op))
+    })
+}
+
+/// Whether a rollback has returned to a snapshot that caught a removal of `path` between its intent and its end.
+///
+/// The client may have got its answer since. A new file at `path` has nothing to do with that removal.
+fn is_removal_restored(run: Run<'_>, path: &str, at: SimTime) -> bool {
+    run.ledger().during(SimTime::ZERO, at).any(|entry| {
+        let Effect::RolledBack(snapshot) = entry.effect else { return false };
+        let is_caught = |op: &Operation| op.invoked <= snapshot && snapshot <= at_work_until(op);
+
+        removals(run, path).any(is_caught) && !is_rewritten(run, path, entry.from, at)
     })
 }
 

@@ -217,6 +217,8 @@ fn a_restored_intent_excuses_a_missing_object_only_if_the_rollback_undid_its_end
     assert_eq!(restored(true, 2_050), (0, vec![Reason::OlderState]));
     assert_eq!(restored(false, 2_050), (1, vec![]));
     assert_eq!(restored(true, 3_000), (1, vec![]));
+    // A snapshot from before the delete has no intent of it.
+    assert_eq!(restored(true, 1_500), (1, vec![]));
 }
 
 #[test]

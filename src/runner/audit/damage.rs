@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use super::Committed;
 use super::storage::Place;
+use super::unsynced::Vanished;
 use crate::base::{ProcessId, SimTime};
 use crate::oracle::Content;
-use crate::oracle::fault_ledger::{Cause, Effect, Entry, FaultLedger, Layer};
+use crate::oracle::fault_ledger::{Cause, Effect, Entry, Layer};
 use crate::runner::Runner;
 use crate::runner::Simulated;
 use crate::scenario::Fault;
@@ -118,7 +119,10 @@ impl Runner<'_, Simulated<'_>> {
             // Only memory. What a disk loses was not synced, and the power loss does not excuse that.
             _ if fault.blocks() == Some(Layer::Power) => {
                 for (place, blocks) in before.blocks.iter().filter(|(place, _)| !place.volatile && hit(place)) {
-                    note_unsynced_copies(&mut self.faults.ledger, &(blocks - &place.blocks(&self.system.lab)), now);
+                    let blocks = blocks - &place.blocks(&self.system.lab);
+                    let vanished = Vanished { worker: &place.owner, host: place.host, blocks, at: now };
+                    let recorder = self.system.workload.recorder();
+                    recorder.look(|history| vanished.blame_earlier_faults(&mut self.faults.ledger, history));
                 }
 
                 let journals =
@@ -310,32 +314,3 @@ impl Runner<'_, Simulated<'_>> {
 
 /// What was seen at the instant of a rollback belongs to the incarnation before it.
 const ROLLBACK_TAKES: Duration = Duration::from_nanos(1);
-
-/// A power loss has taken these blocks from a disk, so those copies were never synced. A worker that stops in the middle of a write
-/// leaves such a copy, and the client writes another one. If a fault has destroyed that one, the block was lost to that fault.
-fn note_unsynced_copies(ledger: &mut FaultLedger, vanished: &BTreeSet<BlockId>, now: SimTime) {
-    for block in vanished {
-        let destroys = |entry: &&Entry| matches!(&entry.effect, Effect::BlocksDestroyed(all) if all.contains(block));
-        let Some(earlier) = ledger.entries.iter().rfind(destroys) else { continue };
-
-        let cause = earlier.cause.clone();
-        ledger.add(&cause, Effect::BlocksDestroyed([*block].into()), now);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_unsynced_copy_is_excused_only_if_a_fault_has_destroyed_its_block() {
-        let [rotten, other] = [0, 1].map(|number| BlockId::new(InodeId(7), number));
-        let mut ledger = FaultLedger::default();
-        ledger.add(&Cause::fault("bit_rot"), Effect::BlocksDestroyed([rotten].into()), SimTime::ZERO);
-
-        note_unsynced_copies(&mut ledger, &[rotten, other].into(), SimTime::from_secs(1));
-
-        let [_, added] = &ledger.entries[..] else { panic!("{:?}", ledger.entries) };
-        assert_eq!((&*added.cause.step, &added.effect), ("bit_rot", &Effect::BlocksDestroyed([rotten].into())));
-    }
-}

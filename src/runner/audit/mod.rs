@@ -5,6 +5,7 @@
 //! | `storage` | where journals and blocks lie |
 //! | `stores` | what became of the objects in the under-stores |
 //! | `damage` | what a fault or a removed pod destroys |
+//! | `unsynced` | which copies of blocks nobody had acknowledged |
 //! | `causes` | why a pod was removed |
 //! | `exits` | why a process exited |
 //! | `claims` | whether a reported success took effect |
@@ -26,6 +27,7 @@ mod storage;
 mod stores;
 mod tails;
 mod tolerance;
+mod unsynced;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
