@@ -33,11 +33,19 @@ struct Files<'a> {
     /// The completions of each inode. A rollback can reuse an inode number.
     writes: BTreeMap<InodeId, Vec<&'a Operation>>,
     fates: BTreeMap<InodeId, (&'a str, Fate<'a>)>,
+    /// For the files that were whole again only after the final scan had begun: why they were not before.
+    whole_after_scan: BTreeMap<InodeId, Reason>,
     tally: Tally,
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
-    let mut files = Files { run, writes: BTreeMap::new(), fates: BTreeMap::new(), tally: Tally::default() };
+    let mut files = Files {
+        run,
+        writes: BTreeMap::new(),
+        fates: BTreeMap::new(),
+        whole_after_scan: BTreeMap::new(),
+        tally: Tally::default(),
+    };
     for op in &run.record.history {
         if let Call::Complete { file, .. } = op.call {
             files.writes.entry(file).or_default().push(op);
@@ -98,7 +106,7 @@ impl<'a> Files<'a> {
             let intact = match self.fates.get(file) {
                 _ if copies.intact() => {
                     self.tally.check(None);
-                    self.fates.insert(*file, (&copies.path, Fate::Intact(audit)));
+                    self.note_intact(*file, &copies.path, audit);
                     continue;
                 }
                 Some((_, Fate::Intact(then))) => Some(*then),
@@ -129,6 +137,19 @@ impl<'a> Files<'a> {
                 Fate::Violated
             };
             self.fates.insert(*file, (&copies.path, fate));
+        }
+    }
+
+    /// A file that had lost a block is whole again once the leader finds its object, which may be long after the final scan.
+    fn note_intact(&mut self, file: InodeId, path: &'a str, audit: &'a Audit) {
+        let reason = match self.fates.insert(file, (path, Fate::Intact(audit))) {
+            Some((_, Fate::Destroyed(_))) => Reason::CopiesDestroyed,
+            Some((_, Fate::Excused(reason))) => reason,
+            _ => return,
+        };
+
+        if self.run.record.final_tree.as_ref().is_some_and(|tree| tree.at < audit.at) {
+            self.whole_after_scan.insert(file, reason);
         }
     }
 
@@ -203,6 +224,11 @@ impl<'a> Files<'a> {
             if !matches!(self.fates.get(&file.file), None | Some((_, Fate::Intact(_)))) {
                 continue;
             }
+            if let Some(reason) = self.whole_after_scan.get(&file.file) {
+                self.tally.skip(*reason);
+                continue;
+            }
+
             let (path, error) = (&file.path, file.error.clone());
             let write = self
                 .write(file.file, SimTime::NEVER)

@@ -3,6 +3,7 @@
 //! The reasons that observers decide are tested on whole runs, in `tests/it/reasons.rs`.
 
 mod errors;
+mod restores;
 
 use std::time::Duration;
 
@@ -201,49 +202,6 @@ fn copies_destroyed_needs_every_journal() {
     let catching_up = destroyed(500).with(|case| case.evidence.audits[0].unsynced.push("m".into()));
     catching_up.excused("S6", Reason::CopiesDestroyed, Verdict::DataLoss);
     destroyed(5_000).with(|case| case.evidence.masters.push("other".into())).caught("CommittedLost");
-}
-
-#[test]
-fn a_restored_intent_excuses_a_missing_object_only_if_the_rollback_undid_its_end() {
-    let restored = |leaving, snapshot| {
-        let case = healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
-        let case = case.asked(|history| _ = history.delete("/f").span(2_000, 2_100).acked(3));
-        let case = case.fault(9_000, Effect::RolledBack(at(snapshot)));
-
-        let tally = super::copies::tally(Run::new(&case.record, &case.evidence));
-        (tally.violations.len(), tally.skipped.keys().copied().collect::<Vec<_>>())
-    };
-
-    assert_eq!(restored(true, 2_050), (0, vec![Reason::OlderState]));
-    assert_eq!(restored(false, 2_050), (1, vec![]));
-    assert_eq!(restored(true, 3_000), (1, vec![]));
-    // A snapshot from before the delete has no intent of it.
-    assert_eq!(restored(true, 1_500), (1, vec![]));
-}
-
-#[test]
-fn an_intent_excuses_a_missing_object_only_with_its_unanswered_request() {
-    let gone = |leaving| healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
-    let asked = |case: Case| {
-        let outcome = Outcome::Unknown { returned: at(2_100), error: "no reply".into(), documented: true };
-        let case = case.asked(|history| _ = history.delete("/f").span(2_000, 2_100).outcome(outcome));
-        case.with(|case| case.evidence.audits[1].at = at(60_000))
-    };
-    asked(gone(true)).excused("S2", Reason::NotDue, Verdict::Pass);
-    asked(gone(false)).caught("LostAckedBytes");
-    gone(true).caught("LostAckedBytes");
-}
-
-#[test]
-fn only_an_intent_carries_an_operation_into_a_restored_cluster() {
-    let mut case = healthy().asked(|history| _ = history.delete("/f").span(2_000, 2_100).acked(3));
-    case.record.lives = vec![at(5_000)];
-    let id = case.record.history[2].op;
-    for (resumed, carried) in [(vec![], 0), (vec![(id, at(5_000))], 1), (vec![(id, at(4_999))], 0)] {
-        case.evidence.resumed = resumed;
-        let (_, later) = super::incarnations::split(Run::new(&case.record, &case.evidence)).remove(1);
-        assert_eq!(later.history.iter().map(|op| op.answer()).collect::<Vec<_>>(), vec![None; carried]);
-    }
 }
 
 #[test]

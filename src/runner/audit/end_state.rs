@@ -33,6 +33,7 @@ impl Runner<'_, Simulated<'_>> {
     pub(in crate::runner) fn scan(&mut self) -> Result<Option<Wait>, End> {
         let within = self.bounds().operation + RESPONSE;
         let room = crate::runner::load::smallest_quota(self.scenario);
+        self.audit_missing_files();
         let (since, scan) = (self.now(), self.system.workload.scan(&self.system.lab, &self.cluster, room));
         // A large tree takes longer: the bound is on the time without progress.
         let mut operations = 0;

@@ -281,6 +281,14 @@ impl Runner<'_, Simulated<'_>> {
         self.system.auditor.evidence.audits.push(audit);
     }
 
+    /// Call before the final scan. A file that was missing at the last audit may be whole by now, and must then be readable.
+    pub(super) fn audit_missing_files(&mut self) {
+        let last = self.system.auditor.evidence.audits.last();
+        if last.is_some_and(|audit| !audit.files.values().all(Copies::intact)) {
+            self.audit();
+        }
+    }
+
     /// Audits, and returns whether any file that clients wrote still has all its bytes.
     pub(super) fn has_a_file(&mut self) -> bool {
         self.audit();
