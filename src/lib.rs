@@ -21,37 +21,21 @@
 pub use stormglass_base::base;
 #[doc(hidden)]
 pub use stormglass_kube::kube;
+use stormglass_lab::__private::driver;
 use stormglass_lab::{erased, harness};
 #[doc(hidden)]
 pub use stormglass_lab::{rt, trace, world};
 #[doc(hidden)]
 pub use stormglass_stack::stack;
 
-pub mod oracle;
-
-mod deployment;
-mod faults;
-mod outcome;
-mod runner;
-mod scenario;
-mod shell;
-mod storm;
-mod workload;
-
-pub mod sim;
-
-#[doc(hidden)]
-pub mod hunt;
-
-mod assess;
-
-pub mod report;
-
-mod search;
-
-#[doc(hidden)]
-pub mod cli;
-
+mod cache;
+// `cli` is a released path.
+#[path = "cli/mod.rs"]
+mod command_line;
+mod compat;
 mod test;
 
+#[doc(hidden)]
+pub use compat::{cli, hunt};
+pub use compat::{oracle, report, sim};
 pub use test::{Finding, Report, Test};

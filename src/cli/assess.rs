@@ -2,22 +2,22 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, RangedU64ValueParser};
 
 use super::run::{Format, bar};
 use super::seeds::Seeds;
+use super::timeout::Timeout;
 use super::{BAD_INPUT, UNWRITTEN, os, scenario};
-use crate::assess::{Choices, Failure, Limits, Manifests, Setup};
-use crate::oracle::Verdict;
-use crate::report::table::render;
-use crate::report::{assess as report, assess_page, ci, run};
-use crate::scenario::kubernetes::FluidVersion;
-use crate::scenario::{LoadError, Span};
-use crate::search::assess::{Request, Stopped, replace};
-use crate::search::moved::from_here;
-use crate::search::results::FailOn;
+use crate::cache::assess::{Choices, Failure, Limits, Manifests, Setup};
+use crate::cache::oracle::Verdict;
+use crate::cache::report::table::render;
+use crate::cache::report::{assess as report, assess_page, ci, run};
+use crate::cache::scenario::kubernetes::FluidVersion;
+use crate::cache::scenario::{LoadError, Span};
+use crate::cache::search::assess::{Request, Stopped, replace};
+use crate::cache::search::moved::from_here;
+use crate::cache::search::results::FailOn;
 
 const EXAMPLES: &str = "\
 Exit codes: 0; 11 above --max-outage; 20 with --fail-on data-loss; 13 if the cache does not serve without a failure; otherwise that of a run that violates an invariant. The limits apply to the first configuration.
@@ -88,9 +88,9 @@ pub struct Args {
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Wall-clock seconds after which one run is killed.
-    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
-    timeout: u64,
+    /// Wall-clock time after which one run is killed, such as 90s or 20m.
+    #[arg(long, value_name = "TIME", default_value = "5m")]
+    pub timeout: Timeout,
     /// Print no progress.
     #[arg(long, short)]
     quiet: bool,
@@ -152,7 +152,7 @@ pub fn run(args: &Args) -> u8 {
         limits: Limits { outage: args.max_outage.map(Span::get), no_loss: args.fail_on.is_some() },
         folder: &args.out,
         jobs: args.jobs.unwrap_or_else(os::cores),
-        timeout: Duration::from_secs(args.timeout),
+        timeout: args.timeout.0,
     };
     let bar = bar(0, args.quiet).with_message("assessing");
     let assessed = request.run(|done, all| {
@@ -174,7 +174,7 @@ pub fn run(args: &Args) -> u8 {
                 .filter(|table| table.title == "pending pods")
                 .for_each(|table| os::err(&render(table, 2)));
             os::err_painted(&run::ending(&outcome, &os::program(), os::err_paint()));
-            let mut case = ci::Case::of(&outcome, &os::program());
+            let mut case = ci::Case::of_run(&outcome, &os::program());
             let (kind, text) = (Verdict::Vacuous.to_string(), "the cache does not work even without a failure".into());
             case.failure.get_or_insert(ci::Failure { kind, text, again: outcome.reproduce(&os::program()) });
             match args.format {

@@ -1,19 +1,18 @@
 //! `stormglass compare`: the same seeds on every engine that this build has.
 
-use std::time::Duration;
-
 use serde::Serialize;
 
 use super::os::{self, Surroundings};
 use super::run::Plain;
 use super::seeds::Seeds;
+use super::timeout::Timeout;
 use super::{BAD_INPUT, run, scenario};
 use crate::base::Seed;
-use crate::oracle::Verdict;
-use crate::outcome::compare::{Comparison, Distribution, Opinion, distributions};
-use crate::report::engines::comparison;
-use crate::scenario::Scenario;
-use crate::search::children::{self, Trial};
+use crate::cache::oracle::Verdict;
+use crate::cache::outcome::compare::{Comparison, Distribution, Opinion, distributions};
+use crate::cache::report::engines::comparison;
+use crate::cache::scenario::Scenario;
+use crate::cache::search::children::{self, Trial};
 use crate::world::engine::EngineKind;
 
 /// Engines do not agree.
@@ -48,9 +47,9 @@ pub struct Args {
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Wall-clock seconds after which one run is killed and counts as over budget.
-    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 600)]
-    patience: u64,
+    /// Wall-clock time after which one run is killed and counts as over budget, such as 90s or 20m.
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "10m")]
+    pub timeout: Timeout,
 }
 
 #[derive(Serialize)]
@@ -107,12 +106,13 @@ fn opinions(scenario: &Scenario, engines: &[EngineKind], args: &Args) -> Vec<Com
     let trials: Vec<(Seed, EngineKind)> =
         seeds.iter().flat_map(|seed| engines.iter().map(|engine| (*seed, *engine))).collect();
     let bar = run::bar(trials.len(), args.quiet);
-    let limit = Duration::from_secs(args.patience);
+    let limit = args.timeout.0;
     let program = os::program();
     let mut found: Vec<(Seed, Opinion)> = Vec::new();
     let one = |(seed, engine)| {
-        let outcome = children::run(&Trial { scenario, engine, seed }, None, &Surroundings::default(), limit);
-        (seed, Opinion::of(&outcome, &program))
+        let (outcome, _) =
+            children::run(&Trial { scenario, engine, seed }, Vec::new(), None, &Surroundings::default(), limit);
+        (seed, Opinion::of_run(&outcome, &program))
     };
     os::each(trials, args.jobs.unwrap_or_else(os::cores), one, |opinion| {
         bar.inc(1);

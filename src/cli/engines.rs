@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::os;
 use super::run::Plain;
-use crate::report::engines::capabilities;
+use crate::cache::report::engines::capabilities;
 use crate::world::engine::{EngineKind, Row};
 
 const EXAMPLES: &str = "\

@@ -7,17 +7,15 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use super::run::Format;
 use super::seeds::Seeds;
-use super::{BAD_INPUT, executables, os, results, run, scenario};
+use super::timeout::Timeout;
+use super::{os, run, system};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
+use crate::cache::search::results::FailOn;
+use crate::driver::{Event, Record, SystemUnderTest};
 use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;
-use crate::report::run as report;
-use crate::scenario::{Scenario, Span, planted};
-use crate::search::canary;
-use crate::search::hunt::{Event, Request, hunt};
-use crate::search::results::FailOn;
-use crate::storm;
+use crate::harness::value::Span;
 
 const EXAMPLES: &str = "\
 A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. Without scenarios it runs the built-in storms. Each failure signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
@@ -28,12 +26,9 @@ Examples:
   stormglass hunt goosefs-storm --seeds 0..1000 --jobs 8
   stormglass hunt --until-failures 1 --failures /tmp/failures
   stormglass hunt --seeds 0..100000 --shard 3/16 --failures /shared/found
+  stormglass hunt redis.yaml --for 1h --corpus corpus --known known.yaml
   stormglass hunt --plant standby-reads --until-failures 1";
 
-/// The storms that come with the program.
-const STORMS: &str = "scenarios/storms";
-/// The bugs that they have found.
-const REGRESSIONS: &str = "scenarios/regress";
 /// How long a hunt goes on that is told no end.
 const USUAL: Span = Span::secs(600);
 
@@ -75,9 +70,13 @@ pub struct Args {
     /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
     #[arg(long, value_enum, value_name = "VERDICT")]
     pub fail_on: Option<FailOn>,
-    /// Wall-clock seconds after which one run is killed and counts as over budget.
-    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 120)]
-    patience: u64,
+    /// Wall-clock time after which one run is killed and counts as over budget, such as 90s or 20m.
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "2m")]
+    pub timeout: Timeout,
+    /// A file of known bugs, with one failure signature on each line. They are counted and do not fail a run; any other violation
+    /// still does. For scenarios of executables.
+    #[arg(long, value_name = "FILE")]
+    pub known: Option<PathBuf>,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub format: Format,
@@ -97,112 +96,75 @@ impl Args {
         self.seeds.map(Seeds::first).or(self.seed_base)
     }
 
+    /// How many seeds each scenario gets.
+    pub fn seed_count(&self) -> Option<u64> {
+        self.seeds.map(Seeds::count)
+    }
+
     /// Of one hunt in so many scenarios.
     pub fn limits(&self, scenarios: usize) -> Limits {
         let lasting = self.lasting.or((self.seeds.is_none() && self.until_failures.is_none()).then_some(USUAL));
-        let runs = self.seeds.map(|seeds| (seeds.all().len() * scenarios) as u64);
+        let runs = self.seed_count().map(|seeds| seeds * scenarios as u64);
         Limits { time: lasting.map(Span::get), runs, failures: self.until_failures, shard: self.shard }
     }
 }
 
-/// The storms that canaries run in; none if no bug can be planted, as in real Alluxio, or one is in every run.
-fn canary_scenarios(args: &Args, scenarios: &[Scenario]) -> Option<Vec<Scenario>> {
-    if args.plant.is_some() || !planted::POSSIBLE || crate::outcome::upstream::chosen().is_some() {
-        return Some(Vec::new());
-    }
-    let own: Vec<Scenario> = scenarios.iter().filter(|scenario| canary::fits(scenario)).cloned().collect();
-    if own.is_empty() { Some(vec![scenario::open(canary::HOME)?]) } else { Some(own) }
-}
-
 /// Hunts; gives the exit code.
 pub fn run(args: &Args) -> u8 {
-    let timeout = Duration::from_secs(args.patience);
-    if let Some(code) = executables::with(&args.scenarios, timeout, |all| executables::hunt(all, args)) {
-        return code;
+    system::carry_out(&args.scenarios, &args.upstream, |system| system.hunt(args))
+}
+
+/// Shows a hunt's progress, of its runs or else of its time, and prints its messages.
+pub struct Watcher {
+    bar: ProgressBar,
+    counts_runs: bool,
+    is_quiet: bool,
+}
+
+impl Watcher {
+    pub fn new(limits: &Limits, is_quiet: bool) -> Self {
+        let runs = limits.runs.map(|runs| limits.shard.map_or(runs, |shard| shard.count(runs)));
+        let length = runs.or(limits.time.map(|time| time.as_secs())).unwrap_or_default();
+
+        let unit = if runs.is_some() { "storms" } else { "s" };
+        let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {unit}: {{msg}}"));
+        let bar =
+            run::bar(length as usize, is_quiet).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+        Self { bar, counts_runs: runs.is_some(), is_quiet }
     }
-    let Some(scenarios) = scenarios(args) else { return BAD_INPUT };
-    if args.plant.is_some() && !planted::POSSIBLE {
-        os::err("error: this build has no planted bugs\n  = build it with the feature `planted`\n");
-        return BAD_INPUT;
-    }
-    let Some(canary_scenarios) = canary_scenarios(args, &scenarios) else { return BAD_INPUT };
-    let Some(regressions) = regressions(args) else { return BAD_INPUT };
-    let (folder, limits) = (args.folder(), args.limits(scenarios.len()));
-    let (lasting, runs) = (limits.time.map(Span), limits.runs);
-    let seeds = args.seeds.map(|seeds| seeds.all().len() as u64);
-    let request = Request {
-        scenarios: &scenarios,
-        canary_scenarios: &canary_scenarios,
-        base: args.base(),
-        seeds,
-        limits,
-        plant: args.plant,
-        fail_on: args.fail_on,
-        jobs: args.jobs.unwrap_or_else(os::cores),
-        timeout,
-        folder: &folder,
-        corpus: args.corpus.as_deref(),
-        regressions: &regressions,
-    };
-    let bar = bar(lasting, runs.map(|runs| args.shard.map_or(runs, |shard| shard.count(runs))), args.quiet);
-    let interrupted = os::interrupts();
-    let ended = hunt(&request, &|| interrupted() || os::is_unread(), |event| match event {
-        Event::Resumed(..) if args.quiet => {}
-        Event::Resumed(runs, log) => os::err(&format!("resuming after {runs} runs of {}\n", log.display())),
-        Event::Unwritten(path, error) => bar.suspend(|| os::lost(&path.to_string_lossy(), &error)),
-        Event::Warning(text) => os::err(&format!("warning: {text}\n")),
-        Event::Ran { run, outcome, results, spent } => {
-            if args.format == Format::Json {
-                os::json(run);
+
+    /// Prints what is the same for every system: that the hunt is resumed, its warnings, and what it could not write.
+    pub fn print_notices<S: SystemUnderTest>(&self, event: &Event<'_, S>) {
+        match event {
+            Event::Resumed(runs, log) => {
+                let count = runs.iter().filter(|(record, _)| !record.is_canary()).count();
+                if !self.is_quiet {
+                    os::err(&format!("resuming after {count} runs of {}\n", log.display()));
+                }
             }
-            if let Some(name) = run.record.failure.as_ref().filter(|_| !run.record.canary && !args.quiet) {
-                let varied = if run.variation.is_empty() { "" } else { ", in a variation" };
-                let line = report::headline(outcome, os::err_paint());
-                bar.suspend(|| os::err_painted(&format!("{line}{varied}: {name}\n")));
+            Event::Warning(text) => os::err(&format!("warning: {text}\n")),
+            Event::Unwritten(path, error) => self.bar.suspend(|| os::lost(&path.to_string_lossy(), error)),
+            Event::Ran(finished, ..) => {
+                if let Some((folder, error)) = &finished.unsaved {
+                    self.bar.suspend(|| os::lost(&folder.to_string_lossy(), error));
+                }
             }
-            let campaign = &results.campaign;
-            bar.set_position(if runs.is_some() { campaign.runs } else { spent.as_secs() });
-            bar.set_message(format!("{} storms, {} failed", campaign.runs, campaign.failed()));
-        }
-    });
-    bar.finish_and_clear();
-    let Some((found, spent)) = os::or_error(ended) else { return BAD_INPUT };
-    results::write_page(&found, spent, &folder);
-    results::conclude(&found, args.format, spent, &folder.to_string_lossy())
-}
-
-/// What is hunted in.
-fn scenarios(args: &Args) -> Option<Vec<Scenario>> {
-    if args.scenarios.is_empty() { storms() } else { scenario::open_all(&args.scenarios) }
-}
-
-/// The regression scenarios that seed a corpus; none if the command names its scenarios.
-fn regressions(args: &Args) -> Option<Vec<Scenario>> {
-    let wanted = args.corpus.is_some() && args.scenarios.is_empty();
-    let files = wanted.then(|| scenario::yaml_files(REGRESSIONS).ok()).flatten().unwrap_or_default();
-    let all: Vec<Scenario> = files
-        .iter()
-        .filter(|path| !scenario::is_manifest(path))
-        .map(|path| scenario::open(path))
-        .collect::<Option<_>>()?;
-    Some(all.into_iter().filter(storm::can_vary).collect())
-}
-
-/// The storms that come with the program; says so if there are none.
-pub fn storms() -> Option<Vec<Scenario>> {
-    match scenario::yaml_files(STORMS) {
-        Ok(files) if !files.is_empty() => files.iter().map(|path| scenario::open(path)).collect(),
-        _ => {
-            os::err(&format!("error: there are no storms in {STORMS}; name a scenario\n"));
-            None
         }
     }
-}
 
-/// The progress of a hunt: of its time, or of its runs.
-fn bar(lasting: Option<Span>, full: Option<u64>, quiet: bool) -> ProgressBar {
-    let length = full.or(lasting.map(|lasting| lasting.0.as_secs())).unwrap_or_default();
-    let unit = if full.is_some() { "storms" } else { "s" };
-    let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {unit}: {{msg}}"));
-    run::bar(length as usize, quiet).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+    /// Prints the line of a failed run. Its text has been made safe for a terminal.
+    pub fn print(&self, line: &str) {
+        if !self.is_quiet {
+            self.bar.suspend(|| os::err_painted(&format!("{line}\n")));
+        }
+    }
+
+    pub fn show(&self, runs: u64, failed: u64, spent: Duration) {
+        self.bar.set_position(if self.counts_runs { runs } else { spent.as_secs() });
+        self.bar.set_message(format!("{runs} storms, {failed} failed"));
+    }
+
+    pub fn finish(self) {
+        self.bar.finish_and_clear();
+    }
 }

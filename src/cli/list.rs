@@ -3,7 +3,7 @@
 use super::scenario::{FOLDER, known};
 use super::{BAD_INPUT, os};
 use crate::base::visible;
-use crate::scenario::{Scenario, load};
+use crate::cache::scenario::{Scenario, load};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -12,10 +12,10 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use super::os::Every;
 use super::progress::stamp;
 use crate::base::{Seed, SimTime, lock, visible_line};
-use crate::outcome::progress::{FaultNews, HostState, Load, ProcessState, Progress};
-use crate::outcome::{Failover, Phase, Screen};
-use crate::report::{Paint, run::failover_line};
-use crate::scenario::Step;
+use crate::cache::outcome::progress::{FaultNews, HostState, Load, ProcessState, Progress};
+use crate::cache::outcome::{Failover, Phase, Screen};
+use crate::cache::report::{Paint, run::failover_line};
+use crate::cache::scenario::Step;
 
 /// Lines of the log that are shown.
 const LOG: usize = 6;

@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 
 use super::run::Format;
-use super::{BAD_INPUT, os, results};
-use crate::search::merge::merge;
-use crate::search::results::FailOn;
+use super::system::Ended;
+use super::{BAD_INPUT, cache, executables, os};
+use crate::cache::search::results::FailOn;
+use crate::driver::{Merged, SystemKind, find_hunts};
 
 const EXAMPLES: &str = "\
 Each folder is a hunt's output folder, or contains the folders of its shards. Runs with the same seed and result count once, and the smallest example of each failure signature is kept. A missing or unfinished shard makes the result vacuous. Exit codes are those of `hunt`; see `stormglass --help`.
@@ -20,28 +21,45 @@ Examples:
 pub struct Args {
     /// Output folders of the hunts.
     #[arg(required = true, value_name = "DIR")]
-    folders: Vec<PathBuf>,
+    pub folders: Vec<PathBuf>,
     /// Copy all failures into this folder.
     #[arg(long, value_name = "DIR")]
-    into: Option<PathBuf>,
+    pub into: Option<PathBuf>,
     /// Exit with the code of this verdict if a run ended with it.
     #[arg(long, value_enum, value_name = "VERDICT")]
-    fail_on: Option<FailOn>,
+    pub fail_on: Option<FailOn>,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
-    format: Format,
+    pub format: Format,
 }
 
 /// Merges; gives the exit code.
 pub fn run(args: &Args) -> u8 {
-    let Some(merged) = os::or_error(merge(&args.folders, args.into.as_deref(), args.fail_on)) else { return BAD_INPUT };
+    os::or_error(merge(args)).unwrap_or(BAD_INPUT)
+}
+
+/// The logs say which system was hunted.
+fn merge(args: &Args) -> Ended {
+    let hunts = find_hunts(&args.folders)?;
+    let first = hunts.first().ok_or("name the output folder of a hunt")?;
+
+    if let Some(other) = hunts.iter().find(|hunt| hunt.header.system() != first.header.system()) {
+        let [one, other] = [first, other].map(|hunt| hunt.folder.display());
+        return Err(format!("{one} and {other} are hunts on different kinds of system; use a command for each"));
+    }
+
+    match first.header.system() {
+        SystemKind::Cache => cache::results::merge(&hunts, args),
+        SystemKind::Executables => executables::merge(&hunts, args),
+        SystemKind::Test => Err(format!(
+            "{} is the hunt of a Rust test; each of its shards gives its own verdict",
+            first.folder.display()
+        )),
+    }
+}
+
+pub fn warn_of_stopped<R>(merged: &Merged<R>) {
     for hunt in &merged.stopped {
         os::err(&format!("warning: {} was interrupted; repeat its command to resume it\n", hunt.display()));
     }
-    let folder = args.into.as_ref().or(args.folders.first()).map(|folder| folder.to_string_lossy().into_owned());
-    if args.format == Format::Json {
-        merged.records.iter().for_each(os::json);
-    }
-    args.into.iter().for_each(|into| results::write_page(&merged.results, merged.took, into));
-    results::conclude(&merged.results, args.format, merged.took, &folder.unwrap_or_default())
 }

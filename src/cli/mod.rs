@@ -1,62 +1,43 @@
 //! The command line: one file per subcommand, and the only place that prints.
 //!
+//! `system` picks the system under test of a command. `cache/` and `executables/` then call the driver, and print what it finds.
+//!
 //! Reports go to standard output, progress and mistakes to standard error. Colours and the live view appear on a terminal
 //! only, and not where `NO_COLOR` is set.
 
-mod os;
-
-mod scenario;
-
-mod seeds;
-
-mod live;
-
-mod progress;
-
-mod results;
-mod run;
-
-mod sweep;
-
 mod assess;
+mod cache;
 mod check;
-
 mod compare;
-
-mod hunt;
-
-mod merge;
-
-mod search;
-
-mod shrink;
-
+mod engines;
 mod executables;
 mod explain;
-
-mod planted;
-
-mod engines;
-
+mod hunt;
 mod list;
-
+mod live;
+mod merge;
 mod new;
-
-mod show;
-
-mod schema;
-
+mod os;
+mod planted;
+mod progress;
 mod real;
-
-mod upstream;
-
+mod run;
+mod scenario;
+mod schema;
+mod search;
+mod seeds;
 pub mod shell;
+mod show;
+mod shrink;
+mod system;
+mod timeout;
+mod upstream;
 
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::search::children::UNWRITTEN;
+use crate::cache::search::children::UNWRITTEN;
 
 /// The program's allocator.
 pub use crate::rt::alloc::Allocator;
@@ -130,7 +111,7 @@ const BAD_INPUT: u8 = 2;
 
 /// Runs the program with the arguments of its process, and with scenarios that come with it.
 pub fn main_with(scenarios: &'static include_dir::Dir<'static>) -> ExitCode {
-    crate::search::source::are(scenarios);
+    crate::cache::search::source::are(scenarios);
     main()
 }
 
@@ -157,16 +138,6 @@ pub(crate) fn exit_code() -> u8 {
 
 /// Runs a subcommand; gives its exit code.
 fn carry_out(command: Command) -> u8 {
-    let upstream = match &command {
-        Command::Run(run::Args { upstream, .. })
-        | Command::Check(check::Args { upstream, .. })
-        | Command::Hunt(hunt::Args { upstream, .. })
-        | Command::Shrink(shrink::Args { upstream, .. }) => Some(upstream),
-        _ => None,
-    };
-    if upstream.is_some_and(|flag| !flag.choose()) {
-        return BAD_INPUT;
-    }
     match command {
         Command::Run(args) => run::run(&args),
         Command::Assess(args) => assess::run(&args),
@@ -195,7 +166,7 @@ mod tests {
     use clap::CommandFactory;
 
     use super::*;
-    use crate::oracle::Verdict;
+    use crate::cache::oracle::Verdict;
 
     #[test]
     fn the_arguments_are_consistent() {

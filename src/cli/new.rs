@@ -4,23 +4,27 @@ use std::path::Path;
 
 use super::scenario::FOLDER;
 use super::{BAD_INPUT, UNWRITTEN, os};
+use crate::cache::search::source;
 use crate::harness::search::files;
-use crate::search::source;
 
 const EXAMPLES: &str = "\
 Examples:
   stormglass new my-cache-loses-a-worker
-  stormglass run my-cache-loses-a-worker --seeds 0..100";
+  stormglass run my-cache-loses-a-worker --seeds 0..100
+  stormglass new my-database --executables";
 
 /// The scenario that is copied: it is there to be read.
 const MODEL: &str = "a-first-scenario";
 
-/// Create a commented starter scenario and its manifests.
+/// Create a commented starter scenario: of the cache with its manifests, or of executables.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
     /// Scenario name: letters, digits and `-`. The file is `scenarios/NAME.yaml`.
     name: String,
+    /// Write a scenario of Linux executables, with a small server and client in Python to replace by your own.
+    #[arg(long)]
+    executables: bool,
 }
 
 /// Writes it; nothing that is there is touched.
@@ -30,27 +34,48 @@ pub fn run(args: &Args) -> u8 {
         os::err(&format!("error: `{name}` is not a valid scenario name: use letters, digits and `-`\n"));
         return BAD_INPUT;
     }
-    let paths = [
-        (format!("{FOLDER}/{MODEL}.yaml"), format!("{FOLDER}/{name}.yaml")),
-        (format!("{FOLDER}/manifests/{MODEL}/dataset.yaml"), format!("{FOLDER}/manifests/{name}/dataset.yaml")),
-        (format!("{FOLDER}/manifests/{MODEL}/runtime.yaml"), format!("{FOLDER}/manifests/{name}/runtime.yaml")),
-    ];
-    if let Some((_, there)) = paths.iter().find(|(_, to)| os::exists(to)) {
-        os::err(&format!("error: {there} already exists: choose another name\n"));
+
+    let starter = if args.executables { Ok(of_executables(name)) } else { of_the_cache(name) };
+    let Some(starter) = os::or_error(starter) else { return BAD_INPUT };
+    if let Some((path, _)) = starter.iter().find(|(path, _)| os::exists(path)) {
+        os::err(&format!("error: {path} already exists: choose another name\n"));
         return BAD_INPUT;
     }
-    for (model, to) in &paths {
-        let text = source::builtin(model).map(|text| String::from_utf8_lossy(text).replace(MODEL, name));
-        let Some(text) = text else {
-            os::err(&format!("error: this program was built without {model}\n"));
-            return BAD_INPUT;
-        };
-        if let Err(error) = files::write(Path::new(to), &text) {
-            os::lost(to, &error);
+
+    for (path, text) in &starter {
+        if let Err(error) = files::write(Path::new(path), text) {
+            os::lost(path, &error);
             return UNWRITTEN;
         }
-        os::out(&format!("{to}\n"));
+        os::out(&format!("{path}\n"));
     }
     os::out(&format!("\nRun it with\n    {} run {name}\n", os::program()));
     0
+}
+
+/// The paths and the texts of a scenario of the cache, and of its manifests.
+fn of_the_cache(name: &str) -> Result<Vec<(String, String)>, String> {
+    let mut starter = Vec::new();
+
+    for file in
+        [format!("{MODEL}.yaml"), format!("manifests/{MODEL}/dataset.yaml"), format!("manifests/{MODEL}/runtime.yaml")]
+    {
+        let path = format!("{FOLDER}/{file}");
+        let text = source::builtin(&path).ok_or_else(|| format!("this program was built without {path}"))?;
+        starter.push((path.replace(MODEL, name), String::from_utf8_lossy(text).replace(MODEL, name)));
+    }
+    Ok(starter)
+}
+
+/// The same for a scenario of executables, and for its schema unless that is there.
+fn of_executables(name: &str) -> Vec<(String, String)> {
+    // In quotes, since YAML reads some names as numbers.
+    let text = include_str!("starter.yaml.in").replacen("name: NAME", &format!("name: {name:?}"), 1);
+    let mut starter = vec![(format!("{FOLDER}/{name}.yaml"), text)];
+
+    let schema = format!("{FOLDER}/executables.schema.json");
+    if !os::exists(&schema) {
+        starter.push((schema, stormglass_exec::schema()));
+    }
+    starter
 }

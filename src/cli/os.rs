@@ -6,7 +6,7 @@
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the command line is outside of the world")]
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Write};
+use std::io::{self, BufRead, BufWriter, IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
@@ -19,13 +19,13 @@ use std::time::{Duration, Instant};
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 use crate::base::{lock, visible};
+use crate::cache::report::Paint;
+use crate::cache::search::children;
+pub use crate::cache::search::program;
+pub use crate::cache::search::source::read;
 use crate::harness::search::child;
 pub use crate::harness::search::child::{Surroundings, cores};
 pub use crate::harness::search::files::{absolute, exists, remove, scratch};
-use crate::report::Paint;
-use crate::search::children;
-pub use crate::search::program;
-pub use crate::search::source::read;
 
 /// Names of what could not be written, or not as a whole.
 static LOST: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -210,14 +210,6 @@ pub fn write_new(path: &Path, text: &str, ours: Option<&str>) -> io::Result<()> 
     let beside = path.with_extension(format!("{}.part", std::process::id()));
     whole(&beside)?;
     fs::rename(&beside, path).inspect_err(|_| remove(&beside))
-}
-
-/// A file to read line by line.
-///
-/// # Errors
-/// As std's.
-pub fn lines(path: &Path) -> io::Result<impl BufRead> {
-    Ok(BufReader::with_capacity(1 << 20, File::open(path)?))
 }
 
 /// All files below `dir` whose name ends with `.yaml` or `.yml`, sorted.

@@ -1,19 +1,18 @@
 //! `stormglass planted`: which planted bugs storms find, how soon, and how small what shows them gets.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use super::hunt::storms;
+use super::cache::hunt::storms;
 use super::run::Plain;
+use super::timeout::Timeout;
 use super::{BAD_INPUT, os, run};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
+use crate::cache::oracle::Verdict;
+use crate::cache::report::table::{render, table};
+use crate::cache::scenario::{Span, planted};
+use crate::cache::search::planted::{Example, Request, Row, score};
 use crate::harness::search::files;
-use crate::oracle::Verdict;
-use crate::report::table::{render, table};
-use crate::scenario::{Span, planted};
-use crate::search::planted::{Example, Request, Row, score};
-use crate::search::variants::Effort;
 
 const EXAMPLES: &str = "\
 Enables one planted bug at a time, runs the built-in storms until --times of them fail, and shrinks the smallest failure. A failure counts only if the same seed passes without the bug. This measures how well a hunt detects bugs. The exit code is 0 if every bug was found, otherwise 13.
@@ -47,9 +46,9 @@ pub struct Args {
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Wall-clock seconds after which one run is killed.
-    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 120)]
-    patience: u64,
+    /// Wall-clock time after which one run is killed, such as 90s or 20m.
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "2m")]
+    pub timeout: Timeout,
     /// Output folder, with one subfolder per bug.
     #[arg(long, value_name = "DIR", default_value = "failures/planted")]
     failures: PathBuf,
@@ -71,7 +70,7 @@ pub fn run(args: &Args) -> u8 {
         os::err(&format!("error: cannot write {}: {error}\n", args.failures.display()));
         return BAD_INPUT;
     }
-    let Some(scenarios) = storms() else { return BAD_INPUT };
+    let Some(scenarios) = storms(None) else { return BAD_INPUT };
     let bugs = if args.bugs.is_empty() { Bugs::ALL.each().map(|(bug, _)| bug).collect() } else { args.bugs.clone() };
     let base = args.seed_base.unwrap_or_else(|| Seed(files::fresh_seed()));
     let (interrupted, bar) = (os::interrupts(), run::bar(bugs.len(), args.quiet));
@@ -83,8 +82,11 @@ pub fn run(args: &Args) -> u8 {
         base,
         storms: args.storms,
         finds: args.times,
-        timeout: Duration::from_secs(args.patience),
-        effort: Effort { jobs, time: args.shrink.0, interrupted: &stopped, progress: &progress },
+        timeout: args.timeout.0,
+        jobs,
+        shrink_for: args.shrink.0,
+        interrupted: &stopped,
+        progress: &progress,
     };
     let unwritten = |path: &Path, error| os::lost(&path.to_string_lossy(), &error);
     let mut rows = Vec::new();

@@ -4,10 +4,10 @@
 
 use super::os;
 use crate::base::SimTime;
-use crate::outcome::progress::{FaultNews, HostState, ProcessState, Progress};
-use crate::outcome::{Failover, Phase};
-use crate::report::run::failover_line;
-use crate::scenario::Step;
+use crate::cache::outcome::progress::{FaultNews, HostState, ProcessState, Progress};
+use crate::cache::outcome::{Failover, Phase};
+use crate::cache::report::run::failover_line;
+use crate::cache::scenario::Step;
 
 /// A [`Progress`] that writes lines to standard error.
 #[derive(Debug, Default)]

@@ -8,8 +8,8 @@ use stormglass_serve::up::Plan;
 use stormglass_serve::{Result, process};
 
 use super::{BAD_INPUT, os, scenario};
-use crate::assess::Manifests;
-use crate::deployment::cluster::quota;
+use crate::cache::assess::Manifests;
+use crate::cache::deployment::cluster::quota;
 use crate::stack::ufs::redact::Redactor;
 use crate::stack::ufs::writable;
 use crate::stack::wire::MountInfo;

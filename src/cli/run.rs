@@ -1,39 +1,25 @@
-//! `stormglass run`: one run in this process. Many are those of [`sweep`].
+//! `stormglass run`: its arguments, and what other commands share with it.
 
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::live::Live;
-use super::os;
-use super::progress::Lines;
 use super::seeds::Seeds;
-use super::{BAD_INPUT, executables, scenario, sweep};
+use super::timeout::Timeout;
+use super::{os, system};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
+use crate::cache::oracle::Verdict;
+use crate::cache::outcome::Outcome;
+use crate::cache::runner;
+use crate::cache::scenario::Scenario;
+use crate::cache::search::children::{self, Trial};
+use crate::cache::search::results::FailOn;
 use crate::erased;
-use crate::harness::search::files;
 use crate::harness::variation::Branch;
-use crate::oracle::Verdict;
-use crate::outcome::progress::{self, Progress, Silent};
-use crate::outcome::totals::Totals;
-use crate::outcome::{Outcome, upstream};
-use crate::report::brief::brief;
-use crate::report::page::{self, Film};
-use crate::report::{ci, run as report};
-use crate::runner::{self, Options};
-use crate::scenario::Scenario;
-use crate::search::children::{self, Trial};
-use crate::search::failures::Failures;
-use crate::search::moved::saved_as;
-use crate::search::results::FailOn;
-use crate::storm;
-use crate::trace::perfetto::perfetto;
-use crate::trace::written::Both;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
@@ -87,6 +73,10 @@ pub struct Args {
     /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
     #[arg(long, value_enum, value_name = "VERDICT")]
     pub fail_on: Option<FailOn>,
+    /// A file of known bugs, with one failure signature on each line. They are counted and do not fail a run; any other violation
+    /// still does. For scenarios of executables.
+    #[arg(long, value_name = "FILE")]
+    pub known: Option<PathBuf>,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub format: Format,
@@ -95,14 +85,14 @@ pub struct Args {
     pub quiet: bool,
     /// Print the whole report of a passing run to a terminal too. A pipe always gets it.
     #[arg(long, conflicts_with = "quiet")]
-    full: bool,
+    pub full: bool,
     /// Parallel runs for a range of seeds [default: the number of cores].
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
-    /// Wall-clock seconds after which one run of a range is killed and counts as over budget.
-    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 300)]
-    pub patience: u64,
-    /// With --write-plan: vary the storm as a line of a hunt's seen.jsonl says.
+    /// Wall-clock time after which one run of a range is killed and counts as over budget, such as 90s or 20m.
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "5m")]
+    pub timeout: Timeout,
+    /// Vary the storm as a line of a hunt's seen.jsonl says. A scenario of the cache needs --write-plan too.
     // With `--format json` instead, it is for the child processes of a hunt.
     #[arg(long, value_name = "JSON", conflicts_with = "seeds")]
     pub variation: Option<String>,
@@ -143,42 +133,33 @@ pub enum TraceFormat {
 
 /// Runs; gives the exit code.
 pub fn run(args: &Args) -> u8 {
-    let timeout = Duration::from_secs(args.patience);
-    if let Some(code) = executables::with(&args.scenarios, timeout, |all| executables::run(all, args)) {
-        return code;
-    }
-    let Some(mut scenarios) = scenario::open_all(&args.scenarios) else { return BAD_INPUT };
-    for scenario in &mut scenarios {
-        scenario.plant(args.plant);
-    }
-    if !scenarios.iter().all(|scenario| can_run(args.engine, scenario)) {
-        return BAD_INPUT;
-    }
-    if args.engine == EngineKind::Live && (args.trace.is_some() || args.report.is_some() || args.failures.is_some()) {
-        os::err("error: a live run has no trace and cannot be replayed; leave out --trace, --report and --failures\n");
-        return BAD_INPUT;
-    }
-    if let ([scenario], Some(variation)) = (&*scenarios, &args.variation) {
-        if upstream::chosen().is_some() && args.write_plan.is_none() {
-            os::err("error: real Alluxio gives no feedback for a corpus; leave out --corpus and --variation\n");
-            return BAD_INPUT;
+    system::carry_out(&args.scenarios, &args.upstream, |system| system.run(args))
+}
+
+impl Args {
+    /// For a command with several runs.
+    pub fn require_no_single_outputs(&self) -> Result<(), String> {
+        if self.trace.is_some() || self.report.is_some() || self.write_plan.is_some() || self.variation.is_some() {
+            return Err("--trace, --report, --write-plan and --variation are for one scenario".into());
         }
-        return varied(scenario, variation, args);
+        Ok(())
     }
-    match (&*scenarios, args.seeds) {
-        ([scenario], None) => one(scenario, args),
-        _ if args.trace.is_some() || args.report.is_some() || args.write_plan.is_some() || args.variation.is_some() => {
-            os::err("error: --trace, --report, --write-plan and --variation are for one scenario\n");
-            BAD_INPUT
-        }
-        _ => sweep::run(&scenarios, args),
-    }
+}
+
+/// Reads the value of `--variation`.
+pub fn read_variation(text: &str) -> Result<Vec<Branch>, String> {
+    // seen.jsonl has the JSON inside a string, which may be pasted with or without its quotes.
+    let unquoted = serde_json::from_str::<String>(&format!("\"{}\"", text.trim_matches('"')));
+
+    erased::from_json(unquoted.as_deref().unwrap_or(text)).map_err(|error| {
+        format!("--variation: {error}; give the field `variation` of one line of seen.jsonl, or leave the flag out if it has none")
+    })
 }
 
 /// As [`available`], where the engine may also be the live one.
 pub fn can_run(engine: EngineKind, scenario: &Scenario) -> bool {
     match engine {
-        _ if upstream::chosen().is_some() => super::upstream::takes(scenario, engine),
+        _ if scenario.upstream.is_some() => super::upstream::takes(scenario, engine),
         EngineKind::Live => os::or_error(runner::live::refusal(scenario).map_or(Ok(()), Err)).is_some(),
         simulator => available(simulator),
     }
@@ -191,123 +172,6 @@ pub fn available(engine: EngineKind) -> bool {
         os::err(&format!("error: {why}\n"));
     }
     available.is_ok()
-}
-
-fn one(scenario: &Scenario, args: &Args) -> u8 {
-    let seed = args.seed.or(scenario.spec.seed).unwrap_or_default();
-    let unwritten = args.write_plan.as_deref().filter(|_| args.variation.is_none() && !super::upstream::is_restarted());
-    if let Some(Err(why)) = unwritten.map(|path| write_plan(scenario, seed, &[], path)) {
-        os::err(&format!("error: {why}\n"));
-        return BAD_INPUT;
-    }
-    if let Some(taken) =
-        args.report.as_deref().filter(|path| files::read(path).is_some_and(|text| !page::is_page(&text)))
-    {
-        os::err(&format!("error: {} already exists and is not a report; choose another name\n", taken.display()));
-        return BAD_INPUT;
-    }
-    let Ok(trace) = trace_file(args.trace.as_deref()) else { return BAD_INPUT };
-    let trace = match args.trace_format {
-        TraceFormat::Text => trace,
-        TraceFormat::Perfetto => trace.map(perfetto),
-    };
-    let film = args.report.is_some().then(Film::default);
-    let trace = match (trace, film.as_ref().map(Film::trace)) {
-        (Some(trace), Some(film)) => Some(Box::new(Both(trace, film)) as Box<dyn Write>),
-        (trace, film) => trace.or(film),
-    };
-    let options = Options { seed, engine: args.engine, trace };
-    let outcome = if let Some(directory) = upstream::chosen() {
-        let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
-        let mut film = film.clone().map_or_else(|| Box::new(Silent) as Box<dyn Progress>, |film| Box::new(film));
-        let ran = super::upstream::run(directory, scenario, options, &mut progress::Both(&mut *progress, &mut *film));
-        let Some(outcome) = os::or_error(ran) else { return BAD_INPUT };
-        FailOn::apply(args.fail_on, outcome)
-    } else if args.engine == EngineKind::Live {
-        let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
-        let Some(outcome) = os::or_error(runner::live::run(scenario, seed, &mut *progress)) else { return BAD_INPUT };
-        FailOn::apply(args.fail_on, outcome)
-    } else {
-        let mut progress = watcher(scenario, seed, args);
-        let mut film = film.clone().map_or_else(|| Box::new(Silent) as Box<dyn Progress>, |film| Box::new(film));
-        let trial = Trial { scenario, engine: args.engine, seed };
-        let told = guarded(&trial, || runner::run(scenario, options, &mut progress::Both(&mut *progress, &mut *film)));
-        FailOn::apply(args.fail_on, Outcome { plant: args.plant.map(|bug| bug.to_string()), ..told })
-    };
-    if let (Some(path), Some(film)) = (&args.report, film)
-        && let Err(error) = files::write(path, &page::page(film, &outcome, &os::program()))
-    {
-        os::lost(&path.display().to_string(), &error);
-    }
-    if let Some(folder) = &args.failures {
-        let mut failures = Failures::new(folder, Duration::from_secs(args.patience));
-        sweep::keep(&mut failures, scenario, &outcome, args);
-    }
-    let (cases, totals) = ([ci::Case::of(&outcome, &os::program())], Totals::of(std::slice::from_ref(&outcome)));
-    match args.format {
-        Format::Json => os::json(&sweep::Told::new(&outcome)),
-        Format::Text if args.quiet => {
-            os::painted(report::ending(&outcome, &os::program(), os::out_paint()).trim_start())
-        }
-        Format::Text
-            if os::out_is_terminal() && !args.full && outcome.verdict == Verdict::Pass && outcome.as_declared() =>
-        {
-            os::painted(&brief(&outcome, &os::program(), os::out_paint()))
-        }
-        Format::Text => os::painted(&report::report(&outcome, &os::program(), os::out_paint())),
-        Format::Junit => os::out(&ci::junit_with(&cases, &totals)),
-        Format::Markdown => os::out(&(ci::markdown(&cases) + &ci::coverage(&totals))),
-    }
-    outcome.verdict.exit_code()
-}
-
-fn varied(scenario: &Scenario, variation: &str, args: &Args) -> u8 {
-    // seen.jsonl has the JSON inside a string, which may be pasted with or without its quotes.
-    let unquoted = serde_json::from_str::<String>(&format!("\"{}\"", variation.trim_matches('"')));
-    let read = erased::from_json::<Vec<Branch>>(unquoted.as_deref().unwrap_or(variation))
-        .map_err(|error| format!("--variation: {error}; give the field `variation` of one line of seen.jsonl, or leave the flag out if it has none"));
-    let Some(variation) = os::or_error(read) else { return BAD_INPUT };
-    let Some(path) = &args.write_plan else {
-        if args.format != Format::Json || args.trace.is_some() || args.report.is_some() || args.failures.is_some() {
-            os::err("error: a variation is replayed from its plan; add --write-plan FILE\n");
-            return BAD_INPUT;
-        }
-        return for_hunt(scenario, &variation, args);
-    };
-    let seed = args.seed.or(scenario.spec.seed).unwrap_or_default();
-    // From the file, so that the report names what reproduces the run.
-    let written = os::or_error(write_plan(scenario, seed, &variation, path));
-    let plan = written.and_then(|()| scenario::open_all(&[path.display().to_string()]));
-    plan.map_or(BAD_INPUT, |plan| one(&plan[0], args))
-}
-
-/// Prints the outcome and the feedback, a line each.
-fn for_hunt(scenario: &Scenario, variation: &[Branch], args: &Args) -> u8 {
-    let (trial, mut feedback) = (Trial { scenario, engine: args.engine, seed: args.seed.unwrap_or_default() }, None);
-    let outcome = guarded(&trial, || {
-        let (outcome, own) =
-            runner::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace: None }, variation);
-        feedback = Some(own);
-        Outcome { plant: args.plant.map(|bug| bug.to_string()), ..outcome }
-    });
-    os::json(&outcome);
-    os::json(&feedback);
-    outcome.verdict.exit_code()
-}
-
-/// Writes the plain scenario that a seed makes of a storm.
-fn write_plan(scenario: &Scenario, seed: Seed, variation: &[Branch], path: &Path) -> Result<(), String> {
-    let shown = path.display();
-    if path.exists() {
-        return Err(format!("{shown} already exists; choose another name"));
-    }
-    let plan = storm::varied(scenario, seed, variation).map_err(|why| why.to_string())?;
-    let plan = plan.ok_or_else(|| format!("{} has no `storm`, so there is no plan to write", scenario.path))?;
-    let spec = saved_as(&plan.spec, &scenario.path, path);
-    if let Err(error) = files::write(path, &plan.text_with(&spec)) {
-        os::lost(&shown.to_string(), &error);
-    }
-    Ok(())
 }
 
 /// Where the trace goes that was asked for; prints why it cannot.
@@ -323,17 +187,6 @@ pub fn guarded(trial: &Trial<'_>, run: impl FnOnce() -> Outcome) -> Outcome {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
         children::died(trial, Verdict::Crash, format!("the harness panicked: {}", message(&*panic)))
     })
-}
-
-/// Who watches the run.
-fn watcher(scenario: &Scenario, seed: Seed, args: &Args) -> Box<dyn Progress> {
-    if args.quiet {
-        Box::new(Silent)
-    } else if os::err_is_terminal() {
-        Box::new(Live::new(&scenario.spec.name, seed, os::err_paint()))
-    } else {
-        Box::new(Lines::default())
-    }
 }
 
 /// The text of a panic.

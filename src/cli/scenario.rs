@@ -1,9 +1,9 @@
 //! Finding and loading the scenario that a command names.
 
 use super::os;
-use crate::scenario::{LoadError, Scenario, load, planted};
-use crate::search::source;
-pub use crate::search::source::{FOLDER, is_manifest};
+use crate::cache::scenario::{LoadError, Scenario, load, planted};
+use crate::cache::search::source;
+pub use crate::cache::search::source::{FOLDER, is_manifest};
 use crate::world::engine::EngineKind;
 
 /// Folders in it that are looked through too.
@@ -11,13 +11,19 @@ const FOLDERS: [&str; 5] = ["storms", "regress", "hazards", "planted", "transcri
 
 /// Loads a scenario by path, or by name from the folder of scenarios or from those that come with the program. Prints every mistake.
 pub fn open(named: &str) -> Option<Scenario> {
-    if stormglass_exec::Scenario::is_at(std::path::Path::new(named)) {
+    open_on(named, None)
+}
+
+/// As [`open`], to run on the real Alluxio in `upstream` if that is given.
+pub fn open_on(named: &str, upstream: Option<&str>) -> Option<Scenario> {
+    if stormglass_exec::Scenario::is_at(std::path::Path::new(&resolve(named))) {
         os::err(&format!(
             "error: {named} is a scenario of executables; only run, check, hunt, shrink and explain take one\n"
         ));
         return None;
     }
-    match load(&resolve(named), &os::read).map_err(|error| meant(named, error)) {
+    let loaded = load(&resolve(named), &os::read).map_err(|error| meant(named, error));
+    match loaded.map(|scenario| Scenario { upstream: upstream.map(String::from), ..scenario }) {
         Ok(scenario) => match scenario.bugs() {
             Some(planted) if !planted::POSSIBLE => {
                 os::err(&format!(
@@ -46,7 +52,7 @@ pub fn print(LoadError(mistakes): &LoadError) {
 }
 
 /// Loads all that are named; a folder stands for the scenarios in it. Prints every mistake.
-pub fn open_all(named: &[String]) -> Option<Vec<Scenario>> {
+pub fn open_all(named: &[String], upstream: Option<&str>) -> Option<Vec<Scenario>> {
     let mut paths = Vec::new();
     for name in named {
         match yaml_files(name) {
@@ -62,7 +68,7 @@ pub fn open_all(named: &[String]) -> Option<Vec<Scenario>> {
             Err(_) => paths.push(name.clone()),
         }
     }
-    paths.iter().map(|path| open(path)).collect()
+    paths.iter().map(|path| open_on(path, upstream)).collect()
 }
 
 /// The scenarios and manifests in a folder; of one that is not there, those that come with the program.
@@ -92,7 +98,7 @@ pub fn known(folder: &str) -> std::io::Result<Vec<String>> {
 }
 
 /// `goosefs-leader-crash` is short for `scenarios/goosefs-leader-crash.yaml`.
-fn resolve(named: &str) -> String {
+pub fn resolve(named: &str) -> String {
     if os::exists(named) || named.contains('/') || named.ends_with(".yaml") {
         return named.into();
     }

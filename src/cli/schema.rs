@@ -1,12 +1,13 @@
 //! `stormglass schema`: the JSON Schema of scenario files, and what becomes of the fields of manifests.
 
 use super::{BAD_INPUT, os};
+use crate::cache::scenario::schema::schema;
 use crate::kube::kind::fields;
-use crate::scenario::schema::schema;
 
 const EXAMPLES: &str = "\
 Examples:
   stormglass schema > scenarios/schema.json
+  stormglass schema executables > executables.schema.json
   stormglass schema StatefulSet
   stormglass schema all | grep refused
 
@@ -17,7 +18,8 @@ An editor with a YAML language server completes and checks a scenario that begin
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// List the fields of this Kubernetes kind that are simulated, ignored or refused: `StatefulSet`, or `all`.
+    /// `executables` prints the schema of scenarios of executables. A Kubernetes kind such as `StatefulSet`, or `all`, lists the fields
+    /// that are simulated, ignored or refused.
     kind: Option<String>,
 }
 
@@ -25,6 +27,7 @@ pub struct Args {
 pub fn run(args: &Args) -> u8 {
     let text = match args.kind.as_deref() {
         None => Some(schema()),
+        Some("executables") => Some(stormglass_exec::schema()),
         Some("all") => Some(fields::pages()),
         Some(kind) => fields::page(kind),
     };

@@ -1,10 +1,11 @@
-//! The arguments that `shrink` and `explain` share.
+//! What `shrink` and `explain` share.
 
-use std::time::Duration;
+use std::path::Path;
 
-use super::{os, scenario};
+use super::timeout::Timeout;
+use super::{os, upstream};
 use crate::base::Seed;
-use crate::search::variants::Variants;
+use crate::harness::search::failures;
 
 /// A failure, and how it is searched.
 #[derive(Debug, clap::Args)]
@@ -17,12 +18,14 @@ pub struct Search {
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
-    /// Wall-clock seconds after which one run is killed.
-    #[arg(long = "timeout", alias = "patience", value_name = "SECONDS", default_value_t = 60)]
-    patience: u64,
+    /// Wall-clock time after which one run is killed, such as 90s or 20m.
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "60s")]
+    pub timeout: Timeout,
     /// Print no progress.
     #[arg(long, short)]
     pub quiet: bool,
+    #[command(flatten)]
+    pub upstream: upstream::Flag,
 }
 
 impl Search {
@@ -30,12 +33,9 @@ impl Search {
         self.jobs.unwrap_or_else(os::cores)
     }
 
-    pub const fn timeout(&self) -> Duration {
-        Duration::from_secs(self.patience)
-    }
-
-    /// The variants of a scenario file; prints what is wrong with it.
-    pub fn variants(&self, path: &str) -> Option<Variants> {
-        os::or_error(Variants::new(scenario::open(path)?, self.seed, self.timeout()))
+    /// The plan of a failure folder; any other path as it is.
+    pub fn plan(&self) -> String {
+        let inside = failures::plan(Path::new(&self.failure));
+        if inside.exists() { inside.to_string_lossy().into_owned() } else { self.failure.clone() }
     }
 }

@@ -25,6 +25,11 @@ impl Seeds {
         Seed(self.first)
     }
 
+    /// How many there are.
+    pub const fn count(self) -> u64 {
+        self.last - self.first + 1
+    }
+
     /// All of them, ascending.
     pub fn all(self) -> Vec<Seed> {
         (self.first..=self.last).map(Seed).collect()

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use super::search::Search;
-use super::{BAD_INPUT, executables, os, run};
+use super::system::{self, Ended};
+use super::{BAD_INPUT, os, run};
+use crate::driver::{Effort, Failure, SystemUnderTest, report_shrunk, shell_word};
 use crate::harness::search::failures::shrunk;
-use crate::scenario::Span;
-use crate::search::failures::report_shrunk;
-use crate::search::variants::{Effort, Shrunk, plan_of};
+use crate::harness::value::Span;
 
 const EXAMPLES: &str = "\
 Removes steps, hosts, clients and parameters, and rounds durations, as long as the failure keeps its signature and cause. The result is a plain scenario, written next to the input with `-small` in its name and updated after each reduction. Repeat the command to continue from that file.
@@ -22,54 +22,84 @@ Examples:
 #[command(after_help = EXAMPLES)]
 pub struct Args {
     #[command(flatten)]
-    search: Search,
+    pub search: Search,
     /// Wall-clock time limit; the smallest scenario found by then is the result.
     #[arg(long = "for", value_name = "TIME", default_value = "5m")]
     lasting: Span,
     /// Output file.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    #[command(flatten)]
-    pub upstream: super::upstream::Flag,
+}
+
+/// Where the result goes.
+pub struct Files {
+    out: PathBuf,
+    /// The failure folder whose reports are to describe the result.
+    folder: Option<PathBuf>,
+}
+
+/// What a system's summary has of its own.
+pub struct Wording {
+    /// What it calls the steps that are counted.
+    pub steps: &'static str,
+    /// The end of the command that reproduces the result.
+    pub flags: String,
 }
 
 /// Shrinks; gives the exit code.
 pub fn run(args: &Args) -> u8 {
-    let (named, began) = (&args.search.failure, os::now());
-    let path = plan_of(named);
-    let out = args.out.clone().unwrap_or_else(|| shrunk(Path::new(&path)));
+    let plan = args.search.plan();
+    let out = args.out.clone().unwrap_or_else(|| shrunk(Path::new(&plan)));
     if out.exists() && args.out.is_some() {
         os::err(&format!("error: {} already exists; choose another name\n", out.display()));
         return BAD_INPUT;
     }
-    let from = if out.exists() { out.to_string_lossy().into_owned() } else { path.clone() };
-    let in_folder = path != *named && args.out.is_none();
-    let shrink = |all: &[_]| executables::shrink(all, &args.search, &out, args.lasting.0, in_folder);
-    if let Some(code) = executables::with(std::slice::from_ref(&from), args.search.timeout(), shrink) {
-        return code;
-    }
-    let Some(variants) = args.search.variants(&from) else { return BAD_INPUT };
-    let (bar, interrupted) = (run::bar(0, args.search.quiet), os::interrupts());
+
+    let is_in_folder = plan != args.search.failure && args.out.is_none();
+    let folder = is_in_folder.then(|| PathBuf::from(&args.search.failure));
+
+    // It goes on from the result of an earlier command.
+    let from = if out.exists() { out.to_string_lossy().into_owned() } else { plan };
+    system::carry_out(&[from], &args.search.upstream, |system| system.shrink(args, &Files { out, folder }))
+}
+
+/// Shrinks a failure of any system.
+pub fn shrink<S: SystemUnderTest>(
+    system: &S,
+    mut failure: Failure<'_, S>,
+    args: &Args,
+    files: &Files,
+    wording: &Wording,
+) -> Ended {
+    let Wording { steps, flags } = wording;
+    let out = files.out.to_string_lossy();
+
+    let began = os::now();
+    let interrupted = os::interrupts();
+    let is_over = || interrupted() || began.elapsed() >= args.lasting.0;
+
+    let bar = run::bar(0, args.search.quiet);
     let progress = |runs, left| {
-        bar.set_message(format!("{left} steps left after {runs} runs"));
+        bar.set_message(format!("{left} {steps} left after {runs} runs"));
         bar.tick();
     };
-    let effort =
-        Effort { jobs: args.search.jobs(), time: args.lasting.0, interrupted: &interrupted, progress: &progress };
-    let result = variants.shrink(&out, &effort);
+    let shrunk =
+        failure.shrink(&files.out, &Effort { jobs: args.search.jobs(), is_over: &is_over, progress: &progress });
     bar.finish_and_clear();
-    let Some(Shrunk { signature, before, after, runs, written }) = os::or_error(result) else { return BAD_INPUT };
-    let reported = |()| if in_folder { report_shrunk(Path::new(named), args.search.timeout()) } else { Ok(()) };
-    if let Err(error) = written.and_then(reported) {
-        os::lost(&out.display().to_string(), &error);
+
+    let written = match (shrunk.written, &files.folder) {
+        (Ok(()), Some(folder)) => report_shrunk(system, folder).map(drop),
+        (written, _) => written,
+    };
+    if let Err(error) = written {
+        os::lost(&out, &error);
     }
-    let told =
-        format!("{signature}: {before} steps before, {after} now; {runs} runs in {} s", began.elapsed().as_secs());
-    os::out(&format!(
-        "{told}\nreproduce: {} run {}{}\n",
-        os::program(),
-        out.display(),
-        crate::outcome::upstream::flag()
-    ));
-    0
+    if !shrunk.is_confirmed {
+        return Err(format!("{out}: the smallest plan does not fail the same way again"));
+    }
+
+    let counts = format!("{} {steps} before, {} now", shrunk.before, shrunk.after);
+    os::out(&format!("{}: {counts}; {} runs in {} s\n", failure.signature, shrunk.runs + 1, began.elapsed().as_secs()));
+    os::out(&format!("reproduce: {} run {}{flags}\n", os::program(), shell_word(&out)));
+    Ok(0)
 }

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::os;
-use crate::outcome::progress::Progress;
-use crate::outcome::{Outcome, upstream};
-use crate::runner::Options;
-use crate::runner::upstream::{Installation, Ran, refusal};
-use crate::scenario::Scenario;
+use crate::cache::outcome::Outcome;
+use crate::cache::outcome::progress::Progress;
+use crate::cache::runner::Options;
+use crate::cache::runner::upstream::{Installation, Ran, refusal};
+use crate::cache::scenario::Scenario;
 use crate::world::engine::EngineKind;
 
 /// The spin loops that a run cuts, as JSON.
@@ -31,19 +31,23 @@ fn open(directory: &Path) -> Result<Installation, String> {
 }
 
 impl Flag {
-    /// Makes it hold for all runs. False if the directory cannot be used, which is printed.
-    pub fn choose(&self) -> bool {
-        let choose = |directory: &Path| {
-            let absolute = open(directory).and_then(|_| directory.canonicalize().map_err(|error| error.to_string()));
-            absolute.map(|path| upstream::choose(path.display().to_string()))
-        };
-        os::or_error(self.upstream.as_deref().map_or(Ok(()), choose)).is_some()
+    /// Its directory as an absolute path, if it is given.
+    ///
+    /// # Errors
+    /// Why the directory cannot be used.
+    pub fn directory(&self) -> Result<Option<String>, String> {
+        let Some(directory) = &self.upstream else { return Ok(None) };
+        open(directory)?;
+
+        let absolute = directory.canonicalize().map_err(|error| error.to_string())?;
+        Ok(Some(absolute.display().to_string()))
     }
 }
 
-/// Whether the scenario can run on what was chosen; prints why not.
+/// Whether the scenario can run on its cache; prints why not.
 pub fn takes(scenario: &Scenario, engine: EngineKind) -> bool {
-    os::or_error(upstream::chosen().and_then(|_| refusal(scenario, engine)).map_or(Ok(()), Err)).is_some()
+    let refusal = scenario.upstream.as_ref().and_then(|_| refusal(scenario, engine));
+    os::or_error(refusal.map_or(Ok(()), Err)).is_some()
 }
 
 /// Whether this process is a new start of a run that has begun already.
@@ -74,7 +78,7 @@ pub fn run(
         return Err(again(&["unshare", "--user", "--map-root-user", "--net"], (ISOLATED, "1")));
     }
     let cuts: Vec<u64> = std::env::var(CUTS).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
-    match crate::runner::upstream::run(scenario, (&open(Path::new(directory))?, &cuts), options, progress)? {
+    match crate::cache::runner::upstream::run(scenario, (&open(Path::new(directory))?, &cuts), options, progress)? {
         Ran::Judged(outcome) => Ok(*outcome),
         Ran::NeedsCuts(cuts) => {
             os::err("a thread spins without a system call; the run starts again, and cuts that loop\n");

@@ -4,6 +4,7 @@ use std::fmt::{self, Write};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use stormglass_lab::__private::{FailureKind, Findings};
 use stormglass_lab::base::visible;
 use stormglass_lab::session::Answer;
 
@@ -23,27 +24,45 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    const fn row(self) -> (&'static str, u8) {
+    pub const fn exit_code(self) -> u8 {
         match self {
-            Self::Pass => ("pass", 0),
-            Self::BadInput => ("bad input", 2),
-            Self::SafetyViolation => ("safety violation", 10),
-            Self::LivenessViolation => ("liveness violation", 11),
-            Self::Vacuous => ("vacuous", 13),
-            Self::Nondeterministic => ("nondeterministic", 14),
-            Self::Crash => ("crash", 15),
-            Self::OverBudget => ("over budget", 16),
+            Self::Pass => 0,
+            Self::BadInput => 2,
+            Self::SafetyViolation => 10,
+            Self::LivenessViolation => 11,
+            Self::Vacuous => 13,
+            Self::Nondeterministic => 14,
+            Self::Crash => 15,
+            Self::OverBudget => 16,
         }
     }
+}
 
-    pub const fn exit_code(self) -> u8 {
-        self.row().1
+impl From<FailureKind> for Verdict {
+    fn from(kind: FailureKind) -> Self {
+        match kind {
+            FailureKind::Violation => Self::SafetyViolation,
+            FailureKind::Crash => Self::Crash,
+            FailureKind::Stuck => Self::LivenessViolation,
+            FailureKind::Stopped | FailureKind::Undecided => Self::OverBudget,
+            FailureKind::Mistake => Self::BadInput,
+            FailureKind::Unchecked => Self::Vacuous,
+        }
     }
 }
 
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.row().0)
+        f.write_str(match self {
+            Self::Pass => "pass",
+            Self::BadInput => "bad input",
+            Self::SafetyViolation => "safety violation",
+            Self::LivenessViolation => "liveness violation",
+            Self::Vacuous => "vacuous",
+            Self::Nondeterministic => "nondeterministic",
+            Self::Crash => "crash",
+            Self::OverBudget => "over budget",
+        })
     }
 }
 
@@ -65,6 +84,7 @@ impl Outcome {
         Self { seed, verdict, message, log: Vec::new(), booted: false, answer: Answer::default() }
     }
 
+    /// Empty if the run was killed, or never began.
     pub fn trace_hash(&self) -> &str {
         &self.answer.trace_hash
     }
@@ -74,58 +94,93 @@ impl Outcome {
         self.booted
     }
 
-    /// What two runs of one seed must agree on.
-    pub(crate) fn result(&self) -> impl PartialEq {
-        (self.trace_hash(), self.verdict, &self.message, &self.answer.counts, &self.answer.reached)
-    }
-
     /// The name of its failure folder; none after a pass.
     pub fn signature(&self) -> Option<String> {
-        let own = self
-            .answer
-            .signature
-            .as_ref()
-            .map(|own| own.trim_start_matches("mistake-in-the-").trim_start_matches("test-").to_owned());
-        (self.verdict != Verdict::Pass).then(|| own.unwrap_or_else(|| self.verdict.to_string().replace(' ', "-")))
+        if self.verdict == Verdict::Pass {
+            return None;
+        }
+
+        match &self.answer.signature {
+            // The lab names a run that shows nothing after its message, which begins with these words.
+            Some(own) => Some(own.trim_start_matches("mistake-in-the-").trim_start_matches("test-").to_owned()),
+            None => Some(self.verdict.to_string().replace(' ', "-")),
+        }
     }
 
     pub fn headline(&self, scenario: &str) -> String {
-        let first = self.message.lines().next().map(|line| format!(": {line}")).unwrap_or_default();
-        visible(&format!("{scenario}, seed {}: {}{first}", self.seed, self.verdict)).into_owned()
+        let mut line = format!("{scenario}, seed {}: {}", self.seed, self.verdict);
+        if let Some(first) = self.message.lines().next() {
+            line += &format!(": {first}");
+        }
+        visible(&line).into_owned()
     }
 
-    /// With `brief`, only the verdict and the trace's hash.
+    /// With `brief`, only the warnings, the known bugs, the verdict and the trace's hash.
     pub fn text(&self, scenario: &str, brief: bool) -> String {
-        let (answer, mut text) = (&self.answer, String::new());
+        let has_trace = !self.trace_hash().is_empty();
+        let mut text = String::new();
+
         if !brief && !self.log.is_empty() {
-            self.log.iter().for_each(|line| _ = writeln!(text, "{line}"));
-            text.push('\n');
+            let _ = writeln!(text, "{}\n", self.log.join("\n"));
         }
-        answer.warnings.iter().for_each(|warning| _ = writeln!(text, "warning: {warning}"));
-        if !brief && !answer.trace_hash.is_empty() {
-            let counts: String = answer.counts.iter().map(|(what, count)| format!(", {count} {what}")).collect();
-            let _ = writeln!(text, "{:.1} simulated seconds{counts}", answer.ended.elapsed().as_secs_f64());
-            answer.storms.summary().iter().for_each(|summary| _ = writeln!(text, "{summary}"));
-            answer
-                .declared
-                .iter()
-                .filter(|name| !answer.reached.contains_key(*name))
-                .for_each(|name| _ = writeln!(text, "not reached: {name}"));
+        for warning in &self.answer.warnings {
+            let _ = writeln!(text, "warning: {warning}");
         }
+        if !brief && has_trace {
+            text += &self.figures();
+        }
+        for (signature, times) in self.answer.known() {
+            let _ = writeln!(text, "known bug, {times} times: {signature}");
+        }
+
         let _ = writeln!(text, "{}", self.headline(scenario));
-        self.message.lines().skip(1).for_each(|line| _ = writeln!(text, "{line}"));
-        if !answer.trace_hash.is_empty() {
-            let _ = writeln!(text, "trace {}", answer.trace_hash);
+        for line in self.message.lines().skip(1) {
+            let _ = writeln!(text, "{line}");
+        }
+        if has_trace {
+            let _ = writeln!(text, "trace {}", self.trace_hash());
         }
         visible(&text).into_owned()
     }
 
-    pub fn json(&self, scenario: &str) -> Value {
+    /// How much the run has done.
+    fn figures(&self) -> String {
         let answer = &self.answer;
+
+        let mut text = format!("{:.1} simulated seconds", answer.ended.elapsed().as_secs_f64());
+        for (what, count) in &answer.counts {
+            let _ = write!(text, ", {count} {what}");
+        }
+        text.push('\n');
+
+        if let Some(summary) = answer.storms.summary() {
+            let _ = writeln!(text, "{summary}");
+        }
+        for marker in answer.declared.iter().filter(|marker| !answer.reached.contains_key(*marker)) {
+            let _ = writeln!(text, "not reached: {marker}");
+        }
+        text
+    }
+
+    /// `reproduce` is the command that repeats the run.
+    pub fn json(&self, scenario: &str, reproduce: &str) -> Value {
+        let answer = &self.answer;
+
         json!({
-            "scenario": scenario, "seed": self.seed, "verdict": self.verdict, "signature": self.signature(), "message": self.message,
-            "trace_hash": answer.trace_hash, "faults": answer.storms, "counts": answer.counts, "reached": answer.reached,
-            "warnings": answer.warnings, "machine": answer.machine, "cuts": answer.cuts,
+            "scenario": scenario,
+            "seed": self.seed,
+            "verdict": self.verdict,
+            "signature": self.signature(),
+            "message": self.message,
+            "trace_hash": answer.trace_hash,
+            "faults": answer.storms,
+            "counts": answer.counts,
+            "reached": answer.reached,
+            "known": answer.known(),
+            "warnings": answer.warnings,
+            "machine": answer.machine,
+            "cuts": answer.cuts,
+            "reproduce": reproduce,
         })
     }
 }

@@ -7,16 +7,18 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::json;
 use stormglass_kernel::linux::Kernel;
-use stormglass_kernel::reports::{UNCHECKED, UNDECIDED};
 use stormglass_kernel::{Executable, Image};
+use stormglass_lab::__private::{FailureKind, Findings, Steering};
 use stormglass_lab::base::Seed;
 use stormglass_lab::harness::search::shrink::length;
-use stormglass_lab::session::{MISTAKE, Panic, Session};
-use stormglass_lab::sim::{Client, fail, mistake};
+use stormglass_lab::harness::value::Span;
+use stormglass_lab::session::{Answer, MISTAKE, Panic, Session, read_step};
+use stormglass_lab::sim::{Client, mistake};
 
 use crate::scenario::{Program, Scenario, Storm};
+use crate::worker::{Boot, Order};
 use crate::{Outcome, Verdict};
 
 /// So many consecutive seeds share a boot.
@@ -25,8 +27,9 @@ const SEEDS_PER_BOOT: u64 = 16;
 const WITHIN: Duration = Duration::from_secs(120);
 /// Between two looks at the clients.
 const SLICE: Duration = Duration::from_millis(50);
-/// Lines of output that a failure is shown with, and their width.
+/// Lines of output that a failure is shown with.
 const LINES: usize = 20;
+/// Bytes of such a line.
 const WIDTH: usize = 200;
 
 thread_local! {
@@ -50,15 +53,22 @@ impl Log {
     fn add(&mut self, mut line: String) {
         self.count += 1;
         line.truncate(line.floor_char_boundary(WIDTH));
+
         if matches!(line.split_whitespace().nth(1), Some("fault" | "ends")) {
-            return self.faults.push((self.count, line));
+            self.faults.push((self.count, line));
+            return;
         }
-        (self.others.len() == LINES).then(|| self.others.pop_front());
+
+        if self.others.len() == LINES {
+            self.others.pop_front();
+        }
         self.others.push_back((self.count, line));
     }
 
     fn lines(&self) -> Vec<String> {
-        let mut all: Vec<_> = self.faults.iter().rev().take(2 * LINES).chain(&self.others).collect();
+        let latest_faults = self.faults.iter().rev().take(2 * LINES);
+
+        let mut all: Vec<_> = latest_faults.chain(&self.others).collect();
         all.sort();
         all.into_iter().map(|(_, line)| line.clone()).collect()
     }
@@ -77,172 +87,253 @@ pub struct Play<'s> {
     pub session: Session,
     log: Rc<RefCell<Log>>,
     booted: bool,
-    /// Of a failure that this module has found.
-    verdict: Cell<Option<Verdict>>,
 }
 
 impl<'s> Play<'s> {
-    pub fn new(scenario: &'s Scenario, image: Image, seed: u64, trace: Option<Box<dyn Write>>, report: bool) -> Self {
-        let log = Rc::new(RefCell::new(Log::default()));
-        let into = log.clone();
+    pub fn new(boot: &'s Boot, image: Image, trace: Option<Box<dyn Write>>) -> Self {
         std::panic::set_hook(Box::new(|_| PANICKED.set(true)));
-        let session = Session::new(Seed(boot_of(seed)), trace, report, move |line| into.borrow_mut().add(line));
-        Self { scenario, image, session, log, booted: false, verdict: Cell::new(None) }
+
+        let log = Rc::new(RefCell::new(Log::default()));
+        let show = {
+            let log = log.clone();
+            move |line| log.borrow_mut().add(line)
+        };
+
+        let has_report = boot.alone.as_ref().is_some_and(|outputs| outputs.report.is_some());
+        let session = Session::start(Seed(boot_of(boot.seed)), trace, has_report, boot.gives_feedback, show);
+        Self { scenario: &boot.scenario, image, session, log, booted: false }
     }
 
     pub fn kernel(&self) -> Rc<Kernel> {
         Kernel::of(&self.session.sim).unwrap_or_else(|why| mistake(&why))
     }
 
+    /// Starts the servers, and runs the setup.
+    pub fn boot(&mut self) -> Result<(), Panic> {
+        catch_unwind(AssertUnwindSafe(|| {
+            self.session.phase("boot");
+            self.start_servers();
+
+            // A storm needs to know the other ends of the servers' links.
+            for host in self.scenario.clients.iter().flat_map(|program| &program.hosts) {
+                self.session.sim.machine(host);
+            }
+
+            for program in &self.scenario.setup {
+                self.wait("setup", self.start(program));
+            }
+        }))?;
+
+        self.booted = true;
+        Ok(())
+    }
+
+    /// Runs the clients under the faults, and then the checks.
+    pub fn run(&mut self, order: &Order) -> Result<(), Panic> {
+        catch_unwind(AssertUnwindSafe(|| {
+            let fixed_steps = order.steps.as_deref().filter(|_| !order.has_storm);
+            self.session.reseed(Seed(order.seed), fixed_steps);
+            self.kernel().reseed(Seed(order.seed));
+            self.session.tolerate(self.scenario.known.clone());
+
+            self.session.phase("faults");
+            self.start_faults(order);
+            let clients = self.run_clients();
+            self.session.sim.heal();
+
+            self.session.phase("recovery");
+            self.wait("client", clients);
+
+            self.session.phase("checks");
+            for program in &self.scenario.checks {
+                self.wait("check", self.start(program));
+            }
+        }))?;
+
+        self.session.finish()
+    }
+
+    fn start_servers(&self) {
+        let sim = &self.session.sim;
+
+        for program in &self.scenario.servers {
+            for (index, host) in program.hosts.iter().enumerate() {
+                self.executable(program, index).server(sim, host);
+                if program.may_crash {
+                    sim.may_crash(host);
+                }
+            }
+        }
+    }
+
+    fn start_faults(&self, order: &Order) {
+        let sim = &self.session.sim;
+        let steps = order.steps.as_deref().unwrap_or_default();
+
+        // A step may name the host of a check, which does not exist yet.
+        for host in steps.iter().flat_map(read_step).flat_map(|(_, hosts)| hosts) {
+            sim.machine(&host);
+        }
+
+        match &self.scenario.storm {
+            Some(storm) if order.has_storm => {
+                self.session.open_with(steps, storm.lasting.map(Span::get));
+                self.session.vary(order.variation.clone().unwrap_or_default());
+                self.start_storm(storm);
+            }
+            _ if order.steps.is_some() => sim.storm_named(&[], self.scenario.lasting.0),
+            _ => {}
+        }
+    }
+
+    fn start_storm(&self, storm: &Storm) {
+        fn names(names: &[String]) -> Vec<&str> {
+            names.iter().map(String::as_str).collect()
+        }
+
+        // As in its plan, which has no `storm`.
+        let lasting = self.scenario.lasting.0;
+        match &storm.only {
+            Some(only) => self.session.sim.storm_named(&names(only), lasting),
+            None => self.session.sim.full_storm_without(&names(&storm.without), lasting),
+        }
+    }
+
+    /// Lets the scenario's time pass. Returns the clients that still run.
+    fn run_clients(&self) -> Vec<Started<'s>> {
+        let sim = &self.session.sim;
+        let mut clients = self.scenario.clients.iter().flat_map(|program| self.start(program)).collect();
+
+        let end = sim.now() + self.scenario.lasting.0;
+        while sim.now() < end {
+            self.advance(SLICE.min(end - sim.now()), &mut clients);
+        }
+        clients
+    }
+
+    /// The program on its host with this index.
     fn executable(&self, program: &Program, index: usize) -> Executable {
-        let (scenario, host) = (self.scenario, &program.hosts[index]);
+        let scenario = self.scenario;
+        let host = &program.hosts[index];
         let expand = |text: &str| text.replace("$(HOSTNAME)", host).replace("$(NUMBER)", &(index + 1).to_string());
-        let mut own = Executable::new(&self.image, program.command.iter().map(|word| expand(word)));
-        own = own.env("STORMGLASS_SECONDS", scenario.lasting.0.as_secs_f64().to_string());
-        own = scenario.env.iter().chain(&program.env).fold(own, |own, (name, value)| own.env(name, expand(value)));
-        own = program.files.iter().fold(own, |own, (path, text)| own.file(path, expand(text.text())));
-        own = program.directory.iter().fold(own, |own, path| own.current_dir(path));
-        own = program.user.iter().fold(own, |own, id| own.user(*id, *id));
-        own = program.cpus.iter().fold(own, |own, cpus| own.cpus(*cpus));
-        own = if program.dirsync { own.dirsync() } else { own };
-        own = if program.auto_da_alloc { own.auto_da_alloc() } else { own };
-        own = program.spin_limit.iter().fold(own, |own, limit| own.spin_limit(limit.0));
-        scenario.allow_unsupported.iter().fold(own, |own, call| own.allow_unsupported(call))
+
+        let mut executable = Executable::new(&self.image, program.command.iter().map(|word| expand(word)));
+        executable = executable.env("STORMGLASS_SECONDS", scenario.lasting.0.as_secs_f64().to_string());
+        for (name, value) in scenario.env.iter().chain(&program.env) {
+            executable = executable.env(name, expand(value));
+        }
+        for (path, text) in &program.files {
+            executable = executable.file(path, expand(text.text()));
+        }
+        for call in &scenario.allow_unsupported {
+            executable = executable.allow_unsupported(call);
+        }
+
+        if let Some(directory) = &program.directory {
+            executable = executable.current_dir(directory);
+        }
+        if let Some(user) = program.user {
+            executable = executable.user(user, user);
+        }
+        if let Some(cpus) = program.cpus {
+            executable = executable.cpus(cpus);
+        }
+        if let Some(limit) = program.spin_limit {
+            executable = executable.spin_limit(limit.0);
+        }
+        if program.dirsync {
+            executable = executable.dirsync();
+        }
+        if program.auto_da_alloc {
+            executable = executable.auto_da_alloc();
+        }
+        executable
     }
 
     fn start(&self, program: &'s Program) -> Vec<Started<'s>> {
-        let (sim, within) = (&self.session.sim, program.within.map_or(WITHIN, |time| time.0));
-        let start = |(index, host): (usize, &'s String)| Started {
-            host,
-            within,
-            client: sim.start_client(host, self.executable(program, index).client(sim)),
-        };
-        program.hosts.iter().enumerate().map(start).collect()
+        let sim = &self.session.sim;
+        let within = program.within.map_or(WITHIN, Span::get);
+
+        let mut started = Vec::new();
+        for (index, host) in program.hosts.iter().enumerate() {
+            let client = sim.start_client(host, self.executable(program, index).client(sim));
+            started.push(Started { host, within, client });
+        }
+        started
     }
 
-    fn fail(&self, verdict: Verdict, message: &str) -> ! {
-        self.verdict.set(Some(verdict));
-        fail(message)
-    }
-
-    /// Lets time pass, and drops the programs that have ended well.
+    /// Lets time pass, and drops the programs that have ended.
     fn advance(&self, time: Duration, running: &mut Vec<Started<'_>>) {
         let sim = &self.session.sim;
         sim.run_for(time);
-        running.retain(|Started { host, client, .. }| match client.take() {
-            Some(Err(error)) => {
-                let verdict = if self.booted { Verdict::SafetyViolation } else { Verdict::Crash };
-                self.fail(verdict, &format!("`{host}` ended at {:.6} with an error: {error}", sim.lab().now()))
+
+        running.retain(|Started { host, client, .. }| {
+            let Some(ended) = client.take() else { return true };
+
+            if let Err(error) = ended {
+                let kind = if self.booted { FailureKind::Violation } else { FailureKind::Crash };
+                let message = format!("`{host}` ended at {:.6} with an error: {error}", sim.lab().now());
+                self.session.fail_unless_known(kind, &message);
             }
-            ended => ended.is_none(),
+            false
         });
     }
 
-    fn wait(&self, what: &str, mut running: Vec<Started<'_>>) {
-        let (sim, began) = (&self.session.sim, self.session.sim.now());
-        while !running.is_empty() {
-            if let Some(Started { host, within, .. }) = running.iter().find(|own| sim.now() - began >= own.within) {
-                self.fail(
-                    Verdict::LivenessViolation,
-                    &format!("`{host}` {what} does not end\n  it had {within:?} without a fault; see `within`"),
-                );
+    /// Waits until each program has ended. `role` is what a failure calls them.
+    fn wait(&self, role: &str, mut running: Vec<Started<'_>>) {
+        let sim = &self.session.sim;
+        let began = sim.now();
+
+        loop {
+            for Started { host, within, .. } in running.extract_if(.., |one| sim.now() - began >= one.within) {
+                let message =
+                    format!("`{host}` {role} does not end\n  it had {within:?} without a fault; see `within`");
+                self.session.fail_unless_known(FailureKind::Stuck, &message);
+            }
+
+            if running.is_empty() {
+                return;
             }
             self.advance(SLICE, &mut running);
         }
     }
 
-    pub fn boot(&mut self) -> Result<(), Panic> {
-        let (scenario, sim) = (self.scenario, &self.session.sim);
-        catch_unwind(AssertUnwindSafe(|| {
-            self.session.phase("boot");
-            for program in &scenario.servers {
-                for (index, host) in program.hosts.iter().enumerate() {
-                    self.executable(program, index).server(sim, host);
-                    program.may_crash.then(|| sim.may_crash(host));
-                }
-            }
-            // A storm needs to know the other ends of the servers' links.
-            scenario.clients.iter().flat_map(|program| &program.hosts).for_each(|host| _ = sim.machine(host));
-            scenario.setup.iter().for_each(|program| self.wait("setup", self.start(program)));
-        }))?;
-        self.booted = true;
-        Ok(())
-    }
-
-    /// `steps` replace the storm of the seed.
-    pub fn run(&mut self, seed: u64, steps: Option<&[Value]>) -> Result<(), Panic> {
-        catch_unwind(AssertUnwindSafe(|| {
-            self.session.reseed(Seed(seed), steps);
-            self.kernel().reseed(Seed(seed));
-            let (scenario, sim, lasting) = (self.scenario, &self.session.sim, self.scenario.lasting.0);
-            let names = |names: &'s [String]| Vec::from_iter(names.iter().map(String::as_str));
-            self.session.phase("faults");
-            match &scenario.storm {
-                _ if steps.is_some() => {
-                    steps
-                        .into_iter()
-                        .flatten()
-                        .flat_map(stormglass_lab::session::read_step)
-                        .flat_map(|(_, hosts)| hosts)
-                        .for_each(|host| _ = sim.machine(&host));
-                    sim.storm_named(&[], lasting);
-                }
-                Some(Storm { only: Some(only), .. }) => sim.storm_named(&names(only), lasting),
-                Some(Storm { without, .. }) => sim.full_storm_without(&names(without), lasting),
-                None => {}
-            }
-            let (mut clients, end) =
-                (scenario.clients.iter().flat_map(|program| self.start(program)).collect(), sim.now() + lasting);
-            while sim.now() < end {
-                self.advance(SLICE.min(end - sim.now()), &mut clients);
-            }
-            sim.heal();
-            self.session.phase("recovery");
-            self.wait("client", clients);
-            self.session.phase("checks");
-            scenario.checks.iter().for_each(|program| self.wait("check", self.start(program)));
-        }))?;
-        self.session.finish()
-    }
-
+    /// Ends the run. `panic` is how it has failed.
     pub fn conclude(&mut self, seed: u64, panic: Option<&Panic>) -> Outcome {
-        let panicked = PANICKED.get();
+        let has_harness_panicked = PANICKED.get();
+
         // It fails if the trace cannot be written.
         let mut answer = match catch_unwind(AssertUnwindSafe(|| self.session.conclude(panic))) {
             Ok(answer) => answer,
             Err(why) => {
-                let why =
-                    why.downcast_ref::<String>().map_or("the run has no result", |why| why.trim_start_matches(MISTAKE));
-                return Outcome::without_run(seed, Verdict::BadInput, why.into());
+                let why = why.downcast_ref::<String>().map_or("the run has no result", String::as_str);
+                return Outcome::without_run(seed, Verdict::BadInput, why.trim_start_matches(MISTAKE).into());
             }
         };
         answer.warnings.extend(answer.machine.differences(&self.scenario.machine));
-        let said = answer.failure.as_ref().map(|(_, message)| message.as_str());
-        let (verdict, message) = match said.map(|said| (said, said.strip_prefix(MISTAKE))) {
-            // Written faults must act. A plan with a `machine` was drawn, and stands for one seed of many.
-            None if self.scenario.machine.is_empty()
-                && length(&serde_json::json!({"steps": self.scenario.steps})) > 0
-                && answer.storms.effective == 0 =>
-            {
-                (Verdict::Vacuous, "none of the steps had an effect; use the hosts while the faults last")
-            }
-            None => (Verdict::Pass, ""),
-            Some((said, _)) if panicked => (Verdict::Crash, said),
-            Some((_, Some(why))) if why.starts_with(UNCHECKED) => (Verdict::Vacuous, why),
-            Some((_, Some(why))) if why.starts_with(UNDECIDED) => (Verdict::OverBudget, why),
-            Some((_, Some(why))) => (Verdict::BadInput, why),
-            Some((said, None)) => (self.verdict.get().unwrap_or_else(|| verdict_of(said)), said),
-        };
-        let log = if verdict == Verdict::Pass { Vec::new() } else { self.log.borrow().lines() };
-        Outcome { seed, verdict, message: message.into(), log, booted: self.booted, answer }
-    }
-}
 
-/// Of a failure that the lab has found.
-fn verdict_of(message: &str) -> Verdict {
-    match message.split_once("` ") {
-        _ if message.starts_with("the simulation stopped") => Verdict::OverBudget,
-        Some((_, what)) if what.starts_with("ended at ") || what.starts_with("panicked at ") => Verdict::Crash,
-        _ => Verdict::SafetyViolation,
+        let (verdict, message) = match (answer.failure_kind(), &answer.failure) {
+            (_, Some((_, message))) if has_harness_panicked => (Verdict::Crash, message.clone()),
+            (Some(kind), Some((_, message))) => (kind.into(), message.trim_start_matches(MISTAKE).into()),
+            _ => self.why_vacuous(&answer).map_or((Verdict::Pass, String::new()), |why| (Verdict::Vacuous, why)),
+        };
+
+        let log = if verdict == Verdict::Pass { Vec::new() } else { self.log.borrow().lines() };
+        Outcome { seed, verdict, message, log, booted: self.booted, answer }
+    }
+
+    /// Written steps must act. A plan that was drawn stands for one seed of many.
+    fn why_vacuous(&self, answer: &Answer) -> Option<String> {
+        if self.scenario.is_drawn() {
+            return None;
+        }
+
+        if let Some(why) = answer.missed_steps().first() {
+            return Some(why.clone());
+        }
+
+        let has_faults = length(&json!({"steps": self.scenario.steps})) > 0;
+        let is_idle = has_faults && answer.storms.effective == 0;
+        is_idle.then(|| "none of the steps had an effect; use the hosts while the faults last".into())
     }
 }

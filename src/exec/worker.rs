@@ -5,13 +5,15 @@
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
-use std::path::PathBuf;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{Receiver, channel};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stormglass_lab::erased;
 use stormglass_lab::harness::search::files;
+use stormglass_lab::harness::variation::Branch;
+use stormglass_lab::session::Panic;
 use stormglass_lab::trace::perfetto::perfetto;
 
 use crate::play::Play;
@@ -26,6 +28,8 @@ pub struct Boot {
     /// Any seed of that boot.
     pub seed: u64,
     pub cuts: Vec<u64>,
+    /// Whether its runs give feedback for a corpus.
+    pub gives_feedback: bool,
     /// With these it does one run, without a fork.
     pub alone: Option<Outputs>,
 }
@@ -34,6 +38,10 @@ pub struct Boot {
 pub struct Order {
     pub seed: u64,
     pub steps: Option<Vec<Value>>,
+    /// Whether the scenario's storm follows the steps.
+    pub has_storm: bool,
+    /// Changes that storm.
+    pub variation: Option<Vec<Branch>>,
     pub cuts: Vec<u64>,
 }
 
@@ -42,75 +50,87 @@ pub fn serve_if_asked() {
     if std::env::var_os(WORKER).is_none() {
         return;
     }
+
     let (send, lines) = channel();
     let simulation = std::thread::Builder::new().stack_size(STACK).spawn(move || {
-        let _ = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| serve(&lines)));
+        let _ = catch_unwind(AssertUnwindSafe(|| serve(&lines)));
         std::process::exit(0)
     });
+
     if simulation.is_ok() {
-        std::io::stdin().lines().map_while(Result::ok).for_each(|line| drop(send.send(line)));
+        for line in std::io::stdin().lines().map_while(Result::ok) {
+            let _ = send.send(line);
+        }
     }
     std::process::exit(0)
 }
 
-fn answer(outcome: &Outcome) -> Option<()> {
+fn answer(outcome: &Outcome) {
     let mut out = std::io::stdout();
-    writeln!(out, "{}", serde_json::json!(outcome)).and_then(|()| out.flush()).ok()
+    // If nobody reads it, the input ends too.
+    let _ = writeln!(out, "{}", serde_json::json!(outcome)).and_then(|()| out.flush());
 }
 
-fn create(path: &PathBuf) -> Result<Box<dyn Write>, String> {
+fn open_trace(outputs: Option<&Outputs>) -> Result<Option<Box<dyn Write>>, String> {
+    let Some(Outputs { trace: Some(path), perfetto: is_perfetto, .. }) = outputs else { return Ok(None) };
+
     let file = File::create(path).map_err(|error| format!("cannot write the trace to {}: {error}", path.display()))?;
-    Ok(Box::new(BufWriter::new(file)))
+    let trace: Box<dyn Write> = Box::new(BufWriter::new(file));
+    Ok(Some(if *is_perfetto { perfetto(trace) } else { trace }))
 }
 
-fn serve(lines: &Receiver<String>) -> Option<()> {
-    let Boot { scenario, seed, cuts, alone } = erased::from_json(&lines.recv().ok()?).ok()?;
-    let mut orders = lines.iter().map_while(|line| erased::from_json::<Order>(&line).ok()).peekable();
-    let (first, outputs) = (orders.peek()?.seed, alone.clone().unwrap_or_default());
-    let trace = || {
-        outputs
-            .trace
-            .as_ref()
-            .map(create)
-            .transpose()
-            .map(|trace| if outputs.perfetto { trace.map(perfetto) } else { trace })
+fn prepare(boot: &Boot) -> Result<Play<'_>, String> {
+    let image = boot.scenario.build_image()?;
+    let trace = open_trace(boot.alone.as_ref())?;
+
+    let play = Play::new(boot, image, trace);
+    play.session.cut(&boot.cuts);
+    Ok(play)
+}
+
+fn serve(lines: &Receiver<String>) {
+    let Some(boot) = lines.recv().ok().and_then(|line| erased::from_json::<Boot>(&line).ok()) else { return };
+    let mut orders = lines.iter().map_while(|line| erased::from_json::<Order>(&line).ok());
+    let Some(first) = orders.next() else { return };
+
+    let mut play = match prepare(&boot) {
+        Ok(play) => play,
+        Err(why) => return answer(&Outcome::without_run(first.seed, Verdict::BadInput, why)),
     };
-    let mut play = match scenario.build_image().and_then(|image| Ok((image, trace()?))) {
-        Ok((image, trace)) => Play::new(&scenario, image, seed, trace, outputs.report.is_some()),
-        Err(why) => return answer(&Outcome::without_run(first, Verdict::BadInput, why)),
-    };
-    play.session.cut(&cuts);
-    let mut failure = play.boot().err();
-    let alone = alone.is_some() || failure.is_some();
-    for Order { seed, steps, cuts } in orders {
-        let lost = |why: String| {
-            Outcome::without_run(seed, Verdict::Crash, format!("the fork of the simulation failed: {why}"))
-        };
-        match (!alone).then(|| play.kernel().fork()) {
-            Some(Ok(Some(status))) if status.success() => continue,
-            Some(Ok(Some(status))) => return answer(&lost(status.to_string())),
-            Some(Err(error)) => return answer(&lost(error.to_string())),
-            Some(Ok(None)) | None => {}
-        }
-        play.session.cut(&cuts);
-        let failure = failure.take().or_else(|| play.run(seed, steps.as_deref()).err());
-        let mut outcome = play.conclude(seed, failure.as_ref());
-        if let Some(path) = &outputs.report {
-            let page = play.session.page(
-                &outcome.answer,
-                (&scenario.name, seed),
-                &outcome.verdict.to_string(),
-                &outputs.again,
-            );
-            if let Err(error) = files::write(path, &page) {
-                outcome =
-                    Outcome::without_run(seed, Verdict::BadInput, format!("cannot write {}: {error}", path.display()));
-            }
-        }
-        answer(&outcome);
-        // Its destructors complete a trace file, and collect its stubs.
-        drop(play);
-        return Some(());
+
+    let boot_failure = play.boot().err();
+    if boot.alone.is_some() || boot_failure.is_some() {
+        return run(play, &boot, &first, boot_failure);
     }
-    None
+
+    for order in [first].into_iter().chain(orders) {
+        let why = match play.kernel().fork() {
+            // This process is the fork.
+            Ok(None) => return run(play, &boot, &order, None),
+            Ok(Some(status)) if status.success() => continue,
+            Ok(Some(status)) => status.to_string(),
+            Err(error) => error.to_string(),
+        };
+
+        let message = format!("the fork of the simulation failed: {why}");
+        return answer(&Outcome::without_run(order.seed, Verdict::Crash, message));
+    }
+}
+
+/// Runs an order, and answers it. The destructors of `play` then complete a trace file, and collect its stubs.
+fn run(mut play: Play<'_>, boot: &Boot, order: &Order, boot_failure: Option<Panic>) {
+    play.session.cut(&order.cuts);
+    let failure = boot_failure.or_else(|| play.run(order).err());
+    let mut outcome = play.conclude(order.seed, failure.as_ref());
+
+    if let Some(Outputs { report: Some(path), again, .. }) = &boot.alone {
+        let verdict = outcome.verdict.to_string();
+        let page = play.session.page(&outcome.answer, (&boot.scenario.name, order.seed), &verdict, again);
+
+        if let Err(error) = files::write(path, &page) {
+            let why = format!("cannot write {}: {error}", path.display());
+            outcome = Outcome::without_run(order.seed, Verdict::BadInput, why);
+        }
+    }
+    answer(&outcome);
 }

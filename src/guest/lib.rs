@@ -43,7 +43,7 @@
 //!
 //! A program in another language runs as an [`Executable`], on the same kernel.
 //!
-//! Faults, storms, shrinking and reports are those of [`Sim`] and [`seeds`]. `docs/guests.md` lists what is simulated, and the limits.
+//! Faults, storms, shrinking and reports are those of [`Sim`] and [`seeds`]. `docs/reference/guests.md` lists what is simulated, and the limits.
 //!
 //! Guests need Linux 5.11 or later on x86-64, and a dynamically linked glibc. Elsewhere this package builds, and a guest test fails with that
 //! message.

@@ -5,13 +5,19 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use stormglass_lab::sim::mistake;
+use stormglass_lab::__private::{FailureKind, note_failure};
 
 use crate::linked::visit;
 
 thread_local! {
     /// Of the simulation's thread.
     static NOTES: RefCell<BTreeMap<String, Vec<u8>>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// Ends the test, also from within a guest.
+fn mistake(what: &str) -> ! {
+    visit(&mut || note_failure(FailureKind::Mistake, what));
+    stormglass_lab::sim::mistake(what)
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {

@@ -173,7 +173,25 @@ pub mod harness;
 pub mod sim;
 
 #[cfg(feature = "sim")]
+mod driver;
+
+#[cfg(feature = "sim")]
 mod seeds;
+
+mod compat;
+
+/// What only the packages of Stormglass share. It is not API, and may change in any release.
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::seeds::steering::{Findings, Reporting, Steering};
+    pub use crate::sim::failure::{FailureKind, note_failure};
+
+    /// Sweeps, hunts, failure folders and shrinking, for every system under test.
+    pub mod driver {
+        pub use crate::driver::*;
+    }
+}
 
 pub use names::*;
 #[cfg(feature = "sim")]

@@ -23,7 +23,7 @@
 //! });
 //! ```
 //!
-//! `docs/pods.md` lists what is simulated, and the limits.
+//! `docs/how-to/pods.md` lists what is simulated, and the limits.
 
 mod faults;
 mod fields;
@@ -129,7 +129,8 @@ impl<'s> Cluster<'s> {
     pub fn apply(&self, manifest: &str) {
         let applied = self.sim.run_on(plane::USER, self.plane.kubectl("apply -f manifest.yaml", manifest));
         if let Err(error) = applied {
-            let kinds = "\nThe usual built-in kinds are simulated, not custom resources; docs/pods.md lists them";
+            let kinds =
+                "\nThe usual built-in kinds are simulated, not custom resources; docs/how-to/pods.md lists them";
             mistake(&format!(
                 "cannot apply the manifest: {error}{}",
                 if error.contains("no matches for kind") { kinds } else { "" }

@@ -8,9 +8,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::cache::oracle::Verdict;
+use crate::cache::outcome::Outcome;
 use crate::harness::search::child::{self, Surroundings};
-use crate::oracle::Verdict;
-use crate::outcome::Outcome;
 
 const AS_PROGRAM: &str = "STORMGLASS_AS_PROGRAM";
 
@@ -21,7 +21,7 @@ static BEFORE_MAIN: extern "C" fn() = before_main;
 
 extern "C" fn before_main() {
     if variable(AS_PROGRAM).is_some() {
-        std::process::exit(crate::cli::exit_code().into());
+        std::process::exit(crate::command_line::exit_code().into());
     }
 }
 

@@ -5,10 +5,10 @@ use std::fmt::{self, Write};
 use std::path::Path;
 
 use crate::base::visible;
-use crate::outcome::signature::signature;
-use crate::outcome::{Outcome, shell_word};
-use crate::report::Paint;
-use crate::report::run::ending;
+use crate::cache::outcome::signature::signature;
+use crate::cache::outcome::{Outcome, shell_word};
+use crate::cache::report::Paint;
+use crate::cache::report::run::ending;
 
 const PROGRAM: &str = "stormglass";
 
@@ -69,7 +69,7 @@ impl fmt::Display for Report {
             writeln!(f, "{}", visible(&runs[0].scenario))?;
             let mut counts = BTreeMap::<String, usize>::new();
             for run in runs {
-                let violations = run.violations.iter().map(|violation| violation.finding());
+                let violations = run.violations.iter().map(|violation| violation.name());
                 let mut names: Vec<&str> = violations.collect();
                 names.sort_unstable();
                 names.dedup();

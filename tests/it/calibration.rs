@@ -85,12 +85,12 @@ fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
         assert_near(|sorted| sorted[sorted.len() - 1], long);
     }
     assert_near(|sorted| sorted[0], &short_reads);
-    // The simulated writes spread more than the live ones; `docs/alluxio.md` says by how much.
+    // The simulated writes spread more than the live ones; `docs/results/calibration.md` says by how much.
     let [model, _, live] = short_writes;
     assert_near(|sorted| sorted[0], &[model.clone(), model, live]);
 }
 
-/// `docs/alluxio.md` has the exits and the unsynced journal among its findings.
+/// `docs/results/findings.md` has the exits and the unsynced journal among its findings.
 #[test]
 fn simulated_and_live_verdicts_differ_only_by_known_findings() {
     let verdicts = |place: &'static str| {

@@ -122,8 +122,12 @@ fn the_manual_has_the_table_of_engines() {
     let table = stormglass::report::engines::capabilities();
     let output = stormglass(&["engines"]);
     assert!(text(&output.stdout).starts_with(&table));
-    let (manual, (table, _remarks)) = (include_str!("../../docs/engines.md"), table.split_once("\n\n").unwrap());
-    assert!(manual.contains(&format!("```text\n{table}\n```\n")), "paste this into docs/engines.md:\n{table}");
+    let (manual, (table, _remarks)) =
+        (include_str!("../../docs/explanation/engines.md"), table.split_once("\n\n").unwrap());
+    assert!(
+        manual.contains(&format!("```text\n{table}\n```\n")),
+        "paste this into docs/explanation/engines.md:\n{table}"
+    );
 }
 
 #[test]

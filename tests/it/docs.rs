@@ -11,15 +11,24 @@ use stormglass::sim::scenario::load;
 
 /// All pages, with their texts.
 fn pages() -> Vec<(String, String)> {
-    let docs = std::fs::read_dir("docs").unwrap().map(|entry| entry.unwrap().path());
-    let mut paths: Vec<_> = docs.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect();
+    let mut paths = Vec::new();
+    for part in ["tutorials", "how-to", "reference", "explanation", "results"] {
+        paths.extend(std::fs::read_dir(format!("docs/{part}")).unwrap().map(|entry| entry.unwrap().path()));
+    }
+    paths.push("docs/README.md".into());
     paths.extend(["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "scenarios/keys.md"].map(Into::into));
     paths.extend(
-        ["scenarios/planted", "src/oracle", "examples/published"].map(|folder| Path::new(folder).join("README.md")),
+        ["scenarios/planted", "src/cache/oracle", "examples/published"]
+            .map(|folder| Path::new(folder).join("README.md")),
     );
     paths.sort();
     let page = |path: &std::path::PathBuf| (path.display().to_string(), std::fs::read_to_string(path).unwrap());
     paths.iter().map(page).collect()
+}
+
+/// The pages whose blocks stand alone. `.ci/tutorials` follows each tutorial from its start.
+fn pages_but_tutorials() -> impl Iterator<Item = (String, String)> {
+    pages().into_iter().filter(|(page, _)| !page.starts_with("docs/tutorials/"))
 }
 
 /// The fenced blocks of a language.
@@ -47,6 +56,10 @@ fn links_lead_somewhere() {
                 assert!(headings.any(is_it), "{page} links to {link}, which has no such heading");
             }
         }
+        // A tutorial names the files of its reader.
+        if page.starts_with("docs/tutorials/") {
+            continue;
+        }
         let files = ["src/", "tests/", "scenarios/", "examples/", "benches/"];
         for name in text.split('`').skip(1).step_by(2).filter(|name| files.iter().any(|dir| name.starts_with(dir))) {
             assert!(
@@ -60,7 +73,7 @@ fn links_lead_somewhere() {
 #[test]
 fn scenarios_of_the_manual_can_be_read() {
     let mut whole = 0;
-    for (page, text) in pages() {
+    for (page, text) in pages_but_tutorials() {
         for block in blocks(&text, "yaml").into_iter().filter(|block| block.starts_with("name: ")) {
             let name = block.lines().next().and_then(|line| line.strip_prefix("name: ")).unwrap();
             let path = format!("scenarios/{name}.yaml");
@@ -83,7 +96,7 @@ fn output_in_the_manual_is_what_the_program_prints() {
         rest.is_some_and(|rest| rest.is_empty() || shown.ends_with("..."))
     };
     let mut commands = 0;
-    for (page, text) in pages() {
+    for (page, text) in pages_but_tutorials() {
         let folder = tempfile::tempdir().unwrap();
         for exchange in blocks(&text, "console").iter().flat_map(|block| block.split("$ stormglass ").skip(1)) {
             let (command, shown) = exchange.split_once('\n').unwrap();
@@ -110,7 +123,7 @@ fn every_command_and_flag_is_in_the_manual() {
         let output = Command::new(env!("CARGO_BIN_EXE_stormglass")).args(args).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
-    let manual = std::fs::read_to_string("docs/command-line.md").unwrap();
+    let manual = std::fs::read_to_string("docs/reference/command-line.md").unwrap();
     let commands = help(&["--help"]);
     let commands = commands.split("Commands:\n").nth(1).unwrap().split("\n\n").next().unwrap();
     // What a long line goes on with stands further in.
@@ -123,7 +136,7 @@ fn every_command_and_flag_is_in_the_manual() {
         let flags: BTreeSet<&str> = help.split_whitespace().filter(|word| word.starts_with("--")).collect();
         for flag in flags.iter().map(|flag| flag.trim_end_matches(|c: char| !c.is_alphabetic())) {
             let known = ["--help", "--release", "--"].contains(&flag) || manual.contains(&format!("`{flag}"));
-            assert!(known, "`{flag}` of `{command}` is missing in docs/command-line.md");
+            assert!(known, "`{flag}` of `{command}` is missing in docs/reference/command-line.md");
         }
     }
 }

@@ -11,6 +11,9 @@ use tempfile::TempDir;
 
 use crate::cli::{program, text};
 
+mod hunts;
+mod steps;
+
 const LOG: &str = include_str!("executables/log.yaml");
 
 /// A folder with `s.yaml`.
@@ -141,7 +144,9 @@ fn bad_input_is_refused_with_its_place() {
             "",
             "there is no host \"dbx\"",
         ),
-        ("for: 30s", "for: 30s\nsteps: []", "", "`storm` or `steps`"),
+        ("for: 30s", "for: 30s\nsteps: [{wait: 30s}]", "", "leave it no time"),
+        ("", "", " --known missing.yaml", "cannot read missing.yaml"),
+        ("", "", " --timeout soon", "--timeout"),
         ("for: 30s", "for: 30s\nallow_unsupported: [inotify]", "", "no system call"),
         ("[sh, /server.sh]", "sh", "", "expected a list"),
         ("", "", " --trace s.yaml", "is a scenario"),

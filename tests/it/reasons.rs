@@ -53,7 +53,7 @@ fn assert_finds(outcome: &Outcome, said: &str) {
 
 #[test]
 fn the_manual_lists_every_reason() {
-    let manual = fs::read_to_string("docs/promises.md").unwrap();
+    let manual = fs::read_to_string("docs/reference/promises.md").unwrap();
     for reason in Reason::ALL {
         assert!(manual.contains(&format!("| `{reason}` | {}", reason.meaning())), "{reason}");
     }

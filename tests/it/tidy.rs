@@ -75,13 +75,14 @@ fn ten_durations_decide_a_storm() {
         RESTART_AFTER ROLLBACK_TAKES SLOW_STORE KUBECTL_WITHIN \
         WRITTEN_LIMIT FORMS_WITHIN NODES_WITHIN BOUND_WITHIN EVENTUALLY ASKED_FOR FINEST EVENTS_WITHIN \
         ROW_LAG BACK_OFF_MAX PODS_GO DATASET_CONVERGES MOUNTS_CONVERGE REGISTRATIONS_CONVERGE";
-    let paths = ["src/oracle", "src/runner", "src/workload"].into_iter().flat_map(walk);
+    let paths = ["src/cache/oracle", "src/cache/runner", "src/cache/workload"].into_iter().flat_map(walk);
     // A live run has no simulated clock, and is no storm. Real Alluxio has timers of its own.
-    let paths = paths.filter(|path| !path.starts_with("src/runner/live/") && !path.starts_with("src/runner/upstream/"));
+    let paths = paths
+        .filter(|path| !path.starts_with("src/cache/runner/live/") && !path.starts_with("src/cache/runner/upstream/"));
     // A run replaces the default bounds in `record.rs`.
-    for path in
-        paths.filter(|path| !path.contains("test") && !path.ends_with("generated.rs") && path != "src/oracle/record.rs")
-    {
+    for path in paths.filter(|path| {
+        !path.contains("test") && !path.ends_with("generated.rs") && path != "src/cache/oracle/record.rs"
+    }) {
         let text = std::fs::read_to_string(&path).unwrap();
         let literal = |line: &&str| {
             line.split("Duration::from_")
@@ -93,8 +94,8 @@ fn ten_durations_decide_a_storm() {
         let listed = |line: &&str| others.split(' ').any(|name| line.contains(&format!("const {name}:")));
         let found: Vec<_> =
             text.split("mod tests {").next().unwrap().lines().filter(literal).filter(|line| !listed(line)).collect();
-        let most = if path == "src/oracle/deadlines.rs" { 10 } else { 0 };
-        assert!(found.len() <= most, "{path}: use a duration of src/oracle/deadlines.rs in {found:?}");
+        let most = if path == "src/cache/oracle/deadlines.rs" { 10 } else { 0 };
+        assert!(found.len() <= most, "{path}: use a duration of src/cache/oracle/deadlines.rs in {found:?}");
     }
 }
 

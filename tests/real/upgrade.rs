@@ -18,7 +18,7 @@ use stormglass::base::Content;
 use crate::up::{Up, stdout, until};
 
 const NEW: &str = env!("CARGO_BIN_EXE_stormglass");
-const UPGRADED: &str = "all masters speak protocol version 2";
+const UPGRADED: &str = "all masters speak protocol version 4";
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -204,7 +204,7 @@ fn upgrade_in_order(order: [&'static str; 6]) {
             cluster.replace(NEW, name, "");
             cluster.await_health(name);
         }
-        until("version 2", || (load.is_finished() || cluster.log().contains(UPGRADED)).then_some(()));
+        until("version 4", || (load.is_finished() || cluster.log().contains(UPGRADED)).then_some(()));
         work();
     });
     cluster.await_uploads();

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use super::session::Session;
 use crate::base::Seed;
-use crate::cli::progress::Lines;
-use crate::cli::run::{available, guarded, trace_file};
-use crate::cli::{BAD_INPUT, os, scenario};
-use crate::outcome::progress::{Progress, Silent};
-use crate::report::run as report;
-use crate::runner::{self, Options};
-use crate::search::children::Trial;
-use crate::storm;
+use crate::cache::outcome::progress::{Progress, Silent};
+use crate::cache::report::run as report;
+use crate::cache::runner::{self, Options};
+use crate::cache::search::children::Trial;
+use crate::cache::storm;
+use crate::command_line::progress::Lines;
+use crate::command_line::run::{available, guarded, trace_file};
+use crate::command_line::{BAD_INPUT, os, scenario};
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\

@@ -1,8 +1,8 @@
 //! What a begun line may become: the prompt's words, faults and whom they hit, and conditions.
 
 use super::line::Line;
-use crate::scenario::command::{START, START_ALLUXIO};
-use crate::scenario::{Fault, Target};
+use crate::cache::scenario::command::{START, START_ALLUXIO};
+use crate::cache::scenario::{Fault, Target};
 use crate::stack::client::command::OperatorCommand;
 
 /// Conditions that `until` and `expect` know.
@@ -33,8 +33,8 @@ pub fn complete(begun: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::yaml::Document;
-    use crate::scenario::{Expect, Step};
+    use crate::cache::scenario::yaml::Document;
+    use crate::cache::scenario::{Expect, Step};
 
     #[test]
     fn words_faults_targets_and_conditions_are_completed() {

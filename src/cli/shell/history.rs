@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use crate::runner::SLICE;
-use crate::runner::prompt::{Answer, Ask};
-use crate::scenario::command::MAY_FAIL;
-use crate::scenario::yaml::Document;
-use crate::scenario::{Span, Spec, Step};
-use crate::shell::INTERRUPTED;
+use crate::cache::runner::SLICE;
+use crate::cache::runner::prompt::{Answer, Ask};
+use crate::cache::scenario::command::MAY_FAIL;
+use crate::cache::scenario::yaml::Document;
+use crate::cache::scenario::{Span, Spec, Step};
+use crate::cache::shell::INTERRUPTED;
 
 /// The scenario cannot be written, or not be read again as it was: why.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,7 +89,7 @@ impl History {
     /// # Errors
     /// When it would not be read again as it was.
     pub fn scenario(&self, base: &Spec, name: &str) -> Result<String, SaveError> {
-        self.written(base, name, crate::storm::text)
+        self.written(base, name, crate::cache::storm::text)
     }
 
     /// As [`Self::scenario`], with the function that writes a spec.
@@ -120,8 +120,8 @@ fn whole(time: Duration) -> Span {
 mod tests {
     use super::*;
     use crate::base::SimTime;
-    use crate::cli::shell::Line;
-    use crate::outcome::Screen;
+    use crate::cache::outcome::Screen;
+    use crate::command_line::shell::Line;
 
     const BASE: &str = include_str!("../../../scenarios/goosefs-leader-crash.yaml");
 

@@ -4,10 +4,10 @@
 //! reports write it, too: `kill leader`, `freeze worker/0 for 5s`. Anything that begins with none of the prompt's own words
 //! is a command as a `run` step types it.
 
+use crate::cache::scenario::diagnostic::closest;
+use crate::cache::scenario::yaml::Document;
+use crate::cache::scenario::{CommandLine, Expect, Fault, Run, Span, Step};
 use crate::kube::kubectl;
-use crate::scenario::diagnostic::closest;
-use crate::scenario::yaml::Document;
-use crate::scenario::{CommandLine, Expect, Fault, Run, Span, Step};
 
 /// Shown by `help`.
 pub const HELP: &str = "\
@@ -202,7 +202,7 @@ fn command(word: &str, text: &str) -> Result<Line, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::{LeaderExpect, ServiceExpect};
+    use crate::cache::scenario::{LeaderExpect, ServiceExpect};
     use proptest::prelude::*;
 
     #[test]

@@ -16,7 +16,6 @@ mod session;
 
 mod command;
 
-pub use crate::search::moved::moved;
 pub use command::{Args, run};
 pub use complete::complete;
 pub use history::{History, SaveError};

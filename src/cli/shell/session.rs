@@ -11,11 +11,11 @@ use super::line::WATCHED;
 use super::typist::Typist;
 use super::{HELP, History, Line, complete};
 use crate::base::SimTime;
-use crate::cli::os;
-use crate::cli::progress::stamp;
-use crate::runner::prompt::{Answer, Ask, Prompt};
-use crate::scenario::{Scenario, Span, Spec, Step, check, load};
-use crate::search::moved::moved;
+use crate::cache::runner::prompt::{Answer, Ask, Prompt};
+use crate::cache::scenario::{Scenario, Span, Spec, Step, check, load};
+use crate::cache::search::moved::moved;
+use crate::command_line::os;
+use crate::command_line::progress::stamp;
 
 /// How long `until` waits if it is not told.
 const UNTIL_WITHIN: Duration = Duration::from_secs(600);
@@ -251,7 +251,7 @@ impl Prompt for Session<'_> {
         match answer {
             Answer::Refused(why) => os::err(&format!("error: {why}\n")),
             Answer::Fault(_) if self.faults_told => {}
-            answer => os::out(&crate::outcome::redact::redactor(self.scenario).text(&shown(now, &answer))),
+            answer => os::out(&crate::cache::outcome::redact::redactor(self.scenario).text(&shown(now, &answer))),
         }
     }
 
@@ -296,7 +296,7 @@ fn shown(now: SimTime, answer: &Answer) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome::Screen;
+    use crate::cache::outcome::Screen;
 
     #[test]
     fn answers_say_what_came_of_it() {

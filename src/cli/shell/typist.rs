@@ -14,7 +14,7 @@ use rustyline::validate::Validator;
 use rustyline::{Behavior, CompletionType, Config, Context, Editor, Helper};
 
 use super::complete;
-use crate::cli::os;
+use crate::command_line::os;
 
 /// Somebody at a terminal.
 pub struct Typist {

@@ -4,8 +4,12 @@ use std::future::poll_fn;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
+use stormglass_lab::__private::Reporting;
+use stormglass_lab::rt::time::sleep;
+
 use super::descriptor::Description;
 use super::fs::{File, FixedFile};
+use super::output::Output;
 use super::process::Process;
 use super::{AGAIN, Errno, Result, require};
 use crate::real::{Arg, Ptr};
@@ -171,6 +175,12 @@ impl Process {
                     .inspect(|count| self.note_written(&bytes[done..], *count))
             })
         };
-        self.transfer(&description, Wait::WRITE, buffers.len(), write).await
+        let written = self.transfer(&description, Wait::WRITE, buffers.len(), write).await;
+
+        // A fault may wait for this line of output, and must come before the next call.
+        if self.kernel.reporter.is_watching() && description.object_as::<Output>().is_some() {
+            sleep(Duration::from_nanos(1)).await;
+        }
+        written
     }
 }

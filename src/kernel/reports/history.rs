@@ -7,10 +7,9 @@ use std::rc::Rc;
 
 use serde::Deserialize;
 use serde_json::Value;
+use stormglass_lab::__private::{FailureKind, Reporting};
 use stormglass_lab::history::{History, Model, Open, Operation};
 use stormglass_lab::sim::Reporter;
-
-use super::{UNCHECKED, UNDECIDED};
 
 /// Values that a message shows.
 const SHOWN: usize = 5;
@@ -199,33 +198,44 @@ impl Operations {
     }
 
     pub fn check(&self, reporter: &Reporter) {
-        match self.verdict() {
-            Ok(counts) => counts.into_iter().for_each(|(what, count)| reporter.count(what, count)),
-            Err(Problem::Violated(what)) => reporter.fail(what),
-            Err(Problem::Open(why)) => reporter.mistake(why),
+        let problems = match self.verdict() {
+            Ok(counts) => return counts.into_iter().for_each(|(what, count)| reporter.count(what, count)),
+            Err(problems) => problems,
+        };
+
+        // All of them: one may be a known bug, and must not hide the others.
+        for problem in problems {
+            match problem {
+                Problem::Violated(what) => reporter.fail(what),
+                Problem::Unchecked(why) => reporter.void(FailureKind::Unchecked, format!("nothing was checked: {why}")),
+                Problem::Undecided(why) => {
+                    reporter.void(FailureKind::Undecided, format!("the history is undecided: {why}"))
+                }
+            }
         }
     }
 
-    fn verdict(&self) -> Result<[(&'static str, u64); 2], Problem> {
+    /// The counts of operations; or else every violation, and each reason why the history shows too little.
+    fn verdict(&self) -> Result<[(&'static str, u64); 2], Vec<Problem>> {
         let all = self.history.operations();
+        let mut problems = Vec::new();
+
         let linearizable = self.history.check(&Register(NOTHING.into()));
-        if let Err(wrong) = linearizable.as_ref().map_err(|wrong| (wrong.undecided, wrong.to_string()))
-            && !wrong.0
-        {
-            return Err(Problem::Violated(wrong.1));
+        if let Some(wrong) = linearizable.as_ref().err().filter(|wrong| !wrong.undecided) {
+            problems.push(Problem::Violated(wrong.to_string()));
         }
+
         let of_sets = || all.iter().filter(|one| matches!(one.call.action, Action::Add(_) | Action::List));
         let sets: BTreeSet<&String> = of_sets().map(|one| &one.call.key).collect();
-        let mut problems: Vec<Problem> = sets
-            .iter()
-            .filter_map(|key| self.check_set(key, &Vec::from_iter(of_sets().filter(|one| one.call.key == **key))).err())
-            .collect();
-        if let Err(wrong) = linearizable {
-            problems.push(Problem::Open(format!(
-                "{UNDECIDED}{} has too many operations without an answer; use more keys",
-                wrong.key
-            )));
+        for key in sets {
+            problems.extend(self.check_set(key, &Vec::from_iter(of_sets().filter(|one| one.call.key == *key))));
         }
+
+        if let Some(wrong) = linearizable.err().filter(|wrong| wrong.undecided) {
+            let why = format!("{} has too many operations without an answer; use more keys", wrong.key);
+            problems.push(Problem::Undecided(why));
+        }
+
         let succeeded = |action: fn(&Action) -> bool| {
             all.iter().filter(|one| action(&one.call.action) && is_ok(one)).count() as u64
         };
@@ -237,21 +247,21 @@ impl Operations {
         );
         if called(on_register) && !reads_a_write(&all) {
             let advice = "raise `for`, or write and read in `checks`";
-            problems.push(Problem::Open(format!(
-                "{UNCHECKED}no key was read after a write\n  {reads} reads and {writes} writes succeeded; {advice}"
+            problems.push(Problem::Unchecked(format!(
+                "no key was read after a write\n  {reads} reads and {writes} writes succeeded; {advice}"
             )));
         }
         if self.expected && all.is_empty() {
-            problems.push(Problem::Open(format!(
-                "{UNCHECKED}the history is empty\n  a program opened it; flush each line"
-            )));
+            problems.push(Problem::Unchecked("the history is empty\n  a program opened it; flush each line".into()));
         }
         let counts = [("operations", all.len() as u64), ("operations succeeded", succeeded(|_| true))];
-        problems.into_iter().min_by_key(|problem| matches!(problem, Problem::Open(_))).map_or(Ok(counts), Err)
+
+        if problems.is_empty() { Ok(counts) } else { Err(problems) }
     }
 
     /// A list has every value whose `add` succeeded before it began, or that an earlier list had; and only values that may have been added.
-    fn check_set(&self, key: &str, all: &[&Operation<Call, Answer>]) -> Result<(), Problem> {
+    /// Returns the first violation of each of the two rules.
+    fn check_set(&self, key: &str, all: &[&Operation<Call, Answer>]) -> Vec<Problem> {
         let adds = || {
             all.iter()
                 .filter_map(|one| if let Action::Add(value) = &one.call.action { Some((*one, value)) } else { None })
@@ -260,15 +270,19 @@ impl Operations {
         let some = |values: &BTreeSet<&String>| {
             Vec::from_iter(values.iter().take(SHOWN).map(|value| value.as_str())).join(", ")
         };
+
+        let mut problems = Vec::new();
+        let mut has_lost = false;
+        let mut has_strange = false;
         for (list, values) in lists() {
             let values: BTreeSet<&String> = values.iter().collect();
             let acknowledged =
                 adds().filter(|(add, _)| is_ok(add) && add.returned < list.called).map(|(_, value)| value);
             let seen = lists().filter(|(other, _)| other.returned < list.called).flat_map(|(_, values)| values);
             let lost: BTreeSet<&String> = acknowledged.chain(seen).filter(|value| !values.contains(value)).collect();
-            if !lost.is_empty() {
+            if !lost.is_empty() && !std::mem::replace(&mut has_lost, true) {
                 let (count, at) = (lost.len(), list.at);
-                return Err(Problem::Violated(format!(
+                problems.push(Problem::Violated(format!(
                     "acknowledged writes were lost\n  the list of {key} at {at:.6} lacks {count}: {}",
                     some(&lost)
                 )));
@@ -276,9 +290,9 @@ impl Operations {
             let possible =
                 adds().filter(|(add, _)| !add.call.failed.get() && add.called < list.returned).map(|(_, value)| value);
             let strange = &values - &possible.collect();
-            if !strange.is_empty() {
+            if !strange.is_empty() && !std::mem::replace(&mut has_strange, true) {
                 let what = "a list has values that were never added";
-                return Err(Problem::Violated(format!(
+                problems.push(Problem::Violated(format!(
                     "{what}\n  the list of {key} at {:.6} has {}",
                     list.at,
                     some(&strange)
@@ -286,10 +300,11 @@ impl Operations {
             }
         }
         match adds().filter(|(add, _)| is_ok(add)).map(|(add, _)| add.returned).max() {
-            None => Err(Problem::Open(format!("{UNCHECKED}no `add` to {key} succeeded"))),
-            Some(last) if lists().any(|(list, _)| list.called > last) => Ok(()),
-            Some(_) => Err(Problem::Open(format!("{UNCHECKED}no `list` of {key} succeeded after the last `add`"))),
+            None => problems.push(Problem::Unchecked(format!("no `add` to {key} succeeded"))),
+            Some(last) if lists().any(|(list, _)| list.called > last) => {}
+            Some(_) => problems.push(Problem::Unchecked(format!("no `list` of {key} succeeded after the last `add`"))),
         }
+        problems
     }
 }
 
@@ -314,7 +329,9 @@ fn is_ok(operation: &Operation<Call, Answer>) -> bool {
 enum Problem {
     Violated(String),
     /// The history shows nothing.
-    Open(String),
+    Unchecked(String),
+    /// The history is too hard to check.
+    Undecided(String),
 }
 
 #[cfg(test)]

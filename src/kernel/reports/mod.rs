@@ -17,11 +17,6 @@ pub(crate) const VARIABLES: [(&str, &str); 3] = [
     ("ANTITHESIS_OUTPUT_DIR", "/dev/stormglass"),
 ];
 
-/// How the mistake begins of a history that shows nothing.
-pub const UNCHECKED: &str = "nothing was checked: ";
-/// How that of a history begins which is too hard to check.
-pub const UNDECIDED: &str = "the history is undecided: ";
-
 /// Bytes of one line.
 const LONGEST: usize = 16 << 20;
 
@@ -63,7 +58,9 @@ impl Reports {
             Topic::Assertions => (value.and_then(|value| assertions::add(&value)), "an assertion"),
         };
         if let Err(why) = taken {
-            reporter.mistake(format!("`{host}` reported {what} that cannot be used: {why}; see docs/executables.md"));
+            reporter.mistake(format!(
+                "`{host}` reported {what} that cannot be used: {why}; see docs/reference/executables.md"
+            ));
         }
     }
 

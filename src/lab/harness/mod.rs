@@ -6,10 +6,10 @@
 //! | [`fault`], [`layers`] | faults on named hosts, as data; link rules that overlap |
 //! | [`inject`] | the registry of faults, their injector and their ledger |
 //! | [`storm`], [`variation`] | the storm generator, and storms that share their beginning |
-//! | [`search`] | child processes, hunts, the corpus, the failure store, shrinking and explaining, behind [`search::System`] |
+//! | [`search`] | what the driver is built from: child processes, logs, the corpus, the failure store, shrinking and explaining |
 //! | [`report`] | the HTML reports of a run and of a hunt, and JUnit XML |
 //!
-//! It is public for the `stormglass` package only, and may change in any release.
+//! Its items are released, and hidden from the documentation. New items for our own packages go into `__private`.
 
 pub mod fault;
 pub mod inject;

@@ -4,7 +4,6 @@
 //! destructors do reaches the world any more. A panic ends the task alone, as on tokio, and is told to the engine.
 
 use std::any::Any;
-use std::collections::VecDeque;
 use std::fmt;
 use std::future::Future;
 use std::io;
@@ -41,34 +40,13 @@ impl JoinError {
     pub fn is_cancelled(&self) -> bool {
         matches!(self, Self::Cancelled)
     }
-
-    /// What the task panicked with. A clone of the error gives the message as a `String`, and so does an error that was kept through
-    /// 1,024 later panics.
-    pub fn into_panic(self) -> Payload {
-        let Self::Panicked(message) = self else { return Box::new(self.to_string()) };
-        let mut payloads = lock(&PAYLOADS);
-        let own = payloads.iter().rposition(|(key, text, _)| *key == message.as_ptr().addr() && *text == message);
-        own.and_then(|position| payloads.remove(position)).map_or_else(|| Box::new(message) as Payload, |(.., own)| own)
-    }
-
-    fn panicked(mut message: String, payload: Payload) -> Self {
-        // An empty string has no address of its own.
-        message.reserve(1);
-        let mut payloads = lock(&PAYLOADS);
-        payloads.push_back((message.as_ptr().addr(), message.clone(), payload));
-        let oldest = (payloads.len() > PAYLOADS_KEPT).then(|| payloads.pop_front());
-        // A payload's destructor may panic, or join a task.
-        drop(payloads);
-        drop(oldest);
-        Self::Panicked(message)
-    }
 }
 
-type Payload = Box<dyn Any + Send + 'static>;
-
-/// The payloads of the latest panics, by the address and the text of the error's message: the released enum has no room for them.
-static PAYLOADS: Mutex<VecDeque<(usize, String, Payload)>> = Mutex::new(VecDeque::new());
-const PAYLOADS_KEPT: usize = 1024;
+/// Why a task gave no output, with the message and the payload of its panic. Whoever joins the task gets it as a [`JoinError`].
+pub(crate) enum TaskFailure {
+    Cancelled,
+    Panicked(String, Box<dyn Any + Send>),
+}
 
 impl From<JoinError> for io::Error {
     fn from(error: JoinError) -> Self {
@@ -81,13 +59,13 @@ struct State<T> {
 }
 
 struct Slot<T> {
-    output: Option<Result<T, JoinError>>,
+    output: Option<Result<T, TaskFailure>>,
     finished: bool,
     joiner: Option<Waker>,
 }
 
 impl<T> State<T> {
-    fn finish(&self, output: Result<T, JoinError>) {
+    fn finish(&self, output: Result<T, TaskFailure>) {
         let mut slot = lock(&self.slot);
         if !slot.finished {
             slot.finished = true;
@@ -114,7 +92,7 @@ struct FinishOnDrop<T>(Arc<State<T>>);
 
 impl<T> Drop for FinishOnDrop<T> {
     fn drop(&mut self) {
-        self.0.finish(Err(JoinError::Cancelled));
+        self.0.finish(Err(TaskFailure::Cancelled));
     }
 }
 
@@ -186,7 +164,7 @@ where
     let finish = FinishOnDrop(state.clone());
     // No `async` block: it would keep room for the future twice, where it is captured and where it runs.
     let body: BoxFuture = Box::pin(AssertUnwindSafe(future).catch_unwind().map(move |output| {
-        finish.0.finish(output.map_err(|panic| JoinError::panicked(report_panic(&*panic), panic)));
+        finish.0.finish(output.map_err(|panic| TaskFailure::Panicked(report_panic(&*panic), panic)));
     }));
     let task = with_engine(|e| e.spawn(name, body)).flatten();
     JoinHandle(Handle::World { state, task })
@@ -239,7 +217,8 @@ impl<T> Future for JoinHandle<T> {
             Handle::World { state, .. } => {
                 let mut slot = lock(&state.slot);
                 if let Some(output) = slot.output.take() {
-                    return Poll::Ready(output);
+                    drop(slot);
+                    return Poll::Ready(output.map_err(JoinError::from));
                 }
                 slot.joiner = Some(cx.waker().clone());
                 note("a task's end");
@@ -251,7 +230,7 @@ impl<T> Future for JoinHandle<T> {
 
 fn live_error(error: tokio::task::JoinError) -> JoinError {
     match error.try_into_panic() {
-        Ok(panic) => JoinError::panicked(panic_message(&*panic), panic),
+        Ok(panic) => TaskFailure::Panicked(panic_message(&*panic), panic).into(),
         Err(_) => JoinError::Cancelled,
     }
 }

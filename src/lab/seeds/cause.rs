@@ -23,7 +23,7 @@ const WORDS: usize = 6;
 const LONGEST: usize = 120;
 
 /// What a run records in case it fails.
-#[derive(Default)]
+#[derive(Default, Clone)]
 struct Evidence {
     /// The time, message and location of each panic outside guests.
     panics: Vec<(SimTime, String, String)>,
@@ -68,9 +68,10 @@ pub(super) fn observe(host: &str, event: &Kind) {
     }
 }
 
-/// The signature of the failure that ended a run.
+/// The signature of a failure.
 pub(super) fn signature(sim: &Sim, at: SimTime, message: &str) -> String {
-    let (evidence, hosts) = (EVIDENCE.take().unwrap_or_default(), sim.names().borrow().clone());
+    let evidence = EVIDENCE.with_borrow(Option::clone).unwrap_or_default();
+    let hosts = sim.names().borrow().clone();
     let (host, what) = message.strip_prefix('`').and_then(|rest| rest.split_once("` ")).unwrap_or(("", message));
     // These begin with a time, and pass on the program's own message.
     let wrapped = ["panicked at ", "ended at ", "ended before "].iter().any(|start| what.starts_with(start));

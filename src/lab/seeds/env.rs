@@ -3,13 +3,11 @@
 
 use std::fmt::Display;
 use std::fs::File;
-use std::io::{BufReader, BufWriter, Write};
-use std::path::PathBuf;
+use std::io::{BufWriter, Write};
 use std::str::FromStr;
 use std::time::Duration;
 
 use crate::sim::tell::{fail, mistake};
-use crate::trace::diff::first_difference;
 
 /// One seed, with its whole log.
 pub(super) const SEED: &str = "STORMGLASS_SEED";
@@ -71,17 +69,5 @@ pub(super) fn create(path: &str) -> Box<dyn Write> {
     match File::create(path) {
         Ok(file) => Box::new(BufWriter::new(file)),
         Err(error) => mistake(&format!("cannot write {path}: {error}")),
-    }
-}
-
-/// The first difference between two trace files, as text.
-pub(super) fn difference([left, right]: &[PathBuf; 2]) -> String {
-    /// Common lines before the difference.
-    const CONTEXT: usize = 8;
-    let open = |path| File::open(path).map(BufReader::new);
-    match open(left).and_then(|left| first_difference(left, open(right)?, CONTEXT)) {
-        Ok(Some(difference)) => difference.to_string(),
-        Ok(None) => "the next two runs were the same".into(),
-        Err(error) => format!("the traces cannot be read: {error}"),
     }
 }

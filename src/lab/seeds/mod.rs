@@ -8,6 +8,7 @@ mod folder;
 mod plan;
 mod replay;
 pub mod session;
+pub(crate) mod steering;
 mod sweep;
 mod totals;
 mod system;

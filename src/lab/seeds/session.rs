@@ -17,6 +17,7 @@ use crate::harness::search::probe::{Feedback, Probe};
 use crate::harness::variation::Branch;
 use crate::markers;
 use crate::rt::interpose;
+use crate::sim::failure::{FailureKind, take_kind};
 pub use crate::sim::machine::Machine;
 use crate::sim::planned::Planned;
 pub use crate::sim::tally::StormTally;
@@ -56,6 +57,12 @@ pub struct Answer {
     /// With one, the run shows nothing, and must start again with that cut too.
     pub needed_cut: Option<u64>,
     pub(super) feedback: Option<Feedback>,
+    #[serde(default)]
+    pub(super) kind: Option<FailureKind>,
+    #[serde(default)]
+    pub(super) known: BTreeMap<String, u64>,
+    #[serde(default)]
+    pub(super) missed_steps: Vec<String>,
 }
 
 impl Answer {
@@ -70,11 +77,20 @@ impl Answer {
 /// # Errors
 /// Why it is no step.
 pub fn read_step(step: &Value) -> Result<(String, Vec<String>), String> {
-    let mut step = Planned::try_from(step.clone())?;
-    let (line, target) = (super::plan::line(&step), step.target().cloned());
+    let step = Planned::try_from(step.clone())?;
+    Ok((super::plan::line(&step), hosts_of(step)?))
+}
+
+fn hosts_of(mut step: Planned) -> Result<Vec<String>, String> {
+    if let Planned::Moment(moment) = step {
+        let of_fault = moment.then.map(|fault| hosts_of(*fault)).transpose()?;
+        return Ok([moment.on, of_fault.unwrap_or_default()].concat());
+    }
+
+    let has_target = step.target().is_some();
     match step.hosts_mut() {
-        (None, _) if target.is_some() => Err("it needs Kubernetes".into()),
-        (from, to) => Ok((line, from.into_iter().chain(to).map(|host| host.clone()).collect())),
+        (None, _) if has_target => Err("it needs Kubernetes".into()),
+        (from, to) => Ok(from.into_iter().chain(to).map(|host| host.clone()).collect()),
     }
 }
 
@@ -104,6 +120,7 @@ impl Session {
         show: impl Fn(String) + 'static,
     ) -> Self {
         cause::watch();
+        take_kind(None);
         interpose::begin(seed);
         let timeline = Timeline::default();
         let trace: Option<Box<dyn Write>> = match (trace, report) {
@@ -173,6 +190,9 @@ impl Session {
             times: storms.times,
             storms: storms.tally,
             signature: failure.as_ref().map(|(at, message)| cause::signature(sim, *at, message)),
+            kind: take_kind(failure.as_ref().map(|(_, message)| message.as_str())),
+            known: sim.known.take().map(|known| known.seen).unwrap_or_default(),
+            missed_steps: storms.missed,
             failure,
             warnings: sim.reporter.take_warnings(),
             counts: sim.reporter.counts(),

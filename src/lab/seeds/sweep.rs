@@ -4,43 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::time::Duration;
-
-use serde::{Deserialize, Serialize};
 
 use super::call::Call;
-use super::plan::Plan;
-use super::session::Answer;
-use super::system::{Run, Test};
-use super::totals::{Record, Totals};
+use super::system::{Test, variation_of};
+use super::totals::Totals;
 use super::{Failed, Seeds, env, folder};
-use crate::base::{Seed, lock};
+use crate::base::Seed;
+use crate::driver::{self, Ending, Event, Execution, Hunt, REPEAT_EVERY, SystemKind};
 use crate::harness::report::junit;
-use crate::harness::search::failures::{self, Seen, Store};
-use crate::harness::search::guide::{Choice, Guide, Setting};
-use crate::harness::search::hunt::{Hunt, Limits, Log};
+use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;
-use crate::harness::search::{child, files};
+use crate::harness::search::{child, failures, files};
 use crate::harness::value::Span;
 use crate::markers::{DECLARED, declare_text};
 use crate::sim::tell::{say, warn};
 
-/// One seed in so many is run twice, the first among them.
-const TWICE: u64 = 50;
 /// A test prints at most so many warnings.
 const WARNINGS: usize = 10;
-
-/// What identifies a hunt in its log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Header {
-    test: String,
-    base: u64,
-    /// Of the test's binary: runs of other code are not resumed.
-    digest: String,
-    #[serde(default)]
-    corpus: bool,
-}
 
 /// The markers in this program.
 pub(super) fn markers() -> BTreeSet<&'static str> {
@@ -134,110 +114,70 @@ impl<'a> Sweep<'a> {
         if let Some(range) = self.range.as_ref().filter(|range| range.is_empty()) {
             return Err(format!("there is no seed in {range:?}"));
         }
-        let guide = self.corpus.as_deref().map(|folder| self.guide(folder)).transpose()?;
-        let mut base = self.range.as_ref().map_or_else(files::fresh_seed, |range| range.start);
-        let (mut log, mut done, mut spent) = (None, BTreeSet::new(), Duration::ZERO);
-        if self.limits.time.is_some() {
-            let header = Header {
-                test: self.test.name.into(),
-                base,
-                digest: files::own_digest(&[]).to_string(),
-                corpus: guide.is_some(),
-            };
-            let same = |old: &Header| {
-                (&old.digest, old.corpus) == (&header.digest, header.corpus)
-                    && (self.range.is_none() || old.base == base)
-            };
-            let (opened, logged) = Log::open::<_, Record>(&self.folder, header.clone(), same)?;
-            logged.runs.iter().zip(logged.times).for_each(|((_, record), at)| totals.add(record, at));
-            done = logged.runs.iter().map(|(number, _)| *number).collect();
-            (log, base, spent) = (Some(opened), logged.header.base, logged.spent);
-        }
-        let (hunt, mut store) = (Hunt::new(self.limits, spent), Store::new(&self.folder).replacing());
-        let (mut void, mut unsaved) = (Mutex::new(None::<Void>), BTreeMap::new());
-        let numbers = hunt.numbers().take_while(|_| lock(&void).is_none()).filter(|number| !done.contains(number));
-        let twice = if env::text("STORMGLASS_TWICE").is_some() { 1 } else { TWICE };
-        let choose = |number| (number, guide.as_ref().map(|guide| guide.choose(0, Seed(base.wrapping_add(number)))));
-        let run = |(count, (number, choice)): (u64, (u64, Option<Choice>))| {
-            let seed = choice.as_ref().map_or(base.wrapping_add(number), |choice| choice.input.seed.0);
-            let variation =
-                choice.iter().map(|choice| serde_json::json!(choice.input.variation).to_string()).collect::<String>();
-            let mut run = self.checked(seed, &variation, count.is_multiple_of(twice));
-            let feedback = run.answer.feedback.take().filter(|_| run.void.is_none() && run.answer.failure.is_none());
-            let new = guide.as_ref().zip(choice).map(|(guide, choice)| guide.report(&choice, feedback));
-            (number, seed, variation, run, new)
-        };
-        child::each((0..).zip(numbers.map(choose)), child::cores(), run, |(number, seed, variation, run, new)| {
-            if let Some(why) = &run.void {
-                let mut first = lock(&void);
-                let this = (seed, format!("seed {seed} {why}:\n\n{}\n{}", run.log, self.again(seed, &variation)));
-                *first = first.take().into_iter().chain([this]).min();
-                return;
-            }
-            let failure = run.signature();
-            if let Some(signature) = &failure {
-                hunt.fail();
-                if let Err(error) = self.keep(&mut store, signature, (seed, &variation), &run) {
-                    let text = format!("seed {seed} fails:\n\n{}\n{}", run.log, self.unwritten(signature, &error));
-                    unsaved.insert(signature.clone(), text);
+
+        let mut unsaved = BTreeMap::new();
+        let mut warnings = 0;
+        let hunted = driver::hunt(&self.test, &self.request(), |event| match event {
+            Event::Resumed(runs, _) => {
+                for (record, at) in &runs {
+                    totals.add(record, *at);
                 }
             }
-            let Answer { acted, storms, reached, declared, warnings, .. } = run.answer;
-            // Those of executables are known only now.
-            declared.iter().for_each(|name| _ = declare_text(name));
-            let record = Record { seed, variation, failure, acted, storms, reached, warnings, new };
-            totals.add(&record, hunt.spent());
-            if let Some(Err(error)) = log.as_ref().map(|log| log.run(number, hunt.spent(), &record)) {
-                say(&format!("warning: cannot write the hunt's log in {}: {error}", self.folder.display()));
+            Event::Ran(finished, record, at) => {
+                // Those of executables are known only now.
+                for marker in &finished.run.outcome.answer.declared {
+                    declare_text(marker);
+                }
+                if let Some((signature, (_, error))) = record.failure.as_ref().zip(finished.unsaved) {
+                    let log = finished.run.outcome.log;
+                    let text = format!("seed {} fails:\n\n{log}\n{}", record.seed, self.unwritten(signature, &error));
+                    unsaved.insert(signature.clone(), text);
+                }
+                totals.add(&record, at);
             }
+            Event::Unwritten(path, error) => warn(&format!("cannot write {}: {error}", path.display())),
+            Event::Warning(warning) => {
+                warnings += 1;
+                if warnings <= WARNINGS {
+                    warn(warning);
+                }
+            }
+        })?;
+        totals.learning.history = hunted.history;
+
+        let void = hunted.void.and_then(|finished| {
+            let Ending::Void(why) = finished.run.ending else { return None };
+            let seed = finished.input.seed.0;
+            let again = self.again(seed, &variation_of(&finished.input));
+            Some((seed, format!("seed {seed} {why}:\n\n{}\n{again}", finished.run.outcome.log)))
         });
-        log.into_iter().for_each(Log::end);
-        if let Some((history, unwritten)) = guide.map(Guide::finish) {
-            totals.learning.history = history;
-            unwritten.iter().for_each(|error| warn(&format!("cannot write the corpus: {error}")));
+        Ok((unsaved, void))
+    }
+
+    fn request(&self) -> Hunt<'_> {
+        let repeat_every = if env::text("STORMGLASS_TWICE").is_some() { 1 } else { REPEAT_EVERY };
+
+        Hunt {
+            system: SystemKind::Test,
+            storms: vec![self.test.name.into()],
+            corpus_names: vec![self.test.name.into()],
+            canaries: (0..0, 0),
+            base: self.range.as_ref().map(|range| Seed(range.start)),
+            seeds: self.limits.runs,
+            limits: self.limits,
+            // Only a hunt is resumed.
+            log: self.limits.time.map(|_| self.folder.as_path()),
+            corpus: self.corpus.as_deref(),
+            contents: Vec::new(),
+            settings: [("test".to_owned(), self.test.name.into())].into_iter().collect(),
+            execution: Execution {
+                jobs: child::cores(),
+                repeat_every: Some(repeat_every),
+                failures: Some(&self.folder),
+                replaces_plans: true,
+                interrupted: &|| false,
+            },
         }
-        Ok((unsaved, void.get_mut().ok().and_then(Option::take)))
-    }
-
-    fn guide<'f>(&self, folder: &'f Path) -> Result<Guide<'f>, String> {
-        let (scenarios, build, repeatable) =
-            (vec![self.test.name.into()], files::own_digest(&[]), self.range.is_some());
-        let (guide, warnings) =
-            Guide::open(Setting { folder, scenarios, storms: 1, build, repeatable, shard: self.limits.shard })?;
-        warnings.iter().take(WARNINGS).for_each(|warning| warn(warning));
-        Ok(guide)
-    }
-
-    fn checked(&self, seed: u64, variation: &str, twice: bool) -> Run {
-        let run = self.test.varied(seed, variation);
-        let passed = run.void.is_none() && run.answer.failure.is_none();
-        match (twice && passed).then(|| self.test.differs(seed, variation, &run)).flatten() {
-            Some(why) => Run { void: Some(why), ..Run::default() },
-            None => run,
-        }
-    }
-
-    fn keep(
-        &self,
-        store: &mut Store,
-        signature: &str,
-        (seed, variation): (u64, &str),
-        run: &Run,
-    ) -> std::io::Result<()> {
-        let Answer { steps, machine, cuts, .. } = &run.answer;
-        let plan = Plan {
-            test: self.test.name.into(),
-            seed,
-            machine: machine.clone(),
-            cuts: cuts.clone(),
-            steps: steps.clone(),
-        };
-        let seen = Seen {
-            scenario: plan.test.clone(),
-            seed: Seed(seed),
-            variation: Some(variation.to_owned()).filter(|text| !matches!(&**text, "" | "[]")),
-        };
-        store.keep(signature, seen, plan.steps.len(), |folder| files::write(&failures::plan(folder), &plan.text()))
     }
 
     fn unwritten(&self, signature: &str, error: &std::io::Error) -> String {
@@ -264,7 +204,7 @@ impl<'a> Sweep<'a> {
                 |error| {
                     format!(
                         "seed {seed} fails:\n\n{}\n{}",
-                        self.test.varied(seed, variation).log,
+                        self.test.log_of(seed, variation),
                         self.unwritten(signature, &error)
                     )
                 },

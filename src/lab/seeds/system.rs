@@ -1,7 +1,8 @@
 //! A user's test as a system under test: each run starts the test's binary again.
 
+use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -10,13 +11,18 @@ use serde_json::Value;
 
 use super::call::Call;
 use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE, VARIATION};
-use super::plan::Plan;
+use super::plan::{Plan, line};
 use super::replay;
 use super::session::Answer;
+use super::totals::Record;
 use crate::base::{ByteSize, SimTime};
-use crate::harness::search::child::{self, Killed, MEMORY_LIMIT, Surroundings};
-use crate::harness::search::{System, failures, files};
-use crate::sim::tell::MISTAKE;
+use crate::driver::{
+    Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, Run, Start, SystemUnderTest,
+};
+use crate::harness::search::child::{self, Ended, Killed, MEMORY_LIMIT, Surroundings};
+use crate::harness::search::{failures, files};
+use crate::sim::failure::FailureKind;
+use crate::sim::planned::Planned;
 
 /// Lines of the log that a failure is shown with.
 const LINES: usize = 40;
@@ -27,116 +33,188 @@ pub(super) struct Test<'a> {
     pub timeout: Duration,
 }
 
-/// One run.
+/// What a run has told.
 #[derive(Debug, Default)]
-pub(super) struct Run {
+pub(super) struct Outcome {
     pub answer: Answer,
     /// The end of its log.
     pub log: String,
-    /// Why it shows nothing about the system: it was killed, or the test has a mistake.
-    pub void: Option<String>,
 }
 
-impl Run {
-    /// The name of its failure folder.
-    pub fn signature(&self) -> Option<String> {
-        let (_, message) = self.answer.failure.as_ref().filter(|_| self.void.is_none())?;
-        Some(self.answer.signature.clone().unwrap_or_else(|| failures::signature(message, |_| None)))
-    }
-}
+impl SystemUnderTest for Test<'_> {
+    type Outcome = Outcome;
+    type Record = Record;
 
-/// A path that no other run of this process uses.
-fn scratch(extension: &str) -> std::path::PathBuf {
-    static COUNT: AtomicU64 = AtomicU64::new(0);
-    files::scratch(&format!("{}.{extension}", COUNT.fetch_add(1, Ordering::Relaxed)))
-}
-
-impl Test<'_> {
-    /// Runs a seed. With a variation, given as JSON, it gives feedback; an empty text is none.
-    pub fn varied(&self, seed: u64, variation: &str) -> Run {
-        self.start(&[(SEED, &seed.to_string()), (VARIATION, variation)])
+    /// Every run is fresh. None is elsewhere: a test may read files by relative paths, and its stack moves with its environment.
+    fn run(&self, input: &Input, start: &Start) -> Run<Outcome> {
+        let trace = start.trace.as_deref().map(Path::to_string_lossy).unwrap_or_default();
+        self.start(&[(SEED, &input.seed.to_string()), (VARIATION, &variation_of(input)), (TRACE, &trace)])
     }
 
-    /// Runs a plan file, and writes its HTML report.
-    pub fn report(&self, plan: &Path, report: &Path) -> Run {
-        self.start(&[(PLAN, &plan.to_string_lossy()), (REPORT, &report.to_string_lossy())])
-    }
+    fn nondeterministic(&self, _: Outcome, difference: Difference) -> Run<Outcome> {
+        for trace in difference.traces.iter().flatten() {
+            files::remove(trace);
+        }
 
-    /// Runs a seed a second time; says how the runs differ, if they do.
-    pub fn differs(&self, seed: u64, variation: &str, first: &Run) -> Option<String> {
-        let second = self.varied(seed, variation);
-        if second.answer.trace_hash == first.answer.trace_hash {
-            return None;
-        }
-        if let Some(why) = second.void {
-            return Some(format!("{why} in its second run, but not in its first"));
-        }
-        let traces = [scratch("trace"), scratch("trace")];
-        for path in &traces {
-            self.start(&[(SEED, &seed.to_string()), (VARIATION, variation), (TRACE, &path.to_string_lossy())]);
-        }
-        let difference = env::difference(&traces);
-        traces.iter().for_each(|path| files::remove(path));
-        Some(format!(
-            "is nondeterministic, so seeds do not reproduce runs:\n\n{difference}\n\nSomething takes time or randomness from \
+        void(format!(
+            "is nondeterministic, so seeds do not reproduce runs:\n\n{}\n\nSomething takes time or randomness from \
              outside the simulation. Look for threads, files and sockets of std, for the real `tokio` in a dependency (its `select!`, \
              `StreamMap`), for the instructions `rdrand` and `rdseed`, and for memory addresses that are hashed or compared where address \
-             randomization cannot be switched off, as under Docker's default seccomp profile"
+             randomization cannot be switched off, as under Docker's default seccomp profile",
+            difference.detail
         ))
     }
 
-    fn start(&self, variables: &[(&str, &str)]) -> Run {
-        let args = replay::arguments(self.name);
-        replay::fix_addresses();
-        // Empty counts as unset: parallel runs must not inherit one file to write to.
-        let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, ""), (VARIATION, "")];
-        let env = usual.iter().chain(variables).map(|(name, value)| ((*name).into(), (*value).into()));
-        let env = env.chain(self.call.variables()).collect();
-        let ended = match child::run(&args, &Surroundings { dir: None, env, memory: Some(MEMORY_LIMIT) }, self.timeout)
-        {
-            Ok(ended) => ended,
-            Err(error) => return Run { void: Some(format!("could not be started: {error}")), ..Run::default() },
-        };
-        let output = String::from_utf8_lossy(&ended.out);
-        let marker = format!("{ANSWER} ");
-        let answer: Option<Answer> =
-            output.split(&marker).skip(1).find_map(|rest| serde_json::from_str(rest.lines().next()?).ok());
-        let log = ended.err.rsplit(env::RESTART).next().unwrap_or_default();
-        let void = match (ended.status, &answer) {
-            (Err(Killed::Time), _) => Some(format!("fails by taking longer than {:?}", self.timeout)),
-            (Err(Killed::Memory), _) => Some(format!("fails by taking more than {} of memory", ByteSize(MEMORY_LIMIT))),
-            (Ok(status), _) if status.signal().is_some() => {
-                status.signal().map(|signal| format!("fails by signal {signal}"))
-            }
-            _ if log.contains(MISTAKE) => Some("fails".into()),
-            (Ok(status), None) if status.success() => Some(format!(
-                "did not run: `{}` cannot be started by its name; call `run` from the test's own function",
-                self.name
-            )),
-            (Ok(_), None) => Some("fails outside of the simulation".into()),
-            (Ok(_), Some(_)) => None,
-        };
-        let mut answer = answer.unwrap_or_default();
-        if answer.failure.is_none() && ended.status.is_ok_and(|status| !status.success()) {
-            answer.failure = Some((SimTime::ZERO, "the test failed after its simulation".into()));
+    fn record(&self, finished: &Finished<Outcome>) -> Record {
+        let answer = &finished.run.outcome.answer;
+
+        Record {
+            seed: finished.input.seed.0,
+            variation: variation_of(&finished.input),
+            failure: finished.run.ending.signature().map(String::from),
+            acted: answer.acted.clone(),
+            storms: answer.storms,
+            reached: answer.reached.clone(),
+            warnings: answer.warnings.clone(),
+            new: finished.new.clone(),
         }
-        Run { answer, log: shortened(log), void }
     }
-}
 
-impl System for Test<'_> {
-    type Run = Run;
+    fn failure_files(&self, input: &Input, outcome: &Outcome, signature: &str) -> io::Result<Option<FailureFiles>> {
+        let answer = &outcome.answer;
+        let plan = Plan {
+            test: self.name.into(),
+            seed: input.seed.0,
+            machine: answer.machine.clone(),
+            cuts: answer.cuts.clone(),
+            steps: answer.steps.clone(),
+        };
 
-    fn run(&self, plan: &Value) -> Option<Run> {
-        let path = scratch("yaml");
-        files::write(&path, &Plan::deserialize(plan).ok()?.text()).ok()?;
+        Ok(Some(FailureFiles {
+            scenario: self.name.into(),
+            variant: self.name.into(),
+            steps: plan.steps.len(),
+            files: vec![(format!("{signature}.yaml"), plan.text())],
+            // The timeline is that of the shrunk plan.
+            has_timeline: false,
+        }))
+    }
+
+    fn replay(&self, plan: &Path, timeline: &Path) -> Option<Run<Outcome>> {
+        Some(self.start(&[(PLAN, &plan.to_string_lossy()), (REPORT, &timeline.to_string_lossy())]))
+    }
+
+    /// The report is written once the failure is explained.
+    fn describe(&self, _: &Outcome, _: &str) -> Vec<File> {
+        Vec::new()
+    }
+
+    fn run_plan(&self, plan: &Value) -> Option<Run<Outcome>> {
+        let path = scratch_plan();
+        self.save_plan(plan, None, &path).ok()?;
+
         let run = self.start(&[(PLAN, &path.to_string_lossy())]);
         files::remove(&path);
         Some(run)
     }
 
-    fn cause(&self, run: &Run) -> Option<String> {
-        run.signature()
+    fn save_plan(&self, plan: &Value, outcome: Option<&Outcome>, path: &Path) -> io::Result<()> {
+        let mut plan = Plan::deserialize(plan)?;
+        if let Some(outcome) = outcome {
+            plan.cuts.clone_from(&outcome.answer.cuts);
+        }
+        files::write(path, &plan.text())
+    }
+
+    fn step(&self, plan: &Value, index: usize, outcome: &Outcome) -> (String, Duration) {
+        let text = Planned::deserialize(&plan["steps"][index]).map(|step| line(&step));
+        (text.unwrap_or_default(), outcome.answer.times.get(index).copied().unwrap_or_default())
+    }
+}
+
+/// As JSON; empty without a corpus.
+pub(super) fn variation_of(input: &Input) -> String {
+    input.variation.as_ref().map(|branches| serde_json::json!(branches).to_string()).unwrap_or_default()
+}
+
+/// A path that no other run of this process uses.
+fn scratch_plan() -> PathBuf {
+    static COUNT: AtomicU64 = AtomicU64::new(0);
+    files::scratch(&format!("{}.yaml", COUNT.fetch_add(1, Ordering::Relaxed)))
+}
+
+fn void(why: String) -> Run<Outcome> {
+    Run { ending: Ending::Void(why), fingerprint: None, feedback: None, outcome: Outcome::default() }
+}
+
+impl Test<'_> {
+    /// The log of a seed, with its variation as JSON.
+    pub fn log_of(&self, seed: u64, variation: &str) -> String {
+        self.start(&[(SEED, &seed.to_string()), (VARIATION, variation)]).outcome.log
+    }
+
+    fn start(&self, variables: &[(&str, &str)]) -> Run<Outcome> {
+        // Empty counts as unset: parallel runs must not inherit one file to write to.
+        let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, ""), (VARIATION, "")];
+        let env = usual.iter().chain(variables).map(|(name, value)| ((*name).into(), (*value).into()));
+        let around =
+            Surroundings { dir: None, env: env.chain(self.call.variables()).collect(), memory: Some(MEMORY_LIMIT) };
+
+        replay::fix_addresses();
+        match child::run(&replay::arguments(self.name), &around, self.timeout) {
+            Ok(ended) => self.read(&ended),
+            Err(error) => void(format!("could not be started: {error}")),
+        }
+    }
+
+    fn read(&self, ended: &Ended) -> Run<Outcome> {
+        let output = String::from_utf8_lossy(&ended.out);
+        let marker = format!("{ANSWER} ");
+        let answer: Option<Answer> =
+            output.split(&marker).skip(1).find_map(|rest| serde_json::from_str(rest.lines().next()?).ok());
+
+        let why_void = self.why_void(ended, answer.as_ref());
+        let fingerprint =
+            answer.as_ref().map(|answer| Fingerprint { trace_hash: answer.trace_hash.clone(), result: Value::Null });
+
+        let mut answer = answer.unwrap_or_default();
+        if answer.failure.is_none() && ended.status.is_ok_and(|status| !status.success()) {
+            answer.failure = Some((SimTime::ZERO, "the test failed after its simulation".into()));
+        }
+
+        let ending = match (why_void, &answer.failure) {
+            (Some(why), _) => Ending::Void(why),
+            (None, Some((_, message))) => {
+                Ending::failed(answer.signature.clone().unwrap_or_else(|| failures::signature(message, |_| None)))
+            }
+            (None, None) => Ending::Passed,
+        };
+
+        let log = shortened(ended.err.rsplit(env::RESTART).next().unwrap_or_default());
+        Run { ending, fingerprint, feedback: answer.feedback.take(), outcome: Outcome { answer, log } }
+    }
+
+    /// Why a run shows nothing about the system: it was killed, or the test has a mistake.
+    fn why_void(&self, ended: &Ended, answer: Option<&Answer>) -> Option<String> {
+        let status = match ended.status {
+            Ok(status) => status,
+            Err(Killed::Time) => return Some(format!("fails by taking longer than {:?}", self.timeout)),
+            Err(Killed::Memory) => {
+                return Some(format!("fails by taking more than {} of memory", ByteSize(MEMORY_LIMIT)));
+            }
+        };
+        if let Some(signal) = status.signal() {
+            return Some(format!("fails by signal {signal}"));
+        }
+
+        match answer {
+            Some(answer) => answer.kind.is_some_and(FailureKind::is_void).then(|| "fails".into()),
+            None if status.success() => Some(format!(
+                "did not run: `{}` cannot be started by its name; call `run` from the test's own function",
+                self.name
+            )),
+            None => Some("fails outside of the simulation".into()),
+        }
     }
 }
 

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::Seed;
+use crate::driver;
 use crate::harness::report::hunt::{Learning, Report, Section};
 use crate::harness::search::guide::Novelty;
 use crate::sim::tally::StormTally;
@@ -25,6 +27,18 @@ pub(super) struct Record {
     pub warnings: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new: Option<Novelty>,
+}
+
+impl driver::Record for Record {
+    type Key = (u64, String, Option<String>);
+
+    fn key(&self, _: Seed) -> Self::Key {
+        (self.seed, self.variation.clone(), self.failure.clone())
+    }
+
+    fn has_failed(&self) -> bool {
+        self.failure.is_some()
+    }
 }
 
 #[derive(Default)]

@@ -6,8 +6,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::crash_loop::CRASH_LOOP;
+use super::failure::{FailureKind, fail_as};
 use super::machine::Machine;
-use super::tell::{fail, mistake};
+use super::tell::mistake;
 use super::{Crash, Host, Sim, TEST};
 use crate::markers;
 use crate::rt::escape;
@@ -30,10 +31,12 @@ pub struct Reporter(Rc<RefCell<Findings>>);
 
 #[derive(Default)]
 struct Findings {
-    failure: Option<String>,
-    mistake: Option<String>,
+    failures: Vec<String>,
+    /// Why the test shows nothing.
+    void: Option<(FailureKind, String)>,
     warnings: BTreeSet<String>,
     aiming: bool,
+    watching: bool,
     threads: Option<Box<dyn Fn() -> Vec<String>>>,
     at_finish: Vec<AtFinish>,
     counts: BTreeMap<String, u64>,
@@ -47,12 +50,16 @@ struct Findings {
 impl Reporter {
     /// Fails the test, even on a host that may crash.
     pub fn fail(&self, what: String) {
-        self.0.borrow_mut().failure.get_or_insert(what);
+        self.0.borrow_mut().failures.push(what);
     }
 
     /// Ends the test as one that cannot be carried out. That is no find for `catch`.
     pub fn mistake(&self, what: String) {
-        self.0.borrow_mut().mistake.get_or_insert(what);
+        self.end_as_void(FailureKind::Mistake, what);
+    }
+
+    pub(crate) fn end_as_void(&self, kind: FailureKind, what: String) {
+        self.0.borrow_mut().void.get_or_insert((kind, what));
     }
 
     /// Adds a warning; a test prints each once.
@@ -127,9 +134,17 @@ impl Reporter {
         self.0.borrow().counts.clone()
     }
 
-    /// Whether a crash waits for a disk call.
+    /// Whether a fault may wait for a disk call.
     pub fn is_aiming(&self) -> bool {
-        self.0.borrow().aiming
+        self.0.borrow().aiming || self.has_moments()
+    }
+
+    pub(crate) fn has_moments(&self) -> bool {
+        self.0.borrow().watching
+    }
+
+    pub(super) fn set_watching(&self, watching: bool) {
+        self.0.borrow_mut().watching = watching;
     }
 
     pub(super) fn set_aiming(&self, aiming: bool) {
@@ -160,9 +175,9 @@ impl Sim {
 
     /// Fails the test if an [`crate::always`] did not hold.
     pub(super) fn check_assertions(&self) {
-        if let Some((at, host, message)) = markers::with(|notes| notes.violated.drain(..).next()).flatten() {
-            self.failed_at.set(Some(at));
-            fail(&format!("`{}` {message}", host.map_or_else(|| TEST.into(), |host| self.lab.world.host_name(host))));
+        for (at, host, message) in markers::with(|notes| std::mem::take(&mut notes.violated)).unwrap_or_default() {
+            let host = host.map_or_else(|| TEST.into(), |host| self.lab.world.host_name(host));
+            self.fail_unless_known(FailureKind::Violation, Some(at), &format!("`{host}` {message}"));
         }
     }
 
@@ -181,9 +196,21 @@ impl Sim {
             let host = name(host);
             mistake(&format!("`{host}` left the simulation: {call}; {AS_GUEST}, or call `sim.allow_real_io()`"));
         }
-        let findings = &mut *self.reporter.0.borrow_mut();
-        findings.mistake.take().inspect(|what| mistake(what));
-        findings.failure.take().inspect(|what| fail(what));
+
+        let void = self.reporter.0.borrow_mut().void.take();
+        if let Some((FailureKind::Mistake, what)) = &void {
+            mistake(what);
+        }
+
+        let failures = std::mem::take(&mut self.reporter.0.borrow_mut().failures);
+        for what in failures {
+            self.fail_unless_known(FailureKind::Violation, None, &what);
+        }
+
+        // A violation says more than a history that shows too little. A known bug does not.
+        if let Some((kind, what)) = void {
+            fail_as(kind, &what);
+        }
     }
 
     /// Fails the test unless all is well on the hosts, and schedules the restarts of those that may crash.
@@ -198,8 +225,7 @@ impl Sim {
         for ((at, name, what), of_client) in bad.into_iter().map(|crash| (crash, false)).chain(clients) {
             // No client starts again, so its later checks would never run.
             if !self.with(&name, |host| host.may_crash) && (of_client || !self.excuses_host(&name, &what)) {
-                self.failed_at.set(Some(at));
-                fail(&format!("`{name}` {what}"));
+                self.fail_unless_known(FailureKind::Crash, Some(at), &format!("`{name}` {what}"));
             }
             // A guest reports its panic, and then its exit code.
             let is_new = |host: &mut Host| host.process.is_some_and(|process| host.crashed.insert(process));
@@ -215,7 +241,7 @@ impl Sim {
         let what = format!("panicked at {at:.6}: {message}");
         if message.contains(NO_RUNTIME) && task != GUEST_TASK {
             self.failed_at.set(Some(at));
-            fail(&format!("`{host}` {what}\n  The lab has no tokio runtime: {AS_GUEST}"));
+            fail_as(FailureKind::Crash, &format!("`{host}` {what}\n  The lab has no tokio runtime: {AS_GUEST}"));
         }
         (at, host, what)
     }

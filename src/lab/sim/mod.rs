@@ -8,9 +8,11 @@ mod checks;
 mod crash_loop;
 mod draw;
 mod excuse;
+pub(crate) mod failure;
 mod faults;
 mod here;
 pub(crate) mod machine;
+mod moment;
 pub(crate) mod planned;
 mod storm;
 mod subject;
@@ -35,6 +37,7 @@ pub use storm::PodStorm;
 #[doc(hidden)]
 pub use tell::{fail, mistake, say};
 
+use self::failure::{FailureKind, KnownBugs, fail_as};
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
 use crate::harness::inject::Injector;
 use crate::harness::inject::ledger::{Blocked, Ledger};
@@ -194,6 +197,8 @@ pub struct Sim {
     acted: RefCell<BTreeMap<&'static str, (u64, u64)>>,
     in_storm: Cell<bool>,
     armed: RefCell<Vec<at_disk_call::Armed>>,
+    watched: RefCell<Vec<moment::Watched>>,
+    pub(crate) known: RefCell<Option<KnownBugs>>,
     /// By process: the freezes that hold it.
     freezes: RefCell<BTreeMap<ProcessId, u32>>,
     pub(crate) storms: RefCell<storm::Storms>,
@@ -243,6 +248,8 @@ impl Sim {
             ledger: RefCell::default(),
             in_storm: Cell::default(),
             armed: RefCell::default(),
+            watched: RefCell::default(),
+            known: RefCell::default(),
             freezes: RefCell::default(),
             storms: RefCell::default(),
             timeline: Timeline::default(),
@@ -514,13 +521,16 @@ impl Sim {
             let restarts = |host: &&Host| host.may_crash || self.disk_errors.borrow().any_on(host);
             let restarted = self.hosts.borrow().values().filter(restarts).map(|host| host.id).collect();
             let crash = Awaited { says: "exit ".into(), hosts: Some(restarted) };
-            world.look_out(self.awaited_disk_calls().into_iter().chain(exit).chain([crash]).collect());
+            let disk_calls = self.awaited_disk_calls();
+            let first_moment = disk_calls.len();
+            world.look_out(disk_calls.into_iter().chain(self.awaited_moments()).chain(exit).chain([crash]).collect());
             let stop = world.run_until(due.unwrap_or(until).min(until));
             self.look_after();
             match stop {
-                Stop::Came(which) => self.disk_call_came(which),
+                Stop::Came(which) if which < first_moment => self.disk_call_came(which),
+                Stop::Came(which) => self.moment_came(which - first_moment),
                 Stop::Reached | Stop::Idle => {}
-                stop => fail(&format!("the simulation stopped: {stop:?}{}", self.waiting())),
+                stop => fail_as(FailureKind::Stopped, &format!("the simulation stopped: {stop:?}{}", self.waiting())),
             }
             if due.is_some_and(|due| due <= world.world_now()) {
                 let act = self.plan.borrow_mut().pop_first();
@@ -534,7 +544,7 @@ impl Sim {
                 } else {
                     "timed out after one simulated hour"
                 };
-                fail(&format!("`{name}` does not end: {why}{}", self.waiting()));
+                fail_as(FailureKind::Stuck, &format!("`{name}` does not end: {why}{}", self.waiting()));
             }
         }
     }
@@ -560,6 +570,7 @@ impl Sim {
                 self.reporter.warn(format!("a client on `{}` was killed, so its later checks never ran", client.name));
             }
         }
+        self.end_watches();
         self.check_assertions();
         self.run_last_checks();
         self.warn_of_crash_loops();

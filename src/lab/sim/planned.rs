@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::at_disk_call::{AtDiskCall, Crash};
+use super::moment::Moment;
 use crate::base::Stream;
 use crate::harness::fault::Step;
 use crate::harness::inject::Placed;
@@ -17,6 +18,7 @@ pub(crate) enum Planned {
     Step(Step),
     Named(Placed<String>),
     AtDiskCall(Crash, AtDiskCall),
+    Moment(Moment),
 }
 
 impl Planned {
@@ -45,6 +47,7 @@ impl Planned {
     pub const fn target(&self) -> Option<&String> {
         match self {
             Self::Step(step) => step.target(),
+            Self::Moment(_) => None,
             Self::Named(Placed { target, .. }) | Self::AtDiskCall(_, AtDiskCall { target, .. }) => Some(target),
         }
     }
@@ -52,6 +55,7 @@ impl Planned {
     pub(super) const fn lasting_mut(&mut self) -> Option<&mut Span> {
         match self {
             Self::Step(step) => step.lasting_mut(),
+            Self::Moment(_) => None,
             Self::Named(named) => named.lasting.as_mut(),
             Self::AtDiskCall(_, crash) => Some(&mut crash.lasting),
         }
@@ -69,7 +73,7 @@ impl Planned {
                 (Some(from), to.as_mut())
             }
             Self::Step(Degrade { from, to, .. } | ResetConnections { from, to }) => (Some(from), Some(to)),
-            Self::Step(_) => (None, None),
+            Self::Step(_) | Self::Moment(_) => (None, None),
         }
     }
 }
@@ -82,6 +86,7 @@ impl From<Planned> for Value {
     fn from(planned: Planned) -> Self {
         match planned {
             Planned::Step(step) => json!(step),
+            Planned::Moment(moment) => json!({ "moment": moment }),
             Planned::Named(named) => json!({ named.kind.name: named.written() }),
             Planned::AtDiskCall(crash, at) => json!({ crash.name(): at }),
         }
@@ -94,6 +99,13 @@ impl TryFrom<Value> for Planned {
     fn try_from(value: Value) -> Result<Self, String> {
         let released = Step::deserialize(&value).map(Self::Step).map_err(|error| error.to_string());
         let Some((name, keys)) = only_key(&value).filter(|_| released.is_err()) else { return released };
+        if name == "moment" {
+            let moment = Moment::deserialize(keys).map_err(|error| error.to_string())?;
+            if moment.then.as_ref().is_some_and(|then| then.target().is_none()) {
+                return Err("`then` must be a fault".into());
+            }
+            return Ok(Self::Moment(moment));
+        }
         if let Some(crash) = Crash::named(name) {
             return AtDiskCall::deserialize(keys)
                 .map(|at| Self::AtDiskCall(crash, at))

@@ -1,8 +1,10 @@
 //! A test's storms: the harness's generator draws them as a plan, or a plan file gives them.
 
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use super::moment::Moment;
 use super::planned::Planned;
 use super::tally::StormTally;
 use super::tell::mistake;
@@ -39,6 +41,17 @@ pub(super) struct Storm<'a> {
     pub on_pods: bool,
 }
 
+/// What the steps of one storm share while they come.
+struct Course {
+    aim: Aim,
+    injector: Injector,
+    on_pods: bool,
+    /// When every fault of the storm has ended.
+    ends: Duration,
+    /// The places of its drawn steps in [`Storms::steps`]. The others keep their targets.
+    drawn: Range<usize>,
+}
+
 /// A storm on the pods of a cluster.
 pub struct PodStorm<'a> {
     /// Names of the cluster's own kinds and of the registry's.
@@ -64,6 +77,12 @@ pub struct PodStorm<'a> {
 pub(crate) struct Storms {
     /// The plan to follow in place of the seed's storms.
     pub replay: Option<Vec<Planned>>,
+    /// Written steps that come before those of the first drawn storm.
+    pub opening: Vec<Planned>,
+    /// The faults of that storm are drawn for this long at most.
+    pub drawn_for: Option<Duration>,
+    /// The steps of a plan that never came, each with the reason.
+    pub missed: Vec<String>,
     /// The steps of the storms so far. Those that have struck name the hosts that they hit.
     pub steps: Vec<Planned>,
     pub tally: StormTally,
@@ -151,51 +170,114 @@ impl Sim {
 
     pub(super) fn start_storm(&self, Storm { kinds, lasts, density, draw, aim, injector, on_pods }: Storm<'_>) {
         let mut storms = self.storms.borrow_mut();
-        let seed: Seed = self.seed.fork("storm", storms.count);
-        let generator =
-            Generator { seed, lasting: lasts, kinds, second: lasts / NOMINAL, density, stretch: 1, brief: false };
-        let (first, until) = storms.span.unwrap_or((self.now(), self.now()));
-        let (drawn, end) =
-            (plan(generator, &Drawing(draw), &storms.variation, self.now() - first), until.max(self.now() + lasts));
-        storms.span = Some((first, end));
+        let mut steps = Vec::new();
+        if storms.count > 0 {
+            steps.push(Planned::Step(Step::NextStorm {}));
+        }
+
+        let (first_began, until) = storms.span.unwrap_or((self.now(), self.now()));
+        let end = until.max(self.now() + lasts);
+        storms.span = Some((first_began, end));
         if let Some(probe) = &storms.probe {
             probe.wait(SimTime::ZERO + until, end - until);
             probe.calm(SimTime::ZERO + end);
         }
-        let steps = match &storms.replay {
-            None => drawn,
-            Some(plan) => {
-                let mut each = plan.split(|step| matches!(step, Planned::Step(Step::NextStorm {})));
-                each.nth(storms.count as usize).unwrap_or_default().to_vec()
-            }
-        };
-        let (first, mut at, storm_ends) = (storms.count == 0, Duration::ZERO, self.now() + lasts);
+
+        let written;
+        if let Some(plan) = &storms.replay {
+            let mut each = plan.split(|step| matches!(step, Planned::Step(Step::NextStorm {})));
+            steps.extend_from_slice(each.nth(storms.count as usize).unwrap_or_default());
+            written = steps.len();
+        } else {
+            steps.append(&mut storms.opening);
+            written = steps.len();
+
+            let opening = waited(&steps);
+            let lasting = lasts.saturating_sub(opening).min(storms.drawn_for.unwrap_or(lasts));
+            let seed: Seed = self.seed.fork("storm", storms.count);
+            let generator =
+                Generator { seed, lasting, kinds, second: lasting / NOMINAL, density, stretch: 1, brief: false };
+            steps.extend(plan(generator, &Drawing(draw), &storms.variation, self.now() - first_began + opening));
+        }
         storms.count += 1;
-        for mut step in (!first).then_some(Planned::Step(Step::NextStorm {})).into_iter().chain(steps) {
+
+        let first = storms.steps.len();
+        let mut at = Duration::ZERO;
+        for mut step in steps {
             // A plan that was shrunk or edited must end with the storm too: the test relies on that.
-            let left = Span(lasts.saturating_sub(at));
-            step.lasting_mut().into_iter().for_each(|span| *span = left.min(*span));
+            end_within(&mut step, lasts.saturating_sub(at));
             storms.times.push(self.now() + at);
-            storms.steps.push(step.clone());
+
+            match &step {
+                Planned::Step(Step::Wait(span)) => at += span.0,
+                Planned::Step(Step::NextStorm {}) | Planned::Moment(Moment { then: None, .. }) => {}
+                _ => storms.tally.planned += u64::from(at <= lasts),
+            }
+            storms.steps.push(step);
+        }
+
+        let drawn = first + written..storms.steps.len();
+        drop(storms);
+        self.schedule(&Rc::new(Course { aim, injector, on_pods, ends: self.now() + lasts, drawn }), first);
+    }
+
+    /// Schedules a storm's steps from this one on, up to the next moment that the plan waits for.
+    fn schedule(&self, course: &Rc<Course>, first: usize) {
+        let mut at = Duration::ZERO;
+
+        for index in first..course.drawn.end {
+            let step = self.storms.borrow().steps[index].clone();
+            self.storms.borrow_mut().times[index] = self.now() + at;
+
+            let course = course.clone();
             match step {
                 Planned::Step(Step::Wait(span)) => at += span.0,
                 Planned::Step(Step::NextStorm {}) => {}
-                _ if at > lasts => {}
-                _ => {
-                    let (index, aim, injector) = (storms.steps.len() - 1, aim.clone(), injector.clone());
-                    storms.tally.planned += 1;
-                    self.after(at, move |sim| sim.strike(index, &aim, &injector, storm_ends, on_pods));
+                _ if self.now() + at > course.ends && course.drawn.contains(&index) => {}
+                late if self.now() + at > course.ends => {
+                    let why =
+                        format!("a moment has delayed `{}` beyond the end of the faults", serde_json::json!(late));
+                    self.storms.borrow_mut().missed.push(why);
                 }
+                Planned::Moment(moment) => {
+                    let is_waited_for = moment.then.is_none();
+                    self.after(at, move |sim| sim.begin_moment(&course, index, moment));
+                    if is_waited_for {
+                        return;
+                    }
+                }
+                fault => self.after(at, move |sim| sim.strike(&course, index, fault)),
             }
         }
     }
 
-    fn strike(&self, index: usize, aim: &Aim, injector: &Injector, storm_ends: Duration, on_pods: bool) {
-        let mut fault = self.storms.borrow().steps[index].clone();
-        if self.storms.borrow().replay.is_none() {
-            aim(self, &mut fault, &mut self.seed.stream("aim", index as u64));
+    fn begin_moment(&self, course: &Rc<Course>, index: usize, mut moment: Moment) {
+        moment.within = moment.within.min(Span(course.ends.saturating_sub(self.now())));
+        let course = course.clone();
+
+        self.watch(&moment.clone(), move |sim, has_come| {
+            if !has_come {
+                let why = format!("the moment `{}` did not come within {}", moment.says, moment.within);
+                sim.storms.borrow_mut().missed.push(why);
+            }
+            match moment.then {
+                Some(fault) if has_come => sim.strike(&course, index, *fault),
+                Some(_) => {}
+                None => sim.schedule(&course, index + 1),
+            }
+        });
+    }
+
+    fn strike(&self, course: &Course, index: usize, mut fault: Planned) {
+        if course.drawn.contains(&index) {
+            (course.aim)(self, &mut fault, &mut self.seed.stream("aim", index as u64));
             self.storms.borrow_mut().steps[index] = fault.clone();
         }
+        // A moment may have delayed it.
+        end_within(&mut fault, course.ends.saturating_sub(self.now()));
+
+        let Course { injector, on_pods, .. } = course;
+        let on_pods = *on_pods;
         self.storms.borrow_mut().tally.due += 1;
         self.probe(&fault);
         self.as_storm(|| match fault {
@@ -204,7 +286,8 @@ impl Sim {
                 [&fault.target].into_iter().chain(&fault.to).filter(|_| on_pods).for_each(|pod| _ = self.machine(pod));
                 self.inject_planned(&fault, on_pods);
             }
-            Planned::AtDiskCall(crash, at) => self.arm(crash, at, storm_ends),
+            Planned::AtDiskCall(crash, at) => self.arm(crash, at, course.ends),
+            Planned::Moment(_) => {}
         });
     }
 
@@ -247,6 +330,23 @@ impl Sim {
             (begun, Some(span)) => begun.lasts(span.0),
             (begun, None) => begun.end(),
         }
+    }
+}
+
+/// The sum of the waits.
+fn waited(steps: &[Planned]) -> Duration {
+    let mut sum = Duration::ZERO;
+    for step in steps {
+        if let Planned::Step(Step::Wait(span)) = step {
+            sum += span.0;
+        }
+    }
+    sum
+}
+
+fn end_within(step: &mut Planned, left: Duration) {
+    if let Some(span) = step.lasting_mut() {
+        *span = Span(left).min(*span);
     }
 }
 

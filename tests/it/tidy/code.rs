@@ -25,7 +25,9 @@ impl Source {
     /// The code from its first `#[cfg(test)]` on; all of it for files of tests.
     pub fn tests(&self) -> &str {
         let name = self.path.rsplit('/').next().unwrap_or_default();
-        let all = ["tests.rs", "testing.rs", "generated.rs"].contains(&name) || self.path.contains("/tests/");
+        let all = ["tests.rs", "testing.rs", "generated.rs"].contains(&name)
+            || self.path.contains("/tests/")
+            || self.path.contains("/reason_tests");
         if all { &self.text } else { self.text.split_once("#[cfg(test)]").map_or("", |(_, tests)| tests) }
     }
 

@@ -23,6 +23,7 @@ const LAYERS: &[(&str, usize)] = &[
     ("names", 4),
     ("history", 4),
     ("harness", 5),
+    ("driver", 6),
     ("oracle", 6),
     ("shell", 6),
     ("scenario", 7),
@@ -35,13 +36,13 @@ const LAYERS: &[(&str, usize)] = &[
     ("assess", 13),
     ("report", 14),
     ("search", 15),
-    ("cli", 16),
-    // In the main package, these two only keep released paths. In the lab, `sim` is `Sim`.
+    ("command_line", 16),
     ("sim", 17),
-    ("hunt", 17),
     ("seeds", 18),
     ("test", 18),
-    ("main", 19),
+    // Only `lib.rs` imports it.
+    ("compat", 19),
+    ("main", 20),
 ];
 
 /// The lab's macros, which are at its root.
@@ -49,6 +50,9 @@ const MACROS: [&str; 3] = ["always", "sometimes", "reachable"];
 
 /// The simulator's package; its folders are layers too.
 const LAB: &str = "src/lab/";
+
+/// The cache as a system under test; its folders are layers too.
+const CACHE: &str = "src/cache/";
 
 /// Packages on top of the lab, which are no layers of the program.
 const APART: [&str; 5] = ["src/exec/", "src/guest/", "src/kernel/", "src/pods/", "src/serve/"];
@@ -87,7 +91,7 @@ const DOORS: [(&str, &[&str]); 11] = [
             "src/serve/status.rs",
         ],
     ),
-    ("tracing_subscriber::", &["src/lab/rt/log.rs", "src/serve/process.rs", "src/runner/start.rs"]),
+    ("tracing_subscriber::", &["src/lab/rt/log.rs", "src/serve/process.rs", "src/cache/runner/start.rs"]),
     ("rand_xoshiro::", &["src/lab/base/seed.rs"]),
     ("clap::", &["src/cli/", "src/kube/kubectl/", "src/serve/"]),
     ("indicatif::", &["src/cli/"]),
@@ -114,12 +118,16 @@ fn finding(source: &Source, at: usize, what: String) -> Finding {
 
 /// The layer of a file of the library or the program, and how deep its module stands in the crate.
 fn layer(path: &str) -> Option<(&str, usize)> {
-    if path == "src/lab/build.rs" || APART.iter().any(|package| path.starts_with(package)) {
+    if ["src/lab/build.rs", "src/cache/mod.rs"].contains(&path) || APART.iter().any(|package| path.starts_with(package))
+    {
         return None;
     }
-    let inside = path.strip_prefix(LAB).or_else(|| path.strip_prefix("src/"))?.strip_suffix(".rs")?;
+    let inside = [LAB, CACHE, "src/"].iter().find_map(|root| path.strip_prefix(root))?.strip_suffix(".rs")?;
     let names: Vec<&str> = inside.split('/').filter(|name| *name != "mod").collect();
-    names.first().filter(|_| names.last() != Some(&"lib")).map(|name| (*name, names.len()))
+    names
+        .first()
+        .filter(|_| names.last() != Some(&"lib"))
+        .map(|name| (if *name == "cli" { "command_line" } else { *name }, names.len()))
 }
 
 /// The names right after a path's beginning: one, or several in braces; empty for anything else, such as `*`.
@@ -159,10 +167,12 @@ pub fn imports(source: &Source) -> Vec<Finding> {
     for at in source.find(root) {
         // What begins with `__` is for a macro that this file exports.
         let other = |name: &&str| *name != own && !name.starts_with("__") && !MACROS.contains(name);
-        for name in names(&source.code[at + root.len()..]).into_iter().filter(other) {
+        let path = &source.code[at + root.len()..];
+        for name in names(path.strip_prefix("cache::").unwrap_or(path)).into_iter().filter(other) {
             let what = match rank(name) {
+                _ if own == "main" && name == "cli" => continue,
                 None => format!("`{root}{name}` names no layer: import by the path of a layer"),
-                Some(_) if own == "main" && name != "cli" => "main calls cli and nothing else".into(),
+                Some(_) if own == "main" => "main calls cli and nothing else".into(),
                 Some(other) if other >= own_rank => format!("`{own}` must not import `{name}`: {}", remedy(own, name)),
                 Some(_) => continue,
             };
@@ -297,9 +307,9 @@ mod tests {
 
     #[test]
     fn imports_from_the_right_are_found() {
-        let rows: [(&str, &str, &[usize]); 20] = [
-            ("src/scenario/load.rs", "use crate::storm::plan;", &[1]),
-            ("src/oracle/rows.rs", "use crate::deployment::cluster::Cluster;", &[1]),
+        let rows: [(&str, &str, &[usize]); 22] = [
+            ("src/cache/scenario/load.rs", "use crate::cache::storm::plan;", &[1]),
+            ("src/cache/oracle/rows.rs", "use crate::deployment::cluster::Cluster;", &[1]),
             ("src/rt/time.rs", "use crate::base::SimTime;\nuse crate::trace::Event;", &[]),
             ("src/lab/rt/time.rs", "use crate::rt::task;", &[]),
             ("src/base/ids.rs", "\nuse crate::trace::Event;", &[2]),
@@ -307,11 +317,13 @@ mod tests {
             ("src/stack/mod.rs", "// crate::world\nlet x = \"crate::world\";", &[]),
             ("src/kube/mod.rs", "fn f(x: crate::stack::X) {}", &[1]),
             ("src/lab/world/disk/tests.rs", "mod tests { use crate::kube::X; }", &[1]),
-            ("src/oracle/judge.rs", "use crate::{base::SimTime, stack::wire::{A, sim}};", &[]),
-            ("src/oracle/judge.rs", "use crate::{\n    base::SimTime,\n    sim,\n};", &[1]),
-            ("src/oracle/judge.rs", "use crate::*;", &[1]),
-            ("src/oracle/judge.rs", "pub(crate) use a_crate::sim;", &[]),
-            ("src/sim/mod.rs", "use crate::helper;", &[1]),
+            ("src/cache/oracle/judge.rs", "use crate::{base::SimTime, stack::wire::{A, sim}};", &[]),
+            ("src/cache/oracle/judge.rs", "use crate::{\n    base::SimTime,\n    sim,\n};", &[1]),
+            ("src/cache/oracle/judge.rs", "use crate::*;", &[1]),
+            ("src/cache/oracle/judge.rs", "pub(crate) use a_crate::sim;", &[]),
+            ("src/cli/mod.rs", "use crate::helper;", &[1]),
+            ("src/cli/mod.rs", "use crate::compat::Fault;", &[1]),
+            ("src/cli/mod.rs", "use crate::cache::{oracle, runner};", &[]),
             ("src/extra/mod.rs", "", &[1]),
             ("src/stack/ufs/web.rs", "use super::super::super::world::Lab;", &[1]),
             ("src/stack/ufs/web.rs", "use super::super::wire::{world, rt};", &[]),
@@ -326,7 +338,8 @@ mod tests {
 
     #[test]
     fn layers_know_each_other_as_the_design_says() {
-        let order = ["base", "trace", "rt", "stack", "kube", "world", "oracle", "scenario", "runner", "report", "cli"];
+        let order =
+            ["base", "trace", "rt", "stack", "kube", "world", "oracle", "scenario", "runner", "report", "compat"];
         for (left, a) in order.iter().enumerate() {
             for (right, b) in order.iter().enumerate() {
                 let peers = (3..6).contains(&left) && (3..6).contains(&right);

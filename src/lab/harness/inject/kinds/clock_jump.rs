@@ -16,9 +16,13 @@ use crate::world::engine::{Capability, Clock};
 pub struct ClockJump {
     /// Size of the step; negative for a step back.
     pub seconds: i64,
-    /// Added to that. Only scenario files write fractions of a second.
-    #[serde(skip)]
+    /// Nanoseconds that are added to that.
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub nanos: i64,
+}
+
+const fn is_zero(nanos: &i64) -> bool {
+    *nanos == 0
 }
 
 impl Kind for ClockJump {

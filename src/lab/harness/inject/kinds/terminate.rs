@@ -15,8 +15,8 @@ use crate::harness::value::Span;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Terminate {
-    /// Without it, the kill comes when the fault ends. Only scenario files have this key.
-    #[serde(skip)]
+    /// The time until the kill; `for` begins after it. Without it, the kill comes when the fault ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace: Option<Span>,
 }
 

@@ -1,0 +1,318 @@
+//! From manifests to scenarios: nodes, under-stores and a workload, with everything that was assumed in words.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::{Failure, Manifests};
+use crate::base::Seed;
+use crate::cache::scenario::check::Problem;
+use crate::cache::scenario::diagnostic::Diagnostic;
+use crate::cache::scenario::kubernetes::FluidVersion;
+use crate::cache::scenario::load::{self, tell};
+use crate::cache::scenario::mounts::{is_writable, on_file_server};
+use crate::cache::scenario::profile::{self, Profile};
+use crate::cache::scenario::{LoadError, ManifestSource, Scenario, Span, Spec, text};
+use crate::erased;
+use crate::kube::fluid::api::Mount;
+use crate::stack::ufs::access::Access;
+use crate::stack::ufs::bucket::{BucketUrl, Scheme};
+
+/// Files in each under-store: enough that reads are both cold and warm.
+const FILES: u32 = 64;
+/// Seconds of load before the failure, by seed. They cover Fluid's round of 90 s, on which a remount may wait.
+const LEAD_TIMES: [u64; 5] = [10, 28, 46, 64, 82];
+/// The pod that uses a FUSE mount.
+const POD: &str = "assess-client";
+
+/// What the manifests do not say.
+#[derive(Debug, Clone)]
+pub struct Choices {
+    pub nodes: usize,
+    pub zones: usize,
+    /// Readers, and as many writers.
+    pub clients: usize,
+    /// Write even where the dataset's defaults would not allow it.
+    pub writes: bool,
+    pub fluid: FluidVersion,
+    pub fuse_recovery: bool,
+    /// One way.
+    pub store_latency: Span,
+    /// How long a failure lasts.
+    pub lasting: Span,
+}
+
+/// One configuration, ready to run.
+pub struct Setup {
+    /// The manifests' paths.
+    pub files: Vec<String>,
+    /// What was assumed, for the report.
+    pub assumptions: Vec<String>,
+    /// The scenario without a failure, loaded.
+    pub scenario: Scenario,
+    /// The same as a file has it, before the manifests' properties are applied.
+    base: Spec,
+    pub(super) master_claim: Option<String>,
+    /// Sentences about properties that do nothing.
+    pub(super) warnings: Vec<String>,
+    lasting: Span,
+}
+
+impl Setup {
+    /// Derives and checks the scenario. `relative` gives a manifest's path from the working directory.
+    ///
+    /// # Errors
+    /// What is wrong with the manifests, with its place.
+    pub fn new(manifests: &Manifests, choices: &Choices, relative: impl Fn(&str) -> String) -> Result<Self, LoadError> {
+        let (dataset, runtime) = (&manifests.pairs[0].0.object, &manifests.pairs[0].1.object);
+        let (nodes, stand_ins) = (manifests.nodes(choices.nodes, choices.zones), manifests.stand_ins());
+        let settings: BTreeMap<_, _> = nodes
+            .iter()
+            .map(|node| (&node.name, json!({"zone": node.zone, "labels": node.labels, "cpu": 256, "memory": "4Ti"})))
+            .collect();
+        // Stand-ins may lie in a namespace that the user's files create.
+        let (first, last): (Vec<_>, Vec<_>) =
+            stand_ins.iter().partition(|object| object["metadata"]["namespace"].is_null());
+        let inline = |object: &Value| json!({"inline": serde_saphyr::to_string(object).unwrap_or_default()});
+        let files: BTreeMap<String, String> =
+            manifests.files.iter().map(|(path, text)| (relative(path), text.clone())).collect();
+        let own = manifests.files.iter().flat_map(|(path, _)| match manifests.copies.get(path) {
+            Some(objects) => objects.iter().map(inline).collect(),
+            None => vec![json!(relative(path))],
+        });
+        let sources: Vec<Value> =
+            first.into_iter().map(inline).chain(own).chain(last.into_iter().map(inline)).collect();
+        let (workload, clients) = workload(&dataset.spec.mounts, &dataset.spec.access_modes, choices);
+        let base = spec(json!({
+            "name": Failure::NONE, "about": Failure::none().about,
+            "nodes": nodes.iter().map(|node| &node.name).collect::<Vec<_>>(),
+            "kubernetes": {"fluid": choices.fluid, "fuse_recovery": choices.fuse_recovery, "nodes": settings},
+            "manifests": sources,
+            "links": [{"to": "under_stores", "latency": {"const": choices.store_latency}}],
+            "workload": workload, "limits": {"time": Span(choices.lasting.0 + Span::secs(3 * 3600).0)},
+            "verdict": "by_budget", "steps": [{"wait": "1s"}],
+        }))?;
+        let mut draft = Scenario {
+            path: String::new(),
+            spec: base,
+            dataset: dataset.clone(),
+            runtime: runtime.clone(),
+            files,
+            notes: Vec::new(),
+            is_as_written: false,
+            upstream: None,
+        };
+        let mut stores = BTreeMap::new();
+        for (dataset, runtime) in &manifests.pairs {
+            (draft.dataset, draft.runtime) = (dataset.object.clone(), runtime.object.clone());
+            for (number, mount) in dataset.object.spec.mounts.iter().enumerate() {
+                let located = |(message, help): (String, &str)| {
+                    LoadError(tell(
+                        &dataset.document,
+                        vec![Problem { place: format!("spec.mounts.{number}"), message, help: help.into() }],
+                    ))
+                };
+                let store = under_store(&draft, mount).map_err(located)?;
+                stores.insert(store["url"].to_string(), store);
+            }
+        }
+        let Scenario { spec: mut base, files, .. } = draft;
+        base.under_stores = stores.into_values().filter_map(|store| erased::from_value(&store).ok()).collect();
+        let read =
+            |path: &str| files.get(path).map(|text| text.clone().into_bytes()).ok_or_else(|| "no such file".to_owned());
+        let mut written = text::value(&base);
+        if let Some(own) = Profile::installed(runtime, choices.fluid) {
+            written[profile::KEY] = json!(own);
+        }
+        let scenario = load::parse(&format!("{}.yaml", base.name), text::text(&written), &read)?;
+        let zones: BTreeSet<&str> = nodes.iter().map(|node| &*node.zone).collect();
+        let labels: BTreeSet<String> =
+            nodes.iter().flat_map(|node| &node.labels).map(|(key, value)| format!("{key}={value}")).collect();
+        let made_up: Vec<String> = stand_ins
+            .iter()
+            .map(|object| format!("{} {}", object["kind"], object["metadata"]["name"]).replace('"', ""))
+            .collect();
+        let recovery = if choices.fuse_recovery { "on" } else { "off" };
+        let assumptions = [
+            Some(format!(
+                "{} nodes in {} zones, large enough for every request (--nodes, --zones)",
+                nodes.len(),
+                zones.len()
+            )),
+            (!labels.is_empty()).then(|| {
+                format!("nodes have the labels that the manifests select: {}", Vec::from_iter(labels).join(", "))
+            }),
+            Some(format!(
+                "Fluid {} with FuseRecovery {recovery} (--fluid, --fuse-recovery)",
+                choices.fluid.profile().version
+            )),
+            Some(format!(
+                "each under-store holds {FILES} files of 16 KiB, {} away (--store-latency)",
+                choices.store_latency
+            )),
+            Some(clients),
+            Some(format!("a node, zone or under-store that fails is repaired after {} (--for)", choices.lasting)),
+            (!made_up.is_empty())
+                .then(|| format!("these are named but not given, and are made up: {}", made_up.join(", "))),
+        ];
+        Ok(Self {
+            files: manifests.files.iter().map(|(path, _)| path.clone()).collect(),
+            assumptions: assumptions
+                .into_iter()
+                .flatten()
+                .chain([&manifests.notes[..], &scenario.notes].concat())
+                .collect(),
+            scenario,
+            base,
+            master_claim: manifests.master_claim(),
+            warnings: manifests.typos().into_iter().chain(manifests.idle_jvm_properties()).collect(),
+            lasting: choices.lasting,
+        })
+    }
+
+    /// Why a failure cannot happen here, if it cannot.
+    pub fn lacks(&self, failure: &Failure) -> Option<&'static str> {
+        (failure.name == Failure::VOLUME_RESTORED && self.master_claim.is_none())
+            .then_some("the masters have no metadata volume")
+    }
+
+    /// The scenario of a failure for this seed. Manifests are named from the working directory.
+    pub fn scenario(&self, failure: &Failure, seed: Seed) -> Spec {
+        let mut all = json!(self.base);
+        if failure.name == Failure::STORM {
+            (all["name"], all["about"], all["storm"]) = (json!(failure.name), json!(failure.about), json!({}));
+        } else if failure.name != Failure::NONE {
+            let lead = Span::secs(LEAD_TIMES[(seed.0 % LEAD_TIMES.len() as u64) as usize]);
+            let mut steps = vec![json!({"wait": lead})];
+            steps.extend(super::manifests::items(&failure.steps).cloned());
+            let lasting = self.lasting.max(failure.duration.unwrap_or(self.lasting));
+            let drained = if failure.name == Failure::ROLLING_DRAIN { &self.base.nodes[..] } else { &[] };
+            steps.extend(
+                drained
+                    .iter()
+                    .flat_map(|node| [json!({"drain": {"target": node, "for": lasting}}), json!({"wait": lasting})]),
+            );
+            steps.push(json!({"wait": lasting}));
+            let longer = lasting.0 * (1 + drained.len() as u32) - self.lasting.0;
+            all["limits"]["time"] = json!(Span(self.base.limits.time.0 + longer));
+            if let Some(file) = &failure.file {
+                all["kubernetes"]["files"] = json!([file]);
+            }
+            if failure.name == Failure::FUSE_CRASH {
+                let kubectl = |verb: &str, more: &str| json!({"run": format!("kubectl {verb} pod/{POD} -n {} {more}", self.scenario.dataset.metadata.namespace)});
+                steps.insert(0, kubectl("wait", "--for=condition=Ready --timeout=300s"));
+                steps.push(kubectl("delete", "--wait=false"));
+                all["manifests"] = json!([&self.base.manifests[..], &[self.pod()]].concat());
+            }
+            (all["name"], all["about"], all["steps"]) =
+                (json!(format!("{}-after-{}s", failure.name, lead.0.as_secs())), json!(failure.about), json!(steps));
+        }
+        spec(all).unwrap_or_else(|_| self.base.clone())
+    }
+
+    /// Whether the pod writes through its FUSE mount. Fluid 1.0 mounts a dataset without `accessModes` read-only.
+    pub(super) fn pod_writes(&self) -> bool {
+        let names_modes = !self.scenario.dataset.spec.access_modes.is_empty();
+        let is_writable_by_default = self.base.kubernetes.as_ref().is_some_and(|own| own.fluid != FluidVersion::V10);
+
+        self.scenario.spec.workload.writes() && (names_modes || is_writable_by_default)
+    }
+
+    /// A pod on the first node that reads, and writes if the clients do, through its FUSE mount.
+    fn pod(&self) -> ManifestSource {
+        let Scenario { dataset, spec, .. } = &self.scenario;
+        let mount = dataset.spec.mounts.first().map(Mount::path).unwrap_or_default();
+        let quoted = |path: String| format!("'/data{}'", path.replace('\'', r"'\''"));
+        let read = quoted(format!("{}/data/part-0.bin", mount.trim_end_matches('/')));
+        let write =
+            self.pod_writes().then(|| format!("echo x > {}; ", quoted(format!("{}/pod.txt", spec.workload.root))));
+        let script = format!("while true; do cat {read} > /dev/null; {}sleep 1; done", write.unwrap_or_default());
+        let pod = json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": POD, "namespace": dataset.metadata.namespace},
+            "spec": {
+                "nodeSelector": {"kubernetes.io/hostname": spec.nodes[0]},
+                "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": dataset.metadata.name}}],
+                "containers": [{
+                    "name": "app", "image": "busybox", "command": ["sh", "-c", script],
+                    "volumeMounts": [{"name": "data", "mountPath": "/data", "mountPropagation": "HostToContainer"}],
+                }],
+            },
+        });
+        ManifestSource::Inline(serde_saphyr::to_string(&pod).unwrap_or_default())
+    }
+}
+
+pub(super) fn spec(value: Value) -> Result<Spec, Diagnostic> {
+    let invalid = |error: serde_json::Error| Diagnostic {
+        path: "the derived scenario".into(),
+        place: None,
+        message: error.to_string(),
+        help: String::new(),
+    };
+    erased::from_value(&value).map_err(invalid)
+}
+
+/// The workload, and what it does in words.
+fn workload(mounts: &[Mount], modes: &[String], choices: &Choices) -> (Value, String) {
+    let allows = |mode: &str| mode != "ReadOnlyMany";
+    let allowed = if modes.is_empty() {
+        choices.writes || allows(choices.fluid.profile().access_mode)
+    } else {
+        modes.iter().any(|mode| allows(mode))
+    };
+    let mount = mounts
+        .iter()
+        .find(|mount| is_writable(mount) || !mount.read_only && on_file_server(&mount.mount_point).is_some());
+    let writes = allowed && (mount.is_some() || choices.writes);
+    // Below a directory of the under-store, so that nothing is written while the mount is missing.
+    let root = mount.map_or("/work".into(), |mount| format!("{}/data/output", mount.path().trim_end_matches('/')));
+    let count = choices.clients;
+    let programs = [vec!["reads"; count], vec!["writes"; if writes { count } else { 0 }]].concat();
+    let (s, pace) = (if count == 1 { "" } else { "s" }, "each with a call a second");
+    let words = match (writes, allowed) {
+        (true, _) => format!("{count} reader{s} and {count} writer{s}, {pace}; they write below {root} (--clients)"),
+        (_, true) => {
+            format!("{count} reader{s}, {pace}; nobody writes, since no mount is writable (--clients, --writes)")
+        }
+        _ if modes.is_empty() => format!(
+            "{count} reader{s}, {pace}; nobody writes, since `accessModes` defaults to ReadOnlyMany (--clients, --writes)"
+        ),
+        _ => format!("{count} reader{s}, {pace} (--clients)"),
+    };
+    let workload = json!({
+        "clients": 0, "programs": programs, "root": root, "tail": "0s",
+        "think_time": {"min": "500ms", "max": "1500ms"}, "file_size": {"min": "1Ki", "max": "4Ki"},
+    });
+    (workload, words)
+}
+
+/// The entry of `under_stores` that serves a mount. A bucket takes the mount's own keys, so none is copied.
+fn under_store(draft: &Scenario, mount: &Mount) -> Result<Value, (String, &'static str)> {
+    const FILL_IN: &str = "fill in any placeholder; nothing outside of the simulation is contacted";
+    let secrets = draft.secrets();
+    for option in draft.dataset.spec.shared_encrypt_options.iter().chain(&mount.encrypt_options) {
+        let from = &option.value_from.secret_key_ref;
+        if secrets.get(&from.name).is_some_and(|keys| !keys.contains_key(&from.key)) {
+            return Err((
+                format!("the Secret {} has no key `{}`", from.name, from.key),
+                "correct `secretKeyRef`, or add the key",
+            ));
+        }
+    }
+    let url = format!("{}/", mount.mount_point.trim_end_matches('/'));
+    let files: Vec<Value> =
+        (0..FILES).map(|number| json!({"path": format!("data/part-{number}.bin"), "size": "16Ki"})).collect();
+    let mut store = json!({"url": url, "files": files});
+    if let Some(scheme) = Scheme::of(&url) {
+        url.parse::<BucketUrl>().map_err(|error| (error.to_string(), FILL_IN))?;
+        let access = Access::of(scheme, &draft.options_of(mount));
+        let access = access
+            .map_err(|error| (error.to_string(), "add it to the mount's `options`; keys may be in `encryptOptions`"))?;
+        let endpoint = access.endpoint.split_once("://").map_or("", |(_, rest)| rest);
+        if !endpoint.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b':')) {
+            return Err(("the mount's endpoint is not a host name".into(), FILL_IN));
+        }
+        store["endpoint"] = json!(endpoint);
+    }
+    Ok(store)
+}

@@ -1,0 +1,249 @@
+//! S14, in storms: an error that a client sees has a cause.
+//!
+//! The cache retries through crashes, partitions and slow disks, so those explain only an error that came after the client's timeout.
+//! An earlier one needs a failing disk or store, lost data, a full cache, or another client that took the file away.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::copies::store_differs;
+use super::deadlines::{AFTERMATH, IN_FLIGHT, REACTION, RESPONSE, SHORT};
+use super::evidence::{ImportKind, Run};
+use super::fault_ledger::{Effect, Entry, Layer, before};
+use super::model::within;
+use super::tally::Tally;
+use super::{Call, Core, Operation, Outcome, Reason, Violation};
+use crate::base::{HostId, SimTime};
+use crate::stack::fuse::Errno;
+use crate::stack::wire::{BlockId, InodeId};
+
+/// A step of a workload that failed, other than with an answer of the namespace such as `ENOENT`.
+#[derive(Debug, Clone)]
+pub(crate) struct ClientError {
+    pub client: u32,
+    pub program: &'static str,
+    pub errno: Errno,
+    pub from: SimTime,
+    pub until: SimTime,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct ClientErrors {
+    pub all: Vec<ClientError>,
+    /// The shortest time after which a client gives up.
+    pub timeout: Duration,
+    /// The smallest quota of a cache directory, in bytes.
+    pub room: u64,
+    /// The largest file that a client writes, in bytes.
+    pub file_size: u64,
+    /// The workers' heartbeat interval, at which they hear of blocks to free.
+    pub heartbeat: Duration,
+    /// The hosts of the under-stores.
+    pub stores: Vec<HostId>,
+    /// When the storm made the cache slow without a fault: by its disk latency, or by a command that moves the leadership.
+    pub slowed: Vec<RangeInclusive<SimTime>>,
+    /// For each block that later versions of its file share, those versions.
+    pub shared: BTreeMap<BlockId, BTreeSet<InodeId>>,
+}
+
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let mut tally = Tally::default();
+    let Some(errors) = &run.evidence.client_errors else { return tally };
+    let leaderless = super::liveness::tally_leader(run);
+    // A full cache fails thousands of writes. One pass over the history settles most of them.
+    let fewest = LazyCell::new(|| file_counts(run, |_| true).collect::<Vec<_>>());
+    let full = |error: &ClientError| {
+        let before = &fewest[..fewest.partition_point(|(at, _)| *at <= error.until)];
+        before.last().is_some_and(|(_, files)| errors.fill(*files)) || may_be_full(run, errors, error)
+    };
+    for error in &errors.all {
+        let during = |op: &&Operation| op.invoked <= error.until && op.returned().is_none_or(|at| at >= error.from);
+        let own: Vec<&Operation> =
+            run.record.history.iter().filter(during).filter(|op| op.client == error.client).collect();
+        let concurrent = |op: &Operation| op.acked_change() && op.returned() >= Some(error.from);
+        // A request that its client gave up on can still be on its way.
+        let delayed = |op: &Operation| {
+            op.answer().is_none() && op.returned().unwrap_or(op.invoked + errors.timeout) + REACTION >= error.from
+        };
+        if removed(run, error, &own, concurrent) || unmounted(run, error, &own) {
+            tally.check(None);
+        } else if let Some(reason) = cause(run, errors, error, &own) {
+            tally.skip(reason);
+        } else if removed(run, error, &own, delayed) {
+            tally.skip(Reason::Blocked);
+        } else if error.errno == Errno::ENOSPC && full(error) {
+            tally.skip(Reason::NoReference);
+        } else if leaderless.violations.iter().any(|violation| follows_from(violation, errors, error)) {
+            // L1 fails the run, and its report names what is stuck.
+            tally.check(None);
+        } else {
+            let ClientError { client, errno, from, until, .. } = error;
+            let last = own.last().map(|op| format!("; its last call was {op}")).unwrap_or_default();
+            let seen = format!(
+                "no fault explains {errno} for client {client} from {from:.3} s to {until:.3} s in `{}`{last}",
+                error.program
+            );
+            tally.check(Some(Violation::UnexplainedClientError { seen }));
+        }
+    }
+    tally
+}
+
+/// Whether the client timed out while the masters were late with a leader.
+fn follows_from(violation: &Violation, errors: &ClientErrors, error: &ClientError) -> bool {
+    let &Violation::NoLeader { since, waited, .. } = violation else { return false };
+    error.until.since(error.from) >= errors.timeout && since <= error.until && error.from <= since + waited
+}
+
+/// Whether such a delete or rename, by another step and until the error, took a file that the step used.
+fn removed(run: Run<'_>, error: &ClientError, own: &[&Operation], such: impl Fn(&Operation) -> bool) -> bool {
+    let takes = move |gone: &str| own.iter().any(|op| within(op.call.path(), gone));
+    run.record.history.iter().any(|op| {
+        op.invoked <= error.until
+            && such(op)
+            && (op.client != error.client || op.invoked < error.from)
+            && match &op.call {
+                Call::Delete { path, .. } => takes(path),
+                Call::Rename { from, to } => takes(from) || takes(to),
+                _ => false,
+            }
+    })
+}
+
+/// Whether an unmount during the step took away a file that it used.
+fn unmounted(run: Run<'_>, error: &ClientError, own: &[&Operation]) -> bool {
+    // A master reports the unmount up to a slice of time after it has applied it.
+    let during = error.from..=error.until + SHORT;
+    let mut unmounts = run.imports().filter(|it| matches!(it.kind, ImportKind::Unmount) && during.contains(&it.at));
+    unmounts.any(|unmount| own.iter().any(|op| within(op.call.path(), &unmount.path)))
+}
+
+/// Written blocks cannot be evicted until they are persisted. Those of a deleted file are freed, unless a fault keeps a worker from hearing of it.
+fn may_be_full(run: Run<'_>, errors: &ClientErrors, error: &ClientError) -> bool {
+    let since = before(error.from, lingers(run) + errors.heartbeat);
+    let undisturbed =
+        run.ledger().during(since, error.until).next().is_none() && !stalled(run, errors, since, error.until);
+    let freed =
+        |op: &Operation| undisturbed && op.returned().is_some_and(|at| at + errors.heartbeat + RESPONSE <= error.from);
+    file_counts(run, freed).take_while(|(at, _)| *at <= error.until).last().is_some_and(|(_, files)| errors.fill(files))
+}
+
+/// How many files have blocks after each change, if the deletes that are `freed` have taken theirs away.
+fn file_counts(run: Run<'_>, freed: impl Fn(&Operation) -> bool) -> impl Iterator<Item = (SimTime, usize)> {
+    // A path that was deleted and created again has several.
+    let (mut files, mut total) = (BTreeMap::<String, usize>::new(), 0);
+    let take = |files: &mut BTreeMap<String, usize>, above: &str| -> Vec<(String, usize)> {
+        let near = files.range(above.to_owned()..).map(|(path, _)| path).take_while(|path| path.starts_with(above));
+        let below: Vec<String> = near.filter(|path| within(path, above)).cloned().collect();
+        below.iter().filter_map(|path| files.remove_entry(path)).collect()
+    };
+    run.record.history.iter().filter_map(move |op| {
+        match &op.call {
+            Call::Create { path } if op.acked_change() || op.answer().is_none() => {
+                *files.entry(path.clone()).or_default() += 1;
+                total += 1;
+            }
+            Call::Delete { path, .. } if op.acked_change() && freed(op) => {
+                total -= take(&mut files, path).iter().map(|(_, count)| count).sum::<usize>();
+            }
+            Call::Rename { from, to } if op.acked_change() => {
+                for (path, count) in take(&mut files, from) {
+                    *files.entry(format!("{to}{}", &path[from.len()..])).or_default() += count;
+                }
+            }
+            _ => return None,
+        }
+        Some((op.invoked, total))
+    })
+}
+
+impl ClientErrors {
+    /// Whether so many files can fill the cache.
+    const fn fill(&self, files: usize) -> bool {
+        files as u64 * self.file_size * 2 >= self.room
+    }
+}
+
+/// Whether the masters had no quorum in this time, or the storm made them slow.
+fn stalled(run: Run<'_>, errors: &ClientErrors, from: SimTime, until: SimTime) -> bool {
+    let no_quorum = matches!(&run.core, Core::Beyond(outages) if outages.iter().any(|outage| outage.from <= until && outage.until.is_none_or(|end| end >= from)));
+    let slowed = errors.slowed.iter().any(|span| *span.start() <= until && from <= *span.end());
+    no_quorum || slowed
+}
+
+/// How long a fault can keep a component away after its end.
+pub(super) fn lingers(run: Run<'_>) -> Duration {
+    if run.cluster.is_some() { AFTERMATH } else { REACTION }
+}
+
+fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Operation]) -> Option<Reason> {
+    let (ledger, &ClientError { from, until, .. }) = (run.ledger(), error);
+    let used = |file| {
+        own.iter().any(|op| match (&op.call, op.answer()) {
+            (Call::Read { file: own, .. } | Call::Complete { file: own, .. }, _) => *own == file,
+            (_, Some(super::Answer::Info(seen))) => seen.id == file,
+            _ => false,
+        })
+    };
+    let needed = |block: &BlockId| {
+        used(block.file()) || errors.shared.get(block).is_some_and(|versions| versions.iter().copied().any(used))
+    };
+    let lost = |entry: &Entry| matches!(&entry.effect, Effect::BlocksDestroyed(blocks) | Effect::BlocksStranded(blocks) if blocks.iter().any(needed));
+    if ledger.during(SimTime::ZERO, until).any(lost) {
+        return Some(Reason::CopiesDestroyed);
+    }
+    // A write-through `close` waits less long for its blocks, on a master's clock that may run 10 % fast.
+    let undelivered = own.last().is_some_and(|op| {
+        matches!(&op.outcome, Outcome::Unknown { returned, error, .. } if error.contains("no worker has a block") && returned.since(op.invoked) >= IN_FLIGHT * 9 / 10)
+    });
+    let timed_out = (until.since(from) >= errors.timeout || undelivered)
+        && (stalled(run, errors, from, until) || ledger.blocked(before(from, lingers(run)), until).is_some());
+    let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
+    let fails = |entry: &Entry| match &entry.effect {
+        Effect::Blocked { layer: Layer::Service, host, .. } => errors.stores.contains(host),
+        // Clients retry through a master's failure. On Kubernetes its disk is the node's, which workers use too.
+        Effect::Blocked { layer: Layer::Disk, member, .. } => {
+            run.cluster.is_some() || !run.evidence.masters.contains(member)
+        }
+        Effect::ObjectReplaced(url) => own.iter().any(|op| named(url, op)),
+        _ => false,
+    };
+    if timed_out || ledger.during(before(from, RESPONSE), until).any(fails) {
+        return Some(Reason::Blocked);
+    }
+    // A replaced object stays readable while it is cached. When the masters notice, its path gets a new inode under an open file.
+    let outdated = |read: &Operation| {
+        let Call::Read { file, .. } = read.call else { return false };
+        let mut later = own.iter().filter(|op| op.invoked >= read.invoked && op.call.path() == read.call.path());
+        later.any(|op| matches!(op.answer(), Some(super::Answer::Info(seen)) if seen.id != file))
+    };
+    let replaced = |entry: &Entry| matches!(&entry.effect, Effect::ObjectReplaced(url) if own.iter().any(|op| named(url, op) && outdated(op)));
+    if ledger.during(SimTime::ZERO, until).any(replaced) {
+        return Some(Reason::Blocked);
+    }
+    // The file is of an earlier cluster incarnation, whose workers may have freed it.
+    let restored = |life: &SimTime| {
+        *life >= from
+            || run
+                .history
+                .iter()
+                .any(|op| op.invoked < *life && matches!(op.call, Call::Complete { file, .. } if used(file)))
+    };
+    if run.lives.iter().filter(|life| **life <= until + RESPONSE).any(restored) {
+        return Some(Reason::OlderState);
+    }
+    // The store has objects below the new name of a directory, which the masters have forgotten.
+    let occupied = own.iter().find_map(|op| match (&op.call, op.answer()) {
+        (Call::Rename { to, .. }, None) if error.errno == Errno::ENOTEMPTY => Some(to),
+        _ => None,
+    });
+    if occupied.is_some() && run.lives.iter().any(|life| *life <= until) {
+        return Some(Reason::OlderState);
+    }
+    own.iter()
+        .map(|op| op.call.path())
+        .chain(occupied.map(String::as_str))
+        .find_map(|path| store_differs(run, path, until))
+}

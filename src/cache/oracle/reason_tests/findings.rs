@@ -1,0 +1,46 @@
+//! The findings that come from the harness's evidence and not from the history.
+
+use super::*;
+use crate::cache::oracle::evidence::{CheckedScript, Import, ImportKind};
+
+#[test]
+fn an_exit_without_a_cause_is_named_after_what_has_gone() {
+    for (kind, name) in [
+        (ExitKind::Process, "UnexplainedExit"),
+        (ExitKind::Pod, "UnexplainedPodRemoval"),
+        (ExitKind::Voter, "UnexplainedVoterRemoval"),
+    ] {
+        let exit = Exit { kind, what: "m went".into(), at: at(5_000), explained: false };
+        healthy().with(|case| case.evidence.exits.push(exit)).caught(name);
+    }
+}
+
+#[test]
+fn a_command_without_its_effect_is_caught() {
+    let claims = vec![None, Some("`mount` succeeded without its effect".into())];
+
+    healthy().with(|case| case.evidence.claims = claims).caught("SuccessWithoutEffect");
+}
+
+#[test]
+fn a_final_check_that_does_not_match_is_caught() {
+    let failure = Some("a pod is left".into());
+    let check = CheckedScript { script: "take-down".into(), failure, since: at(20_000), until: at(21_000) };
+
+    healthy().with(|case| case.evidence.final_checks.push(check)).caught("FinalCheckFailed");
+}
+
+#[test]
+fn a_new_inode_needs_a_replaced_object() {
+    let violations = |case: Case| {
+        let kind = ImportKind::Revalidate { url: "s3://b/g".into(), length: Some(1), directory: Vec::new() };
+        let import = Import { at: at(6_000), index: 3, path: "/g".into(), kind };
+        let case = case.with(|case| case.evidence.imports = Some(vec![import]));
+
+        let tally = crate::cache::oracle::stored::tally(Run::new(&case.record, &case.evidence));
+        tally.violations.iter().map(|found| found.name()).collect::<Vec<_>>()
+    };
+
+    assert_eq!(violations(healthy()), ["InodeChanged"]);
+    assert_eq!(violations(healthy().fault(5_000, Effect::ObjectReplaced("s3://b/g".into()))), [""; 0]);
+}

@@ -1,0 +1,65 @@
+//! The reasons that apply after a restore, each with a bug beside it that is still caught.
+
+use super::*;
+use crate::cache::oracle::{Unreadable, copies, incarnations};
+
+#[test]
+fn a_destroyed_file_must_be_readable_only_if_it_was_whole_again_before_the_scan() {
+    let whole_again_at = |millis| {
+        let mut case = healthy().block_missing().fault(5_000, destroys(0));
+        let files = case.evidence.audits[0].files.clone();
+        case.evidence.audits.push(Audit { at: at(millis), files, ..case.evidence.audits[1].clone() });
+
+        let unreadable = vec![Unreadable { path: "/f".into(), file: FILE, error: "EIO".into() }];
+        case.record.final_tree = Some(FinalTree { at: at(20_000), entries: Vec::new(), unreadable });
+
+        let tally = copies::tally(Run::new(&case.record, &case.evidence));
+        (tally.violations.len(), tally.skipped.keys().copied().collect::<Vec<_>>())
+    };
+
+    assert_eq!(whole_again_at(30_000), (0, vec![Reason::CopiesDestroyed]));
+    assert_eq!(whole_again_at(20_000), (1, vec![]));
+}
+
+#[test]
+fn a_restored_intent_excuses_a_missing_object_only_if_the_rollback_undid_its_end() {
+    let restored = |leaving, snapshot| {
+        let case = healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
+        let case = case.asked(|history| _ = history.delete("/f").span(2_000, 2_100).acked(3));
+        let case = case.fault(9_000, Effect::RolledBack(at(snapshot)));
+
+        let tally = copies::tally(Run::new(&case.record, &case.evidence));
+        (tally.violations.len(), tally.skipped.keys().copied().collect::<Vec<_>>())
+    };
+
+    assert_eq!(restored(true, 2_050), (0, vec![Reason::OlderState]));
+    assert_eq!(restored(false, 2_050), (1, vec![]));
+    assert_eq!(restored(true, 3_000), (1, vec![]));
+    // A snapshot from before the delete has no intent of it.
+    assert_eq!(restored(true, 1_500), (1, vec![]));
+}
+
+#[test]
+fn an_intent_excuses_a_missing_object_only_with_its_unanswered_request() {
+    let gone = |leaving| healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
+    let asked = |case: Case| {
+        let outcome = Outcome::Unknown { returned: at(2_100), error: "no reply".into(), documented: true };
+        let case = case.asked(|history| _ = history.delete("/f").span(2_000, 2_100).outcome(outcome));
+        case.with(|case| case.evidence.audits[1].at = at(60_000))
+    };
+    asked(gone(true)).excused("S2", Reason::NotDue, Verdict::Pass);
+    asked(gone(false)).caught("LostAckedBytes");
+    gone(true).caught("LostAckedBytes");
+}
+
+#[test]
+fn only_an_intent_carries_an_operation_into_a_restored_cluster() {
+    let mut case = healthy().asked(|history| _ = history.delete("/f").span(2_000, 2_100).acked(3));
+    case.record.lives = vec![at(5_000)];
+    let id = case.record.history[2].op;
+    for (resumed, carried) in [(vec![], 0), (vec![(id, at(5_000))], 1), (vec![(id, at(4_999))], 0)] {
+        case.evidence.resumed = resumed;
+        let (_, later) = incarnations::split(Run::new(&case.record, &case.evidence)).remove(1);
+        assert_eq!(later.history.iter().map(|op| op.answer()).collect::<Vec<_>>(), vec![None; carried]);
+    }
+}

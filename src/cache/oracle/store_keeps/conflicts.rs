@@ -1,0 +1,111 @@
+//! The rules of S17 for conflicts: an upload from a restored journal spares a newer object, and a conflict copy has a cause.
+
+use super::{Object, Store, may_hold};
+use crate::base::SimTime;
+use crate::cache::oracle::copies::{origin_of_restored, store_differs, written_since};
+use crate::cache::oracle::deadlines::SHORT;
+use crate::cache::oracle::evidence::{Import, ImportKind};
+use crate::cache::oracle::model::within;
+use crate::cache::oracle::{Call, Operation, Reason, Violation};
+use crate::stack::master::CONFLICT_MARK;
+use crate::stack::wire::master::is_staged;
+
+/// The path whose conflict the object at `path` keeps, if it is a conflict copy.
+pub(super) fn conflict_of(path: &str) -> Option<&str> {
+    let (original, tag) = path.rsplit_once(CONFLICT_MARK)?;
+    (tag.len() == 8 && tag.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(original)
+}
+
+impl Store<'_> {
+    /// Whether a conflict copy beside `path` has this content.
+    pub(super) fn has_conflict_copy(&self, path: &str, content: u64) -> bool {
+        let mut beside = self.objects.range(path..).take_while(|(other, _)| other.starts_with(path));
+        beside.any(|(other, copy)| conflict_of(other) == Some(path) && copy.content == content)
+    }
+
+    /// The cache stores a conflict copy for `path`. It must have had a reason not to know what is there.
+    pub(super) fn judge_conflict(&mut self, path: &str, at: SimTime) {
+        let reason = match self.objects.get(path).copied() {
+            Some(other) if other.theirs => return self.tally.check(None),
+            Some(other) if self.was_hidden(other, at) => Some(Reason::OlderState),
+            Some(other) => self.why_left(path, other).or_else(|| store_differs(self.run, path, at)),
+            // A directory has the name.
+            None => self.last_restore(at).map(|_| Reason::OlderState),
+        };
+
+        match reason {
+            Some(reason) => self.tally.skip(reason),
+            None => {
+                let seen = format!("at {at:.3} s the cache took its own object {path} for a conflict");
+                self.tally.check(Some(Violation::NeedlessConflict { seen }));
+            }
+        }
+    }
+
+    /// The cache replaces its own object `old`. If a restore has made it forget that object, it must keep a copy.
+    pub(super) fn judge_replacement(&mut self, path: &str, old: Object<'_>, at: SimTime) {
+        let Some(restore) = self.last_restore(at).filter(|restore| old.since <= restore.at) else { return };
+        // Without it, no write is known to be later than the restored file.
+        if origin_of_restored(self.run, restore, path).is_none() {
+            return self.tally.skip(Reason::NoReference);
+        }
+
+        let is_close = |op: &&Operation| self.closed(op) == Some(path);
+        let later_closes: Vec<&Operation> = written_since(self.run, restore, path).filter(is_close).collect();
+        // The object is then no newer than the restored file.
+        if later_closes.is_empty() {
+            return self.tally.check(None);
+        }
+
+        // Only a write that had ended can be told from a late upload of an earlier version.
+        let first_seen = self.first_seen.get(&old.content).copied().unwrap_or(old.since);
+        let wrote_it = |op: &Operation| {
+            op.acked_change() && op.invoked <= first_seen && op.returned().is_some_and(|ended| ended <= old.since)
+        };
+        if !later_closes.into_iter().any(wrote_it) {
+            return self.tally.skip(Reason::NoReference);
+        }
+
+        if self.is_known_again(path, restore, at) {
+            return self.tally.check(None);
+        }
+
+        let lost = (!self.has_conflict_copy(path, old.content)).then(|| {
+            let seen = format!(
+                "{path} was stored at {:.3} s; after the restore of older metadata at {:.3} s an upload replaced it at {at:.3} s, \
+                 and no copy is left",
+                old.since, restore.at
+            );
+            Violation::NewerObjectOverwritten { seen }
+        });
+        self.tally.check(lost);
+    }
+
+    /// Whether the cluster of this time has never seen an earlier cluster's object, because a client took its name before the mount.
+    pub(super) fn was_hidden(&self, object: Object<'_>, at: SimTime) -> bool {
+        let Some(begun) = self.run.lives.iter().copied().rfind(|life| *life <= at) else { return false };
+        // A hidden object moves with its directory.
+        if object.since > begun { object.moved_unseen } else { self.is_hidden(object.path, begun) }
+    }
+
+    fn last_restore(&self, at: SimTime) -> Option<&Import> {
+        self.run.imports().rfind(|import| import.at <= at && matches!(import.kind, ImportKind::Restore { .. }))
+    }
+
+    /// Whether the cache has noticed the object since the restore, or a client has asked to rename another one over it.
+    fn is_known_again(&self, path: &str, restore: &Import, at: SimTime) -> bool {
+        // An import is noted at the end of its slice of time, so it can follow the upload.
+        let noticed = |import: &Import| {
+            let is_in_time = (restore.at..=at + SHORT).contains(&import.at);
+            is_in_time && import.path == path && matches!(import.kind, ImportKind::Revalidate { .. })
+        };
+        let renames_over = |op: &Operation| {
+            // The restored journal may hold the intent of a rename that had ended since.
+            let is_resumed = self.run.evidence.resumed.contains(&(op.op, restore.at));
+            let is_open = is_resumed || op.answer().is_none() || op.returned() >= Some(restore.at);
+            let is_target = matches!(&op.call, Call::Rename { from, to } if !is_staged(from) && within(path, to));
+            is_target && is_open && op.invoked <= at && may_hold(op)
+        };
+        self.run.imports().any(noticed) || self.run.history.iter().any(renames_over)
+    }
+}

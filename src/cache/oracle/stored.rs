@@ -1,0 +1,125 @@
+//! S15: what an under-store has stands in the cache's tree, as long as nobody took it away there.
+//!
+//! A cache lists a directory once and remembers it: a listing that failed, or came half, must not count as one.
+
+use std::collections::BTreeSet;
+
+use super::copies::store_differs;
+use super::coverage::Reason;
+use super::evidence::{Copies, ImportKind, Run};
+use super::fault_ledger::Effect;
+use super::history::Call;
+use super::judge::Finding;
+use super::model::within;
+use super::record::RunRecord;
+use super::tally::Tally;
+use super::violation::Violation;
+use crate::base::SimTime;
+
+/// Checks one run.
+pub fn check(record: &RunRecord) -> Finding {
+    seen(record, &record.setup.external).finding
+}
+
+/// Also checks that a file gets a new inode only after its object was replaced.
+pub(super) fn tally(run: Run<'_>) -> Tally {
+    let mut mounts = if run.evidence.imports.is_some() { Vec::new() } else { run.setup.external.clone() };
+    let mut tally = Tally::default();
+    for import in run.imports() {
+        let current = run.lives.last().is_none_or(|begin| import.at >= *begin);
+        match &import.kind {
+            ImportKind::Revalidate { url, .. } => {
+                let replaced =
+                    run.ledger().find(&Effect::ObjectReplaced(url.clone()), SimTime::ZERO, import.at).is_some();
+                // S2 asks for the cause of that loss.
+                let last_audit = run.evidence.audits.iter().rfind(|audit| audit.at <= import.at);
+                let lacks_blocks =
+                    |file: &Copies| file.path == import.path && file.object.is_none() && !file.missing.is_empty();
+                let destroyed = last_audit.is_some_and(|audit| audit.files.values().any(lacks_blocks));
+
+                match store_differs(run, &import.path, import.at).or(destroyed.then_some(Reason::CopiesDestroyed)) {
+                    _ if replaced => tally.check(None),
+                    Some(reason) => tally.skip(reason),
+                    None => tally.check(Some(Violation::InodeChanged {
+                        seen: format!(
+                            "{} got a new inode at {:.3} s, and no fault replaced its object",
+                            import.path, import.at
+                        ),
+                    })),
+                }
+            }
+            _ if !current => {}
+            ImportKind::Mount { .. } => mounts.push(import.path.clone()),
+            ImportKind::Restore { mounts: all, .. } => mounts.extend(all.iter().map(|(path, _)| path.clone())),
+            ImportKind::Unmount => mounts.retain(|mount| *mount != import.path),
+        }
+    }
+    tally.and(seen(run.record, &mounts))
+}
+
+fn seen(record: &RunRecord, mounts: &[String]) -> Tally {
+    let mut finding = Tally::default();
+    let Some(tree) = &record.final_tree else { return finding };
+    let scanned: BTreeSet<&str> = tree.entries.iter().map(|(path, _)| path.as_str()).collect();
+    let stands = |path: &str| scanned.contains(path);
+    // Nothing is promised of what is not mounted.
+    let mounted: Vec<&String> = mounts.iter().filter(|mount| *mount == "/" || stands(mount)).collect();
+    let taken: Vec<(&str, bool)> = record
+        .history
+        .iter()
+        .filter(|op| op.acked_change() || op.answer().is_none())
+        .filter_map(|op| match &op.call {
+            Call::Delete { path: gone, .. } | Call::Rename { from: gone, .. } => {
+                Some((gone.as_str(), op.acked_change()))
+            }
+            _ => None,
+        })
+        .collect();
+    for stored in &record.under_store {
+        let path = stored.path.as_str();
+        if !mounted.iter().any(|mount| within(path, mount)) {
+            continue;
+        }
+        match taken.iter().filter(|(gone, _)| within(path, gone)).map(|(_, acked)| *acked).max() {
+            Some(true) => {}
+            // S1 decides whether a removal without an answer took effect.
+            Some(false) => finding.skip(Reason::NoReference),
+            None => finding.check((!stands(path)).then(|| Violation::StoredFileUnseen { path: path.to_owned() })),
+        }
+    }
+    finding
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cache::oracle::history::Content;
+    use crate::cache::oracle::observation::{FinalTree, UfsVersion};
+    use crate::cache::oracle::record::Setup;
+    use crate::cache::oracle::testing::{History, at, file, seen};
+
+    #[test]
+    fn a_file_of_the_store_must_be_seen_where_its_store_is_mounted() {
+        let mount = ("/hbase".to_owned(), seen("/hbase", 1, true));
+        let notes = ("/hbase/notes".to_owned(), file("/hbase/notes", 2, 9));
+        let mut removed = History::default();
+        removed.delete("/hbase").span(0, 1);
+        let unseen = Violation::StoredFileUnseen { path: "/hbase/notes".into() };
+        for (entries, history, checks, violations) in [
+            (vec![mount.clone(), notes], vec![], 1, vec![]),
+            (vec![mount.clone()], vec![], 1, vec![unseen]),
+            (vec![mount], removed.ops, 0, vec![]),
+            (vec![], vec![], 0, vec![]),
+        ] {
+            let content = Content { key: "notes".into(), version: 1 };
+            let finding = check(&RunRecord {
+                history,
+                setup: Setup { external: vec!["/hbase".into()], ..Setup::default() },
+                under_store: vec![UfsVersion { path: "/hbase/notes".into(), content, from: at(0) }],
+                final_tree: Some(FinalTree { entries, ..FinalTree::default() }),
+                ..RunRecord::default()
+            });
+            assert_eq!((finding.checks, finding.violations), (checks, violations));
+        }
+    }
+}

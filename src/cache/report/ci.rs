@@ -1,0 +1,259 @@
+//! What a CI job shows: JUnit's XML for its list of tests, Markdown for its page.
+//!
+//! Texts of scenarios and violations stay texts there: nothing in them is markup.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use super::campaign::never_reached;
+use crate::base::visible_line;
+use crate::cache::outcome::campaign::Campaign;
+use crate::cache::outcome::totals::Totals;
+use crate::cache::outcome::{Outcome, shell_word, upstream_flag};
+use crate::harness::report::junit::{self, markup};
+
+/// Failures that are told whole in Markdown: GitHub shows a MiB.
+const WHOLE: usize = 50;
+
+/// One line of a job's list: a run, or a way to fail that a hunt found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Case {
+    /// The scenario, or the hunt.
+    pub group: String,
+    /// Such as `seed 7`.
+    pub name: String,
+    /// What went wrong, if anything did.
+    pub failure: Option<Failure>,
+}
+
+/// What went wrong.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Failure {
+    /// In a few words.
+    pub kind: String,
+    /// At length.
+    pub text: String,
+    /// The command that shows it again.
+    pub again: String,
+}
+
+/// What the commands need that repeat a hunt's failures.
+pub(crate) struct Rerun<'a> {
+    /// Where the failures are.
+    pub folder: &'a str,
+    pub program: &'a str,
+    /// The directory of real Alluxio.
+    pub upstream: Option<&'a str>,
+}
+
+impl Case {
+    /// Of one run.
+    pub(crate) fn of_run(outcome: &Outcome, program: &str) -> Self {
+        let found: Vec<String> = outcome
+            .violations
+            .iter()
+            .map(ToString::to_string)
+            .chain(outcome.coverage.losses.iter().map(ToString::to_string))
+            .collect();
+        let failure = || Failure {
+            kind: outcome.violations.first().map_or_else(|| outcome.verdict.to_string(), |first| first.name().into()),
+            text: if found.is_empty() { "not as the scenario declares".into() } else { found.join("\n") },
+            again: outcome.reproduce(program),
+        };
+        let failure = (!outcome.as_declared()).then(failure);
+        Self { group: outcome.scenario.clone(), name: format!("seed {}", outcome.seed), failure }
+    }
+
+    /// Of a hunt: one for each way to fail, and one for all storms that did not. `folder` is where the failures lie.
+    pub fn all_of(campaign: &Campaign, folder: &str, program: &str) -> Vec<Self> {
+        Self::of_hunt(campaign, &Rerun { folder, program, upstream: None })
+    }
+
+    fn of_hunt(campaign: &Campaign, Rerun { folder, program, upstream }: &Rerun<'_>) -> Vec<Self> {
+        let case = |name: String, failure| Self { group: "hunt".into(), name, failure };
+        let failed = campaign.failures.iter().map(|(name, (count, scenario, seed))| {
+            let text = format!("{count} storms failed with this signature, first {scenario} with seed {seed}");
+            let plan = shell_word(&format!("{folder}/{name}/{name}.yaml"));
+            let again = format!("{program} run {plan}{}", upstream_flag(*upstream));
+            case(name.clone(), Some(Failure { kind: name.clone(), text, again }))
+        });
+
+        let blind = format!("the planted bug was caught in none of {} runs", campaign.canaries.0);
+        let inert = campaign.inert().into_iter().map(|kind| format!("`{kind}` never had an effect"));
+        let doubts: Vec<String> = campaign.blind().then_some(blind).into_iter().chain(inert).collect();
+        let hollow = (!doubts.is_empty()).then(|| Failure {
+            kind: "proves nothing".into(),
+            text: doubts.join("\n"),
+            again: format!("{program} hunt --plant standby-reads --until-failures 1"),
+        });
+        failed.chain([case("storms without a failure".into(), hollow)]).collect()
+    }
+}
+
+/// Cases by their groups, in the order of names.
+fn groups(cases: &[Case]) -> BTreeMap<&str, Vec<&Case>> {
+    let mut groups: BTreeMap<&str, Vec<&Case>> = BTreeMap::new();
+    cases.iter().for_each(|case| groups.entry(&case.group).or_default().push(case));
+    groups
+}
+
+/// As JUnit's XML.
+pub fn junit(cases: &[Case]) -> String {
+    junit::xml(cases.iter().map(|case| junit::Case {
+        suite: &case.group,
+        name: &case.name,
+        failure: case.failure.as_ref().map(|Failure { kind, text, again }| junit::Failure { kind, text, again }),
+    }))
+}
+
+/// [`junit`], with what was checked, skipped and lost as the output of a suite without tests.
+pub(crate) fn junit_with(cases: &[Case], totals: &Totals) -> String {
+    junit_with_output(cases, "coverage", &super::coverage::tables(totals))
+}
+
+/// [`junit`], with a text as the output of a suite without tests.
+pub(super) fn junit_with_output(cases: &[Case], name: &str, text: &str) -> String {
+    let suite = format!(
+        "  <testsuite name=\"{name}\" tests=\"0\" failures=\"0\" errors=\"0\" skipped=\"0\">\n    \
+         <system-out>{}</system-out>\n  </testsuite>\n</testsuites>",
+        markup(text)
+    );
+    junit(cases).replace("</testsuites>", &suite)
+}
+
+/// What was checked, skipped and lost, as Markdown.
+pub(crate) fn coverage(totals: &Totals) -> String {
+    if totals.scenarios.is_empty() {
+        return String::new();
+    }
+    format!("\n<pre>{}</pre>\n", markup(&super::coverage::tables(totals)))
+}
+
+/// As Markdown, failures first.
+pub fn markdown(cases: &[Case]) -> String {
+    let rows: Vec<_> = groups(cases)
+        .into_iter()
+        .map(|(group, cases)| {
+            let failed = cases.iter().filter(|case| case.failure.is_some()).count();
+            (group, cases.len() as u64, failed as u64)
+        })
+        .collect();
+    told(cases, &rows)
+}
+
+/// A hunt as Markdown: each way to fail once, and all storms counted.
+pub fn markdown_of(campaign: &Campaign, folder: &str, program: &str) -> String {
+    markdown_with(campaign, &Totals::default(), &Rerun { folder, program, upstream: None })
+}
+
+/// [`Case::all_of`], and a failed case for coverage that falls short, and for data loss that is refused.
+pub(crate) fn cases_with(campaign: &Campaign, totals: &Totals, rerun: &Rerun<'_>) -> Vec<Case> {
+    let Rerun { folder, program, .. } = rerun;
+    let mut cases = Case::of_hunt(campaign, rerun);
+    let text = totals.shortfalls().join("\n");
+    if !text.is_empty() {
+        let failure =
+            Some(Failure { kind: "vacuous".into(), text, again: format!("{program} merge {}", shell_word(folder)) });
+        cases.push(Case { group: "hunt".into(), name: "coverage".into(), failure });
+    }
+    if totals.refused_losses > 0 {
+        let text = format!("{} runs lost data", totals.refused_losses);
+        let again = format!("{program} merge {} --fail-on data-loss", shell_word(folder));
+        let failure = Some(Failure { kind: "data loss".into(), text, again });
+        cases.push(Case { group: "hunt".into(), name: "data loss".into(), failure });
+    }
+    cases
+}
+
+/// [`markdown_of`], with what was checked, skipped and lost.
+pub(crate) fn markdown_with(campaign: &Campaign, totals: &Totals, rerun: &Rerun<'_>) -> String {
+    let cases = cases_with(campaign, totals, rerun);
+    let mut out = told(&cases, &[("hunt", campaign.runs, campaign.failed())]);
+    out += &coverage(totals);
+    for point in never_reached(campaign) {
+        let _ = writeln!(out, "\nnever reached: {}", markup(&point));
+    }
+    out
+}
+
+/// Failures at length, and a table of groups: how many runs, and how many of them failed.
+fn told(cases: &[Case], rows: &[(&str, u64, u64)]) -> String {
+    let failed: Vec<(&Case, &Failure)> = cases.iter().filter_map(|case| Some((case, case.failure.as_ref()?))).collect();
+    // A hunt that proves nothing has no failed run, and is none without a failure.
+    let mut out = match rows.iter().map(|(.., failed)| failed).sum::<u64>().max(u64::from(!failed.is_empty())) {
+        0 => "### stormglass: no failure\n".to_owned(),
+        n => format!("### stormglass: {n} failed\n"),
+    };
+    for (case, failure) in failed.iter().take(WHOLE) {
+        let _ = write!(
+            out,
+            "\n<details><summary><b>{}</b>: {}, {}</summary>\n\n<pre>{}</pre>\n\n<pre>{}</pre>\n</details>\n",
+            markup(&visible_line(&failure.kind)),
+            markup(&visible_line(&case.group)),
+            markup(&visible_line(&case.name)),
+            markup(&failure.text),
+            markup(&failure.again)
+        );
+    }
+    if failed.len() > WHOLE {
+        let _ = writeln!(out, "\nand {} more", failed.len() - WHOLE);
+    }
+    out += "\n<table><tr><th>scenario</th><th>runs</th><th>failed</th></tr>\n";
+    for (group, runs, failed) in rows {
+        let group = markup(&visible_line(group));
+        let _ = writeln!(out, "<tr><td>{group}</td><td>{runs}</td><td>{failed}</td></tr>");
+    }
+    out + "</table>\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Seed;
+    use crate::cache::oracle::{Verdict, Violation};
+    use crate::cache::outcome::tests::sample;
+
+    fn cases() -> Vec<Case> {
+        let what = "]]></failure><b>\u{1b}[2J\n\n</details>".to_owned();
+        let failed =
+            Outcome { verdict: Verdict::Crash, violations: vec![Violation::Crashed { message: what }], ..sample() };
+        vec![Case::of_run(&sample(), "sg"), Case::of_run(&failed, "sg")]
+    }
+
+    #[test]
+    fn a_job_s_list_has_every_run_and_the_command_that_shows_a_failure_again() {
+        insta::with_settings!({ snapshot_path => "../../../snapshots/report", prepend_module_to_snapshot => false }, {
+            insta::assert_snapshot!("junit", junit(&cases()));
+            insta::assert_snapshot!("markdown", markdown(&cases()));
+        });
+    }
+
+    #[test]
+    fn texts_are_no_markup() {
+        for text in [junit(&cases()), markdown(&cases())] {
+            assert!(!text.contains("<b>\u{1b}") && !text.contains('\u{1b}'), "{text}");
+            assert!(text.contains("]]&gt;&lt;/failure&gt;&lt;b&gt;\\u{1b}[2J\n \n&lt;/details&gt;"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_hunt_that_proves_nothing_has_failed() {
+        let blind =
+            Campaign { runs: 9, canaries: (crate::cache::outcome::campaign::MOST_CANARIES, 0), ..Campaign::default() };
+        let (faults, chances) = ([("kill".to_owned(), (300, 0))].into(), [("kill".to_owned(), 90)].into());
+        let inert = Campaign { runs: 90, faults, chances, ..Campaign::default() };
+        for (campaign, fails) in [(blind, true), (inert, true), (Campaign { runs: 9, ..Campaign::default() }, false)] {
+            let all = Case::all_of(&campaign, "failures", "sg");
+            assert_eq!((all.len(), all[0].failure.is_some()), (1, fails), "{all:?}");
+            assert_eq!(markdown_of(&campaign, "failures", "sg").contains("no failure"), !fails);
+        }
+    }
+
+    #[test]
+    fn a_hunt_counts_its_storms_and_not_its_ways_to_fail() {
+        let failures = [("lost".to_owned(), (3, "storm.yaml".to_owned(), Seed(7)))].into();
+        let text = markdown_of(&Campaign { runs: 150, failures, ..Campaign::default() }, "failures", "sg");
+        assert!(text.starts_with("### stormglass: 3 failed\n"), "{text}");
+        assert!(text.contains("<tr><td>hunt</td><td>150</td><td>3</td></tr>"), "{text}");
+    }
+}

@@ -1,0 +1,134 @@
+//! The HTML report of a run of the cache.
+
+use std::io::Write;
+
+use crate::base::SimTime;
+use crate::cache::oracle::history::Asker;
+use crate::cache::outcome::progress::{FaultNews, HostState, Progress};
+use crate::cache::outcome::{Outcome, Phase, Screen, Stuck};
+use crate::cache::scenario::Step;
+pub use crate::harness::report::page::is_page;
+use crate::harness::report::page::{self, Summary, Violation};
+use crate::harness::report::timeline::Timeline;
+
+/// Losses that are listed.
+const LOSSES: usize = 10;
+
+/// Collects a run for its report. Clones share the data.
+#[derive(Clone, Default)]
+pub struct Film(Timeline);
+
+impl Film {
+    /// The writer for the run's trace.
+    pub fn trace(&self) -> Box<dyn Write> {
+        self.0.trace()
+    }
+}
+
+/// A member's lane. The API server has a host of its own, under which the trace shows its traffic.
+fn lane(member: &str) -> &str {
+    if member == "kube-apiserver" { "apiserver" } else { member }
+}
+
+impl Progress for Film {
+    fn on_phase(&mut self, at: SimTime, phase: Phase) {
+        self.0.phase(at, phase.to_string());
+        if phase == Phase::Heal {
+            self.0.heal(at, None);
+        }
+    }
+
+    fn on_step(&mut self, at: SimTime, _: usize, _: usize, step: &Step) {
+        self.0.step(at, &step.to_string());
+    }
+
+    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
+        let hosts: &[String] = &hosts.iter().map(|host| lane(host).to_owned()).collect::<Vec<_>>();
+        match news {
+            FaultNews::Begins => self.0.fault(at, fault, hosts),
+            FaultNews::Ends => self.0.fault_ends(at, fault, hosts),
+            FaultNews::Remedies => self.0.heal(at, Some(hosts)),
+        }
+    }
+
+    fn on_roles(&mut self, at: SimTime, hosts: &[HostState]) {
+        for host in hosts {
+            self.0.state(at, lane(&host.name), host.role, &format!("{:?}", host.process), host.term);
+        }
+    }
+
+    fn on_screen(&mut self, screen: &Screen) {
+        self.0.command(screen.at, &screen.host, &screen.command, &screen.text);
+    }
+
+    fn on_objects(&mut self, at: SimTime, show: &dyn Fn() -> String) {
+        self.0.objects(at, &show());
+    }
+
+    fn on_pending(&mut self, at: SimTime, pods: &dyn Fn() -> Vec<(String, String)>) {
+        self.0.pending(at, &pods());
+    }
+}
+
+/// The report of a run; `program` is this program's name in commands.
+pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
+    let violations = outcome.violations.iter().enumerate().map(|(index, found)| {
+        let at = outcome.violation_times.get(index).copied().or_else(|| found.shown_at());
+        Violation::new(at, found.name(), &found.to_string())
+    });
+    let losses = outcome.coverage.losses.iter().take(LOSSES);
+    let losses = losses.map(|loss| Violation::new(Some(loss.at), "DataLoss", &format!("DataLoss: {loss}")));
+    // The timeline opens at the first entry.
+    let stuck = Stuck::of(outcome).map(|stuck| Violation::new(Some(stuck.since), "Stuck", &format!("Stuck: {stuck}")));
+    let evidence = outcome.violations.iter().flat_map(|found| found.operations());
+    let summary = Summary {
+        scenario: outcome.scenario.clone(),
+        seed: outcome.seed.to_string(),
+        verdict: outcome.verdict.to_string(),
+        as_declared: outcome.as_declared(),
+        trace: outcome.trace_hash.to_string(),
+        again: outcome.reproduce(program),
+        ended: outcome.ended,
+        violations: stuck.into_iter().chain(violations).chain(losses).collect(),
+        evidence: evidence.map(|op| Asker(op.client, op.op).to_string()).collect(),
+    };
+    page::page(film.0, &summary)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cache::outcome::tests::sample;
+
+    /// The data of a page.
+    fn data(page: &str) -> serde_json::Value {
+        let (_, data) = page.split_once("id=\"run\">").expect("data");
+        serde_json::from_str(data.split_once("</script>").expect("an end").0).expect("JSON")
+    }
+
+    #[test]
+    fn texts_stay_texts_and_operations_have_their_ends() {
+        let film = Film::default();
+        let mut trace = film.trace();
+        let hostile = "</script><script>alert(1)</script>";
+        for line in [
+            format!("1.000000000 fuse op client 0 operation 1 begins: stat /{hostile} ends: x"),
+            "1.500000000 fuse net data master-0 c7 12B 00000000000000aa".into(),
+            "1.600000000 master-0 disk sync /a journal 40B".into(),
+            "2.000000000 fuse op client 0 operation 1 ends: NotFound (index 3, term 1)".into(),
+            "no line of a trace".into(),
+        ] {
+            writeln!(trace, "{line}").unwrap();
+        }
+        let page = page(film, &sample(), "stormglass");
+        assert_eq!(page.matches("</script>").count(), 2, "the page's own");
+        let data = data(&page);
+        assert_eq!(data["operations"][0]["call"], format!("stat /{hostile} ends: x"));
+        assert_eq!(
+            (data["operations"][0]["until"].as_u64(), data["moves"][1][5].as_u64()),
+            (Some(2_000_000), Some(40))
+        );
+        assert_eq!(data["hosts"], serde_json::json!(["fuse", "master-0"]));
+        assert_eq!(data["words"][1], "sync /a journal");
+    }
+}

@@ -1,0 +1,149 @@
+//! What must hold once the load has ended: background work finishes, files read cold and warm, and space is given back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::cache::oracle::Reason;
+use crate::cache::oracle::deadlines::{RESPONSE, REST, SHORT};
+use crate::cache::runner::Simulated;
+use crate::cache::runner::stuck::Wait;
+use crate::cache::runner::{End, Runner};
+use crate::cache::workload::scan::WHOLE_MAX;
+use crate::kube::store::Store;
+use crate::stack::wire::BlockId;
+use crate::stack::worker::store::format::Header;
+
+/// Trace events that a member at rest may cause in one heartbeat interval.
+const EVENTS_PER_BEAT: u64 = 100;
+
+impl Runner<'_, Simulated<'_>> {
+    pub(in crate::cache::runner) fn unpersisted(&mut self) -> Option<Wait> {
+        self.audit();
+        let upload = |path: &String| Wait::new(path, "its upload", format!("{path} is not persisted"));
+        let intent =
+            |path: &String| Wait::new(path, "the under-store", format!("the delete or rename of {path} has not ended"));
+        self.system
+            .auditor
+            .unpersisted
+            .first()
+            .map(upload)
+            .or_else(|| self.system.auditor.unfinished.as_ref().map(intent))
+    }
+
+    /// Reads what is cached, frees it, scans everything cold, and reads it again warm.
+    pub(in crate::cache::runner) fn scan(&mut self) -> Result<Option<Wait>, End> {
+        let within = self.bounds().operation + RESPONSE;
+        let room = crate::cache::runner::load::smallest_quota(self.scenario);
+        self.audit_missing_files();
+        let (since, scan) = (self.now(), self.system.workload.scan(&self.system.lab, &self.cluster, room));
+        // A large tree takes longer: the bound is on the time without progress.
+        let mut operations = 0;
+        while !self.wait_for(within, |_| scan.is_done())? {
+            if std::mem::replace(&mut operations, self.system.workload.recorder().len()) == operations
+                || self.core.is_out()
+            {
+                break;
+            }
+        }
+        let scanned = scan.take().unwrap_or_else(|| Err(format!("it did not end; {}", self.who_leads())));
+        let (tree, rereads) = match scanned {
+            Ok(scanned) => scanned,
+            Err(why) => return Ok(Some(Wait::new("the final scan", "a listing", why))),
+        };
+        let mut wrong = rereads.wrong;
+        for left in &rereads.left_behind {
+            match left.unexplained(&self.faults.ledger) {
+                Some(seen) => wrong = wrong.or(Some(seen)),
+                None => self.system.auditor.skip("L3", Reason::Blocked),
+            }
+        }
+        self.recovered("the cache keeps and frees files", since, wrong);
+        (0..rereads.too_large).for_each(|_| self.system.auditor.skip("L3", Reason::TooLarge));
+        let partly_read = tree.entries.iter().filter(|(_, seen)| seen.length > WHOLE_MAX);
+        partly_read.for_each(|_| self.system.auditor.skip("S7", Reason::TooLarge));
+        self.final_tree = Some(tree);
+        Ok(None)
+    }
+
+    pub(in crate::cache::runner) fn misdirected(&mut self) -> Result<Option<Wait>, End> {
+        let answer = self.system.workload.ask_masters(&self.system.lab, &self.cluster);
+        self.wait_for(self.bounds().operation, |_| answer.is_done())?;
+        let seen = answer.take().unwrap_or_else(|| Some("the masters did not answer".into()));
+        Ok(seen.map(|seen| Wait::new("a client", "the address of the leader", seen)))
+    }
+
+    /// Why the cluster cannot be expected to work, if it cannot.
+    pub(in crate::cache::runner) fn unrecovered(&self) -> Option<Reason> {
+        self.core.is_out().then_some(Reason::NoQuorum).or_else(|| self.system.observers.unmounted())
+    }
+
+    /// After a storm, without load, nothing logs or spins, and neither the journal nor an API object keeps changing.
+    pub(in crate::cache::runner) fn restless(&mut self) -> Result<Option<Wait>, End> {
+        // Fluid keeps trying to mount.
+        if let Some(reason) = self.system.observers.unmounted() {
+            self.system.auditor.skip("L3", reason);
+            return Ok(None);
+        }
+        let parameters = &self.scenario.spec.parameters;
+        let beat = parameters.raft.heartbeat.0.min(parameters.worker.heartbeat.0).min(SHORT / 2);
+        let most =
+            (REST.as_micros() / beat.as_micros().max(1)) as u64 * EVENTS_PER_BEAT * self.cluster.members.len() as u64;
+        let journal = |runner: &Self| runner.system.auditor.committed.map(|committed| committed.entry);
+        let objects = |runner: &Self| {
+            runner.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.server.look(Store::decisive_revision))
+        };
+        let before = (journal(self), objects(self), self.system.lab.world.events());
+        self.system.auditor.logs.line.take();
+        self.advance(self.now() + REST)?;
+        let (what, seen) = match self.system.auditor.logs.line.take() {
+            Some(line) => ("its logs to stop", line),
+            None if self.system.lab.world.events() - before.2 > most => {
+                ("a busy loop to end", format!("more than {most} events in {REST:?}"))
+            }
+            None if journal(self) != before.0 => ("its journal to settle", "the journal keeps growing".into()),
+            None if objects(self) != before.1 => ("its objects to settle", "API objects keep changing".into()),
+            None => return Ok(None),
+        };
+        Ok(Some(Wait::new("the cluster", what, seen)))
+    }
+
+    /// A block of no file, or more bytes than the quota, on a running worker.
+    pub(in crate::cache::runner) fn wasted_space(&self) -> Option<Wait> {
+        let tree = self.final_tree.as_ref()?;
+        let files: BTreeSet<_> = tree.entries.iter().map(|(_, seen)| seen.id).collect();
+        let levels = &self.scenario.runtime.tieredstore().levels;
+        let quota: u64 = levels.iter().flat_map(|level| level.dirs()).map(|(_, quota)| quota).sum();
+        let (mut used, mut orphan) = (BTreeMap::<&str, u64>::new(), Vec::new());
+        // Blocks are freed in batches, so these may wait behind others: each one that goes is progress.
+        let mut all = 0;
+        let workers = self.scenario.runtime.flavor().worker(&self.scenario.runtime.metadata().name);
+        for place in self
+            .system
+            .auditor
+            .storage
+            .stores
+            .iter()
+            .filter(|place| place.owner.starts_with(&workers) && place.attended(&self.system.lab))
+        {
+            place.each_block(&self.system.lab, |block, bytes| {
+                *used.entry(&place.owner).or_default() +=
+                    Header::decode(block, bytes).map_or(0, |header| header.length);
+                all += 1;
+                if !files.contains(&block.file()) && !self.system.auditor.shared.contains(&block) {
+                    orphan.push((&place.owner, block));
+                }
+            });
+        }
+        let over = used.into_iter().find(|(_, bytes)| *bytes > quota);
+        let kept = |(worker, block): &(&String, BlockId)| {
+            let seen = format!(
+                "{} of {all} blocks belong to no file, such as one of inode {} on {worker}",
+                orphan.len(),
+                block.file().0
+            );
+            Wait::new(*worker, "an order to free blocks", seen)
+        };
+        orphan.first().map(kept).or(over.map(|(worker, bytes)| {
+            Wait::new(worker, "an eviction", format!("{worker} holds {bytes} bytes with a quota of {quota}"))
+        }))
+    }
+}

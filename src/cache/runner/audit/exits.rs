@@ -1,0 +1,135 @@
+//! Traces each exit of a member's process to a fault, a command or a rule of upstream.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::base::{HostId, SimTime};
+use crate::cache::oracle::Reason;
+use crate::cache::oracle::deadlines::{AFTERMATH, REACTION, RESPONSE};
+use crate::cache::oracle::evidence::{Exit, ExitKind};
+use crate::cache::oracle::fault_ledger::{Effect, Layer, before};
+use crate::cache::runner::Simulated;
+use crate::cache::runner::{Runner, SLICE};
+use crate::cache::scenario::target::Role;
+use crate::stack::observe::Observer;
+
+/// A member's process.
+struct Process {
+    observer: Arc<Observer>,
+    incarnation: u32,
+    host: HostId,
+    pod: Option<String>,
+}
+
+#[derive(Default)]
+pub(super) struct Processes {
+    /// By member, at the last look.
+    running: BTreeMap<usize, Process>,
+    changes: u64,
+}
+
+impl Runner<'_, Simulated<'_>> {
+    pub(super) fn follow_exits(&mut self) {
+        if std::mem::replace(&mut self.system.auditor.processes.changes, self.cluster.changes())
+            == self.cluster.changes()
+        {
+            return;
+        }
+        let running = self.cluster.members.iter().enumerate().filter(|(_, member)| member.running());
+        let running = running.map(|(index, member)| {
+            (
+                index,
+                Process {
+                    observer: member.observer.clone(),
+                    incarnation: member.incarnation,
+                    host: member.host,
+                    pod: member.pod.clone(),
+                },
+            )
+        });
+        for (index, process) in std::mem::replace(&mut self.system.auditor.processes.running, running.collect()) {
+            let same = |now: &Process| {
+                (now.incarnation, now.host, &now.pod) == (process.incarnation, process.host, &process.pod)
+            };
+            if !self.system.auditor.processes.running.get(&index).is_some_and(same) {
+                let explained = self.exit_has_cause(index, &process, before(self.now(), RESPONSE));
+                if !explained && let Some(reason) = self.excuse_for_exit(index, &process) {
+                    self.system.auditor.skip("L4", reason);
+                } else {
+                    let what = format!("{} exited", self.cluster.members[index].plan.name);
+                    self.system.auditor.evidence.exits.push(Exit {
+                        kind: ExitKind::Process,
+                        what,
+                        at: self.now(),
+                        explained,
+                    });
+                }
+            }
+        }
+    }
+
+    /// Why an exit may come later than its fault, or from a fault on another pod.
+    fn excuse_for_exit(&self, member: usize, process: &Process) -> Option<Reason> {
+        let (now, plan) = (self.now(), &self.cluster.members[member].plan);
+        // A frozen process responds to an event only when it thaws.
+        if self.exit_has_cause(member, process, self.faults.ledger.running_since(&plan.name, now, RESPONSE)) {
+            return Some(Reason::Blocked);
+        }
+        let pod = process.pod.as_ref().filter(|_| plan.role == Role::Fuse)?;
+        // A crash loop's back-off keeps the masters away long after the fault, and a wait that began then can end just after they are back.
+        if self.core.last_end() > before(now, self.scenario.spec.parameters.client.retry_budget.0) {
+            return Some(Reason::NoQuorum);
+        }
+        // The removal of the pod that unmounted it needs a cause of its own.
+        let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
+        nodes.any(|node| node.machine.was_displaced(pod)).then_some(Reason::Blocked)
+    }
+
+    /// Events count as causes from `responds_since` on.
+    fn exit_has_cause(&self, member: usize, process: &Process, responds_since: SimTime) -> bool {
+        let (now, ledger, plan) = (self.now(), &self.faults.ledger, &self.cluster.members[member].plan);
+        let struck = |layers: &[Layer], since| {
+            ledger.during(since, now).any(|entry| {
+                entry.effect.hits(&plan.name, process.host)
+                    && entry.effect.layer().is_some_and(|layer| layers.contains(&layer))
+            })
+        };
+        let no_masters = |within| {
+            self.core.is_out() || self.teardown().is_some() || ledger.blocked(before(now, within), now).is_some()
+        };
+        let parameters = &self.scenario.spec.parameters;
+        let by_rule = match plan.role {
+            // It loses its volume, or must forget a cluster that is gone.
+            Role::Master => {
+                let detached = self
+                    .cluster
+                    .kubernetes
+                    .iter()
+                    .flat_map(|kubernetes| kubernetes.taken())
+                    .any(|(.., at, forced)| *forced && now.since(*at) <= AFTERMATH);
+                let votes = process.observer.look(|facts| facts.may_vote);
+                detached
+                    || ledger.during(before(now, AFTERMATH), now).any(|entry| match &entry.effect {
+                        Effect::JournalDestroyed(_) => !votes,
+                        Effect::RolledBack(_) => entry.from >= responds_since,
+                        _ => false,
+                    })
+                    || ledger.find(&Effect::JournalDestroyed(plan.name.clone()), responds_since, now).is_some()
+            }
+            // These give up on masters that do not answer.
+            Role::Worker => {
+                now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
+            }
+            Role::Fuse => process.pod.is_some() && no_masters(parameters.client.retry_budget.0 + REACTION),
+            // It loses its leader lease.
+            Role::Control => ledger
+                .during(responds_since, now)
+                .any(|entry| matches!(entry.effect, Effect::Blocked { host, .. } if host == process.host)),
+            Role::UnderStore | Role::ZooKeeper | Role::Node => false,
+        };
+        by_rule
+            || struck(&[Layer::Process, Layer::Power], before(now, SLICE))
+            || struck(&[Layer::Disk], responds_since)
+            || process.pod.as_ref().is_some_and(|pod| self.system.auditor.causes.is_removed(pod))
+    }
+}

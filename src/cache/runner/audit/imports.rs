@@ -1,0 +1,149 @@
+//! The known states that the model starts from: under-stores when they are mounted, backups and volume snapshots.
+
+use std::collections::BTreeMap;
+
+use crate::base::SimTime;
+use crate::cache::deployment::cluster::StoredObject;
+use crate::cache::oracle::evidence::{Checkpoint, Import, ImportKind, Imported};
+use crate::cache::oracle::model::within;
+use crate::cache::oracle::{Due, Seen};
+use crate::cache::runner::Runner;
+use crate::cache::runner::Simulated;
+use crate::stack::master::backup;
+use crate::stack::master::state::{PERSISTENCE_DIR, State};
+use crate::stack::observe::{NamespaceChange, NamespaceEvent};
+
+/// The namespace of a state, parents before children.
+pub(super) fn checkpoint(state: &State, index: u64, at: SimTime) -> Checkpoint {
+    let mut tree = Checkpoint { at, index, ..Checkpoint::default() };
+    let mut dirs = vec!["/".to_owned()];
+    while let Some(dir) = dirs.pop() {
+        for info in state.list(&dir).unwrap_or_default() {
+            let path = format!("{}/{}", dir.trim_end_matches('/'), info.name);
+            dirs.extend(info.dir.then(|| path.clone()));
+            tree.entries.push((path, Seen::from(&info)));
+        }
+        if matches!(state.unloaded(&dir, true), Ok(Some(_))) {
+            tree.unlisted.push(dir);
+        }
+    }
+    tree
+}
+
+impl Runner<'_, Simulated<'_>> {
+    pub(super) fn import(&mut self, event: NamespaceEvent) {
+        let index = event.entry.index;
+        if index <= self.system.auditor.restored || !self.system.auditor.events.insert(event.clone()) {
+            return;
+        }
+        let (path, kind) = match event.change {
+            NamespaceChange::Bootstrapped => return self.import_backup(index),
+            NamespaceChange::Mounted { path, url, read_only } => {
+                let entries = self.store_tree(&path, &url);
+                let (stale, now) = (self.stale_below(&path, &url), self.now());
+                self.system.auditor.evidence.stale.extend(stale.into_iter().map(|entry| (entry, now)));
+                self.system.auditor.ever_mounted.insert((path.clone(), url.clone()));
+                self.system.auditor.mounts.insert(path.clone(), url);
+                (path, ImportKind::Mount { read_only, entries })
+            }
+            NamespaceChange::Unmounted(path) => {
+                self.system.auditor.mounts.remove(&path);
+                (path, ImportKind::Unmount)
+            }
+            NamespaceChange::Revalidated(path) => {
+                let Some((point, url)) = self.system.auditor.mounts.iter().rfind(|(point, _)| within(&path, point))
+                else {
+                    return;
+                };
+                let mut there = self.store_tree(point, url);
+                there.retain(|entry| within(&entry.path, &path));
+                let now = there.first().map(|entry| entry.length);
+                let directory = if there.first().is_some_and(|entry| entry.dir) { there } else { Vec::new() };
+                let url = format!("{}{}", url.trim_end_matches('/'), &path[point.trim_end_matches('/').len()..]);
+                let length = self.system.auditor.logs.replaced_length(&path, &url).or(now);
+                (path, ImportKind::Revalidate { url, length, directory })
+            }
+            _ => return,
+        };
+        self.add_import(Import { at: self.now(), index, path, kind });
+    }
+
+    fn add_import(&mut self, import: Import) {
+        self.system.auditor.evidence.imports.get_or_insert_default().push(import);
+    }
+
+    /// A cluster starts from the backup that its dataset names, and that backup equals the model at its index.
+    fn import_backup(&mut self, index: u64) {
+        let file = self.system.auditor.storage.backup.as_ref();
+        let state = file.and_then(|(disk, path)| {
+            self.system.lab.disks.look(*disk, |disk| backup::open(disk.contents(path).ok()?)).ok()?
+        });
+        let (meta, now) = (&self.scenario.dataset.metadata, self.now());
+        let dataset = self.object("datasets", &meta.namespace, &meta.name);
+        if dataset.is_some_and(|dataset| dataset.at("spec.dataRestoreLocation.path").is_some()) {
+            let wanted = "the masters start from the dataset's backup".into();
+            let instead = state.is_none().then(|| "they started without one".into());
+            self.due.push(Due { step: None, wanted, instead, since: now, at: now, needs_core: false });
+        }
+        let Some(state) = state else { return };
+        if let Some(source) = self.system.auditor.former.iter().find(|old| Some(old.cluster) == state.cluster()) {
+            self.system.auditor.evidence.checkpoints.push(checkpoint(&state, state.applied(), source.at));
+        }
+        self.import_state(&state, index, now);
+    }
+
+    /// The model starts from `state`, and from the under-stores where that has not listed them.
+    pub(super) fn import_state(&mut self, state: &State, index: u64, at: SimTime) {
+        let tree = checkpoint(state, index, at);
+        for (path, _) in &tree.entries {
+            if state.goes_through(path) && state.stat(path).is_ok_and(|file| !file.dir && file.ufs.is_none()) {
+                self.system.auditor.evidence.restored_unstored.push((path.clone(), at));
+            }
+        }
+
+        let known =
+            |(path, Seen { id, dir, length, completed, .. })| Imported { path, dir, length, completed, id: Some(id) };
+        let mut entries: Vec<Imported> = tree.entries.into_iter().map(known).collect();
+        let mut mounts = Vec::new();
+        for (path, mount) in state.mounts() {
+            let unlisted =
+                |entry: &Imported| tree.unlisted.iter().any(|dir| within(&entry.path, dir) && within(dir, path));
+            entries.extend(self.store_tree(path, &mount.url).into_iter().filter(unlisted));
+            self.system.auditor.ever_mounted.insert((path.into(), mount.url.clone()));
+            self.system.auditor.mounts.insert(path.into(), mount.url.clone());
+            mounts.push((path.to_owned(), mount.read_only));
+        }
+        self.add_import(Import { at, index, path: "/".into(), kind: ImportKind::Restore { mounts, entries } });
+    }
+
+    /// The objects at `url`, by their paths below the mount point. Unfinished uploads are left out.
+    pub(super) fn objects_at(&self, point: &str, url: &str) -> Vec<StoredObject> {
+        let now = || self.cluster.store_of(&self.system.lab, url).map(|store| store.objects_below(url));
+        let mut objects = self.system.auditor.logs.mounted_objects(url).or_else(now).unwrap_or_default();
+        objects.retain(|object| !object.path.contains(PERSISTENCE_DIR));
+        objects.iter_mut().for_each(|object| object.path.insert_str(0, point.trim_end_matches('/')));
+        objects
+    }
+
+    /// The same as a tree, parents before children. A directory hides an object of its name.
+    fn store_tree(&self, point: &str, url: &str) -> Vec<Imported> {
+        let mut lengths: BTreeMap<String, Option<u64>> = BTreeMap::new();
+        for StoredObject { path, length, written } in self.objects_at(point, url) {
+            if let Some((etag, bytes)) = written {
+                self.system.workload.recorder().identify_object(&etag, &bytes);
+            }
+            lengths.extend(path.match_indices('/').skip(1).map(|(at, _)| (path[..at].to_owned(), None)));
+            if !path.ends_with('/') {
+                lengths.entry(path).or_insert(Some(length));
+            }
+        }
+        let entry = |(path, length): (String, Option<u64>)| Imported {
+            path,
+            dir: length.is_none(),
+            length: length.unwrap_or(0),
+            completed: true,
+            id: None,
+        };
+        lengths.into_iter().map(entry).collect()
+    }
+}

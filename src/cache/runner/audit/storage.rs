@@ -1,0 +1,187 @@
+//! Where journals and blocks lie, also after their process or pod is gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::base::{HostId, ProcessId};
+use crate::cache::deployment::cluster::{Cluster, JOURNAL_DIR, by_disk};
+use crate::cache::deployment::kubernetes::{Container, Home, Kubernetes, Node, Part, backup_file};
+use crate::cache::scenario::target::Role;
+use crate::kube::machine::Executor;
+use crate::stack::master::offline::StoredJournal;
+use crate::stack::wire::BlockId;
+use crate::stack::worker::store::block_named;
+use crate::world::disk::DiskId;
+use crate::world::lab::Lab;
+
+/// A directory with a journal or with blocks.
+#[derive(Debug, Clone)]
+pub(super) struct Place {
+    /// The member or pod that uses it, or did last.
+    pub owner: String,
+    pub host: HostId,
+    pub disk: DiskId,
+    /// As the disk has it; none for a volume that is the journal's alone.
+    pub dir: Option<String>,
+    /// The UID of the pod and the process of its container, on Kubernetes.
+    pub pod: Option<(String, ProcessId)>,
+    /// Whether it goes with the pod.
+    pub ephemeral: bool,
+    /// Whether it goes with the power.
+    pub volatile: bool,
+}
+
+impl Place {
+    pub fn is(&self, other: &Self) -> bool {
+        (self.disk, &self.dir) == (other.disk, &other.dir)
+    }
+
+    /// Whether its container runs. A bare host always gets its process back.
+    pub fn attended(&self, lab: &Lab) -> bool {
+        self.pod.as_ref().is_none_or(|(_, process)| lab.world.running(*process))
+    }
+
+    /// Visits each block file.
+    pub fn each_block(&self, lab: &Lab, mut visit: impl FnMut(BlockId, &[u8])) {
+        let _no_disk = lab.disks.look(self.disk, |disk| {
+            let files = disk.files_of(self.dir.as_deref().unwrap_or_default());
+            files
+                .filter_map(|(name, bytes)| Some((block_named(name)?, bytes)))
+                .for_each(|(block, bytes)| visit(block, bytes));
+        });
+    }
+
+    pub fn blocks(&self, lab: &Lab) -> BTreeSet<BlockId> {
+        let mut blocks = BTreeSet::new();
+        self.each_block(lab, |block, _| blocks.extend([block]));
+        blocks
+    }
+
+    /// Whether a power loss would leave its journal as it is.
+    pub fn journal_is_synced(&self, lab: &Lab) -> bool {
+        let dirs = ["log", "snapshots"].map(|name| format!("{}/{name}", self.dir.as_deref().unwrap_or_default()));
+        lab.disks.look(self.disk, |disk| dirs.iter().all(|dir| disk.is_synced(dir))).unwrap_or(true)
+    }
+
+    pub fn journal(&self, lab: &Lab) -> Option<StoredJournal> {
+        let read = lab.disks.look(self.disk, |disk| match &self.dir {
+            Some(dir) => {
+                let (log, snapshots) = (format!("{dir}/log"), format!("{dir}/snapshots"));
+                StoredJournal::read(&disk.files_of(&log).chain(disk.files_of(&snapshots)).collect())
+            }
+            None => StoredJournal::read(
+                &disk.walk().iter().filter_map(|(path, bytes)| Some((path.as_str(), (*bytes)?))).collect(),
+            ),
+        });
+        read.ok()
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Storage {
+    /// Each master's current journal.
+    pub journals: BTreeMap<String, Place>,
+    /// Every block directory that any worker has used.
+    pub stores: Vec<Place>,
+    /// The file that the latest master was told to start from.
+    pub backup: Option<(DiskId, String)>,
+    known: BTreeSet<ProcessId>,
+}
+
+impl Storage {
+    /// The directories of a cluster on bare hosts; nothing on Kubernetes.
+    pub fn new(lab: &Lab, cluster: &Cluster) -> Self {
+        let mut storage = Self::default();
+        for member in cluster.members.iter().filter(|_| cluster.kubernetes.is_none()) {
+            let place = |dir: &str| {
+                let ((disk, dir), owner) = (locate(lab, member.host, dir)?, member.plan.name.clone());
+                Some(Place {
+                    owner,
+                    host: member.host,
+                    disk,
+                    dir: Some(dir),
+                    pod: None,
+                    ephemeral: false,
+                    volatile: member.memory,
+                })
+            };
+            match member.plan.role {
+                Role::Master if cluster.programs().journal_host().is_none() => {
+                    storage.journals.extend(place(JOURNAL_DIR).map(|place| (place.owner.clone(), place)));
+                }
+                Role::Worker => storage.stores.extend(member.store.iter().filter_map(|dir| place(dir))),
+                _ => {}
+            }
+        }
+        storage
+    }
+
+    /// Notes the directories of the containers that have started. Returns the journals that masters have left.
+    pub fn refresh(&mut self, lab: &Lab, kubernetes: &Kubernetes, masters: &[String]) -> Vec<Place> {
+        let mut left = Vec::new();
+        for node in &kubernetes.nodes {
+            let mut backup = None;
+            node.machine.containers(|all| {
+                for container in all {
+                    let Some(process) = container.process.filter(|process| !self.known.contains(process)) else {
+                        continue;
+                    };
+                    let place = |dir: &str| place_of(lab, kubernetes, node, container, dir);
+                    match &container.part {
+                        Part::Master(_, home) if masters.contains(&container.spec.pod.name) => {
+                            let new = match home.get() {
+                                None => continue,
+                                Some(Home::Disk(dir) | Home::Memory(dir)) => place(dir),
+                                Some(Home::Volume(handle)) => place("/")
+                                    .zip(kubernetes.volumes().get(handle))
+                                    .map(|(place, disk)| Place { disk: *disk, dir: None, ..place }),
+                            };
+                            let Some(new) = new else { continue };
+                            left.extend(
+                                self.journals.insert(new.owner.clone(), new.clone()).filter(|old| !old.is(&new)),
+                            );
+                            backup = Some(backup_file(&container.spec).map(|file| container.mounted_at(&file)));
+                        }
+                        Part::Worker(dirs)
+                            if kubernetes.is_subject(&container.spec.pod.namespace, &container.spec.pod.name) =>
+                        {
+                            let Some(dirs) = dirs.get() else { continue };
+                            for new in dirs.iter().filter_map(|dir| place(dir)) {
+                                self.stores.retain(|old| !old.is(&new));
+                                self.stores.push(new);
+                            }
+                        }
+                        _ => {}
+                    }
+                    self.known.insert(process);
+                }
+            });
+            if let Some(file) = backup {
+                self.backup =
+                    file.and_then(|file| locate(lab, node.machine.id.host, &node.machine.on_disk(&file).ok()?));
+            }
+        }
+        left
+    }
+}
+
+/// The disk that a host's path is on, and the path there.
+fn locate(lab: &Lab, host: HostId, path: &str) -> Option<(DiskId, String)> {
+    let (disk, mut paths) = by_disk(lab, host, &[path.to_owned()]).pop_first()?;
+    Some((disk, paths.pop()?))
+}
+
+fn place_of(lab: &Lab, kubernetes: &Kubernetes, node: &Node, container: &Container, path: &str) -> Option<Place> {
+    let (host, pod) = (node.machine.id.host, &container.spec.pod);
+    let (disk, dir) = locate(lab, host, path)?;
+    let volume = kubernetes.volumes().values().any(|volume| *volume == disk);
+    Some(Place {
+        owner: pod.name.clone(),
+        host,
+        disk,
+        pod: Some((pod.uid.clone(), container.process?)),
+        ephemeral: !volume && path.contains(&pod.uid),
+        // Apart from volumes, a node mounts only memory beside its root disk.
+        volatile: !volume && dir != path,
+        dir: Some(dir),
+    })
+}

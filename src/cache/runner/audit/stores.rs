@@ -1,0 +1,64 @@
+//! Hands the changes of the writable under-stores to S17.
+
+use std::collections::BTreeSet;
+
+use crate::base::thresholds::Threshold;
+use crate::cache::oracle::Reason;
+use crate::cache::oracle::evidence::Window;
+use crate::cache::oracle::model::within;
+use crate::cache::oracle::store_keeps::StoreLog;
+use crate::cache::runner::Runner;
+use crate::cache::runner::Simulated;
+use crate::cache::scenario::fault::StoreFailure;
+use crate::cache::scenario::mounts::is_writable;
+use crate::cache::workload::outside::THEIRS;
+use crate::stack::wire::WriteType;
+use crate::world::store_log::{Author, StoreChange};
+
+impl Runner<'_, Simulated<'_>> {
+    pub(super) fn store_logs(&mut self) -> Vec<StoreLog> {
+        let (changes, scenario, mut logs) =
+            (self.cluster.take_store_changes(&self.system.lab, self.scenario), self.scenario, Vec::new());
+        for mount in scenario.dataset.spec.mounts.iter().filter(|mount| is_writable(mount)) {
+            let (point, url) = (mount.path(), mount.mount_point.trim_end_matches('/'));
+            // Operations under another name, or of another cluster, cannot be matched with the changes.
+            let overlaps =
+                |other: &String| within(other.trim_end_matches('/'), url) || within(url, other.trim_end_matches('/'));
+            let aliases = |(own, other): &(String, String)| {
+                (overlaps(other) || within(own, &point)) && (&**own, other.trim_end_matches('/')) != (&*point, url)
+            };
+            if self.system.auditor.ever_mounted.iter().any(aliases)
+                || self.system.workload.recorder().foreign_mounts().iter().any(overlaps)
+            {
+                self.system.auditor.skip("S17", Reason::NoReference);
+                continue;
+            }
+            let mut seen = BTreeSet::new();
+            let mut own = |change: &StoreChange| {
+                let rest = change.path.strip_prefix(url).filter(|rest| rest.starts_with('/'))?;
+                // The workload's other program is a simulated process too. The cache only copies its files.
+                let theirs =
+                    change.object.is_some_and(|object| seen.insert(object)) && rest.rsplit('/').next() == Some(THEIRS);
+                let by = if theirs { Author::Outside } else { change.by };
+                Some(StoreChange { path: format!("{}{rest}", point.trim_end_matches('/')), by, ..*change })
+            };
+            let entries = |how| {
+                let failures = &self.system.auditor.damage.failures;
+                let all = self.faults.ledger.entries.iter().enumerate();
+                all.filter(move |(_, entry)| failures.iter().any(|(cause, own)| *own == how && *cause == entry.cause))
+            };
+            logs.push(StoreLog {
+                changes: changes.iter().filter_map(&mut own).collect(),
+                timed: scenario.options_of(mount).write_type() != WriteType::MustCache
+                    && scenario.spec.links.is_empty(),
+                one_upload: scenario.spec.parameters.low_thresholds.iter().any(|low| low.0 == Threshold::PersistBatch),
+                stale: entries(StoreFailure::Stale)
+                    .map(|(_, entry)| Window { from: entry.from, until: entry.until })
+                    .collect(),
+                slow: entries(StoreFailure::Slow).map(|(position, _)| position).collect(),
+                point,
+            });
+        }
+        logs
+    }
+}

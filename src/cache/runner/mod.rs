@@ -1,0 +1,241 @@
+//! The course of one run: phases in order, time in slices, and everything that is looked at in between.
+//!
+//! boot -> safety (the steps, under load) -> heal -> converge -> serve -> settle, then the record for the oracles.
+//!
+//! This file, `steps`, `expect` and `fluid` serve every [`System`]. `live` has our real processes, and `upstream` real Alluxio; the other files are the simulated cache.
+
+#[cfg(test)]
+mod app_tests;
+mod audit;
+mod calm;
+mod chaos;
+mod commands;
+mod core;
+mod derived;
+mod disks;
+mod expect;
+mod final_checks;
+mod fluid;
+mod kubernetes;
+mod load;
+mod missing;
+mod moments;
+mod panics;
+mod pending;
+mod phases;
+mod prompted;
+mod real;
+mod record;
+mod recovery;
+mod restore;
+mod shared;
+mod shell;
+mod simulated;
+mod steps;
+mod stuck;
+mod system;
+mod unfinished;
+mod observers;
+mod feedback;
+pub(crate) mod live;
+pub(crate) mod prompt;
+mod start;
+pub(crate) mod upstream;
+pub(crate) mod watch;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use self::core::CoreWatch;
+use self::simulated::Simulated;
+pub(crate) use self::start::run_varied;
+pub use self::start::{Options, run, run_interactively};
+use self::system::System;
+use self::watch::Watch;
+use crate::base::{Seed, SimTime, Stream};
+use crate::cache::deployment::cluster::Cluster;
+use crate::cache::faults::Faults;
+use crate::cache::oracle::{Due, FinalTree, Goal};
+use crate::cache::outcome::progress::{FaultNews, Progress};
+use crate::cache::outcome::{Outcome, Phase, PhaseTime};
+use crate::cache::scenario::{Fault, Scenario};
+use crate::cache::shell::Variables;
+
+/// Time between two looks at the cluster: the resolution of failover times.
+pub const SLICE: Duration = Duration::from_millis(20);
+
+/// Why a run ends before its scenario does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum End {
+    /// A budget is spent: which.
+    OverBudget(String),
+    /// Nothing is scheduled while operations are pending: the tasks and what they wait for.
+    Deadlock(Vec<String>),
+    /// The scenario cannot go on: why.
+    Stuck(String),
+    /// The user interrupted a step at the prompt, or a storm has failed and need not go on.
+    Stopped,
+}
+
+/// A run under way.
+pub(crate) struct Runner<'a, S = Simulated<'a>> {
+    system: S,
+    scenario: &'a Scenario,
+    seed: Seed,
+    cluster: Cluster,
+    faults: Faults,
+    watch: Watch,
+    core: CoreWatch,
+    progress: &'a mut dyn Progress,
+    outcome: Outcome,
+    /// Picks whom the step means where one of several is meant.
+    chance: Stream,
+    /// How often each step was taken, by what it says.
+    taken: BTreeMap<String, u64>,
+    /// What had to come about so far.
+    due: Vec<Due>,
+    /// What the scenario waited for in vain.
+    goals: Vec<Goal>,
+    /// The step of the scenario that is done now.
+    at_step: Option<usize>,
+    final_tree: Option<FinalTree>,
+    healed: Option<SimTime>,
+    phase: Option<(Phase, SimTime)>,
+    /// What the user's shell remembers from line to line.
+    variables: Arc<Variables>,
+}
+
+impl<'a, S: System> Runner<'a, S> {
+    fn of(system: S, cluster: Cluster, scenario: &'a Scenario, seed: Seed, progress: &'a mut dyn Progress) -> Self {
+        Self {
+            system,
+            scenario,
+            seed,
+            cluster,
+            faults: Faults::default(),
+            watch: Watch::default(),
+            core: CoreWatch::default(),
+            progress,
+            outcome: Outcome::new(scenario, seed),
+            chance: seed.stream("story", 0),
+            taken: BTreeMap::new(),
+            due: Vec::new(),
+            goals: Vec::new(),
+            at_step: None,
+            final_tree: None,
+            healed: None,
+            phase: None,
+            variables: Arc::default(),
+        }
+    }
+
+    /// Runs all phases.
+    fn run_phases(&mut self) -> Result<(), End> {
+        S::boot(self)?;
+
+        self.enter(Phase::Safety);
+        S::under_load(self)?;
+        self.advance(self.now() + self.scenario.spec.workload.tail.0)?;
+
+        S::heal_and_recover(self)
+    }
+
+    fn now(&self) -> SimTime {
+        self.system.now()
+    }
+
+    fn enter(&mut self, phase: Phase) {
+        self.leave();
+        let now = self.now();
+        self.phase = Some((phase, now));
+        self.system.trace("phase", phase.to_string());
+        self.progress.on_phase(now, phase);
+    }
+
+    fn leave(&mut self) {
+        if let Some((phase, from)) = self.phase.take() {
+            self.outcome.phases.push(PhaseTime { phase, from, until: self.now() });
+            S::left_phase(self);
+        }
+    }
+
+    /// Lets time pass until `until`.
+    fn advance(&mut self, until: SimTime) -> Result<(), End> {
+        S::advance(self, until)
+    }
+
+    /// Lets time pass until `condition` holds, at most `bound`. Gives whether it does.
+    fn wait_for(&mut self, bound: Duration, mut condition: impl FnMut(&mut Self) -> bool) -> Result<bool, End> {
+        let end = self.now() + bound;
+        loop {
+            if condition(self) {
+                return Ok(true);
+            }
+            if self.now() >= end {
+                return Ok(false);
+            }
+            let next = (self.now() + SLICE).min(end);
+            self.advance(next)?;
+        }
+    }
+
+    /// Notes that all faults have ended.
+    fn note_heal(&mut self) {
+        self.healed = Some(self.now());
+        self.watch.look_afresh();
+        self.core.heals();
+    }
+
+    /// Looks whether a majority works, and who leads. A cluster that its user takes down has no outage.
+    fn follow_leader(&mut self, now: SimTime, going_down: bool) {
+        if going_down {
+            self.core.form_anew();
+        } else if self.core.look(&self.cluster, &self.faults, now) {
+            // Whoever led all the time leads now too, and is told of again.
+            self.watch.look_afresh();
+        }
+        if let Some(failover) = self.watch.look(&self.cluster, now) {
+            let name = failover.new_leader.as_deref().unwrap_or_default();
+            self.system.trace("failover", format!("{name} leads after {}", failover.fault));
+            self.progress.on_failover(now, &failover);
+        }
+    }
+
+    /// Reports the failovers that a client has seen end, and changes of roles.
+    fn follow_service(&mut self, now: SimTime) {
+        // Without writers, the first change after the heal is the harness's own, and says nothing about a failover.
+        let asked = self.healed.is_none() || self.scenario.spec.workload.writes();
+        for failover in self.watch.note_service(self.system.recorder().last_ack().filter(|_| asked)) {
+            self.progress.on_failover(now, &failover);
+        }
+        let cut_off = self.faults.cut_anyone().then_some(|index| self.faults.cut_off(index));
+        if let Some(roles) = self.watch.changed_roles(&self.cluster, cut_off) {
+            self.progress.on_roles(now, roles);
+        }
+    }
+
+    /// Reports a fault that was injected. One that hits the leader begins a failover.
+    fn note_injected(&mut self, fault: &Fault, members: &[usize]) {
+        let news = if fault.is_remedy() { FaultNews::Remedies } else { FaultNews::Begins };
+        self.note_fault(&fault.to_string(), &self.cluster.names(members), news);
+        let hits_leader = self.watch.last_leader().is_some_and(|leader| members.contains(&leader));
+        if !fault.is_remedy() && hits_leader && fault.ends_leadership() {
+            self.watch.leader_hit(&self.cluster, &fault.to_string(), self.now());
+        }
+    }
+
+    fn note_ended(&mut self, faults: &[(String, Vec<String>)]) {
+        faults.iter().for_each(|(fault, hosts)| self.note_fault(fault, hosts, FaultNews::Ends));
+    }
+
+    /// Notes a step that this system cannot carry out.
+    fn skip(&self, what: String, why: &str) {
+        self.faults.injector.skip(what, self.now(), why.into());
+    }
+
+    fn note_fault(&mut self, fault: &str, hosts: &[String], news: FaultNews) {
+        self.system.trace("fault", news.line(fault, hosts));
+        self.progress.on_fault(self.now(), fault, hosts, news);
+    }
+}

@@ -1,0 +1,259 @@
+//! Moments that steps look out for: the scenario stops where one comes, or a fault strikes there while the scenario goes on.
+
+use std::time::Duration;
+
+use super::Simulated;
+use super::{End, Runner};
+use crate::base::{SimTime, Stream};
+use crate::cache::oracle::{Goal, Reason};
+use crate::cache::scenario::{ExpectedVerdict, Fault, Moment};
+use crate::trace::Awaited;
+
+/// A waiting fault is tried whenever a process starts or stops, and this often.
+const RETRY: Duration = Duration::from_millis(250);
+
+/// What is looked out for.
+#[derive(Debug, Default)]
+pub(super) struct Moments {
+    sought: Vec<Sought>,
+    /// What the world was asked for last.
+    asked: Vec<Awaited>,
+    /// Which of them has come.
+    came: Option<usize>,
+    /// How many did not, of a scenario that may miss.
+    missed: usize,
+    /// Faults with nothing to hit yet: until when each waits, and the RNG of its step.
+    early: Vec<(SimTime, Fault, Stream)>,
+    /// When they were last tried, and the cluster's count of changes then.
+    tried: (SimTime, u64),
+}
+
+#[derive(Debug)]
+struct Sought {
+    moment: Moment,
+    until: SimTime,
+    /// That of the step.
+    chance: Stream,
+}
+
+impl Moments {
+    /// The world stands still at one of them.
+    pub(super) const fn comes(&mut self, which: usize) {
+        self.came = Some(which);
+    }
+
+    /// Whether the one has come that the scenario waits for.
+    pub(super) fn came(&self) -> bool {
+        self.came.and_then(|at| self.sought.get(at)).is_some_and(|sought| sought.moment.then.is_none())
+    }
+}
+
+impl Runner<'_, Simulated<'_>> {
+    pub(super) fn await_moment(&mut self, moment: &Moment) -> Result<(), End> {
+        let until = self.now() + moment.within.0;
+        self.system.moments.sought.push(Sought { moment: moment.clone(), until, chance: self.chance.clone() });
+        if moment.then.is_some() {
+            return Ok(());
+        }
+        self.advance(until)?;
+        if self.system.moments.came() {
+            self.take_moment();
+        }
+        Ok(())
+    }
+
+    /// Tells the world what to look out for: whoever leads may be another one by now, and a pod elsewhere.
+    pub(super) fn look_out(&mut self) {
+        let leader = self.watch.last_leader();
+        let awaited = |sought: &Sought| {
+            let mut chance = sought.chance.clone();
+            let on = sought.moment.on.as_ref();
+            let on = on.map(|on| self.cluster.resolve(on, leader, &self.faults.victim, &mut chance));
+            let hosts = on.map(|on| on.into_iter().map(|member| self.cluster.members[member].host).collect());
+            Awaited { says: sought.moment.says.clone(), hosts }
+        };
+        let all: Vec<Awaited> = self.system.moments.sought.iter().map(awaited).collect();
+        if all != self.system.moments.asked {
+            self.system.moments.asked.clone_from(&all);
+            self.system.lab.world.look_out(all);
+        }
+    }
+
+    /// Has the fault strike whose moment has come, and gives up what did not come in time.
+    pub(super) fn strike_now(&mut self) {
+        let (at, changes) = self.system.moments.tried;
+        if !self.system.moments.came() && (changes != self.cluster.changes() || at + RETRY <= self.now()) {
+            self.system.moments.tried = (self.now(), self.cluster.changes());
+            self.strike_early(self.now());
+        }
+        if self.system.moments.sought.is_empty() || self.system.moments.came() {
+            return;
+        }
+        if let Some(Sought { moment, chance, .. }) = self.take_moment() {
+            moment.then.iter().for_each(|fault| self.strike(fault, chance.clone()));
+        }
+        self.give_up_moments(self.now());
+    }
+
+    /// Injects the fault of a step, or lets it wait for a target.
+    pub(super) fn strike(&mut self, fault: &Fault, chance: Stream) {
+        match self.scenario.spec.parameters.fault_wait {
+            Some(wait) if self.is_early(fault, &chance) => {
+                self.system.moments.early.push((self.now() + wait.0, fault.clone(), chance));
+            }
+            _ => self.inject_with(fault, chance),
+        }
+    }
+
+    fn is_early(&self, fault: &Fault, chance: &Stream) -> bool {
+        self.faults.is_early((&self.system.lab, &self.cluster), fault, self.watch.last_leader(), chance.clone())
+    }
+
+    /// Injects the waiting faults that have a target now. One whose time is over `by` then is injected too, and counts as without effect.
+    fn strike_early(&mut self, by: SimTime) {
+        for (until, fault, chance) in std::mem::take(&mut self.system.moments.early) {
+            if until > by && self.is_early(&fault, &chance) {
+                self.system.moments.early.push((until, fault, chance));
+            } else {
+                self.inject_with(&fault, chance);
+            }
+        }
+    }
+
+    fn inject_with(&mut self, fault: &Fault, chance: Stream) {
+        let (own, before) = (std::mem::replace(&mut self.chance, chance), self.faults.count());
+        self.inject(fault);
+        self.chance = own;
+        let wait = self.scenario.spec.parameters.fault_wait.filter(|_| self.faults.count() > before);
+        if let Some((wait, lasting)) = wait.zip(fault.lasting()) {
+            self.faults.injector.await_effect(&mut self.faults.ledger, lasting.0, wait.0);
+        }
+    }
+
+    /// The one that has come, which is not looked out for any more.
+    fn take_moment(&mut self) -> Option<Sought> {
+        let at = self.system.moments.came.take()?;
+        self.system.moments.asked.clear();
+        self.system.lab.world.look_out(Vec::new());
+        Some(self.system.moments.sought.remove(at))
+    }
+
+    /// No fault strikes after the steps.
+    pub(super) fn end_moments(&mut self) {
+        self.strike_early(SimTime::NEVER);
+        self.give_up_moments(SimTime::NEVER);
+        if self.system.moments.missed > 0 {
+            self.outcome.notes.push(format!("{} `moment` triggers never fired", self.system.moments.missed));
+        }
+    }
+
+    /// Moments that had to come by then are told, as faults without effect are.
+    fn give_up_moments(&mut self, by: SimTime) {
+        let (late, rest) =
+            std::mem::take(&mut self.system.moments.sought).into_iter().partition(|sought| sought.until <= by);
+        self.system.moments.sought = rest;
+        let late: Vec<Sought> = late;
+        for Sought { moment, .. } in late {
+            if self.scenario.spec.verdict == ExpectedVerdict::ByBudget {
+                self.system.moments.missed += 1;
+                self.system.auditor.skip("M2", Reason::StepMissed);
+            } else {
+                self.goals.push(Goal { name: format!("{moment} did not come"), reached: 0 });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Seed;
+    use crate::cache::oracle::{Verdict, Violation};
+    use crate::cache::outcome::progress::Silent;
+    use crate::cache::outcome::{Outcome, Phase};
+    use crate::cache::runner::record::tests::scenario;
+    use crate::cache::scenario::{Role, Span};
+    use crate::world::engine::glass::Glass;
+    use crate::world::lab::Lab;
+
+    fn told(says: &str) -> Outcome {
+        run(&format!("[{{moment: {{says: {says}, within: 20s, then: {{kill: fuse/0}}}}}}, {{wait: 25s}}]"), None)
+    }
+
+    fn run(steps: &str, fault_wait: Option<Span>) -> Outcome {
+        let (mut scenario, seed) = (scenario("{clients: 1, tail: 1s}", steps), Seed(1));
+        scenario.spec.parameters.fault_wait = fault_wait;
+        let mut progress = Silent;
+        let mut runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+        let end = runner.run_phases().err();
+        runner.judged(end)
+    }
+
+    #[test]
+    fn a_fault_strikes_at_its_moment_while_the_scenario_goes_on() {
+        let outcome = told("disk write *.journal");
+        assert_eq!(outcome.verdict, Verdict::Pass, "{:?}", outcome.violations);
+        let safety = outcome.phases.iter().find(|phase| phase.phase == Phase::Safety).expect("a story");
+        let [fault] = outcome.faults.as_slice() else { panic!("{:?}", outcome.faults) };
+        assert!(safety.from < fault.at && fault.at < safety.from + Duration::from_secs(20), "{fault:?}");
+        assert_eq!(safety.until.since(safety.from), Duration::from_secs(26), "nothing stood still");
+    }
+
+    #[test]
+    fn a_fault_waits_for_something_to_hit_and_is_counted_if_nothing_comes() {
+        let steps = "[{kill: {target: worker/0, restart_after: 3s}}, {kill: {target: worker/0, restart_after: 1s}}, {wait: 9s}, \
+                     {partition: {from: worker/0, to: masters, for: 1ms}}, {kill: fuse/1}, {kill: fuse/1}, {wait: 15s}]";
+        let acted = |wait| run(steps, wait).faults.iter().map(|fault| fault.effects > 0).collect::<Vec<_>>();
+        assert_eq!(acted(None), [true, false, false, true, false]);
+        assert_eq!(acted(Some(Span::secs(10))), [true, true, true, true, false]);
+    }
+
+    #[test]
+    fn a_fault_that_takes_over_what_another_has_stopped_waits_no_longer() {
+        for fault in ["disk_stall: {target: masters", "hold: {from: fuse/0, to: masters"] {
+            let steps = format!("[{{{fault}, for: 2s}}}}, {{wait: 1900ms}}, {{{fault}, for: 10ms}}}}, {{wait: 2s}}]");
+            let outcome = run(&steps, Some(Span::secs(60)));
+            assert!(outcome.faults.iter().all(|fault| fault.effects > 0), "{:?}", outcome.faults);
+        }
+    }
+
+    #[test]
+    fn a_partition_of_the_leader_waits_for_the_first_one() {
+        let scenario = scenario("{clients: 1}", "[{partition: {from: leader, to: masters, for: 1s}}]");
+        let (seed, mut progress) = (Seed(1), Silent);
+        let mut runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+        let fault = scenario.spec.steps[0].fault().expect("the partition");
+        assert!(runner.is_early(fault, &runner.chance));
+        assert_eq!(runner.boot(), Ok(()));
+        assert!(!runner.is_early(fault, &runner.chance));
+    }
+
+    #[test]
+    fn a_reset_waits_for_a_connection() {
+        let steps = "[{reset_connections: {from: worker/0, to: masters}}, {reset_connections: {from: worker/0, to: masters}}, {wait: 9s}]";
+        let acted = |wait| run(steps, wait).faults.iter().map(|fault| fault.effects > 0).collect::<Vec<_>>();
+        assert_eq!([acted(None), acted(Some(Span::secs(9)))], [[true, false], [true, true]]);
+    }
+
+    #[test]
+    fn a_fault_that_waits_in_vain_excuses_nothing() {
+        let steps = "[{disk_error: {target: master/0, on: read, for: 1ms}}, {partition: {from: fuse/1, to: fuse/2, for: 1ms}}, {wait: 5s}]";
+        let (mut scenario, seed, mut progress) = (scenario("{clients: 1, tail: 1s}", steps), Seed(1), Silent);
+        scenario.spec.parameters.fault_wait = Some(Span::secs(10));
+        let mut runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+        assert_eq!(runner.boot().and_then(|()| runner.steps()), Ok(()));
+        let disk = runner.cluster.members[0].disk.expect("a master's disk");
+        assert!(!runner.faults.none() && !runner.faults.on_disk(disk));
+        let fuses = &runner.cluster.members[runner.cluster.of(Role::Fuse)];
+        assert!(runner.faults.cut_anyone() && runner.faults.talk(fuses[1].host, fuses[2].host));
+        assert_eq!(runner.faults.active().chain(runner.faults.ledger.during(SimTime::ZERO, runner.now())).count(), 0);
+    }
+
+    #[test]
+    fn a_moment_that_does_not_come_is_told() {
+        let outcome = told("what nobody ever says");
+        assert_eq!(outcome.faults.len(), 0);
+        let missed = |violation: &Violation| violation.to_string().contains("did not come");
+        assert!(outcome.violations.iter().any(missed), "{:?}", outcome.violations);
+    }
+}

@@ -1,0 +1,152 @@
+//! L4 exempts some exits and removals that come long after their fault. Each exemption is counted, and a bug beside it is still caught.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{RUNTIME, dataset, pod, with_runner};
+use crate::cache::oracle::Reason;
+use crate::cache::outcome::Outcome;
+use crate::cache::runner::Runner;
+use crate::cache::scenario::target::Role;
+
+/// What L4 made of a run.
+#[derive(Debug, PartialEq)]
+enum Judged {
+    Exempt(Reason),
+    Reported,
+}
+
+/// What happens after the steps. The ledger hears of none of it.
+#[derive(Debug, Clone, Copy)]
+enum Then {
+    Wait(u64),
+    /// Freezes the master for this many seconds.
+    NoQuorum(u64),
+    Exit(Role),
+    Run(&'static str),
+}
+
+fn job(command: &str, mounts_the_dataset: bool) -> String {
+    let (mount, volume) = if mounts_the_dataset {
+        ("{mountPath: /data, name: v}", "{name: v, persistentVolumeClaim: {claimName: demo}}")
+    } else {
+        ("", "")
+    };
+    format!(
+        "
+apiVersion: batch/v1
+kind: Job
+metadata: {{name: copy}}
+spec:
+  template:
+    spec:
+      restartPolicy: OnFailure
+      containers: [{{name: app, image: busybox, command: [/bin/sh, -c, {command}], volumeMounts: [{mount}]}}]
+      volumes: [{volume}]
+"
+    )
+}
+
+fn wait(runner: &mut Runner<'_>, seconds: u64) {
+    runner.wait_for(Duration::from_secs(seconds), |_| false).unwrap();
+}
+
+/// Runs on one node, with a pod that keeps a FUSE process there.
+fn run(steps: &[&str], then: &[Then]) -> Outcome {
+    let files = BTreeMap::from([
+        ("runtime.yaml", RUNTIME.into()),
+        ("dataset.yaml", dataset("")),
+        ("app.yaml", pod("app", "demo")),
+        ("reads.yaml", job("set -e; sleep 5; ls /data", true)),
+        ("fails.yaml", job("cat /missing", false)),
+    ]);
+    let head = "nodes: [a]
+kubernetes: {by_hand: true, files: [app.yaml, reads.yaml, fails.yaml]}
+manifests: [dataset.yaml, runtime.yaml]
+workload: {clients: 0}
+verdict: by_budget";
+    let set_up = ["run: kubectl create -f dataset.yaml -f runtime.yaml -f app.yaml", "wait: 300s"];
+    with_runner(head, &[&set_up, steps].concat(), &files, |mut runner| {
+        runner.boot().and_then(|()| runner.steps()).unwrap();
+        for event in then {
+            match *event {
+                Then::Wait(seconds) => wait(&mut runner, seconds),
+                Then::NoQuorum(seconds) => {
+                    let master = runner.cluster.of(Role::Master).start;
+                    assert!(runner.cluster.freeze(&runner.system.lab, master));
+                    wait(&mut runner, seconds);
+                    runner.cluster.thaw(&runner.system.lab, master);
+                }
+                Then::Exit(role) => {
+                    assert!(runner.cluster.of(role).any(|member| runner.cluster.kill(&runner.system.lab, member)));
+                    wait(&mut runner, 1);
+                }
+                Then::Run(command) => {
+                    let printed = runner.type_as_user(&command.parse().unwrap(), runner.files()).unwrap();
+                    assert_eq!(printed.status, 0, "{}", printed.text);
+                }
+            }
+        }
+        runner.faults.heal_all(&runner.system.lab, &mut runner.cluster);
+        runner.judged(None)
+    })
+}
+
+#[track_caller]
+fn assert_judged(steps: &[&str], then: &[Then], expected: &[Judged]) {
+    let outcome = run(steps, then);
+    let exempt = outcome.coverage.skipped.get("L4").into_iter().flat_map(BTreeMap::keys).copied().map(Judged::Exempt);
+    let reported = outcome.violations.iter().filter(|violation| violation.to_string().contains("without a cause"));
+    let judged: Vec<_> = exempt.chain(reported.map(|_| Judged::Reported)).collect();
+    assert_eq!(judged, expected, "{steps:?}, {then:?}: {:?}", outcome.violations);
+}
+
+#[test]
+fn frozen_time_extends_only_the_frozen_process_and_only_by_that_time() {
+    let full = "disk_full: {target: workers, for: 1s}";
+    for (frozen, seconds, expected) in [
+        ("workers", 65, Judged::Exempt(Reason::Blocked)),
+        ("workers", 100, Judged::Reported),
+        ("fuses", 65, Judged::Reported),
+    ] {
+        let steps = [full, &format!("freeze: {{target: {frozen}, for: 60s}}"), &format!("wait: {seconds}s")];
+        assert_judged(&steps, &[Then::Exit(Role::Worker)], &[expected]);
+    }
+}
+
+#[test]
+fn a_past_outage_excuses_only_a_fuse_process_within_its_retry_budget() {
+    for (seconds, role, expected) in [
+        (2, Role::Fuse, Judged::Exempt(Reason::NoQuorum)),
+        (130, Role::Fuse, Judged::Reported),
+        (2, Role::Worker, Judged::Reported),
+    ] {
+        assert_judged(&[], &[Then::NoQuorum(10), Then::Wait(seconds), Then::Exit(role)], &[expected]);
+    }
+}
+
+#[test]
+fn an_unmount_by_another_fuse_process_excuses_one_exit_and_not_that_removal() {
+    let steps = ["run: kubectl label pod -l role=alluxio-fuse role=twin --overwrite", "wait: 300s"];
+    let then = [Then::Run("kubectl delete pod -l role=twin"), Then::Wait(30), Then::Exit(Role::Fuse)];
+    assert_judged(&steps, &then[..2], &[Judged::Exempt(Reason::Blocked), Judged::Reported]);
+    assert_judged(&steps, &then, &[Judged::Exempt(Reason::Blocked), Judged::Reported, Judged::Reported]);
+}
+
+#[test]
+fn a_dead_mount_excuses_only_the_job_that_has_it() {
+    for (file, expected) in [("reads", Judged::Exempt(Reason::DeadFuseMount)), ("fails", Judged::Reported)] {
+        let create = format!("run: kubectl create -f {file}.yaml");
+        let steps = [&create, "wait: 4s", "kill: fuses", "wait: 5s", "restart: fuses", "wait: 400s"];
+        assert_judged(&steps, &[], &[expected]);
+    }
+}
+
+#[test]
+fn a_lost_quorum_excuses_a_job_only_near_its_last_attempt() {
+    // The last attempt fails after about 150 s.
+    for (seconds, expected) in [(150, Judged::Exempt(Reason::Blocked)), (1, Judged::Reported)] {
+        let then = [Then::Wait(seconds), Then::NoQuorum(5), Then::Wait(400)];
+        assert_judged(&["run: kubectl create -f fails.yaml"], &then, &[expected]);
+    }
+}

@@ -1,0 +1,120 @@
+//! Starts one run: draws a storm's plan, builds the world, and hands both to the runner.
+
+use std::io::Write;
+
+use tracing_subscriber::filter::LevelFilter;
+
+use super::prompt::Prompt;
+use super::{Runner, feedback};
+use crate::base::Seed;
+use crate::base::{points, thresholds};
+use crate::cache::oracle::Violation;
+use crate::cache::outcome::progress::Progress;
+use crate::cache::outcome::{Outcome, redact};
+use crate::cache::scenario::profile::PROMOTION;
+use crate::cache::scenario::{self, Scenario};
+use crate::cache::storm;
+use crate::harness::search::probe::{Feedback, Probe};
+use crate::harness::variation::Branch;
+use crate::rt::interpose;
+use crate::rt::log::WorldLog;
+use crate::stack::imitation;
+use crate::trace::{Recorder, Tap};
+use crate::world::engine::{Budget, EngineKind, Plan, Schedule, build};
+use crate::world::lab::Lab;
+
+/// How to run a scenario.
+#[derive(Default)]
+pub struct Options {
+    /// Random seed.
+    pub seed: Seed,
+    /// Simulation engine.
+    pub engine: EngineKind,
+    /// Destination of the full trace, one event per line.
+    pub trace: Option<Box<dyn Write>>,
+}
+
+/// Runs a scenario once in this process. Only the first run of a process is guaranteed to be reproducible, because
+/// libraries keep state in statics.
+pub fn run(scenario: &Scenario, options: Options, progress: &mut dyn Progress) -> Outcome {
+    go(scenario, options, progress, None, None)
+}
+
+/// As [`run`], with a variation of the storm; also gives the feedback for a corpus.
+pub(crate) fn run_varied(scenario: &Scenario, options: Options, variation: &[Branch]) -> (Outcome, Feedback) {
+    let probe = Probe::default();
+    let outcome = go(scenario, options, &mut feedback::Probing(probe.clone()), None, Some((variation, probe.tap())));
+    outcome.reached.iter().for_each(|(name, count)| probe.marker(outcome.ended, name, *count));
+    let feedback = probe.finish(outcome.events);
+    let length = if storm::can_vary(scenario) { feedback.length } else { std::time::Duration::ZERO };
+    (outcome, Feedback { length, ..feedback })
+}
+
+/// As [`run`], with the steps that `prompt` asks for in place of the scenario's own.
+pub fn run_interactively(
+    scenario: &Scenario,
+    options: Options,
+    progress: &mut dyn Progress,
+    prompt: &mut dyn Prompt,
+) -> Outcome {
+    go(scenario, options, progress, Some(prompt), None)
+}
+
+fn go(
+    scenario: &Scenario,
+    options: Options,
+    progress: &mut dyn Progress,
+    prompt: Option<&mut dyn Prompt>,
+    varied: Option<(&[Branch], Tap)>,
+) -> Outcome {
+    let (variation, tap) = varied.unzip();
+    // A storm is a plain scenario from here on.
+    let plan = match storm::varied(scenario, options.seed, variation.unwrap_or_default()) {
+        Ok(plan) => plan,
+        Err(why) => {
+            let why = format!("the storm's plan is not a valid scenario: {why}");
+            return unrun(scenario, options.seed, options.engine, why);
+        }
+    };
+    let scenario = plan.as_ref().unwrap_or(scenario);
+    let Options { seed, engine, trace } = options;
+    let mut progress = redact::Redacted::new(scenario, progress);
+    let trace = trace.map(|trace| progress.trace(trace));
+    interpose::begin(seed);
+    points::begin();
+    let _plant = match scenario.bugs().unwrap_or_default().plant() {
+        Ok(plant) => plant,
+        Err(why) => return unrun(scenario, seed, engine, why),
+    };
+    let spec = &scenario.spec;
+    let _lowered = thresholds::lower(spec.parameters.low_thresholds.iter().map(|low| low.0));
+    let _imitation = scenario.profile().map(|_| imitation::begin(PROMOTION));
+    let schedule = match spec.parameters.schedule {
+        scenario::params::Schedule::Random => Schedule::Seeded,
+        scenario::params::Schedule::Fifo => Schedule::Fifo,
+    };
+    let budget = Budget {
+        events: spec.limits.events,
+        trace_bytes: spec.limits.trace.get(),
+        polls_at_once: spec.limits.events_per_second,
+    };
+    let world = match build(engine, Plan { seed, schedule, budget, trace: Recorder::new(trace).tapped(tap) }) {
+        Ok(world) => world,
+        Err(why) => return unrun(scenario, seed, engine, why.to_string()),
+    };
+    let lab = Lab::of(seed, world);
+    let _log = WorldLog::install(LevelFilter::INFO);
+    #[expect(clippy::needless_match, reason = "the match shortens the lifetime of the prompt")]
+    let prompt: Option<&mut dyn Prompt> = match prompt {
+        Some(prompt) => Some(prompt),
+        None => None,
+    };
+    let outcome = Runner::new(scenario, seed, lab, &mut progress).with_prompt(prompt).run();
+    progress.outcome(outcome)
+}
+
+/// The outcome of a run that could not begin.
+fn unrun(scenario: &Scenario, seed: Seed, engine: EngineKind, why: String) -> Outcome {
+    let violations = vec![Violation::NothingChecked { what: why }];
+    Outcome { engine, violations, ..Outcome::new(scenario, seed) }
+}

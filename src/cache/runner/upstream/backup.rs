@@ -1,0 +1,144 @@
+//! The commands that back up and restore the metadata of real Alluxio, whose masters are hosts.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+
+use super::Upstream;
+use super::connection::Connection;
+use super::losses::Move;
+use super::workload::Clients;
+use crate::base::lock;
+use crate::cache::oracle::history::PROBE;
+use crate::cache::outcome::Screen;
+use crate::cache::runner::restore::{Requests, backup_path, no_such_backup, start_masters};
+use crate::cache::runner::shell::other;
+use crate::cache::runner::{End, Runner};
+use crate::cache::scenario::command::{MastersCommand, START_ALLUXIO};
+use crate::cache::scenario::{Role, Run, Step};
+use crate::cache::shell::{self, Call, Output, Stream, TIMED_OUT};
+use crate::rt::time::timeout;
+
+/// `alluxio.master.backup.directory`.
+const DEFAULT_DIRECTORY: &str = "/alluxio_backups";
+
+#[derive(Clone)]
+pub struct Backup {
+    /// As the masters see it.
+    uri: String,
+    taken: Move,
+}
+
+/// By their paths in the under-store.
+pub type Backups = Arc<Mutex<BTreeMap<String, Backup>>>;
+
+/// The arguments of `alluxio fsadmin backup`, if these are its words after the program.
+fn backup_arguments(words: &[String]) -> Option<&[String]> {
+    words.split_at_checked(2).filter(|(command, _)| *command == ["fsadmin", "backup"]).map(|(_, rest)| rest)
+}
+
+/// Whether the step has only commands that run here.
+pub fn is_supported(run: &Run) -> bool {
+    let runs = |call: &Call| match (call.program.as_str(), &call.words) {
+        ("echo" | "true" | START_ALLUXIO, _) => true,
+        ("alluxio", Some(words)) => {
+            backup_arguments(words).is_some() || MastersCommand::parse("alluxio", words).is_some()
+        }
+        _ => false,
+    };
+    run.command.line().calls().iter().all(runs)
+}
+
+struct Shell {
+    clients: Arc<Clients>,
+    backups: Backups,
+    requests: Requests,
+}
+
+impl Shell {
+    /// The file goes into the under-store even with `--local`: live, any other path would be this machine's.
+    async fn backup(&self, arguments: &[String]) -> Result<String, String> {
+        let directory = arguments.iter().find(|word| !word.starts_with('-')).map_or(DEFAULT_DIRECTORY, String::as_str);
+        let is_plain =
+            |part: &str| part != ".." && part.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+        if !directory.starts_with('/') || !directory.split('/').all(is_plain) {
+            return Err("name an absolute directory of letters, digits and `._-`, without `..`".into());
+        }
+        let all = &self.clients;
+        let mut connection = Connection::open(PROBE, all.recorder.clone(), all.inodes.clone(), &[]).await;
+        let taken = Move::clients(&all.epoch, all.recorder.now());
+        let (uri, entries) = connection.backup(directory).await?;
+        let path = format!("{}/{}", directory.trim_end_matches('/'), uri.rsplit('/').next().unwrap_or_default());
+        lock(&self.backups).insert(path.clone(), Backup { uri, taken });
+        Ok(format!("Backup URI         : file://{path}\nBackup Entry Count : {entries}\n"))
+    }
+}
+
+impl shell::Runner for Shell {
+    fn run<'a>(&'a self, words: Vec<String>, output: Output<'a>) -> Pin<Box<dyn Future<Output = u8> + Send + 'a>> {
+        Box::pin(async move {
+            if let Some(status) = self.requests.run(&words, output).await {
+                return status;
+            }
+            let Some(arguments) = backup_arguments(&words[1..]).filter(|_| words[0] == "alluxio") else {
+                return other(&words, output);
+            };
+            let result = self.backup(arguments).await;
+            match &result {
+                Ok(text) => output(Stream::Out, text),
+                Err(why) => output(Stream::Err, &format!("alluxio: {why}\n")),
+            }
+            result.is_err().into()
+        })
+    }
+}
+
+impl Runner<'_, Upstream<'_>> {
+    /// Runs a line that [`is_supported`] on the clients' host.
+    pub(super) fn type_command(&mut self, run: &Run) -> Result<(), End> {
+        let (at, command, line) = (self.now(), run.command.to_string(), run.command.line().clone());
+        let (clients, backups) = (self.system.clients.clone(), self.system.backups.clone());
+        let shell = Shell { clients, backups, requests: Requests::default() };
+        let (requests, variables, bound) = (shell.requests.clone(), self.variables.clone(), Step::COMMAND_BOUND);
+        let (ended, text): (Arc<Mutex<Option<u8>>>, Arc<Mutex<String>>) = Default::default();
+        let (status, printed) = (ended.clone(), text.clone());
+        self.system.place.spawn(Box::pin(async move {
+            let print = |_, piece: &str| lock(&printed).push_str(piece);
+            let ran = timeout(bound, shell::run(&line, &shell, &variables, &print)).await;
+            *lock(&status) = Some(ran.unwrap_or(TIMED_OUT));
+        }));
+        self.wait_for(2 * bound, |runner| {
+            requests.answer(|asked| runner.carry_out(asked));
+            lock(&ended).is_some()
+        })?;
+        let (name, took) = (run.name.clone().unwrap_or_else(|| command.clone()), self.now().since(at));
+        let (status, text) = (lock(&ended).unwrap_or(TIMED_OUT), lock(&text).clone());
+        self.show_screen(Screen { name, command, host: "clients".into(), at, took, status, text });
+        Ok(())
+    }
+
+    fn carry_out(&mut self, command: MastersCommand) -> Result<(), String> {
+        self.require_stopped_masters()?;
+        match command {
+            MastersCommand::Format => {
+                for master in self.cluster.of(Role::Master) {
+                    self.system.place.wipe(master);
+                    self.cluster.members[master].storage += 1;
+                }
+                self.system.start_from = None;
+                self.system.losses.format(self.cluster.of(Role::Master), self.now());
+            }
+            MastersCommand::Start { backup } => {
+                if let Some(uri) = backup {
+                    let backup = lock(&self.system.backups).get(backup_path(&uri)).cloned();
+                    let backup = backup.ok_or_else(|| no_such_backup(&uri))?;
+                    self.system.start_from = Some(backup.uri);
+                    let is_formatted = self.system.losses.start_from(backup.taken);
+                    self.note_restore(&uri, is_formatted);
+                }
+                self.inject(&start_masters());
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,319 @@
+//! `--upstream DIR`: a scenario on real Alluxio, in the simulator or live, judged by the oracles of our own cache.
+//!
+//! | file | what |
+//! |---|---|
+//! | `installation` | the jars and the JDK |
+//! | `config` | the properties and the command of each JVM |
+//! | `simulated`, `live` | the two places where the JVMs run |
+//! | `containers`, `pods` | the JVMs as pods of the simulated Kubernetes |
+//! | `logs` | what a master's log tells of its role |
+//! | `connection`, `Client.java` | one client of Alluxio, and its history |
+//! | `workload` | what the clients do, and the final scan |
+//! | `faults`, `losses` | faults on hosts; the losses that faults explain |
+//! | `exits` | why a JVM ended |
+//! | `backup` | the commands that back up and restore the metadata |
+//! | `phases`, `record` | boot and recovery; the judgement |
+
+mod backup;
+mod config;
+mod connection;
+mod containers;
+mod exits;
+mod faults;
+mod installation;
+mod live;
+mod logs;
+mod losses;
+mod phases;
+mod pods;
+mod record;
+mod simulated;
+#[cfg(test)]
+mod tests;
+mod workload;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use self::backup::Backups;
+use self::config::Properties;
+use self::containers::Containers;
+use self::exits::Exits;
+pub use self::installation::Installation;
+use self::losses::Losses;
+use self::pods::Pods;
+use self::workload::Clients;
+use super::{End, Options, Runner, SLICE, System};
+use crate::base::{HostId, SimTime};
+use crate::cache::deployment::cluster::Cluster;
+use crate::cache::outcome::Outcome;
+use crate::cache::outcome::progress::Progress;
+use crate::cache::outcome::redact::Redacted;
+use crate::cache::scenario::{Fault, Moment, PlannedHost, Role, Run, RuntimeManifest, Scenario, Step};
+use crate::cache::storm;
+use crate::cache::workload::{Clock, Recorder};
+use crate::harness::inject::Way;
+use crate::rt::backend::BoxFuture;
+use crate::world::disk::DiskId;
+use crate::world::engine::EngineKind;
+use crate::world::lab::Lab;
+
+const MOST_SERVERS: u32 = 12;
+const MOST_CLIENTS: usize = 50;
+/// Of the files in the under-stores together, which are written before the run.
+const MOST_STORED: u64 = 64 << 20;
+const LARGEST_FILE: u64 = 8 << 20;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Signal {
+    Kill,
+    Terminate,
+    Stop,
+    Continue,
+}
+
+/// Runs the scenario in a place; on the simulated Kubernetes, with this cluster.
+type Play<'a> = &'a mut dyn FnMut(&mut dyn Place, Clock, Option<OnPods>) -> Outcome;
+type OnPods = (Cluster, Rc<Containers>);
+
+/// Where the JVMs run, unless a kubelet runs them. They are named by their members.
+trait Place {
+    fn now(&self) -> SimTime;
+    /// None if the processes are real.
+    fn lab(&self) -> Option<&Lab>;
+    /// A member's host, and the disk with its journal or its blocks.
+    fn machine(&self, member: usize) -> (HostId, Option<DiskId>);
+    fn pass(&mut self, time: Duration) -> Result<(), End>;
+    /// Runs a task of the harness on the clients' host.
+    fn spawn(&self, task: BoxFuture);
+
+    /// Gives the member's host power, and starts its JVM with `more` than its usual properties.
+    fn start(&mut self, member: usize, more: Properties) -> Result<(), String>;
+    /// Returns its effects.
+    fn signal(&mut self, member: usize, signal: Signal) -> u64;
+    fn power_loss(&mut self, member: usize);
+    /// The JVMs that have ended since the last call, each with how.
+    fn exits(&mut self) -> Vec<(usize, String)>;
+    /// The lines that were logged since the last call.
+    fn lines(&mut self) -> Vec<(usize, String)>;
+
+    /// The names of the files that hold a member's journal or blocks.
+    fn files(&self, member: usize) -> Vec<String>;
+    /// Removes them.
+    fn wipe(&mut self, member: usize);
+    /// Copies them aside, under a number. With `stop`, its JVM pauses meanwhile.
+    fn snapshot(&mut self, member: usize, name: usize, stop: bool) -> bool;
+    /// Replaces them by such a copy.
+    fn restore(&mut self, member: usize, name: usize) -> bool;
+    /// Drops or passes the packets of a link between real processes. Returns how many it has dropped.
+    fn cut(&mut self, _way: Way, _dropped: bool) -> u64 {
+        0
+    }
+}
+
+/// Real Alluxio as the runner's system.
+struct Upstream<'p> {
+    place: &'p mut dyn Place,
+    clients: Arc<Clients>,
+    /// The workers that each master counts as live.
+    registered: BTreeMap<usize, BTreeSet<String>>,
+    /// When the kubelet starts a member again.
+    restarts: BTreeMap<usize, SimTime>,
+    /// The snapshots that the place has taken, each with its name and its masters.
+    snapshots: Vec<(String, Vec<usize>)>,
+    backups: Backups,
+    /// The URI of the backup that masters without metadata start from.
+    start_from: Option<String>,
+    /// None if the members are hosts.
+    pods: Option<Pods>,
+    losses: Losses,
+    /// The `moment` steps so far. They name events of our own cache, so their faults come at once.
+    triggers: Vec<(String, SimTime)>,
+    /// Whether the faults are those of a storm that was drawn for this run.
+    is_drawn: bool,
+    exits: Exits,
+    worker_power_losses: Vec<SimTime>,
+    crashes: Vec<String>,
+}
+
+impl Upstream<'_> {
+    /// The number of the latest snapshot of this name, and those of the members that it has.
+    fn snapshot_of(&self, members: &[usize], name: &str) -> (usize, Vec<usize>) {
+        let Some(number) = self.snapshots.iter().rposition(|(own, _)| own == name) else { return (0, Vec::new()) };
+        (number, self.snapshots[number].1.iter().copied().filter(|master| members.contains(master)).collect())
+    }
+}
+
+impl System for Upstream<'_> {
+    type Probe = Arc<AtomicBool>;
+
+    fn now(&self) -> SimTime {
+        self.place.now()
+    }
+
+    fn recorder(&self) -> &Recorder {
+        &self.clients.recorder
+    }
+
+    fn lab(&self) -> Option<&Lab> {
+        self.place.lab()
+    }
+
+    fn boot(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.boot()
+    }
+
+    fn under_load(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.system.clients.begin();
+        runner.steps()
+    }
+
+    fn heal_and_recover(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        runner.heal_and_recover()
+    }
+
+    fn advance(runner: &mut Runner<'_, Self>, until: SimTime) -> Result<(), End> {
+        while runner.now() < until {
+            let time = until.since(runner.now()).min(SLICE);
+            runner.system.place.pass(time)?;
+            runner.look()?;
+        }
+        Ok(())
+    }
+
+    fn strike(runner: &mut Runner<'_, Self>, fault: &Fault) {
+        runner.inject(fault);
+    }
+
+    fn await_moment(runner: &mut Runner<'_, Self>, moment: &Moment) -> Result<(), End> {
+        runner.system.triggers.push((Step::Moment(moment.clone()).to_string(), runner.system.now()));
+        moment.then.iter().for_each(|fault| runner.inject(fault));
+        Ok(())
+    }
+
+    fn command(runner: &mut Runner<'_, Self>, run: &Run) -> Result<(), End> {
+        if runner.system.pods.is_some() && is_of_kubernetes(run) {
+            return runner.kubectl(run);
+        }
+        if is_of_hosts(runner.scenario, run) {
+            return runner.type_command(run);
+        }
+        runner.skip(
+            Step::Run(run.clone()).to_string(),
+            "real Alluxio runs only the commands of a backup and its restore on hosts, and `kubectl` without `exec` on the simulated Kubernetes",
+        );
+        Ok(())
+    }
+
+    fn probe(runner: &Runner<'_, Self>) -> Option<Self::Probe> {
+        let ended = Arc::<AtomicBool>::default();
+        runner.system.place.spawn(Box::pin(runner.system.clients.clone().probe(ended.clone())));
+        Some(ended)
+    }
+
+    fn end_probe(&self, ended: Self::Probe) {
+        ended.store(true, Ordering::Relaxed);
+    }
+}
+
+fn is_of_kubernetes(run: &Run) -> bool {
+    run.command.uses_kubectl() && !run.command.to_string().split_whitespace().any(|word| word == "exec")
+}
+
+fn is_of_hosts(scenario: &Scenario, run: &Run) -> bool {
+    scenario.spec.kubernetes.is_none() && backup::is_supported(run)
+}
+
+/// Why a scenario cannot run on real Alluxio, if it cannot.
+pub fn refusal(scenario: &Scenario, engine: EngineKind) -> Option<String> {
+    let (spec, runtime) = (&scenario.spec, &scenario.runtime);
+    let (workload, stored) = (&spec.workload, || spec.under_stores.iter().flat_map(|store| &store.files));
+    let mounts = Vec::from_iter(scenario.dataset.spec.mounts.iter().map(|mount| mount.path()));
+    let mut paths = stored().map(|file| &file.path).chain([&workload.root]).chain(&mounts);
+    let has_kubectl = spec.kubernetes.is_some() && engine == EngineKind::Glass;
+    let runs = |run: &Run| has_kubectl && is_of_kubernetes(run) || is_of_hosts(scenario, run);
+    let all_run = spec.steps.iter().all(|step| !matches!(step, Step::Run(run) if !runs(run)));
+    let checks_output = |step: &Step| match step {
+        Step::Expect(expect) => expect.output.is_some() && !all_run || expect.snapshots_installed.is_some(),
+        _ => false,
+    };
+    let is_operation = |object: &serde_json::Value| object["kind"] == "DataLoad" || object["kind"] == "DataBackup";
+    let datasets = scenario.objects().iter().filter(|object| object["kind"] == "Dataset").count();
+    let why = match () {
+        () if !matches!(engine, EngineKind::Glass | EngineKind::Live) => "the engine must be glass or live".into(),
+        () if !matches!(runtime, RuntimeManifest::Alluxio(_)) => "it needs an AlluxioRuntime".into(),
+        () if scenario.bugs().is_some() => "Alluxio has no planted bugs".into(),
+        () if spec.kubernetes.as_ref().is_some_and(|own| own.by_hand) => "its steps apply the manifests".into(),
+        () if spec.steps.iter().any(checks_output) => {
+            "a step expects snapshots, or the output of a command that does not run".into()
+        }
+        () if datasets > 1 || scenario.objects().iter().any(is_operation) => {
+            "its manifests have a second Dataset, a DataLoad or a DataBackup".into()
+        }
+        () if !workload.has_clients() => "it has no clients, so nothing would be checked".into(),
+        () if workload.all().count() > MOST_CLIENTS => format!("it has more than {MOST_CLIENTS} clients"),
+        () if runtime.masters() + runtime.workers() > MOST_SERVERS => {
+            format!("it has more than {MOST_SERVERS} masters and workers")
+        }
+        () if stored().map(|file| file.size.get()).sum::<u64>() > MOST_STORED => {
+            format!("its under-stores hold more than {} MiB", MOST_STORED >> 20)
+        }
+        () if workload.file_size.max.get().max(workload.read_size.max.get()) > LARGEST_FILE => {
+            format!("its clients write or read more than {} MiB at once", LARGEST_FILE >> 20)
+        }
+        () if paths.any(|path| path.contains(char::is_control) || path.split('/').any(|part| part == "..")) => {
+            "a path has a control character or `..`".into()
+        }
+        () => return None,
+    };
+    Some(format!("{} cannot run on real Alluxio: {why}", spec.name))
+}
+
+/// What came of a run on real Alluxio.
+pub enum Ran {
+    Judged(Box<Outcome>),
+    /// A spin loop must be cut. The run shows nothing, and has to start again with these cuts.
+    NeedsCuts(Vec<u64>),
+}
+
+/// Runs a scenario that has no [`refusal`], once in a process. A live run needs a network namespace with only loopback.
+///
+/// # Errors
+/// If the JVMs cannot run on this machine, or make a system call that is not simulated.
+pub fn run(
+    scenario: &Scenario,
+    (installation, cuts): (&Installation, &[u64]),
+    Options { seed, engine, trace }: Options,
+    progress: &mut dyn Progress,
+) -> Result<Ran, String> {
+    let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
+    let scenario = plan.as_ref().unwrap_or(scenario);
+    let mut progress = Redacted::new(scenario, progress);
+    let trace = trace.map(|trace| progress.trace(trace));
+    let mut play = |place: &mut dyn Place, clock, pods| {
+        let mut runner = Runner::upstream((place, clock, pods), scenario, seed, &mut progress);
+        runner.outcome.engine = engine;
+        runner.outcome.notes.extend(config::notes(scenario, installation, engine));
+        runner.run(plan.is_some())
+    };
+    let ran = match engine {
+        EngineKind::Live => Ran::Judged(Box::new(live::run(scenario, installation, &mut play)?)),
+        _ => simulated::run(scenario, (installation, cuts), (seed, trace), &mut play)?,
+    };
+    Ok(match ran {
+        Ran::Judged(outcome) => Ran::Judged(Box::new(progress.outcome(*outcome))),
+        again => again,
+    })
+}
+
+/// The first FUSE member stands for the one JVM of all clients.
+fn has_jvm(host: &PlannedHost) -> bool {
+    is_server(host.role) || (host.role, host.index) == (Role::Fuse, 0)
+}
+
+const fn is_server(role: Role) -> bool {
+    matches!(role, Role::Master | Role::Worker)
+}

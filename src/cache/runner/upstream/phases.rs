@@ -1,0 +1,249 @@
+//! The boot and the recovery of real Alluxio.
+
+use std::net::Ipv4Addr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::losses::Losses;
+use super::pods::Pods;
+use super::workload::Clients;
+use super::{OnPods, Place, Upstream, logs};
+use crate::base::{Seed, lock};
+use crate::cache::deployment::cluster::{Cluster, Member, Programs};
+use crate::cache::oracle::deadlines::REST;
+use crate::cache::outcome::progress::{Load, Progress};
+use crate::cache::outcome::{Outcome, Phase};
+use crate::cache::runner::{End, Runner, System};
+use crate::cache::scenario::profile::CLOSE_TIMEOUT;
+use crate::cache::scenario::{Role, Scenario};
+use crate::cache::workload::Clock;
+
+/// How long the cluster may take to form, and each stage of its recovery.
+const WITHIN: Duration = Duration::from_secs(300);
+/// How long the final scan may take.
+const SCAN: Duration = Duration::from_secs(1800);
+
+impl<'a, 'p> Runner<'a, Upstream<'p>> {
+    pub(super) fn upstream(
+        (place, clock, pods): (&'p mut dyn Place, Clock, Option<OnPods>),
+        scenario: &'a Scenario,
+        seed: Seed,
+        progress: &'a mut dyn Progress,
+    ) -> Self {
+        let member = |(index, plan)| {
+            let (host, disk) = place.machine(index);
+            let mut member = Member::new(plan, host, Ipv4Addr::UNSPECIFIED);
+            member.disk = disk;
+            member
+        };
+        let (cluster, pods) = match pods {
+            Some((cluster, containers)) => (cluster, Some(Pods::new(containers))),
+            None => {
+                let members: Vec<Member> = scenario.hosts().into_iter().enumerate().map(member).collect();
+                let programs = Programs::new(scenario, &members);
+                (Cluster::of_members(members, programs), None)
+            }
+        };
+
+        let clients = Clients::new(scenario, seed, clock);
+        let losses = Losses::new(cluster.of(Role::Master).len(), clients.epoch.clone());
+        let system = Upstream {
+            place,
+            clients,
+            pods,
+            losses,
+            registered: Default::default(),
+            restarts: Default::default(),
+            snapshots: Default::default(),
+            backups: Default::default(),
+            start_from: Default::default(),
+            triggers: Default::default(),
+            is_drawn: false,
+            exits: Default::default(),
+            worker_power_losses: Vec::new(),
+            crashes: Vec::new(),
+        };
+        Self::of(system, cluster, scenario, seed, progress)
+    }
+
+    /// In a storm that `is_drawn` for this run, any time is as good for a fault as its trigger's. Otherwise a missed trigger is no pass.
+    pub(super) fn run(mut self, is_drawn: bool) -> Outcome {
+        self.system.is_drawn = is_drawn;
+        let end = self.run_phases().err();
+
+        if !is_drawn {
+            for (trigger, at) in std::mem::take(&mut self.system.triggers) {
+                let why = "it names an event of our own cache, so its fault came at once";
+                self.faults.injector.skip(trigger, at, why.into());
+            }
+        }
+
+        self.leave();
+        self.judged(end)
+    }
+
+    pub(super) fn read_log(&mut self, index: usize, line: &str) {
+        let member = &self.cluster.members[index];
+        if member.plan.role == Role::Master {
+            let mut facts = member.observer.facts();
+            logs::follow(line, &mut facts, self.system.registered.entry(index).or_default(), member.incarnation);
+            member.observer.replace(facts);
+
+            if logs::has_joined(line) {
+                self.system.losses.blank.remove(&index);
+            }
+        }
+    }
+
+    /// Takes in what has happened since the last look.
+    pub(super) fn look(&mut self) -> Result<(), End> {
+        let now = self.now();
+        for (member, line) in self.system.place.lines() {
+            self.read_log(member, &line);
+        }
+
+        if self.system.pods.is_some() {
+            self.follow_containers(now);
+        } else {
+            self.follow_hosts(now);
+        }
+        self.follow_exits(now);
+        self.follow_leader(now, false);
+        self.follow_service(now);
+
+        let recorder = self.system.recorder();
+        let events = self.system.place.lab().map_or(0, |lab| lab.world.events());
+        self.progress.on_time(now, Load { acked: recorder.acked(), open: recorder.pending() as u64, events });
+
+        let limit = self.scenario.spec.limits.time;
+        if now.elapsed() > limit.0 {
+            Err(End::OverBudget(format!("the run is longer than `limits.time`, {limit}")))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// A leader serves, and counts the workers that run and no others.
+    fn together(&self) -> bool {
+        let name = |own: &Member| if self.system.pods.is_some() { own.ip.to_string() } else { own.plan.name.clone() };
+        let workers = &self.cluster.members[self.cluster.of(Role::Worker)];
+        let counted = self.watch.leader().and_then(|leader| self.system.registered.get(&leader));
+        counted.is_some_and(|counted| *counted == workers.iter().map(name).collect())
+            && self.cluster.members.iter().all(|member| member.running() || !super::is_server(member.plan.role))
+            && self.system.losses.blank.is_empty()
+    }
+
+    pub(super) fn boot(&mut self) -> Result<(), End> {
+        self.enter(Phase::Boot);
+        if self.system.pods.is_some() {
+            self.boot_pods()?;
+        } else {
+            self.heal_hosts();
+        }
+
+        let clients = self.system.clients.clone();
+        let count = clients.spec.programs.len() as u32;
+        for number in 0..count {
+            self.system.place.spawn(Box::pin(clients.clone().run(number)));
+        }
+
+        let ready = |run: &Self| run.together() && clients.running.load(Ordering::Relaxed) == count;
+        if !self.wait_for(WITHIN, |run| ready(run) || run.system.has_crashed())? || !ready(self) {
+            return Err(End::Stuck("the cluster did not form".into()));
+        }
+        self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)
+    }
+
+    /// How long each stage of the recovery may take.
+    fn recovery_limit(&self) -> Duration {
+        if self.system.pods.is_none() {
+            return WITHIN;
+        }
+
+        // A worker that has moved stays on the master's list at its old address, until it times out there.
+        let master = &self.scenario.spec.parameters.master;
+        WITHIN + master.worker_timeout.0 + master.lost_worker_detection.0
+    }
+
+    pub(super) fn heal_and_recover(&mut self) -> Result<(), End> {
+        self.enter(Phase::Heal);
+        if self.system.pods.is_some() {
+            self.heal_pods();
+        } else {
+            self.heal_hosts();
+        }
+        self.note_heal();
+        self.look()?;
+
+        self.enter(Phase::Converge);
+        if !self.require("the cluster is back together", self.recovery_limit(), Self::together)? {
+            return Ok(());
+        }
+
+        self.enter(Phase::Serve);
+        let since = self.now();
+        let probe = Upstream::probe(self);
+        self.require_service(since, self.recovery_limit())?;
+        if let Some(probe) = probe {
+            self.system.end_probe(probe);
+        }
+
+        self.settle()
+    }
+
+    fn settle(&mut self) -> Result<(), End> {
+        self.enter(Phase::Settle);
+        let clients = self.system.clients.clone();
+        clients.stop();
+
+        let is_idle = |_: &mut Self| clients.running.load(Ordering::Relaxed) == 0 && clients.recorder.pending() == 0;
+        self.wait_for(self.bounds().operation + WITHIN, is_idle)?;
+        self.wait_for(self.until_closes_time_out(), is_idle)?;
+
+        // A worker that has just started again counts as live before it has told which blocks it has.
+        self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)?;
+
+        if !self.scenario.spec.workload.final_checks.is_empty() {
+            self.skip("final_checks".into(), "they do not run on real Alluxio");
+        }
+        self.check_data_path()?;
+        self.scan()
+    }
+
+    /// How long an open close may still wait for a worker that lost its power under it.
+    fn until_closes_time_out(&self) -> Duration {
+        let open = self.system.recorder().operations().into_iter().filter(|op| op.returned().is_none());
+        let lost = open.filter_map(|op| self.system.worker_power_losses.iter().find(|at| op.is_close_open_at(**at)));
+        lost.max().map_or(Duration::ZERO, |at| (*at + CLOSE_TIMEOUT + self.bounds().operation + REST).since(self.now()))
+    }
+
+    /// A read that fails breaks no rule of the history, so without this a cluster that serves only metadata would pass.
+    fn check_data_path(&mut self) -> Result<(), End> {
+        let ended = Arc::<AtomicBool>::default();
+        self.system.place.spawn(Box::pin(self.system.clients.clone().use_data_path(ended.clone())));
+
+        self.require("a new file and every stored file can be read", self.recovery_limit(), |_| {
+            ended.load(Ordering::Relaxed)
+        })?;
+        ended.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn scan(&mut self) -> Result<(), End> {
+        let since = self.now();
+        let scanned = Arc::new(Mutex::new(None));
+
+        let clients = self.system.clients.clone();
+        let into = scanned.clone();
+        self.system.place.spawn(Box::pin(async move {
+            let tree = clients.scan().await;
+            *lock(&into) = Some(tree);
+        }));
+
+        self.wait_for(SCAN, |_| lock(&scanned).is_some())?;
+        let tree = lock(&scanned).take();
+        self.note_scan(since, tree);
+        Ok(())
+    }
+}

@@ -1,0 +1,189 @@
+//! Real Alluxio on the simulated Kubernetes: Fluid sets it up, its members follow their pods, and faults are those of our own cache.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use super::containers::{Containers, Event};
+use super::{Upstream, is_server, logs};
+use crate::base::SimTime;
+use crate::cache::deployment::cluster::by_disk;
+use crate::cache::deployment::kubernetes::{DRAIN_HELD_UP, Kubernetes};
+use crate::cache::faults::Aim;
+use crate::cache::runner::fluid::NODES_WITHIN;
+use crate::cache::runner::{End, Runner};
+use crate::cache::scenario::{Fault, Role, Run};
+use crate::harness::inject;
+
+/// Fluid must have bound the dataset within this.
+const BOUND_WITHIN: Duration = Duration::from_secs(600);
+
+/// The words of the `kubectl` commands that can remove a pod.
+const CHANGING_VERBS: &str = "apply delete drain patch replace restart scale set taint undo";
+
+pub struct Pods {
+    containers: Rc<Containers>,
+    /// The last fault or command that could have moved each member.
+    causes: BTreeMap<usize, String>,
+    /// The storage of each master, when its container last started.
+    journals: BTreeMap<usize, u32>,
+    /// The files that each worker had when it last stopped.
+    blocks: BTreeMap<usize, Vec<String>>,
+}
+
+impl Pods {
+    pub const fn new(containers: Rc<Containers>) -> Self {
+        Self { containers, causes: BTreeMap::new(), journals: BTreeMap::new(), blocks: BTreeMap::new() }
+    }
+}
+
+/// Whether Kubernetes runs such a member.
+pub const fn is_in_cluster(role: Role) -> bool {
+    is_server(role) || matches!(role, Role::Node | Role::Control)
+}
+
+/// Whether a fault on members of these roles can make Kubernetes replace a pod: it evicts one, or hides its node from the control plane.
+fn can_move_pods(fault: &Fault, mut roles: impl Iterator<Item = Role>) -> bool {
+    matches!(fault, Fault::DeletePod(_) | Fault::Drain(_) | Fault::Taint(_) | Fault::PowerLoss(_))
+        || !fault.is_remedy() && roles.any(|role| matches!(role, Role::Node | Role::Control))
+}
+
+impl Runner<'_, Upstream<'_>> {
+    /// Creates Fluid and the manifests, and starts the clients' JVM once the dataset is bound.
+    pub(super) fn boot_pods(&mut self) -> Result<(), End> {
+        let (Some(spec), Some(pods)) = (&self.scenario.spec.kubernetes, &self.system.pods) else { return Ok(()) };
+        let containers = pods.containers.clone();
+        self.install_fluid(spec, NODES_WITHIN)?;
+        self.create_manifests()?;
+        if !self.wait_for(BOUND_WITHIN, |run| run.is_bound() || run.system.has_crashed())? || !self.is_bound() {
+            self.show("kubectl get pod -A -o wide")?;
+            return Err(End::Stuck("the dataset was not bound".into()));
+        }
+        self.system.place.spawn(containers.clients(&self.scenario.dataset.metadata.namespace));
+        Ok(())
+    }
+
+    /// The files in a worker's tiers.
+    fn files_of(&self, member: usize) -> Vec<String> {
+        let (member, Some(lab)) = (&self.cluster.members[member], self.system.place.lab()) else { return Vec::new() };
+        let on_disk = |(disk, tiers): (_, Vec<String>)| {
+            lab.disks.look(disk, |files| Vec::from_iter(tiers.iter().flat_map(|tier| files.statuses(tier).into_keys())))
+        };
+        by_disk(lab, member.host, &member.store).into_iter().flat_map(on_disk).flatten().collect()
+    }
+
+    fn running_workers(&self) -> Vec<usize> {
+        self.cluster.of(Role::Worker).filter(|worker| self.cluster.members[*worker].running()).collect()
+    }
+
+    /// Carries out what the kubelets have ordered, and takes in what the containers have done.
+    pub(super) fn follow_containers(&mut self, now: SimTime) {
+        let ran = self.running_workers();
+        let (Some(lab), Some(pods)) = (self.system.place.lab(), &self.system.pods) else { return };
+        self.faults.injector.start_clocks(lab, &mut self.faults.ledger, now);
+        self.cluster.serve(lab);
+        let (events, ended) = (pods.containers.events(), self.faults.expire(lab, &mut self.cluster, now));
+        self.note_ended(&ended);
+        if self.cluster.kubernetes.as_mut().is_some_and(Kubernetes::give_up_drains) {
+            self.outcome.notes.push(DRAIN_HELD_UP.into());
+        }
+        if let Some(kubernetes) = &mut self.cluster.kubernetes {
+            kubernetes.note_tolerated_taints(&mut self.outcome.notes);
+        }
+        self.cluster.kubernetes.as_mut().map(|kubernetes| kubernetes.retry_drains(now));
+        let stopped = ran.into_iter().filter(|worker| !self.cluster.members[*worker].running());
+        let files = Vec::from_iter(stopped.map(|worker| (worker, self.files_of(worker))));
+        self.system.pods.iter_mut().for_each(|pods| pods.blocks.extend(files.clone()));
+        for (container, event) in events {
+            let member = self.cluster.members.iter().position(|own| own.container.as_ref() == Some(&container));
+            match (event, member) {
+                (Event::Started, Some(member)) => self.container_started(member, now),
+                (Event::Logged(line), Some(member)) => self.read_log(member, &line),
+                (Event::Exited(how), Some(member)) => _ = self.note_exit(member, &how, now),
+                (Event::Exited(how), None) => {
+                    self.system.crashes.push(format!("{container} exited at {now:.3} s: {how}"))
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// A master may have another journal now, and a worker may lack blocks. Without a cause, neither excuses a loss.
+    fn container_started(&mut self, index: usize, now: SimTime) {
+        let (files, member) = (self.files_of(index), &mut self.cluster.members[index]);
+        let Upstream { pods: Some(pods), losses, registered, .. } = &mut self.system else { return };
+        member.quit = false;
+        member.observer.replace(logs::at_start());
+        registered.remove(&index);
+        let before = pods.journals.insert(index, member.storage).filter(|_| member.plan.role == Role::Master);
+        let replaced = before.is_some_and(|before| before != member.storage);
+        let name = |path: &String| path.rsplit('/').next().map(String::from);
+        let mut missing = pods.blocks.remove(&index).unwrap_or_default();
+        missing.retain(|path| files.iter().all(|own| name(own) != name(path)));
+        // A container may restart in its old pod before that goes, so a cause stays until it has had its effect.
+        match (member.plan.role, (replaced || !missing.is_empty()).then(|| pods.causes.remove(&index)).flatten()) {
+            (Role::Master, Some(cause)) => losses.erase(index, &cause, now),
+            (_, Some(cause)) => losses.expose(&missing, &cause, now),
+            (_, None) => {}
+        }
+    }
+
+    pub(super) fn inject_on_pods(&mut self, fault: &Fault, aim: &inject::Aim) {
+        let (cause, now) = (fault.to_string(), self.now());
+        let workers = Vec::from_iter(self.cluster.of(Role::Worker).map(|worker| (worker, self.files_of(worker))));
+        let storage = Vec::from_iter(self.cluster.of(Role::Master).map(|master| self.cluster.members[master].storage));
+        let ran = self.running_workers();
+        let Upstream { place, pods: Some(pods), losses, .. } = &mut self.system else { return };
+        let Some(lab) = place.lab() else { return };
+        let choices = Aim { leader: self.watch.last_leader(), chance: &mut self.chance };
+        self.faults.inject_at(lab, &mut self.cluster, (fault, aim), choices);
+        let members = &self.cluster.members;
+        // A deletion hits only its pod, and the other faults all pods of a node.
+        let is_hit = |member: &usize| match fault {
+            Fault::DeletePod(_) => aim.members.contains(member),
+            _ => aim.members.iter().any(|aimed| members[*aimed].host == members[*member].host),
+        };
+        if can_move_pods(fault, aim.members.iter().chain(&aim.peers).map(|member| members[*member].plan.role)) {
+            pods.causes.extend((0..members.len()).filter(is_hit).map(|member| (member, cause.clone())));
+        }
+        for (worker, files) in workers.into_iter().filter(|(worker, _)| !members[*worker].running()) {
+            (matches!(fault, Fault::PowerLoss(_)) && is_hit(&worker)).then(|| losses.expose(&files, &cause, now));
+            pods.blocks.extend(ran.contains(&worker).then_some((worker, files)));
+        }
+        let masters = self.cluster.of(Role::Master);
+        match fault {
+            Fault::SnapshotVolumes(image) if aim.members.iter().any(|member| masters.contains(member)) => {
+                losses.snapshot(&image.name, now);
+            }
+            Fault::RestoreVolumes(image) => {
+                let restored = Vec::from_iter(masters.filter(|master| members[*master].storage != storage[*master]));
+                pods.journals.extend(restored.iter().map(|master| (*master, members[*master].storage)));
+                losses.restore(restored.len(), &image.name, &cause, now);
+            }
+            _ => {}
+        }
+    }
+
+    /// Runs a line of `kubectl`. Any pod may move after one that changes something.
+    pub(super) fn kubectl(&mut self, run: &Run) -> Result<(), End> {
+        let (line, members) = (run.command.to_string(), 0..self.cluster.members.len());
+        let changes = line.split_whitespace().any(|word| CHANGING_VERBS.split(' ').any(|verb| verb == word));
+        let causes = members.filter(|_| changes).map(|member| (member, line.clone()));
+        if let Some(pods) = &mut self.system.pods {
+            pods.causes.extend(causes);
+        }
+        self.show_as(run.name.as_ref().unwrap_or(&line), &line)
+    }
+
+    /// Ends every fault, and gives every node its power and its kubelet back.
+    pub(super) fn heal_pods(&mut self) {
+        let Some(lab) = self.system.place.lab() else { return };
+        self.faults.end_all(lab, &mut self.cluster);
+        for member in 0..self.cluster.members.len() {
+            if is_in_cluster(self.cluster.members[member].plan.role) {
+                self.cluster.thaw(lab, member);
+                self.cluster.start(lab, member);
+            }
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! The record of a run on real Alluxio, and its judgement.
+
+use std::time::Duration;
+
+use super::{Upstream, config};
+use crate::base::lock;
+use crate::cache::oracle::deadlines::RESPONSE;
+use crate::cache::oracle::evidence::Evidence;
+use crate::cache::oracle::history::Operation;
+use crate::cache::oracle::{Bounds, Goal, Reason, RunRecord, Verdict};
+use crate::cache::outcome::Outcome;
+use crate::cache::runner::record::{bounds, hash, judge};
+use crate::cache::runner::{End, Runner};
+use crate::cache::scenario::profile::{CLOSE_TIMEOUT, STREAM_TIMEOUT};
+use crate::cache::scenario::{ExpectedVerdict, Role};
+use crate::stack::wire::WriteType;
+
+/// The oracles that read the journals, disks or objects of our own cache.
+const NEED_INTERNALS: [&str; 12] = ["S5", "S6", "S9", "S10", "S11", "S12", "S13", "S14", "S15", "S16", "S17", "L6"];
+
+impl Runner<'_, Upstream<'_>> {
+    pub(super) fn bounds(&self) -> Bounds {
+        let own = bounds(self.scenario, self.cluster.of(Role::Master).len());
+        // A profile has added it already.
+        let stream = self.scenario.profile().map_or(STREAM_TIMEOUT, |_| Duration::ZERO);
+        // A JVM has to start, and a new primary to open its ports.
+        Bounds { leader: own.leader + RESPONSE, operation: own.operation + stream, ..own }
+    }
+
+    /// The ledger, with the only copies of blocks that workers had when they lost their power or their volumes.
+    fn evidence(&self, history: &[Operation]) -> Evidence {
+        let mut evidence = Evidence::default();
+        let written_through = matches!(config::write_type(self.scenario), WriteType::CacheThrough | WriteType::Through);
+        if !written_through {
+            evidence.ledger = self.system.losses.ledger(&lock(&self.system.clients.inodes).containers, history);
+        }
+        evidence.worker_power_losses = (self.system.worker_power_losses.clone(), CLOSE_TIMEOUT);
+        evidence.skipped.extend(NEED_INTERNALS.map(|oracle| (oracle, Reason::NoReference)));
+        evidence.skipped.extend(std::iter::repeat_n(("L4", Reason::Blocked), self.system.exits.excused));
+        evidence.exits.clone_from(&self.system.exits.judged);
+        evidence
+    }
+
+    pub(super) fn judged(mut self, end: Option<End>) -> Outcome {
+        let (ended, recorder) = (self.now(), self.system.clients.recorder.clone());
+        let mut record = RunRecord {
+            seed: self.seed.0,
+            by_budget: self.scenario.spec.verdict == ExpectedVerdict::ByBudget,
+            bounds: self.bounds(),
+            history: recorder.operations(),
+            under_store: recorder.under_store(),
+            final_tree: self.final_tree.take(),
+            masters: std::mem::take(&mut self.watch.masters),
+            core: self.core.verdict(),
+            faults: self.faults.effects_in(self.system.place.lab()),
+            crashes: std::mem::take(&mut self.system.crashes),
+            goals: std::mem::take(&mut self.goals),
+            due: std::mem::take(&mut self.due),
+            healed: self.healed,
+            ended,
+            ..RunRecord::default()
+        };
+        match end {
+            Some(End::OverBudget(what)) => record.over_budget = Some(what),
+            Some(End::Stuck(name)) => record.goals.push(Goal { name, reached: 0 }),
+            _ => {}
+        }
+        let (homes, evidence) = (lock(&self.system.clients.homes).clone(), self.evidence(&record.history));
+        let losses = self.system.losses.metadata(&homes, &mut record.history, record.final_tree.as_mut());
+        let mut outcome = Outcome {
+            counters: recorder.counters(),
+            final_state: record.final_tree.as_ref().map(hash),
+            faults: record.faults.clone(),
+            failovers: self.watch.failovers.clone(),
+            ended,
+            ..self.outcome
+        };
+        outcome.counters.extend(recorder.stalls.counters(&record.faults, ended));
+        outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
+        outcome.tables.extend(recorder.stalls.by_fault(&record.faults, ended));
+        judge(&record, &evidence, &mut outcome);
+        let hangs = |op: &&Operation| {
+            op.returned().unwrap_or(ended).since(op.invoked) > record.bounds.operation
+                && self.system.worker_power_losses.iter().any(|at| op.is_close_open_at(*at))
+        };
+        outcome.notes.extend(record.history.iter().filter(hangs).map(|op| {
+            let (path, at) = (op.call.path(), op.invoked);
+            format!("the close of {path} at {at:.3} s hung when a worker lost power; Alluxio gives it up after 30 min")
+        }));
+        // What they have counted is facts that nobody supplied.
+        outcome
+            .oracles
+            .iter_mut()
+            .filter(|oracle| NEED_INTERNALS.contains(&&*oracle.id))
+            .for_each(|oracle| oracle.checks = 0);
+        let files =
+            record.final_tree.iter().flat_map(|tree| &tree.entries).filter(|(_, seen)| !seen.dir && seen.completed);
+        files.for_each(|_| outcome.coverage.files.count(true));
+        if !losses.is_empty() {
+            outcome.coverage.within_tolerance = false;
+            outcome.coverage.losses.splice(0..0, losses);
+            if outcome.verdict.good() {
+                outcome.verdict = Verdict::DataLoss;
+            }
+        }
+        outcome
+    }
+}

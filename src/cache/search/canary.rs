@@ -1,0 +1,25 @@
+//! Canaries: storms with a planted bug, which show that a hunt would notice a real one.
+//!
+//! Rule: they are runs of their own and take no seed's place, and they fly only where they can be caught. One storm may miss its
+//! canary; a hunt is blind only when so many have that it is no chance.
+
+use crate::base::planted::Bug;
+use crate::cache::scenario::Scenario;
+use crate::cache::scenario::workload::Workload;
+
+/// To catch it takes faults that move clients to a standby, clients that write and read, and an oracle that orders what they saw.
+pub const BUG: Bug = Bug::StandbyReads;
+pub use crate::cache::outcome::campaign::MOST_CANARIES as MOST;
+/// Where they fly if no scenario of a hunt fits.
+pub const HOME: &str = "goosefs-storm";
+
+/// Whether the storms of a scenario have all that it takes.
+pub fn fits(scenario: &Scenario) -> bool {
+    let spec = &scenario.spec;
+    let stormy = spec.storm.as_ref().is_some_and(|storm| storm.faults.is_empty());
+    let standbys = spec.tachyon.is_none() && scenario.runtime.masters() > 1;
+    stormy
+        && standbys
+        && Workload { final_checks: Vec::new(), ..spec.workload.clone() } == Workload::default()
+        && scenario.bugs().is_none()
+}

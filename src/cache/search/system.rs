@@ -1,0 +1,269 @@
+//! The cache as a system under test of the driver. Each run is this program again, in a child process.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::children::{self, Trial};
+use super::moved::saved_as;
+use super::results::{FailOn, Logged};
+use super::shrink::PASSES;
+use super::{canary, program, source};
+use crate::base::planted::Bugs;
+use crate::base::{Seed, SimTime, visible_line};
+use crate::cache::oracle::{Verdict, Violation};
+use crate::cache::outcome::campaign::Record;
+use crate::cache::outcome::signature::{cause, signature, variant};
+use crate::cache::outcome::totals::Sum;
+use crate::cache::outcome::{Outcome, Phase};
+use crate::cache::report::failure;
+use crate::cache::scenario::{ExpectedVerdict, Scenario, Step, load, text};
+use crate::cache::storm;
+use crate::driver::{
+    Difference, Ending, Failure, FailureFiles, File, Fingerprint, Finished, Input, Run, Start, SystemUnderTest,
+};
+use crate::erased;
+use crate::harness::search::child::{MEMORY_LIMIT, Surroundings};
+use crate::harness::search::files;
+use crate::harness::search::probe::Feedback;
+use crate::harness::search::shrink::Pass;
+use crate::world::engine::EngineKind;
+
+/// Scenarios of the cache, and how they are run.
+pub struct Cache {
+    pub scenarios: Vec<Scenario>,
+    pub engine: EngineKind,
+    /// Bugs that the command line plants in every run.
+    pub plant: Option<Bugs>,
+    pub fail_on: Option<FailOn>,
+    /// The wall-clock limit of one run.
+    pub timeout: Duration,
+    /// The bytes of memory that one run may take.
+    pub memory: Option<u64>,
+}
+
+impl Cache {
+    /// For runs that nobody watches, on our own engine.
+    pub fn new(scenarios: Vec<Scenario>, timeout: Duration) -> Self {
+        Self { scenarios, engine: EngineKind::Glass, plant: None, fail_on: None, timeout, memory: Some(MEMORY_LIMIT) }
+    }
+
+    /// The plan that `seed`, or else the scenario's own seed, makes of a scenario.
+    pub fn of_plan(scenario: Scenario, seed: Option<Seed>, timeout: Duration) -> Result<Self, String> {
+        let seed = seed.or(scenario.spec.seed).unwrap_or_default();
+
+        let mut plan = storm::plan(&scenario, seed).map_err(|why| why.to_string())?.unwrap_or(scenario);
+        plan.pin_seed(seed);
+        Ok(Self::new(vec![plan], timeout))
+    }
+
+    /// Runs that plan. It is an error if the plan does not fail.
+    pub fn failure(&self) -> Result<(Failure<'_, Self>, Outcome), String> {
+        let Scenario { path, spec, .. } = self.plan();
+        let whole = self.plan().value_with(spec);
+
+        let run = self.run_plan(&whole).ok_or_else(|| format!("cannot write a temporary copy of {path}"))?;
+        match Failure::new(self, whole, &run.ending) {
+            Some(failure) => Ok((failure, run.outcome)),
+            None => {
+                Err(format!("{path} ends as it declares with seed {}: there is no failure in it", run.outcome.seed))
+            }
+        }
+    }
+
+    fn plan(&self) -> &Scenario {
+        &self.scenarios[0]
+    }
+
+    /// Reads a plan file, to run on what this system runs on.
+    pub fn load(&self, plan: &Path) -> Option<Scenario> {
+        let scenario = load(&plan.to_string_lossy(), &source::read).ok()?;
+        Some(Scenario { upstream: self.plan().upstream.clone(), ..scenario })
+    }
+
+    fn planted(&self, input: &Input) -> Option<Bugs> {
+        if input.is_canary { Some(canary::BUG.into()) } else { self.plant }
+    }
+
+    /// A variant of the plan as the file `path` has it, if it is a valid scenario.
+    fn variant_at(&self, variant: &Value, path: &Path) -> Option<Scenario> {
+        let plan = self.plan();
+        let scenario = load::parse(&plan.path, text::text(variant), &source::read).ok()?;
+
+        let spec = saved_as(&scenario.spec, &plan.path, path);
+        Some(Scenario { path: path.to_string_lossy().into_owned(), spec, upstream: plan.upstream.clone(), ..scenario })
+    }
+
+    /// Runs a scenario that names its seed.
+    fn run_file(&self, plan: &Scenario, more: Vec<String>) -> Outcome {
+        let trial = Trial { scenario: plan, engine: EngineKind::Glass, seed: plan.spec.seed.unwrap_or_default() };
+        children::run_unwatched(&trial, more, self.timeout)
+    }
+}
+
+/// What an outcome means to the driver.
+pub fn judged(outcome: Outcome, feedback: Option<Feedback>) -> Run<Outcome> {
+    let ending = match signature(&outcome).zip(cause(&outcome)) {
+        Some((signature, cause)) => Ending::Failed { signature, cause },
+        None => Ending::Passed,
+    };
+
+    let fingerprint = (outcome.events > 0).then(|| {
+        let mut result = json!(outcome);
+        // That is how the file was named, which depends on the working directory.
+        result["path"] = Value::Null;
+        Fingerprint { trace_hash: outcome.trace_hash.to_string(), result }
+    });
+    Run { ending, fingerprint, feedback, outcome }
+}
+
+impl SystemUnderTest for Cache {
+    type Outcome = Outcome;
+    type Record = Logged;
+
+    fn run(&self, input: &Input, start: &Start) -> Run<Outcome> {
+        let mut more = Vec::new();
+        if let Some(bugs) = self.planted(input) {
+            more.push(format!("--plant={bugs}"));
+        }
+        if let Some(variation) = &input.variation {
+            more.push(format!("--variation={}", json!(variation)));
+        }
+
+        let trial = Trial { scenario: &self.scenarios[input.scenario], engine: self.engine, seed: input.seed };
+        let around = Surroundings { memory: self.memory, ..start.surroundings() };
+        let (outcome, feedback) = children::run(&trial, more, start.trace.as_deref(), &around, self.timeout);
+        judged(FailOn::apply(self.fail_on, outcome), feedback)
+    }
+
+    fn can_vary(&self, scenario: usize) -> bool {
+        storm::can_vary(&self.scenarios[scenario])
+    }
+
+    fn nondeterministic(&self, first: Outcome, difference: Difference) -> Run<Outcome> {
+        let text = Some(difference.text());
+        let violation =
+            Violation::TraceDiffers { seed: first.seed.0, hashes: difference.hashes.into(), difference: text };
+
+        let outcome = Outcome {
+            verdict: Verdict::Nondeterministic,
+            violations: vec![violation],
+            violation_counts: Vec::new(),
+            violation_times: Vec::new(),
+            ..first
+        };
+        judged(outcome, None)
+    }
+
+    fn record(&self, finished: &Finished<Outcome>) -> Logged {
+        let Finished { input, run, .. } = finished;
+        let scenario = &self.scenarios[input.scenario];
+        let minimum = scenario.spec.storm.as_ref().map(|storm| storm.coverage).unwrap_or_default();
+
+        Logged {
+            record: Record::of_run(&scenario.path, &run.outcome, input.is_canary),
+            coverage: Some(Sum::of(&run.outcome, minimum)),
+            variation: input.branches().to_vec(),
+            new: finished.new.clone(),
+        }
+    }
+
+    fn failure_files(&self, input: &Input, outcome: &Outcome, signature: &str) -> io::Result<Option<FailureFiles>> {
+        let mut scenario = self.scenarios[input.scenario].clone();
+        scenario.plant(self.plant);
+
+        // Before the verdict changes: a variation needs the one that the run had.
+        let mut plan = storm::varied(&scenario, input.seed, input.branches()).ok().flatten().unwrap_or(scenario);
+        plan.pin_seed(input.seed);
+
+        // A file with a planted bug loads only if it expects a violation.
+        if self.plant.is_some()
+            && !matches!(plan.spec.verdict, ExpectedVerdict::ByBudget | ExpectedVerdict::Violation(_))
+        {
+            plan.spec.verdict = match outcome.violations.first() {
+                Some(found) => ExpectedVerdict::Violation(vec![found.name().into()]),
+                None => ExpectedVerdict::ByBudget,
+            };
+        }
+
+        let mut described = outcome.clone();
+        if !input.branches().is_empty() {
+            described.path = format!("{signature}.yaml");
+            described.notes.push("this is a variation of the seed's storm: only the plan file reproduces it".into());
+        }
+
+        Ok(Some(FailureFiles {
+            scenario: outcome.path.clone(),
+            variant: variant(outcome),
+            steps: plan.spec.steps.len(),
+            files: failure::files(signature, &plan, &described, &program()),
+            has_timeline: true,
+        }))
+    }
+
+    fn replay(&self, plan: &Path, timeline: &Path) -> Option<Run<Outcome>> {
+        let outcome = self.run_file(&self.load(plan)?, vec![format!("--report={}", timeline.display())]);
+        Some(judged(FailOn::apply(self.fail_on, outcome), None))
+    }
+
+    fn describe(&self, outcome: &Outcome, name: &str) -> Vec<File> {
+        failure::reports(name, outcome, &program()).into()
+    }
+
+    fn run_plan(&self, plan: &Value) -> Option<Run<Outcome>> {
+        static COUNT: AtomicUsize = AtomicUsize::new(0);
+        let path = files::scratch(&format!("{}.yaml", COUNT.fetch_add(1, Ordering::Relaxed)));
+        let scenario = self.variant_at(plan, &path)?;
+
+        // The folder is shared with other users, and a plan has its credentials.
+        files::remove(&path);
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).ok()?;
+        file.write_all(scenario.text_with(&scenario.spec).as_bytes()).ok()?;
+
+        let outcome = self.run_file(&scenario, Vec::new());
+        files::remove(&path);
+
+        // Data loss can be shrunk and explained even where `by_budget` accepts it.
+        Some(judged(FailOn::apply(Some(FailOn::DataLoss), outcome), None))
+    }
+
+    fn save_plan(&self, plan: &Value, _: Option<&Outcome>, path: &Path) -> io::Result<()> {
+        let scenario =
+            self.variant_at(plan, path).ok_or_else(|| io::Error::other("the plan is not a valid scenario"))?;
+        files::write(path, &scenario.text_with(&scenario.spec))
+    }
+
+    fn step(&self, plan: &Value, index: usize, outcome: &Outcome) -> (String, Duration) {
+        let steps: Vec<Step> = erased::from_value(&plan["steps"]).unwrap_or_default();
+        let Some(step) = steps.get(index) else { return Default::default() };
+
+        let text = visible_line(&step.to_string()).into_owned();
+        let at = match outcome.faults.iter().find(|fault| fault.fault == text) {
+            Some(fault) => fault.at,
+            None => after_waits(&steps[..index], outcome),
+        };
+        (text, at.elapsed())
+    }
+
+    fn passes(&self) -> &[Pass] {
+        &PASSES
+    }
+}
+
+/// When the step after these came, if only their waits took time.
+fn after_waits(steps: &[Step], outcome: &Outcome) -> SimTime {
+    let safety = outcome.phases.iter().find(|phase| phase.phase == Phase::Safety);
+
+    let mut at = safety.map_or(SimTime::ZERO, |phase| phase.from);
+    for step in steps {
+        if let Step::Wait(span) = step {
+            at += span.0;
+        }
+    }
+    at
+}

@@ -1,0 +1,45 @@
+//! Where clients write and with which write type, so that every kind of cluster meets every kind of write.
+
+use serde_json::json;
+
+use super::chance;
+use super::sizes::edit_manifest;
+use crate::base::Seed;
+use crate::cache::scenario::features::WRITE_TYPES;
+use crate::cache::scenario::mounts::is_writable;
+use crate::cache::scenario::{Scenario, Spec, UnderStore};
+
+const NAME: &str = "storm-output";
+const ENDPOINT: &str = "s3.storm.example";
+
+/// Manifests that commands apply by name stay as they are. A storm that `restores` always gets a store, and mostly uploads in the background.
+pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, restores: bool, seed: Seed) {
+    let (mut rng, mounts) = (chance(seed, "stores", 0), &scenario.dataset.spec.mounts);
+    let writable = mounts.iter().position(is_writable);
+    let fixed = spec.tachyon.is_some() || spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand);
+    if fixed || writable.is_none() && (mounts.iter().any(|mount| mount.path() == "/") || !(restores || rng.ratio(1, 2)))
+    {
+        return;
+    }
+    let write_type = if restores && rng.ratio(2, 3) { Some(&"ASYNC_THROUGH") } else { rng.pick(&WRITE_TYPES) };
+    let directory = rng.ratio(1, 2) && !spec.under_stores.iter().any(UnderStore::is_directory);
+    let url = if directory { format!("file:///srv/{NAME}/") } else { format!("s3://{NAME}/") };
+    if writable.is_none() {
+        spec.under_stores.push(UnderStore {
+            url: url.clone(),
+            endpoint: (!directory).then(|| ENDPOINT.into()),
+            credentials: None,
+            files: Vec::new(),
+        });
+        spec.workload.root = format!("/{NAME}/work");
+    }
+    edit_manifest(spec, scenario, &["Dataset"], |dataset| {
+        let own = dataset["metadata"]["name"] == *scenario.dataset.metadata.name;
+        let Some(all) = dataset["spec"]["mounts"].as_array_mut().filter(|_| own) else { return };
+        let options = json!({"fs.s3.endpoint": ENDPOINT, "fs.s3.accessKeyId": "made-up-storm-id", "fs.s3.accessKeySecret": "made-up-storm-key"});
+        let options = if directory { json!({}) } else { options };
+        all.extend(writable.is_none().then(|| json!({"mountPoint": url, "name": NAME, "options": options})));
+        let option = format!("{}user.file.writetype.default", scenario.runtime.flavor().prefix());
+        all[writable.unwrap_or(mounts.len())]["options"][option] = json!(write_type);
+    });
+}

@@ -1,0 +1,138 @@
+//! The steps of a storm on the cache in their order: faults, commands and operations.
+
+use std::time::Duration;
+
+use super::faults::Drawing;
+use super::tolerated::Minority;
+use super::{chance, failovers, fencing, operations, postponed, restores, volumes};
+use crate::base::Seed;
+use crate::cache::scenario::fault::scene::Scene;
+use crate::cache::scenario::storm::Storm;
+use crate::cache::scenario::{Fault, Run, Scenario, Span, Step};
+use crate::harness::storm::{Generator, arrivals, with_waits};
+use crate::harness::variation::{Branch, Faults};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Faults that wait from the storm's first seconds on do so before the file's own steps: what these set up is hit in the middle.
+pub(super) const EARLY: Duration = Duration::from_secs(20);
+
+/// One command in so many is typed because something just happened, within 2 to these powers of milliseconds.
+const PROMPTED: u64 = 3;
+const PROMPTED_AFTER: std::ops::RangeInclusive<u64> = 6..=13;
+
+/// The steps of a storm, those of its file among them: faults with the waits between them, in order of time. In a `long` one as many come,
+/// and may last long too: what is given up after minutes needs minutes in which little else happens.
+pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variation: &[Branch]) -> Vec<Step> {
+    let scene = Scene::new(scenario);
+    // A restore stops all masters.
+    let minority = Minority::draw(&scene, &scenario.spec, seed).filter(|_| !storm.vary.restores);
+    let drawing = Drawing { scenario, scene: &scene, minority: minority.as_ref() };
+    let requested = Fault::on_request().filter(|_| !storm.faults.is_empty());
+    let kinds: Vec<&str> = super::names().chain(requested).filter(|kind| allowed(storm, kind)).collect();
+    let generator =
+        Generator { stretch: if long { super::LONG.1 } else { 1 }, ..generator(seed, storm.lasting.0, &kinds) };
+    let mut told = drawing.draw(&generator);
+    if let Some((at, faults)) = fencing::draw(&scene, storm.lasting.0, &mut chance(seed, "fencing", 0)) {
+        let faults = faults.into_iter().filter(|fault| allowed(storm, fault.name()) && minority.is_none());
+        told.extend(faults.map(|fault| (at, Step::Fault(fault))));
+    }
+    let calms = generator.calms();
+    told.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
+    let spare = minority.as_ref().map(|minority| &minority.masters);
+    let forced = failovers::draw(scenario, &scene, spare, storm.lasting.0, &mut chance(seed, "failovers", 0));
+    told.extend(forced.into_iter().filter(|(_, step)| step.fault().is_some_and(|fault| allowed(storm, fault.name()))));
+    let mut struck: Vec<Duration> = told.iter().map(|(at, _)| *at).collect();
+    struck.sort_unstable();
+    // Commands and operations stay as the seed has them: their order matters.
+    let before = timed(&scenario.spec.steps).1;
+    let within = |branch: &Branch| Branch { at: Span(branch.at.0.saturating_sub(before)), ..branch.clone() };
+    // Pods take long to come back, and faults hit nothing meanwhile.
+    let thinned =
+        |branch: &Branch| Branch { layers: branch.layers >> u8::from(scene.on_kubernetes()), ..branch.clone() };
+    let variation: Vec<Branch> = variation.iter().map(thinned).collect();
+    let (first, later) = variation.split_at(variation.partition_point(|branch| branch.at.0.is_zero()));
+    generator.vary(&mut told, first, Duration::ZERO, &drawing);
+    // Before the later branches, which must leave the beginning as it is.
+    told.sort_by_key(|(at, _)| *at);
+    let is_early = |(at, step): &(Duration, Step)| *at < EARLY && matches!(step, Step::Moment(_));
+    let (early, mut told): (Vec<_>, Vec<_>) = told.into_iter().partition(is_early);
+    generator.vary(&mut told, &later.iter().map(within).collect::<Vec<_>>(), Duration::ZERO, &drawing);
+    let masters = scenario.runtime.flavor().master(&scenario.runtime.metadata().name);
+    let spares_masters = |step: &Step| minority.is_none() || !step.to_string().contains(&masters);
+    told.extend(typed(storm, generator.stretch, &struck, seed).into_iter().filter(|(_, step)| spares_masters(step)));
+    if storm.faults.is_empty() && minority.is_none() {
+        told.extend(volumes::draw(scenario, storm.lasting.0, &mut chance(seed, "volumes", 0)));
+    }
+    if storm.vary.restores {
+        told.extend(restores::draw(scenario, storm.lasting.0, &mut chance(seed, "restores", 0)));
+    }
+    if storm.faults.is_empty() {
+        told.extend(operations::draw(scenario, spare, storm.lasting.0, &mut chance(seed, "operations", 0)));
+    }
+    told.sort_by_key(|(at, _)| *at);
+
+    let early = early.into_iter().map(|(_, step)| step);
+    early.chain(scenario.spec.steps.iter().cloned()).chain(with_waits(told, storm.lasting.0, Step::Wait)).collect()
+}
+
+/// The steps of a scenario without a storm, with the faults of a variation added.
+pub fn overlaid(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> Vec<Step> {
+    let (scene, kinds) = (Scene::new(scenario), super::names().collect::<Vec<_>>());
+    let ((mut own, lasting), mut added) = (timed(&scenario.spec.steps), Vec::new());
+    let drawing = Drawing { scenario, scene: &scene, minority: None };
+    // Its own faults are often long and severe: layers would hit little.
+    let variation: Vec<Branch> = variation.iter().map(|branch| Branch { layers: 0, ..branch.clone() }).collect();
+    generator(seed, lasting, &kinds).vary(&mut added, &variation, Duration::ZERO, &drawing);
+
+    let fault_wait = scenario.spec.parameters.fault_wait.map_or(Duration::ZERO, |wait| wait.0);
+    for (at, step) in &mut added {
+        *at = postponed::time_of(step, *at, &own, fault_wait);
+    }
+
+    own.extend(added);
+    own.sort_by_key(|(at, _)| *at);
+    with_waits(own, lasting, Step::Wait)
+}
+
+const fn generator<'a>(seed: Seed, lasting: Duration, kinds: &'a [&'static str]) -> Generator<'a> {
+    Generator { seed, lasting, kinds, second: SECOND, density: 1, stretch: 1, brief: false }
+}
+
+/// The steps other than waits, each with the sum of the waits before it; and the sum of all waits.
+fn timed(steps: &[Step]) -> (Vec<(Duration, Step)>, Duration) {
+    let (mut timed, mut now) = (Vec::new(), Duration::ZERO);
+    for step in steps {
+        match step {
+            Step::Wait(span) => now += span.0,
+            other => timed.push((now, other.clone())),
+        }
+    }
+    (timed, now)
+}
+
+/// Commands at their times. People go on in quiet times too, and do something when something `struck`.
+/// A long storm has no more of them: each may block for minutes, and holds up the heal.
+fn typed(storm: &Storm, stretch: u32, struck: &[Duration], seed: Seed) -> Vec<(Duration, Step)> {
+    let alone = storm.commands.iter().map(std::slice::from_ref).zip(0..).map(|(line, place)| ("command", place, line));
+    let sessions = storm.sessions.iter().map(Vec::as_slice).zip(0..).map(|(lines, place)| ("session", place, lines));
+    let mut told = Vec::new();
+    for (name, place, lines) in alone.chain(sessions) {
+        let mut dice = chance(seed, name, place);
+        if !dice.ratio(2, 3) {
+            continue;
+        }
+        let mut last = Duration::ZERO;
+        for (at, line) in arrivals(&mut dice, SECOND * stretch, storm.lasting.0).into_iter().zip(lines.iter().cycle()) {
+            let before = struck.iter().rfind(|struck| **struck < at).filter(|_| dice.ratio(1, PROMPTED));
+            let soon = before.map(|struck| *struck + Duration::from_millis(1 << dice.range(PROMPTED_AFTER)));
+            last = soon.map_or(at, |soon| soon.min(at)).max(last);
+            told.push((last, Step::Run(Run::new(line.clone()))));
+        }
+    }
+    told
+}
+
+fn allowed(storm: &Storm, name: &str) -> bool {
+    storm.faults.is_empty() || storm.faults.iter().any(|wanted| wanted == name)
+}

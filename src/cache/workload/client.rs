@@ -1,0 +1,195 @@
+//! One client: a mount, and one step of its program after the other on it until the load ends.
+//!
+//! Errors are part of life and end nothing. A client that is started again is a new one to the masters, with new operation ids.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use super::keys::Keys;
+use super::outside::Outside;
+use super::plan::LoadSpec;
+use super::programs::{Program, edits};
+use super::record::Recorder;
+use super::user::User;
+use crate::base::{Stream, lock};
+use crate::cache::oracle::FinalTree;
+use crate::cache::oracle::client_errors::ClientError;
+use crate::cache::oracle::deadlines::SHORT;
+use crate::cache::outcome::outage::is_answer;
+use crate::rt::chance;
+use crate::rt::time::sleep;
+use crate::stack::client::{ClientOptions, FileSystemClient};
+use crate::stack::fuse::{Errno, Fuse, FuseOptions};
+use crate::stack::ufs::UnderStore;
+
+/// The load of one run, shared by all clients.
+pub struct Load {
+    spec: LoadSpec,
+    recorder: Arc<Recorder>,
+    stopped: AtomicBool,
+    /// Clients begin no step meanwhile.
+    pub(crate) paused: AtomicBool,
+    /// Readers also read a file whose metadata they have cached.
+    pub(crate) warm: AtomicBool,
+    pub(crate) errors: Mutex<Vec<ClientError>>,
+    running: AtomicU32,
+    begun: AtomicU64,
+    failed: Mutex<BTreeMap<Errno, u64>>,
+    done_once: Mutex<BTreeSet<&'static str>>,
+    pub(super) edits: Mutex<edits::Model>,
+    pub(crate) outside: OnceLock<Outside>,
+    pub(crate) keys: OnceLock<Keys>,
+}
+
+impl Load {
+    /// A load that nobody carries yet.
+    pub fn new(spec: LoadSpec, recorder: Arc<Recorder>) -> Arc<Self> {
+        Arc::new(Self {
+            spec,
+            recorder,
+            stopped: AtomicBool::new(false),
+            paused: AtomicBool::new(false),
+            warm: AtomicBool::new(false),
+            errors: Mutex::default(),
+            running: AtomicU32::new(0),
+            begun: AtomicU64::new(0),
+            failed: Mutex::default(),
+            done_once: Mutex::default(),
+            edits: Mutex::default(),
+            outside: OnceLock::new(),
+            keys: OnceLock::new(),
+        })
+    }
+
+    /// What the scenario says of all clients.
+    pub const fn spec(&self) -> &LoadSpec {
+        &self.spec
+    }
+
+    /// Whether nobody asked this of `what` before.
+    pub(super) fn first(&self, what: &'static str) -> bool {
+        lock(&self.done_once).insert(what)
+    }
+
+    /// What the clients saw.
+    pub fn recorder(&self) -> &Arc<Recorder> {
+        &self.recorder
+    }
+
+    /// Asks all clients to end after the operation that is under way.
+    pub fn stop(&self) {
+        self.stopped.store(true, Ordering::Relaxed);
+    }
+
+    /// Client programs that have begun and neither ended nor died.
+    pub fn running(&self) -> u32 {
+        self.running.load(Ordering::Relaxed)
+    }
+
+    /// Whether no more operations will begin.
+    pub fn over(&self) -> bool {
+        let all = self.spec.operations.is_some_and(|most| self.begun() >= most);
+        all || self.stopped.load(Ordering::Relaxed)
+    }
+
+    /// Steps that were begun.
+    pub fn begun(&self) -> u64 {
+        self.begun.load(Ordering::Relaxed)
+    }
+
+    /// What the programs say of the tree that everybody left: whose, and what is wrong, if anything is.
+    pub(crate) fn left(&self, tree: &FinalTree) -> Vec<(String, Option<String>)> {
+        let wrong = |program: Program| match program {
+            Program::Edits => Some(lock(&self.edits).check(self.spec.root(), tree)),
+            _ => program.check(self.spec.root(), tree).map(Result::err),
+        };
+        let all = Program::ALL.into_iter().filter(|program| self.spec.programs.contains(program));
+        all.filter_map(|program| Some((program.name().to_owned(), wrong(program)?))).collect()
+    }
+
+    /// The first wrong read of `edits`.
+    pub(crate) fn wrong_edit(&self) -> Option<String> {
+        lock(&self.edits).wrong.clone()
+    }
+
+    /// Whether `edits` ran, and read nothing wrong before this time.
+    pub(crate) fn edits_held_until(&self, at: crate::base::SimTime) -> bool {
+        self.spec.programs.contains(&Program::Edits)
+            && lock(&self.edits).wrong_at.is_none_or(|wrong| wrong + SHORT >= at)
+    }
+
+    /// What steps failed with, and how often.
+    pub fn failed(&self) -> BTreeMap<Errno, u64> {
+        lock(&self.failed).clone()
+    }
+}
+
+/// Counts a client as running. When it goes, however it does, nobody waits for its calls any more.
+struct Running<'a>(&'a Load, u32);
+
+impl<'a> Running<'a> {
+    fn new(load: &'a Load, number: u32) -> Self {
+        load.running.fetch_add(1, Ordering::Relaxed);
+        Self(load, number)
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.running.fetch_sub(1, Ordering::Relaxed);
+        self.0.recorder.abandon(self.1);
+        self.0.recorder.stalls.exit(&format!("client-{}", self.1), self.0.over());
+    }
+}
+
+/// Client `number`, which runs its program until the load is over.
+pub async fn run(load: Arc<Load>, number: u32, client: ClientOptions, fuse: FuseOptions, store: Arc<dyn UnderStore>) {
+    run_with(load, number, client, |client| Fuse::new(client, store, fuse)).await;
+}
+
+/// The same on the mount that `mount` makes.
+pub(crate) async fn run_with(
+    load: Arc<Load>,
+    number: u32,
+    client: ClientOptions,
+    mount: impl FnOnce(Arc<FileSystemClient>) -> Fuse,
+) {
+    let _running = Running::new(&load, number);
+    let client = Arc::new(FileSystemClient::audited(client, load.recorder.audit(number)));
+    let user = User::new(&load, number, mount(client));
+    let program = load.spec.program(number);
+    let stream = chance::stream("workload");
+    user.mounted().await;
+    if let Err(errno) = program.set_up(&user).await {
+        tracing::debug!(client = number, %errno, "not set up");
+    }
+    if program == Program::Reads && load.warm.load(Ordering::Relaxed) {
+        let warm = user.read_warm(chance::stream("warm reads"));
+        futures_util::future::join(work(&load, &user, program, stream), warm).await;
+    } else {
+        work(&load, &user, program, stream).await;
+    }
+}
+
+async fn work(load: &Load, user: &User<'_>, program: Program, mut stream: Stream) {
+    let number = user.number();
+    while !load.over() {
+        sleep(stream.duration(load.spec.think.0, load.spec.think.1)).await;
+        if load.over() {
+            return;
+        }
+        if load.paused.load(Ordering::Relaxed) {
+            sleep(SHORT).await;
+            continue;
+        }
+        load.begun.fetch_add(1, Ordering::Relaxed);
+        let from = load.recorder.now();
+        if let Err(errno) = program.step(user, &mut stream).await {
+            *lock(&load.failed).entry(errno).or_default() += 1;
+            let error =
+                ClientError { client: number, program: program.name(), errno, from, until: load.recorder.now() };
+            lock(&load.errors).extend((!is_answer(errno)).then_some(error));
+        }
+    }
+}

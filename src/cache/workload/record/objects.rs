@@ -1,0 +1,69 @@
+//! Which client's bytes a bucket object holds. A later cluster lists the object under a new inode.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Recorder;
+use crate::base::{self, lock};
+use crate::cache::oracle::Content;
+use crate::stack::wire::{FileInfo, InodeId};
+
+fn is(content: &Content, bytes: &[u8]) -> bool {
+    let generator = base::Content::of(&content.key, content.version);
+    [&bytes[..bytes.len().min(8)], bytes].iter().all(|part| generator.first_difference(0, part).is_none())
+}
+
+impl Recorder {
+    /// Whether a client created the file.
+    pub(crate) fn is_written(&self, file: InodeId) -> bool {
+        lock(&self.state).contents.contains_key(&file)
+    }
+
+    /// Whether an object has the bytes that were written to `file`, as far as those are known.
+    pub(crate) fn object_holds(&self, etag: &str, bytes: &[u8], file: InodeId) -> bool {
+        let mut state = lock(&self.state);
+        let Some(content) = state.contents.get(&file).filter(|_| !state.unknown.contains(&file)).cloned() else {
+            return true;
+        };
+        let holds = state.objects.get(etag) == Some(&content) || is(&content, bytes);
+        if holds {
+            state.objects.insert(etag.into(), content);
+        }
+        holds
+    }
+
+    /// Finds the write that an object came from.
+    pub(crate) fn identify_object(&self, etag: &str, bytes: &[u8]) {
+        let mut state = lock(&self.state);
+        if !state.objects.contains_key(etag)
+            && let Some(content) = state.contents.values().find(|content| is(content, bytes)).cloned()
+        {
+            state.objects.insert(etag.into(), content);
+        }
+    }
+
+    /// What the bytes of an open file may be, likeliest first.
+    pub(in crate::cache::workload) fn candidates_of(&self, info: &FileInfo, path: &str) -> Vec<Content> {
+        let ufs = info.ufs.as_ref().filter(|_| !self.is_written(info.id));
+        let object = ufs.and_then(|ufs| lock(&self.state).objects.get(&ufs.fingerprint).cloned());
+        object.map_or_else(|| self.candidates(info.id, path), |content| vec![content])
+    }
+
+    /// Another dataset may write to the under-store at `url`.
+    pub(crate) fn mounted_by_another(&self, url: &str) {
+        lock(&self.state).foreign_mounts.insert(url.into());
+    }
+
+    pub(crate) fn foreign_mounts(&self) -> BTreeSet<String> {
+        lock(&self.state).foreign_mounts.clone()
+    }
+
+    /// What clients have written to each inode.
+    pub(crate) fn contents(&self) -> BTreeMap<InodeId, Content> {
+        lock(&self.state).contents.clone()
+    }
+
+    /// Goes back to earlier [`Self::contents`]: after a rollback the masters hand out the same inode numbers again.
+    pub(crate) fn rewind(&self, contents: BTreeMap<InodeId, Content>) {
+        lock(&self.state).contents = contents;
+    }
+}

@@ -1,0 +1,154 @@
+//! `stormglass hunt` on the cache: storms by seed, with canaries that show that the hunt would notice a bug.
+
+use serde_json::json;
+
+use super::{OnCache, results};
+use crate::cache::outcome::Outcome;
+use crate::cache::report::run as report;
+use crate::cache::scenario::{Scenario, planted};
+use crate::cache::search::canary;
+use crate::cache::search::results::{Logged, Results};
+use crate::cache::search::system::Cache;
+use crate::cache::storm;
+use crate::command_line::hunt::{Args, Watcher};
+use crate::command_line::run::Format;
+use crate::command_line::system::Ended;
+use crate::command_line::{BAD_INPUT, os, scenario};
+use crate::driver::{self, Event, Execution, Hunt, REPEAT_EVERY, SystemKind};
+
+/// The storms that come with the program.
+const STORMS: &str = "scenarios/storms";
+/// The bugs that they have found.
+const REGRESSIONS: &str = "scenarios/regress";
+
+/// The scenarios of a hunt.
+struct Cast {
+    storms: Vec<Scenario>,
+    /// A corpus runs them now and then, with other seeds and more faults.
+    regressions: Vec<Scenario>,
+    /// The storms that canaries run in.
+    canaries: Vec<Scenario>,
+}
+
+/// Hunts; gives the exit code.
+pub fn run(on: &OnCache, args: &Args) -> Ended {
+    if args.plant.is_some() && !planted::POSSIBLE {
+        return Err("this build has no planted bugs\n  = build it with the feature `planted`".into());
+    }
+    if on.upstream.is_some() && args.corpus.is_some() {
+        return Err("real Alluxio gives no feedback for a corpus; leave out --corpus".into());
+    }
+    let Some(Cast { storms, regressions, canaries }) = cast(on, args) else { return Ok(BAD_INPUT) };
+
+    let folder = args.folder();
+    let interrupted = os::interrupts();
+    let is_over = || interrupted() || os::is_unread();
+
+    let drawn = || storms.iter().chain(&regressions);
+    let first_canary = drawn().count();
+    let settings =
+        json!({"plant": args.plant.map(|bugs| bugs.to_string()), "fail_on": args.fail_on, "upstream": on.upstream});
+    let request = Hunt {
+        system: SystemKind::Cache,
+        storms: storms.iter().map(|scenario| scenario.path.clone()).collect(),
+        corpus_names: drawn().map(|scenario| scenario.spec.name.clone()).collect(),
+        canaries: (first_canary..first_canary + canaries.len(), canary::MOST),
+        base: args.base(),
+        seeds: args.seed_count(),
+        limits: args.limits(storms.len()),
+        log: Some(&folder),
+        corpus: args.corpus.as_deref(),
+        contents: drawn().map(|scenario| json!([scenario.spec, scenario.files]).to_string().into()).collect(),
+        settings: settings.as_object().cloned().unwrap_or_default(),
+        execution: Execution {
+            jobs: args.jobs.unwrap_or_else(os::cores),
+            // One run of real Alluxio takes minutes, so `check` is the place to repeat those.
+            repeat_every: on.upstream.is_none().then_some(REPEAT_EVERY),
+            failures: Some(&folder),
+            replaces_plans: false,
+            interrupted: &is_over,
+        },
+    };
+
+    let scenarios = [storms, regressions, canaries].concat();
+    let system = Cache { plant: args.plant, fail_on: args.fail_on, ..Cache::new(scenarios, args.timeout.0) };
+    let watcher = Watcher::new(&request.limits, args.quiet);
+    let mut found = Results::default();
+
+    let hunted = driver::hunt(&system, &request, |event| {
+        watcher.print_notices(&event);
+
+        match event {
+            Event::Resumed(runs, _) => {
+                for (run, at) in &runs {
+                    found.add(run, *at);
+                }
+            }
+            Event::Ran(finished, run, spent) => {
+                found.add(&run, spent);
+                print_run(run, &finished.run.outcome, args, &watcher);
+                watcher.show(found.campaign.runs, found.campaign.failed(), spent);
+            }
+            Event::Unwritten(..) | Event::Warning(_) => {}
+        }
+    });
+    watcher.finish();
+
+    let hunted = hunted?;
+    found.learning.history = hunted.history;
+    results::write_page(&found, hunted.spent, &folder);
+    Ok(results::conclude(&found, args.format, hunted.spent, &folder.to_string_lossy(), on.upstream.as_deref()))
+}
+
+fn print_run(run: Logged, outcome: &Outcome, args: &Args, watcher: &Watcher) {
+    // Which run was first to show a behaviour depends on the machine.
+    let run = Logged { new: None, ..run };
+    if args.format == Format::Json {
+        os::json(&run);
+    }
+
+    if let Some(signature) = run.record.failure.as_ref().filter(|_| !run.record.canary) {
+        let varied = if run.variation.is_empty() { "" } else { ", in a variation" };
+        watcher.print(&format!("{}{varied}: {signature}", report::headline(outcome, os::err_paint())));
+    }
+}
+
+/// Loads the scenarios. Prints every mistake.
+fn cast(on: &OnCache, args: &Args) -> Option<Cast> {
+    let upstream = on.upstream.as_deref();
+    let is_builtin = on.named.is_empty();
+
+    let storms = if is_builtin { storms(upstream)? } else { on.open()? };
+    let regressions = if is_builtin && args.corpus.is_some() { regressions(upstream)? } else { Vec::new() };
+
+    // No bug can be planted in real Alluxio, and one that is in every run needs no canary.
+    let has_canaries = planted::POSSIBLE && args.plant.is_none() && upstream.is_none();
+    let mut canaries: Vec<Scenario> =
+        storms.iter().filter(|storm| has_canaries && canary::fits(storm)).cloned().collect();
+    if has_canaries && canaries.is_empty() {
+        canaries.push(scenario::open(canary::HOME)?);
+    }
+    Some(Cast { storms, regressions, canaries })
+}
+
+fn regressions(upstream: Option<&str>) -> Option<Vec<Scenario>> {
+    let mut all = Vec::new();
+    for path in scenario::yaml_files(REGRESSIONS).unwrap_or_default() {
+        if !scenario::is_manifest(&path) {
+            all.push(scenario::open_on(&path, upstream)?);
+        }
+    }
+
+    all.retain(storm::can_vary);
+    Some(all)
+}
+
+/// The storms that come with the program; says so if there are none.
+pub fn storms(upstream: Option<&str>) -> Option<Vec<Scenario>> {
+    let files = scenario::yaml_files(STORMS).unwrap_or_default();
+    if files.is_empty() {
+        os::err(&format!("error: there are no storms in {STORMS}; name a scenario\n"));
+        return None;
+    }
+    files.iter().map(|path| scenario::open_on(path, upstream)).collect()
+}

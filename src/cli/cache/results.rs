@@ -1,0 +1,83 @@
+//! Prints the results of a hunt, or of several merged.
+
+use std::path::Path;
+use std::time::Duration;
+
+use clap::ValueEnum;
+use clap::builder::PossibleValue;
+
+use crate::cache::oracle::Verdict;
+use crate::cache::report::{campaign, ci};
+use crate::cache::search::results::{FailOn, Logged, Results};
+use crate::command_line::run::Format;
+use crate::command_line::system::Ended;
+use crate::command_line::{merge, os};
+use crate::driver::{self, LoggedHunt};
+use crate::harness::search::failures::REPORT;
+
+impl ValueEnum for FailOn {
+    fn value_variants<'a>() -> &'a [Self] {
+        &[Self::DataLoss]
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        Some(PossibleValue::new("data-loss").help("Faults destroyed every copy of some data"))
+    }
+}
+
+/// `stormglass merge` on hunts of the cache.
+pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
+    let merged = driver::merge::<Logged>(&hunts.iter().collect::<Vec<_>>(), args.into.as_deref())?;
+    merge::warn_of_stopped(&merged);
+
+    let mut results = Results::default();
+    results.totals.gaps = merged.gaps;
+    for (run, at) in &merged.runs {
+        results.add(run, *at);
+        if args.format == Format::Json {
+            os::json(run);
+        }
+
+        let has_lost = run.record.verdict == Verdict::DataLoss && run.record.failure.is_none() && !run.record.canary;
+        results.totals.refused_losses += usize::from(has_lost && args.fail_on == Some(FailOn::DataLoss));
+    }
+
+    if let Some(into) = &args.into {
+        write_page(&results, merged.took, into);
+    }
+    let folder = args.into.as_ref().or(args.folders.first()).map(|folder| folder.to_string_lossy());
+    let upstream = hunts.iter().find_map(|hunt| hunt.header.settings.get("upstream")?.as_str());
+    Ok(conclude(&results, args.format, merged.took, &folder.unwrap_or_default(), upstream))
+}
+
+/// Prints the summary and returns the exit code. JSON has a line for each run instead.
+pub fn conclude(results: &Results, format: Format, took: Duration, folder: &str, upstream: Option<&str>) -> u8 {
+    let Results { campaign, totals, learning } = results;
+    let program = os::program();
+    let rerun = ci::Rerun { folder, program: &program, upstream };
+
+    match format {
+        Format::Text => {
+            if let Some(summary) = learning.summary() {
+                let varied = if campaign.failures.is_empty() {
+                    ""
+                } else {
+                    "\nMost runs add faults to their seed: reproduce a failure from its folder, not from its seed."
+                };
+                os::out(&format!("corpus: {summary}{varied}\n\n"));
+            }
+            os::painted(&campaign::summary_with(campaign, totals, took, folder, os::out_paint()));
+        }
+        Format::Json => totals.shortfalls().iter().for_each(|why| os::err(&format!("vacuous: {why}\n"))),
+        Format::Junit => os::out(&ci::junit_with(&ci::cases_with(campaign, totals, &rerun), totals)),
+        Format::Markdown => os::out(&ci::markdown_with(campaign, totals, &rerun)),
+    }
+    results.exit_code()
+}
+
+/// Writes the HTML report beside the failure folders.
+pub fn write_page(results: &Results, took: Duration, folder: &Path) {
+    if let Err(error) = campaign::page(&results.campaign, &results.totals, &results.learning, took).write(folder) {
+        os::err(&format!("warning: cannot write {}: {error}\n", folder.join(REPORT).display()));
+    }
+}

@@ -1,0 +1,202 @@
+//! `stormglass run` on the cache: one run in this process. Many are those of `sweep`.
+
+use std::io::Write;
+use std::path::Path;
+
+use super::sweep::{self, Told};
+use crate::base::Seed;
+use crate::cache::oracle::Verdict;
+use crate::cache::outcome::Outcome;
+use crate::cache::outcome::progress::{self, Progress, Silent};
+use crate::cache::outcome::totals::Totals;
+use crate::cache::report::brief::brief;
+use crate::cache::report::page::{self, Film};
+use crate::cache::report::{ci, run as report};
+use crate::cache::runner::{self, Options};
+use crate::cache::scenario::Scenario;
+use crate::cache::search::children::Trial;
+use crate::cache::search::moved::saved_as;
+use crate::cache::search::results::FailOn;
+use crate::cache::search::system::judged;
+use crate::cache::storm;
+use crate::command_line::live::Live;
+use crate::command_line::progress::Lines;
+use crate::command_line::run::{Args, Format, TraceFormat, can_run, guarded, read_variation, trace_file};
+use crate::command_line::system::Ended;
+use crate::command_line::{BAD_INPUT, os, scenario, upstream};
+use crate::driver::{Folders, Input};
+use crate::harness::search::files;
+use crate::harness::variation::Branch;
+use crate::trace::perfetto::perfetto;
+use crate::trace::written::Both;
+use crate::world::engine::EngineKind;
+
+/// Runs; gives the exit code.
+pub fn run(mut scenarios: Vec<Scenario>, args: &Args) -> Ended {
+    for scenario in &mut scenarios {
+        scenario.plant(args.plant);
+    }
+    if !scenarios.iter().all(|scenario| can_run(args.engine, scenario)) {
+        return Ok(BAD_INPUT);
+    }
+    if args.engine == EngineKind::Live && (args.trace.is_some() || args.report.is_some() || args.failures.is_some()) {
+        return Err("a live run has no trace and cannot be replayed; leave out --trace, --report and --failures".into());
+    }
+
+    match (&scenarios[..], &args.variation, args.seeds) {
+        ([scenario], Some(variation), _) => varied(scenario, &read_variation(variation)?, args),
+        ([scenario], None, None) => one(scenario, args),
+        _ => {
+            args.require_no_single_outputs()?;
+            Ok(sweep::run(scenarios, args))
+        }
+    }
+}
+
+fn seed_of(scenario: &Scenario, args: &Args) -> Seed {
+    args.seed.or(scenario.spec.seed).unwrap_or_default()
+}
+
+fn one(scenario: &Scenario, args: &Args) -> Ended {
+    let seed = seed_of(scenario, args);
+    if let Some(path) = args.write_plan.as_deref().filter(|_| args.variation.is_none() && !upstream::is_restarted()) {
+        write_plan(scenario, seed, &[], path)?;
+    }
+    if let Some(path) =
+        args.report.as_deref().filter(|path| files::read(path).is_some_and(|text| !page::is_page(&text)))
+    {
+        return Err(format!("{} already exists and is not a report; choose another name", path.display()));
+    }
+
+    let film = args.report.is_some().then(Film::default);
+    let Ok(trace) = open_trace(args, film.as_ref()) else { return Ok(BAD_INPUT) };
+    let outcome = carry_out(scenario, Options { seed, engine: args.engine, trace }, film.clone(), args)?;
+    let outcome = FailOn::apply(args.fail_on, outcome);
+
+    if let (Some(path), Some(film)) = (&args.report, film)
+        && let Err(error) = files::write(path, &page::page(film, &outcome, &os::program()))
+    {
+        os::lost(&path.display().to_string(), &error);
+    }
+
+    if let Some(folder) = &args.failures {
+        let system = sweep::system(vec![scenario.clone()], args);
+        let kept = Folders::new(folder, false).keep(&system, &Input::new(0, seed), &judged(outcome.clone(), None));
+        if let Err((folder, error)) = kept {
+            os::lost(&folder.display().to_string(), &error);
+        }
+    }
+
+    print(&outcome, args);
+    Ok(outcome.verdict.exit_code())
+}
+
+/// Where the trace goes: to its file, and to the film of the report. Prints why it cannot.
+fn open_trace(args: &Args, film: Option<&Film>) -> Result<Option<Box<dyn Write>>, ()> {
+    let mut file = trace_file(args.trace.as_deref())?;
+    if args.trace_format == TraceFormat::Perfetto {
+        file = file.map(perfetto);
+    }
+
+    Ok(match (file, film.map(Film::trace)) {
+        (Some(file), Some(film)) => Some(Box::new(Both(file, film))),
+        (file, film) => file.or(film),
+    })
+}
+
+/// Runs the scenario on real Alluxio, as real processes, or in the simulator.
+fn carry_out(scenario: &Scenario, options: Options, film: Option<Film>, args: &Args) -> Result<Outcome, String> {
+    let is_simulated = scenario.upstream.is_none() && args.engine != EngineKind::Live;
+    let mut watcher: Box<dyn Progress> = if args.quiet {
+        Box::new(Silent)
+    } else if is_simulated && os::err_is_terminal() {
+        Box::new(Live::new(&scenario.spec.name, options.seed, os::err_paint()))
+    } else {
+        Box::new(Lines::default())
+    };
+    let mut film: Box<dyn Progress> = match film {
+        Some(film) => Box::new(film),
+        None => Box::new(Silent),
+    };
+    let mut progress = progress::Both(&mut *watcher, &mut *film);
+
+    if let Some(directory) = &scenario.upstream {
+        return upstream::run(directory, scenario, options, &mut progress);
+    }
+    if !is_simulated {
+        return runner::live::run(scenario, options.seed, &mut progress);
+    }
+
+    let trial = Trial { scenario, engine: args.engine, seed: options.seed };
+    let outcome = guarded(&trial, || runner::run(scenario, options, &mut progress));
+    Ok(Outcome { plant: args.plant.map(|bugs| bugs.to_string()), ..outcome })
+}
+
+fn print(outcome: &Outcome, args: &Args) {
+    let program = os::program();
+    let paint = os::out_paint();
+    let cases = [ci::Case::of_run(outcome, &program)];
+    let totals = Totals::of(std::slice::from_ref(outcome));
+    let is_brief = os::out_is_terminal() && !args.full && outcome.verdict == Verdict::Pass && outcome.as_declared();
+
+    match args.format {
+        Format::Json => os::json(&Told::new(outcome)),
+        Format::Text if args.quiet => os::painted(report::ending(outcome, &program, paint).trim_start()),
+        Format::Text if is_brief => os::painted(&brief(outcome, &program, paint)),
+        Format::Text => os::painted(&report::report(outcome, &program, paint)),
+        Format::Junit => os::out(&ci::junit_with(&cases, &totals)),
+        Format::Markdown => os::out(&(ci::markdown(&cases) + &ci::coverage(&totals))),
+    }
+}
+
+fn varied(scenario: &Scenario, variation: &[Branch], args: &Args) -> Ended {
+    let Some(path) = &args.write_plan else {
+        if scenario.upstream.is_some() {
+            return Err("real Alluxio gives no feedback for a corpus; leave out --corpus and --variation".into());
+        }
+        if args.format != Format::Json || args.report.is_some() || args.failures.is_some() {
+            return Err("a variation is replayed from its plan; add --write-plan FILE".into());
+        }
+        return Ok(for_hunt(scenario, variation, args));
+    };
+
+    // From the file, so that the report names what reproduces the run.
+    write_plan(scenario, seed_of(scenario, args), variation, path)?;
+    match scenario::open_on(&path.display().to_string(), scenario.upstream.as_deref()) {
+        Some(plan) => one(&plan, args),
+        None => Ok(BAD_INPUT),
+    }
+}
+
+/// Prints the outcome and the feedback, a line each.
+fn for_hunt(scenario: &Scenario, variation: &[Branch], args: &Args) -> u8 {
+    let Ok(trace) = open_trace(args, None) else { return BAD_INPUT };
+    let trial = Trial { scenario, engine: args.engine, seed: args.seed.unwrap_or_default() };
+
+    let mut feedback = None;
+    let outcome = guarded(&trial, || {
+        let (outcome, own) =
+            runner::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace }, variation);
+        feedback = Some(own);
+        Outcome { plant: args.plant.map(|bugs| bugs.to_string()), ..outcome }
+    });
+
+    os::json(&outcome);
+    os::json(&feedback);
+    outcome.verdict.exit_code()
+}
+
+/// Writes the plain scenario that a seed makes of a storm.
+fn write_plan(scenario: &Scenario, seed: Seed, variation: &[Branch], path: &Path) -> Result<(), String> {
+    let shown = path.display();
+    if path.exists() {
+        return Err(format!("{shown} already exists; choose another name"));
+    }
+    let plan = storm::varied(scenario, seed, variation).map_err(|why| why.to_string())?;
+    let plan = plan.ok_or_else(|| format!("{} has no `storm`, so there is no plan to write", scenario.path))?;
+    let spec = saved_as(&plan.spec, &scenario.path, path);
+    if let Err(error) = files::write(path, &plan.text_with(&spec)) {
+        os::lost(&shown.to_string(), &error);
+    }
+    Ok(())
+}

@@ -1,0 +1,104 @@
+//! Many runs of `stormglass run`: scenarios and seeds, each run in a child process, told in their order.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::cache::outcome::Outcome;
+use crate::cache::outcome::totals::Totals;
+use crate::cache::report::{ci, run as report, sweep};
+use crate::cache::scenario::Scenario;
+use crate::cache::search::system::Cache;
+use crate::command_line::os;
+use crate::command_line::run::{Args, Format, bar};
+use crate::command_line::seeds::Seeds;
+use crate::driver::{self, Execution, Input};
+
+/// An outcome as one line of JSON, with the command that shows it again.
+#[derive(Serialize)]
+pub struct Told<'a> {
+    #[serde(flatten)]
+    outcome: &'a Outcome,
+    reproduce: String,
+}
+
+impl<'a> Told<'a> {
+    /// Of a run.
+    pub fn new(outcome: &'a Outcome) -> Self {
+        Self { outcome, reproduce: outcome.reproduce(&os::program()) }
+    }
+}
+
+/// The scenarios, as these arguments run them.
+pub fn system(scenarios: Vec<Scenario>, args: &Args) -> Cache {
+    Cache {
+        scenarios,
+        engine: args.engine,
+        plant: args.plant,
+        fail_on: args.fail_on,
+        timeout: args.timeout.0,
+        memory: None,
+    }
+}
+
+/// Runs every seed of every scenario; gives the exit code.
+pub fn run(scenarios: Vec<Scenario>, args: &Args) -> u8 {
+    let mut inputs = Vec::new();
+    for (place, scenario) in scenarios.iter().enumerate() {
+        let seeds = args.seeds.unwrap_or(Seeds::one(args.seed.or(scenario.spec.seed).unwrap_or_default()));
+        inputs.extend(seeds.all().into_iter().map(|seed| Input::new(place, seed)));
+    }
+
+    let bar = bar(inputs.len(), args.quiet);
+    let execution = Execution {
+        jobs: args.jobs.unwrap_or_else(os::cores),
+        repeat_every: None,
+        failures: args.failures.as_deref(),
+        replaces_plans: false,
+        interrupted: &os::is_unread,
+    };
+
+    // Those that end before their turn wait for it.
+    let mut early = BTreeMap::new();
+    let mut outcomes = Vec::new();
+    let mut failed = 0;
+    driver::sweep(&system(scenarios, args), inputs, &execution, |finished| {
+        let outcome = finished.run.outcome;
+        if !outcome.as_declared() {
+            failed += 1;
+            if !args.quiet {
+                bar.suspend(|| os::err_painted(&format!("{}\n", report::headline(&outcome, os::err_paint()))));
+            }
+        }
+        if let Some((folder, error)) = &finished.unsaved {
+            bar.suspend(|| os::lost(&folder.to_string_lossy(), error));
+        }
+        bar.set_message(format!("{failed} not as declared"));
+        bar.inc(1);
+
+        early.insert(finished.number, outcome);
+        while let Some(next) = early.remove(&(outcomes.len() as u64)) {
+            if args.format == Format::Json {
+                os::json(&Told::new(&next));
+            }
+            outcomes.push(next);
+        }
+    });
+    bar.finish_and_clear();
+
+    outcomes.extend(early.into_values());
+    print_summary(&outcomes, args.format);
+    sweep::exit_code(&outcomes)
+}
+
+fn print_summary(outcomes: &[Outcome], format: Format) {
+    let program = os::program();
+    let cases = || -> Vec<ci::Case> { outcomes.iter().map(|outcome| ci::Case::of_run(outcome, &program)).collect() };
+
+    match format {
+        Format::Text => os::painted(&sweep::summary(outcomes, &program, os::out_paint())),
+        Format::Json => {}
+        Format::Junit => os::out(&ci::junit_with(&cases(), &Totals::of(outcomes))),
+        Format::Markdown => os::out(&(ci::markdown(&cases()) + &ci::coverage(&Totals::of(outcomes)))),
+    }
+}

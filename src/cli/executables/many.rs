@@ -1,0 +1,241 @@
+//! Many runs of scenarios of executables: a range of seeds, a hunt, or hunts that are merged.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use stormglass_exec::{Coverage, Record, Totals, Verdict};
+
+use super::{Judged, Named, each, refuse};
+use crate::cache::report::ci;
+use crate::command_line::hunt::Watcher;
+use crate::command_line::run::Format;
+use crate::command_line::seeds::Seeds;
+use crate::command_line::system::Ended;
+use crate::command_line::{hunt, merge, os, run};
+use crate::driver::{self, Event, Execution, Hunt, Input, LoggedHunt, REPEAT_EVERY, SystemKind, shell_word};
+use crate::harness::search::failures::{self, REPORT, dashed};
+use crate::harness::search::hunt::Limits;
+
+/// The setting of a hunt that names its scenario's file, without the extension. Two scenarios may have one `name`.
+const FILE: &str = "file";
+
+/// Where the results of one scenario go.
+struct Audience<'a> {
+    format: Format,
+    is_quiet: bool,
+    /// What the formats for CI show at the end.
+    cases: &'a mut Vec<ci::Case>,
+}
+
+/// `stormglass run` on a range of seeds, or on several scenarios.
+pub fn sweep(all: &[Named], args: &run::Args) -> Ended {
+    let interrupted = os::interrupts();
+
+    let code = each(all, args.format, |named, cases| {
+        let seeds = args.seeds.unwrap_or(Seeds::one(args.seed.or(named.own_seed()).unwrap_or_default()));
+        let folder = args.failures.as_deref().map(|folder| named.folder_in(folder));
+
+        let request = Hunt {
+            base: Some(seeds.first()),
+            seeds: Some(seeds.count()),
+            limits: Limits { runs: Some(seeds.count()), ..Limits::default() },
+            ..request(named, args.jobs, folder.as_deref(), &interrupted)
+        };
+        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, cases })
+    })?;
+
+    // Unlike a hunt, a range promises every one of its seeds.
+    Ok(if code == 0 && interrupted() { Verdict::Vacuous.exit_code() } else { code })
+}
+
+/// `stormglass hunt`. Several scenarios share its time.
+pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
+    let names: BTreeSet<&str> = all.iter().map(Named::name).collect();
+    if args.corpus.is_some() && names.len() < all.len() {
+        return Err("two scenarios have the same `name`, and a corpus cannot tell them apart; rename one".into());
+    }
+
+    let interrupted = os::interrupts();
+    let is_over = || interrupted() || os::is_unread();
+
+    let mut limits = args.limits(1);
+    limits.time = limits.time.map(|time| time / all.len() as u32);
+
+    each(all, args.format, |named, cases| {
+        let folder = named.folder_in(&args.folder());
+
+        let request = Hunt {
+            base: args.base(),
+            seeds: args.seed_count(),
+            limits,
+            log: Some(&folder),
+            corpus: args.corpus.as_deref(),
+            contents: named.system.contents()?,
+            ..request(named, args.jobs, Some(&folder), &is_over)
+        };
+        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, cases })
+    })
+}
+
+/// What a sweep and a hunt have in common.
+fn request<'a>(
+    named: &Named,
+    jobs: Option<usize>,
+    failures: Option<&'a Path>,
+    interrupted: &'a (dyn Fn() -> bool + Sync),
+) -> Hunt<'a> {
+    let jobs = jobs.unwrap_or_else(os::cores);
+
+    let mut settings = Coverage::of(named.system.scenario()).settings();
+    settings.insert(FILE.into(), Path::new(&named.path).file_stem().unwrap_or_default().to_string_lossy().into());
+
+    Hunt {
+        system: SystemKind::Executables,
+        storms: vec![named.name().into()],
+        corpus_names: vec![named.name().into()],
+        canaries: (0..0, 0),
+        base: None,
+        seeds: None,
+        limits: Limits::default(),
+        log: None,
+        corpus: None,
+        contents: Vec::new(),
+        settings,
+        execution: Execution { jobs, repeat_every: Some(REPEAT_EVERY), failures, replaces_plans: false, interrupted },
+    }
+}
+
+fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judged {
+    let watcher = Watcher::new(&request.limits, audience.is_quiet);
+    let mut totals = Totals::default();
+
+    let hunted = driver::hunt(&named.system, request, |event| {
+        watcher.print_notices(&event);
+
+        match event {
+            Event::Resumed(runs, _) => {
+                for (record, at) in &runs {
+                    totals.add(record, *at);
+                }
+            }
+            Event::Ran(finished, record, spent) => {
+                let outcome = &finished.run.outcome;
+                if audience.format == Format::Json {
+                    named.print_json(&finished.input, outcome);
+                }
+                if outcome.verdict != Verdict::Pass {
+                    watcher.print(&outcome.headline(named.name()));
+                }
+
+                audience.cases.push(named.case(&finished.input, outcome));
+                totals.add(&record, spent);
+                watcher.show(totals.runs, totals.failed(), spent);
+            }
+            Event::Unwritten(..) | Event::Warning(_) => {}
+        }
+    });
+    watcher.finish();
+
+    let hunted = hunted?;
+    if let Some(void) = hunted.void {
+        return Err(format!("seed {}: {}", void.input.seed, void.run.outcome.message));
+    }
+    totals.learning.history = hunted.history;
+    totals.check(&Coverage::of(named.system.scenario()));
+
+    if let Some(folder) = request.log {
+        write_page(&totals, named.name(), folder);
+    }
+    let again = named.again(&Input::new(0, request.base.unwrap_or_default()));
+    Ok(conclude(&totals, named.name(), request.execution.failures, &again, audience))
+}
+
+/// `stormglass merge`. Each scenario is merged by itself.
+pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
+    refuse("--fail-on", args.fail_on.is_some())?;
+
+    let mut by_scenario: BTreeMap<(&str, &str), Vec<&LoggedHunt>> = BTreeMap::new();
+    for hunt in hunts {
+        let Some(name) = hunt.header.scenarios.first() else {
+            let why = "does not say what its runs had to reach; hunt again with this release";
+            return Err(format!("{} is the hunt of an older release, and {why}", hunt.folder.display()));
+        };
+        let file = hunt.header.settings.get(FILE).and_then(|file| file.as_str()).unwrap_or_default();
+        by_scenario.entry((name, file)).or_default().push(hunt);
+    }
+    let groups: Vec<_> = by_scenario.into_iter().collect();
+
+    each(&groups, args.format, |((name, file), hunts), cases| {
+        let subfolder =
+            |into: &PathBuf| if groups.len() > 1 { into.join(dashed(&format!("{name} {file}"))) } else { into.clone() };
+        let into = args.into.as_ref().map(subfolder);
+
+        let merged = driver::merge::<Record>(hunts, into.as_deref())?;
+        merge::warn_of_stopped(&merged);
+
+        let mut totals = Totals::default();
+        for (record, at) in &merged.runs {
+            totals.add(record, *at);
+            if args.format == Format::Json {
+                os::json(record);
+            }
+        }
+
+        let mut coverage = Coverage::default();
+        for hunt in hunts {
+            coverage.add(&hunt.header.settings);
+        }
+        totals.check(&coverage);
+        totals.problems.extend(merged.gaps.into_iter().map(|gap| (Verdict::Vacuous, gap)));
+
+        if let Some(into) = &into {
+            write_page(&totals, name, into);
+        }
+        cases.push(ci::Case { group: (*name).into(), name: "runs without a failure".into(), failure: None });
+
+        let folders: Vec<String> = args.folders.iter().map(|folder| shell_word(&folder.to_string_lossy())).collect();
+        let again = format!("{} merge {}", os::program(), folders.join(" "));
+        let folder = into.as_deref().unwrap_or(&hunts[0].folder);
+        Ok(conclude(&totals, name, Some(folder), &again, Audience { format: args.format, is_quiet: true, cases }))
+    })
+}
+
+fn write_page(totals: &Totals, scenario: &str, folder: &Path) {
+    if let Err(error) = totals.write_page(scenario, folder) {
+        os::lost(&folder.join(REPORT).display().to_string(), &error);
+    }
+}
+
+/// Prints the summary, and returns the verdict. `again` is the command for what no single run shows.
+fn conclude(totals: &Totals, scenario: &str, folder: Option<&Path>, again: &str, audience: Audience<'_>) -> Verdict {
+    let mut others: Vec<ci::Failure> = Vec::new();
+    for (verdict, why) in &totals.problems {
+        others.push(ci::Failure { kind: verdict.to_string(), text: why.clone(), again: again.into() });
+    }
+
+    // A hunt that was resumed or merged has failures without a case.
+    for (signature, (verdict, runs)) in &totals.failures {
+        let is_its_case =
+            |case: &ci::Case| case.group == scenario && case.failure.as_ref().is_some_and(|it| it.kind == *signature);
+        if audience.cases.iter().any(is_its_case) {
+            continue;
+        }
+
+        let plan = folder.map(|folder| failures::plan(&folder.join(signature))).filter(|plan| plan.exists());
+        let replay = plan.map(|plan| format!("{} run {}", os::program(), shell_word(&plan.to_string_lossy())));
+        let text = format!("{verdict} in {runs} runs of an earlier command");
+        others.push(ci::Failure { kind: signature.clone(), text, again: replay.unwrap_or_else(|| again.into()) });
+    }
+
+    for failure in others {
+        if audience.format == Format::Json {
+            os::err(&format!("{}: {}\n", failure.kind, failure.text));
+        }
+        audience.cases.push(ci::Case { group: scenario.into(), name: failure.kind.clone(), failure: Some(failure) });
+    }
+
+    if audience.format == Format::Text {
+        os::out(&totals.text(scenario, folder, &os::program()));
+    }
+    totals.verdict()
+}

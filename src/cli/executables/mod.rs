@@ -1,0 +1,229 @@
+//! The commands on scenarios of executables.
+
+mod many;
+mod one;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use stormglass_exec::{Executables, Outcome, Scenario, Verdict};
+
+pub use self::many::merge;
+use super::run::Format;
+use super::search::Search;
+use super::system::{Commands, Ended};
+
+use super::{check, explain, hunt, os, run, shrink};
+use crate::base::{Seed, visible_line};
+use crate::cache::report::ci;
+use crate::driver::{Failure, Input, Start, SystemUnderTest, read_known, shell_word};
+use crate::world::engine::EngineKind;
+
+/// The verdict of one scenario, or why the input cannot be used.
+type Judged = Result<Verdict, String>;
+
+/// The scenario files that a command names.
+pub struct OnExecutables {
+    paths: Vec<String>,
+}
+
+/// A scenario, and the path that the user gave.
+struct Named {
+    path: String,
+    system: Executables,
+    /// The file of `--known`.
+    known: Option<PathBuf>,
+    /// Several scenarios each have a folder of their own, because their signatures can be equal.
+    subfolder: Option<PathBuf>,
+}
+
+impl OnExecutables {
+    pub fn new(paths: Vec<String>) -> Result<Self, String> {
+        let stems: BTreeSet<_> = paths.iter().map(|path| Path::new(path).file_stem()).collect();
+        if stems.len() < paths.len() {
+            return Err(
+                "two scenarios have the same file name, and would share a failure folder; use a command for each"
+                    .into(),
+            );
+        }
+        Ok(Self { paths })
+    }
+
+    fn load(&self, timeout: Duration, known: Option<&Path>) -> Result<Vec<Named>, String> {
+        let signatures = known.map(read_known).transpose()?.unwrap_or_default();
+
+        let mut all = Vec::new();
+        for path in &self.paths {
+            let mut scenario = Scenario::load(Path::new(path))?;
+            scenario.known.extend(signatures.iter().cloned());
+
+            all.push(Named {
+                path: path.clone(),
+                system: Executables::new(scenario, timeout, os::program()),
+                known: known.map(Path::to_owned),
+                subfolder: Path::new(path).file_stem().filter(|_| self.paths.len() > 1).map(PathBuf::from),
+            });
+        }
+        Ok(all)
+    }
+
+    fn load_plan(&self, search: &Search) -> Result<Named, String> {
+        match <[Named; 1]>::try_from(self.load(search.timeout.0, None)?) {
+            Ok([named]) => Ok(named),
+            Err(_) => Err(format!("{} has several scenarios; name one", search.failure)),
+        }
+    }
+}
+
+impl Named {
+    fn name(&self) -> &str {
+        &self.system.scenario().name
+    }
+
+    fn own_seed(&self) -> Option<Seed> {
+        self.system.scenario().seed.map(Seed)
+    }
+
+    fn folder_in(&self, folder: &Path) -> PathBuf {
+        self.subfolder.as_ref().map_or_else(|| folder.to_owned(), |own| folder.join(own))
+    }
+
+    /// The command that repeats a run.
+    fn again(&self, input: &Input) -> String {
+        let mut command = format!("{} run {} --seed {}", os::program(), shell_word(&self.path), input.seed);
+
+        if let Some(variation) = input.variation_text() {
+            command += &format!(" --variation {}", shell_word(&variation));
+        }
+        if let Some(file) = &self.known {
+            command += &format!(" --known {}", shell_word(&file.to_string_lossy()));
+        }
+        command
+    }
+
+    fn print_json(&self, input: &Input, outcome: &Outcome) {
+        os::json(&outcome.json(self.name(), &self.again(input)));
+    }
+
+    fn case(&self, input: &Input, outcome: &Outcome) -> ci::Case {
+        let failure = |kind| ci::Failure { kind, text: outcome.message.clone(), again: self.again(input) };
+        ci::Case {
+            group: self.name().into(),
+            name: format!("seed {}", input.seed),
+            failure: outcome.signature().map(failure),
+        }
+    }
+
+    /// Runs a seed. It is an error if that leaves no failure to search.
+    fn failure(&self, seed: Option<Seed>) -> Result<(Failure<'_, Executables>, Outcome), String> {
+        let input = Input::new(0, seed.or(self.own_seed()).unwrap_or_default());
+        let run = self.system.run(&input, &Start::default());
+
+        if run.outcome.verdict == Verdict::Pass {
+            return Err(format!("{}, so there is no failure to search", run.outcome.headline(self.name())));
+        }
+        match Failure::new(&self.system, Executables::plan(&run.outcome), &run.ending) {
+            Some(failure) if run.fingerprint.is_some() => Ok((failure, run.outcome)),
+            _ => Err(run.outcome.message),
+        }
+    }
+
+    fn check(&self, args: &check::Args) -> Judged {
+        let runs = check::run_twice(&self.system, 0, self.own_seed(), args);
+        let outcomes: Vec<Outcome> = runs.into_iter().map(|run| run.outcome).collect();
+
+        if let Some(refused) = outcomes.iter().find(|outcome| outcome.verdict == Verdict::BadInput) {
+            return Err(format!("{}: {}", self.path, refused.message));
+        }
+
+        // A run without a trace shows nothing.
+        let has_failed =
+            |outcome: &&Outcome| outcome.verdict == Verdict::Nondeterministic || outcome.trace_hash().is_empty();
+        if let Some(early) = outcomes.iter().find(|outcome| !outcome.has_booted() && !has_failed(outcome)) {
+            os::out(&format!("{}vacuous: it fails before the faults begin\n", early.text(self.name(), true)));
+            return Ok(Verdict::Vacuous);
+        }
+
+        let failed: Vec<&Outcome> = outcomes.iter().filter(has_failed).collect();
+        for outcome in &failed {
+            os::out(&outcome.text(self.name(), true));
+        }
+
+        let deterministic = outcomes.len() - failed.len();
+        os::out(&format!(
+            "{}: {deterministic} of {} seeds are deterministic\n",
+            visible_line(self.name()),
+            outcomes.len()
+        ));
+        if let ([one], []) = (&outcomes[..], &failed[..]) {
+            os::out(&format!("trace {}\n", one.trace_hash()));
+        }
+        Ok(failed.iter().map(|outcome| outcome.verdict).max().unwrap_or(Verdict::Pass))
+    }
+}
+
+/// Refuses a flag of the cache, if it is given.
+fn refuse(flag: &str, is_given: bool) -> Result<(), String> {
+    if is_given { Err(format!("{flag} does not apply to a scenario of executables; leave it out")) } else { Ok(()) }
+}
+
+fn print_cases(format: Format, cases: &[ci::Case]) {
+    match format {
+        Format::Junit => os::out(&ci::junit(cases)),
+        Format::Markdown => os::out(&ci::markdown(cases)),
+        Format::Text | Format::Json => {}
+    }
+}
+
+/// Carries out a command on each item, and prints the cases that it collects. Returns the exit code of the most severe verdict.
+fn each<T>(all: &[T], format: Format, mut command: impl FnMut(&T, &mut Vec<ci::Case>) -> Judged) -> Ended {
+    let mut cases = Vec::new();
+    let mut gravest = Verdict::Pass;
+
+    for item in all {
+        gravest = gravest.max(command(item, &mut cases)?);
+    }
+
+    print_cases(format, &cases);
+    Ok(gravest.exit_code())
+}
+
+impl Commands for OnExecutables {
+    fn run(&self, args: &run::Args) -> Ended {
+        refuse("--engine", args.engine != EngineKind::default())?;
+        refuse("--plant", args.plant.is_some())?;
+        refuse("--fail-on", args.fail_on.is_some())?;
+
+        let all = self.load(args.timeout.0, args.known.as_deref())?;
+        if let ([named], None) = (&all[..], args.seeds) {
+            return one::run(named, args);
+        }
+
+        args.require_no_single_outputs()?;
+        many::sweep(&all, args)
+    }
+
+    fn check(&self, args: &check::Args) -> Ended {
+        refuse("--engine", args.engine != EngineKind::default())?;
+        each(&self.load(args.timeout.0, None)?, Format::Text, |named, _| named.check(args))
+    }
+
+    fn hunt(&self, args: &hunt::Args) -> Ended {
+        refuse("--plant", args.plant.is_some())?;
+        refuse("--fail-on", args.fail_on.is_some())?;
+        many::hunt(&self.load(args.timeout.0, args.known.as_deref())?, args)
+    }
+
+    fn shrink(&self, args: &shrink::Args, files: &shrink::Files) -> Ended {
+        let named = self.load_plan(&args.search)?;
+        let (failure, _) = named.failure(args.search.seed)?;
+        shrink::shrink(&named.system, failure, args, files, &shrink::Wording { steps: "faults", flags: String::new() })
+    }
+
+    fn explain(&self, args: &explain::Args) -> Ended {
+        let named = self.load_plan(&args.search)?;
+        let (failure, outcome) = named.failure(args.search.seed)?;
+        Ok(explain::explain(&failure, &outcome, args))
+    }
+}

@@ -1,0 +1,76 @@
+//! `stormglass run` on one seed of a scenario of executables.
+
+use std::path::Path;
+
+use stormglass_exec::{Executables, Outcome, Outputs, Scenario, Verdict};
+
+use super::{Named, print_cases};
+use crate::cache::report::page;
+use crate::command_line::os;
+use crate::command_line::run::{Args, Format, TraceFormat, read_variation};
+use crate::command_line::system::Ended;
+use crate::driver::{Folders, Input, Run, SystemUnderTest};
+use crate::harness::search::files;
+
+pub fn run(named: &Named, args: &Args) -> Ended {
+    refuse_to_overwrite(args)?;
+
+    let seed = args.seed.or(named.own_seed()).unwrap_or_default();
+    let variation = args.variation.as_deref().map(read_variation).transpose()?;
+    if variation.is_some() && !named.system.can_vary(0) {
+        return Err(format!("{} has no `storm`, so there is nothing to vary; leave out --variation", named.path));
+    }
+    let input = Input { variation, ..Input::new(0, seed) };
+
+    let outputs = Outputs {
+        trace: args.trace.clone(),
+        perfetto: args.trace_format == TraceFormat::Perfetto,
+        report: args.report.clone(),
+        again: named.again(&input),
+    };
+    let run = named.system.run_alone(&input, &outputs);
+    let outcome = &run.outcome;
+    if outcome.verdict == Verdict::BadInput {
+        return Err(format!("{}: {}", named.path, outcome.message));
+    }
+
+    if let Some(path) = &args.write_plan
+        && let Err(error) = named.system.save_plan(&Executables::plan(outcome), None, path)
+    {
+        os::lost(&path.display().to_string(), &error);
+    }
+    if let Some(folder) = &args.failures {
+        keep(named, &input, &run, folder);
+    }
+
+    match args.format {
+        Format::Json => named.print_json(&input, outcome),
+        Format::Text if outcome.verdict == Verdict::Pass => os::out(&outcome.text(named.name(), args.quiet)),
+        Format::Text => os::out(&format!("{}reproduce: {}\n", outcome.text(named.name(), args.quiet), outputs.again)),
+        format => print_cases(format, &[named.case(&input, outcome)]),
+    }
+    Ok(outcome.verdict.exit_code())
+}
+
+fn refuse_to_overwrite(args: &Args) -> Result<(), String> {
+    let report = args.report.as_ref().filter(|path| files::read(path).is_some_and(|text| !page::is_page(&text)));
+    let plan = args.write_plan.as_ref().filter(|path| path.exists());
+    if let Some(path) = report.or(plan) {
+        return Err(format!("{} already exists; choose another name", path.display()));
+    }
+
+    match args.trace.as_ref().filter(|path| Scenario::is_at(path)) {
+        Some(path) => Err(format!("{} is a scenario; choose another name for the trace", path.display())),
+        None => Ok(()),
+    }
+}
+
+fn keep(named: &Named, input: &Input, run: &Run<Outcome>, folder: &Path) {
+    match Folders::new(folder, false).keep(&named.system, input, run) {
+        Ok(None) => {}
+        Ok(Some(plan)) => {
+            os::lost(&plan.display().to_string(), &std::io::Error::other("it does not fail the same way again"))
+        }
+        Err((folder, error)) => os::lost(&folder.display().to_string(), &error),
+    }
+}

@@ -1,0 +1,224 @@
+//! The file format. A plan is the same format with a seed, the faults as `steps`, and the cuts.
+
+mod image;
+mod load;
+mod steps;
+mod validate;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use schemars::generate::SchemaSettings;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+use stormglass_lab::harness::value::Span;
+use stormglass_lab::session::{Answer, Machine, read_step};
+
+use self::image::Sources;
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// Servers, clients and checks that are Linux executables, and the faults that they run under.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "Stormglass scenario of executables")]
+pub struct Scenario {
+    /// The scenario's name in reports and in a corpus.
+    pub name: String,
+    /// What happens and what must hold.
+    #[serde(default, skip_serializing_if = "is_default")]
+    about: String,
+    /// The seed to use when none is given. Default: 0.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub seed: Option<u64>,
+    /// The files that every host starts with.
+    image: Sources,
+    /// Text files that are added to the image, by path.
+    #[serde(default, skip_serializing_if = "is_default")]
+    files: BTreeMap<String, Text>,
+    /// The environment of every program.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) env: BTreeMap<String, String>,
+    /// Unsupported system calls that return an error and do not end the run.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) allow_unsupported: Vec<String>,
+    /// The programs under test. Faults hit their hosts, and they restart after each.
+    pub(crate) servers: Vec<Program>,
+    /// Programs that run one after the other before the faults begin.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) setup: Vec<Program>,
+    /// Programs that run together during the faults.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) clients: Vec<Program>,
+    /// Programs that run one after the other when the faults have ended.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) checks: Vec<Program>,
+    /// Markers that some run of a hunt must reach.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) must_reach: Vec<String>,
+    /// The signatures of known bugs. They are counted, and the run goes on.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub known: BTreeSet<String>,
+    /// For how long the clients and the faults go on.
+    #[serde(rename = "for")]
+    pub(crate) lasting: Span,
+    /// Faults that the seed draws, after the steps.
+    #[serde(default, skip_serializing_if = "is_default", deserialize_with = "storm")]
+    pub(crate) storm: Option<Storm>,
+    /// In a plan: the image and the processor that it was found on.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(with = "BTreeMap<String, Value>")]
+    pub(crate) machine: Machine,
+    /// In a plan: the spin loops that are cut.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) cuts: Vec<u64>,
+    /// Written faults, with waits and moments between them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(schema_with = "steps::schema")]
+    pub(crate) steps: Option<Vec<Value>>,
+}
+
+/// A text, or the file that has it.
+#[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, deny_unknown_fields, expecting = "a file is a text in quotes, or `{from: PATH}`")]
+pub(crate) enum Text {
+    Inline(String),
+    From { from: PathBuf },
+}
+
+/// One command on some hosts.
+#[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Program {
+    /// The names of its hosts, which are their DNS names too.
+    pub hosts: Vec<String>,
+    /// The program and its arguments. `$(HOSTNAME)` and `$(NUMBER)` are replaced.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub command: Vec<String>,
+    /// Added to the scenario's environment.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub env: BTreeMap<String, String>,
+    /// Text files that are put on the host's disk, by path.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub files: BTreeMap<String, Text>,
+    /// The working directory.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub directory: Option<String>,
+    /// The number of its user and group.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub user: Option<u32>,
+    /// The processors that it sees.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cpus: Option<u32>,
+    /// The processor time that a thread may take without a system call.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spin_limit: Option<Span>,
+    /// Whether the server may crash. It then restarts after a second.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub may_crash: bool,
+    /// Whether each change of a directory is durable at once.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub dirsync: bool,
+    /// Whether a file that replaces another one is written out first, as on ext4.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auto_da_alloc: bool,
+    /// The time in which it must end once no fault is in force. Default: 2m.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub within: Option<Span>,
+}
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(transform = steps::with_faults_key)]
+pub(crate) struct Storm {
+    /// The kinds of fault to draw. Default: the usual ones.
+    #[serde(default, alias = "faults", skip_serializing_if = "is_default")]
+    pub only: Option<Vec<String>>,
+    /// The kinds of fault to leave out.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub without: Vec<String>,
+    /// The length of the period for which faults are drawn. Default: until the end of the scenario's `for`.
+    #[serde(default, rename = "for", skip_serializing_if = "is_default")]
+    pub lasting: Option<Span>,
+}
+
+/// The key alone asks for a storm too.
+fn storm<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Storm>, D::Error> {
+    Option::deserialize(from).map(|storm| Some(storm.unwrap_or_default()))
+}
+
+/// The JSON Schema (draft 2020-12) of these files, ending with a line feed.
+pub fn schema() -> String {
+    let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<Scenario>();
+    serde_json::to_string_pretty(&schema).unwrap_or_default() + "\n"
+}
+
+impl Text {
+    /// Loading has replaced each `from` by its text.
+    pub(crate) fn text(&self) -> &str {
+        match self {
+            Self::Inline(text) => text,
+            Self::From { .. } => "",
+        }
+    }
+}
+
+impl Scenario {
+    /// The lists of programs, each with its key.
+    fn programs(&self) -> [(&'static str, &[Program]); 4] {
+        [("servers", &self.servers), ("setup", &self.setup), ("clients", &self.clients), ("checks", &self.checks)]
+    }
+
+    pub(crate) fn hosts(&self) -> BTreeSet<&String> {
+        let programs = self.programs().into_iter().flat_map(|(_, programs)| programs);
+        programs.flat_map(|program| &program.hosts).collect()
+    }
+
+    /// Whether a seed drew its steps. Only such a plan names its machine.
+    pub(crate) fn is_drawn(&self) -> bool {
+        !self.machine.is_empty()
+    }
+
+    /// The plan of a run of this scenario.
+    pub(crate) fn plan(&self, seed: u64, answer: &Answer) -> Self {
+        Self {
+            seed: Some(seed),
+            must_reach: Vec::new(),
+            machine: answer.machine.clone(),
+            cuts: answer.cuts.clone(),
+            ..self.with_steps(answer.steps())
+        }
+    }
+
+    /// As [`Self::plan`], from the mapping that the driver shrinks.
+    pub(crate) fn with_plan(&self, plan: &Value) -> serde_json::Result<Self> {
+        Ok(Self {
+            seed: plan["seed"].as_u64(),
+            must_reach: Vec::new(),
+            machine: Machine::deserialize(&plan["machine"])?,
+            cuts: Vec::deserialize(&plan["cuts"])?,
+            ..self.with_steps(Vec::deserialize(&plan["steps"])?)
+        })
+    }
+
+    fn with_steps(&self, steps: Vec<Value>) -> Self {
+        Self { storm: None, steps: Some(steps), ..self.clone() }
+    }
+
+    /// YAML, with one line for each step.
+    pub(crate) fn text(&self) -> io::Result<String> {
+        let mut text = serde_saphyr::to_string(&Self { steps: None, ..self.clone() }).map_err(io::Error::other)?;
+
+        let steps = self.steps.as_deref().unwrap_or_default();
+        text += if steps.is_empty() { "steps: []\n" } else { "steps:\n" };
+        for step in steps {
+            let (line, _) = read_step(step).map_err(io::Error::other)?;
+            text += &format!("  - {line}\n");
+        }
+        Ok(text)
+    }
+}

@@ -1,0 +1,140 @@
+//! The checks of a scenario beyond its form.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::Value;
+use stormglass_kernel::settings::absolute;
+use stormglass_lab::harness::search::failures::dashed;
+use stormglass_lab::session::read_step;
+
+use super::load::plain;
+use super::steps::{wait_of, waited};
+use super::{Program, Scenario};
+
+const MOST_HOSTS: usize = 100;
+const LONGEST: Duration = Duration::from_secs(24 * 3600);
+
+fn require(condition: bool, why: &str) -> Result<(), String> {
+    if condition { Ok(()) } else { Err(why.into()) }
+}
+
+fn is_host_name(name: &str) -> bool {
+    let is_plain = name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
+    let is_reserved = ["test", "localhost"].contains(&name);
+
+    is_plain && !is_reserved && name.len() < 64 && name.starts_with(|c: char| c.is_ascii_lowercase())
+}
+
+impl Scenario {
+    /// Checks all but the steps.
+    pub(super) fn validate_programs(&self) -> Result<(), String> {
+        let image = &self.image;
+        require(
+            image.directory.is_none() || image.archive.is_none(),
+            "image: give `directory` or `archive`, not both",
+        )?;
+        require(!self.servers.is_empty(), "servers: add one, with `hosts` and a `command`")?;
+        require(self.clients.len() + self.checks.len() > 0, "nothing would be checked; add `clients` or `checks`")?;
+        require((Duration::from_millis(1)..=LONGEST).contains(&self.lasting.0), "for: write a time from 1ms to 24h")?;
+
+        for path in self.files.keys().chain(image.copy.keys()) {
+            absolute(path)?;
+        }
+        if let Some(wrong) = self.known.iter().find(|signature| dashed(signature) != **signature) {
+            return Err(format!("known: {wrong:?} is not a signature; write the name of a failure folder"));
+        }
+        self.validate_storm().map_err(|why| format!("storm: {why}"))?;
+
+        let mut servers = BTreeSet::new();
+        for (key, programs) in self.programs() {
+            for (program, number) in programs.iter().zip(1..) {
+                let checked = self.validate_program(key, program, &mut servers);
+                checked.map_err(|why| format!("{key}, entry {number}: {why}"))?;
+            }
+        }
+        require(self.hosts().len() <= MOST_HOSTS, &format!("a scenario has at most {MOST_HOSTS} hosts"))
+    }
+
+    fn validate_storm(&self) -> Result<(), String> {
+        let Some(storm) = &self.storm else { return Ok(()) };
+
+        if let Some(only) = &storm.only {
+            require(storm.without.is_empty(), "give `only` or `without`, not both")?;
+            require(!only.is_empty(), "`only` names no fault; for a run without faults, leave `storm` out")?;
+        }
+
+        let opening = waited(self.steps.as_deref().unwrap_or_default());
+        let left = self.lasting.0.saturating_sub(opening);
+        require(!left.is_zero(), "the waits of `steps` leave it no time; raise the scenario's `for`")?;
+
+        let fits = storm.lasting.is_none_or(|lasting| !lasting.0.is_zero() && lasting.0 <= left);
+        require(fits, "its `for` must be positive, and end within the scenario's `for`")
+    }
+
+    /// `servers` are the hosts of the servers before it.
+    fn validate_program<'s>(
+        &self,
+        key: &str,
+        program: &'s Program,
+        servers: &mut BTreeSet<&'s String>,
+    ) -> Result<(), String> {
+        let is_server = key == "servers";
+
+        require(!program.hosts.is_empty(), "`hosts` is empty; name a host")?;
+        require(!program.command.is_empty() || self.image.archive.is_some(), "it needs a `command`, a list of words")?;
+        require(program.cpus.is_none_or(|cpus| (1..=64).contains(&cpus)), "`cpus` is 1 to 64")?;
+        require(!program.may_crash || is_server, "only servers have `may_crash`")?;
+        require(program.within.is_none() || !is_server, "a server does not end, so it has no `within`")?;
+        require(program.within.is_none_or(|time| time.0 <= LONGEST), "`within` is at most 24h")?;
+
+        for path in program.files.keys().chain(&program.directory) {
+            absolute(path)?;
+        }
+
+        for host in &program.hosts {
+            if !is_host_name(host) {
+                let rule = "begin with a letter, use a-z, 0-9 and `-`, and not `test` or `localhost`";
+                return Err(format!("{host:?} is no host name; {rule}"));
+            }
+            if is_server && !servers.insert(host) {
+                return Err(format!("the host `{host}` has a server already; start several from a script"));
+            }
+            if key == "clients" && servers.contains(host) {
+                return Err(format!("a fault of `{host}` would kill this client; give it a host of its own"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks steps in the spelling of plans, each with the number of its entry in the file.
+    pub(crate) fn validate_steps<'s>(&self, steps: impl Iterator<Item = (usize, &'s Value)>) -> Result<(), String> {
+        let mut at = Duration::ZERO;
+
+        for (number, step) in steps {
+            let wrong = |why: String| format!("steps, entry {number}: {why}");
+            self.validate_step(step).map_err(wrong)?;
+
+            at += wait_of(step);
+            if at > self.lasting.0 {
+                return Err(wrong("the waits come to more than `for`; raise that".into()));
+            }
+        }
+        Ok(())
+    }
+
+    fn validate_step(&self, step: &Value) -> Result<(), String> {
+        let (_, named) = read_step(step).map_err(|why| {
+            // The list that follows is that of other tests.
+            let why = if why.starts_with("unknown variant") { "there is no such step".into() } else { plain(&why) };
+            format!("{why}; docs/reference/executables.md lists the steps")
+        })?;
+
+        let hosts = self.hosts();
+        if let Some(unknown) = named.iter().find(|name| *name != "test" && !hosts.contains(name)) {
+            let names: Vec<&str> = hosts.iter().map(|name| name.as_str()).collect();
+            return Err(format!("there is no host {unknown:?}; there are: {}", names.join(", ")));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,267 @@
+//! The runs of a hunt or a sweep, added up.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use stormglass_kernel::reports::ALWAYS;
+use stormglass_lab::__private::Findings;
+use stormglass_lab::__private::driver::shell_word;
+use stormglass_lab::__private::driver::{self, Finished};
+use stormglass_lab::base::{Seed, visible};
+use stormglass_lab::harness::report::hunt::{Learning, Report, Section};
+use stormglass_lab::harness::search::failures;
+use stormglass_lab::harness::search::guide::Novelty;
+use stormglass_lab::harness::variation::Branch;
+use stormglass_lab::session::StormTally;
+
+use crate::{Outcome, Scenario, Verdict};
+
+/// One run in the log.
+#[derive(Serialize, Deserialize)]
+pub struct Record {
+    /// Logs of older releases have none.
+    #[serde(default)]
+    seed: Option<Seed>,
+    /// If there is one, the seed alone does not reproduce the run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    variation: Vec<Branch>,
+    verdict: Verdict,
+    signature: Option<String>,
+    storms: StormTally,
+    counts: BTreeMap<String, u64>,
+    /// Whether each marker was reached.
+    markers: BTreeMap<String, bool>,
+    warnings: BTreeSet<String>,
+    /// How often each known bug came.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    known: BTreeMap<String, u64>,
+    /// Its plan file, if that did not fail the same way again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unrepeatable: Option<String>,
+    /// With a corpus: the behaviours that no run before it had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    new: Option<Novelty>,
+}
+
+impl Record {
+    pub(crate) fn of(finished: &Finished<Outcome>) -> Self {
+        let outcome = &finished.run.outcome;
+        let answer = &outcome.answer;
+
+        Self {
+            seed: Some(finished.input.seed),
+            variation: finished.input.branches().to_vec(),
+            verdict: outcome.verdict,
+            signature: outcome.signature(),
+            storms: answer.storms,
+            counts: answer.counts.clone(),
+            markers: answer.declared.iter().map(|name| (name.clone(), answer.reached.contains_key(name))).collect(),
+            warnings: answer.warnings.clone(),
+            known: answer.known().clone(),
+            unrepeatable: finished.unrepeatable.as_ref().map(|plan| plan.display().to_string()),
+            new: finished.new.clone(),
+        }
+    }
+}
+
+impl driver::Record for Record {
+    type Key = (Seed, String, Verdict, Option<String>);
+
+    fn key(&self, seed: Seed) -> Self::Key {
+        (self.seed.unwrap_or(seed), json!(self.variation).to_string(), self.verdict, self.signature.clone())
+    }
+
+    fn has_failed(&self) -> bool {
+        self.signature.is_some()
+    }
+}
+
+/// What a scenario asks of all its runs together. A hunt's log has it, so that merged hunts are held to it too.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Coverage {
+    must_reach: BTreeSet<String>,
+    has_storm: bool,
+    known: BTreeSet<String>,
+}
+
+impl Coverage {
+    pub fn of(scenario: &Scenario) -> Self {
+        Self {
+            must_reach: scenario.must_reach.iter().cloned().collect(),
+            has_storm: scenario.storm.is_some(),
+            known: scenario.known.clone(),
+        }
+    }
+
+    /// Adds what the header of a hunt asks for.
+    pub fn add(&mut self, settings: &Map<String, Value>) {
+        let other: Self = serde_json::from_value(settings.clone().into()).unwrap_or_default();
+
+        self.must_reach.extend(other.must_reach);
+        self.has_storm |= other.has_storm;
+        self.known.extend(other.known);
+    }
+
+    pub fn settings(&self) -> Map<String, Value> {
+        json!(self).as_object().cloned().unwrap_or_default()
+    }
+}
+
+/// The runs, added up.
+#[derive(Default)]
+pub struct Totals {
+    pub runs: u64,
+    /// By signature: the verdict, and how many runs.
+    pub failures: BTreeMap<String, (Verdict, u64)>,
+    /// Why the runs show less than they should, and with which verdict.
+    pub problems: Vec<(Verdict, String)>,
+    pub learning: Learning,
+    storms: StormTally,
+    counts: BTreeMap<String, u64>,
+    /// By marker: the runs that reached it.
+    markers: BTreeMap<String, u64>,
+    /// By signature: the runs that had it.
+    known: BTreeMap<String, u64>,
+    warnings: BTreeSet<String>,
+}
+
+impl Totals {
+    /// Counts a run that ended at this time of its hunt.
+    pub fn add(&mut self, record: &Record, at: Duration) {
+        self.runs += 1;
+        self.storms += record.storms;
+        self.warnings.extend(record.warnings.iter().cloned());
+        self.learning.runs.extend(record.new.clone().map(|new| (at, new)));
+
+        for (what, count) in &record.counts {
+            *self.counts.entry(what.clone()).or_default() += count;
+        }
+        for (marker, is_reached) in &record.markers {
+            *self.markers.entry(marker.clone()).or_default() += u64::from(*is_reached);
+        }
+        for signature in record.known.keys() {
+            *self.known.entry(signature.clone()).or_default() += 1;
+        }
+
+        if let Some(signature) = &record.signature {
+            self.failures.entry(signature.clone()).or_insert((record.verdict, 0)).1 += 1;
+        }
+        if let Some(plan) = &record.unrepeatable {
+            self.problems.push((Verdict::Nondeterministic, format!("{plan} does not fail the same way again")));
+        }
+    }
+
+    /// Call after the last run. Runs that pass prove nothing without faults that act, or without the markers that they must reach.
+    pub fn check(&mut self, coverage: &Coverage) {
+        for signature in &coverage.known {
+            self.known.entry(signature.clone()).or_default();
+        }
+
+        if !self.failures.is_empty() {
+            return;
+        }
+        if self.runs == 0 {
+            return self.problems.push((Verdict::Vacuous, "no seed ran".into()));
+        }
+
+        let assertions = self.markers.keys().filter(|marker| marker.starts_with(ALWAYS));
+        for marker in coverage.must_reach.iter().chain(assertions) {
+            if self.markers.get(marker).is_none_or(|runs| *runs == 0) {
+                self.problems.push((Verdict::Vacuous, format!("none of {} runs reached {marker:?}", self.runs)));
+            }
+        }
+
+        if coverage.has_storm && self.storms.effective == 0 {
+            let why = "no fault had an effect; raise `for`, and use the servers meanwhile";
+            self.problems.push((Verdict::Vacuous, why.into()));
+        }
+    }
+
+    /// The most severe.
+    pub fn verdict(&self) -> Verdict {
+        let of_failures = self.failures.values().map(|(verdict, _)| *verdict);
+        let of_problems = self.problems.iter().map(|(verdict, _)| *verdict);
+        of_failures.chain(of_problems).max().unwrap_or(Verdict::Pass)
+    }
+
+    /// The runs that have failed.
+    pub fn failed(&self) -> u64 {
+        self.failures.values().map(|(_, runs)| runs).sum()
+    }
+
+    fn headline(&self, scenario: &str) -> String {
+        format!("{scenario}: {} runs, {} failed", self.runs, self.failed())
+    }
+
+    /// The summary. `folder` has the failure folders.
+    pub fn text(&self, scenario: &str, folder: Option<&Path>, program: &str) -> String {
+        let mut text = self.figures();
+
+        for (signature, (verdict, runs)) in &self.failures {
+            let _ = writeln!(text, "{verdict} in {runs} runs: {signature}");
+
+            if let Some(own) = folder.map(|folder| folder.join(signature)).filter(|own| failures::plan(own).exists()) {
+                let _ = writeln!(text, "  {program} run {}", shell_word(&failures::plan(&own).to_string_lossy()));
+                let _ = writeln!(text, "  {program} shrink {}", shell_word(&own.to_string_lossy()));
+            }
+        }
+        for (verdict, why) in &self.problems {
+            let _ = writeln!(text, "{verdict}: {why}");
+        }
+
+        let _ = writeln!(text, "{}", self.headline(scenario));
+        visible(&text).into_owned()
+    }
+
+    /// How much the runs have done.
+    fn figures(&self) -> String {
+        let mut text = String::new();
+
+        for warning in &self.warnings {
+            let _ = writeln!(text, "warning: {warning}");
+        }
+        if let Some(summary) = self.learning.summary() {
+            let _ = writeln!(text, "corpus: {summary}");
+        }
+        if let Some(summary) = self.storms.summary() {
+            let _ = writeln!(text, "{summary}");
+        }
+        for (what, count) in &self.counts {
+            let _ = writeln!(text, "{what}: {count}");
+        }
+        for (marker, _) in self.markers.iter().filter(|(_, runs)| **runs == 0) {
+            let _ = writeln!(text, "never reached: {marker}");
+        }
+        for (signature, runs) in &self.known {
+            let _ = writeln!(text, "known bug in {runs} runs: {signature}");
+        }
+        text
+    }
+
+    /// Writes the HTML report beside the failure folders.
+    pub fn write_page(&self, scenario: &str, folder: &Path) -> io::Result<()> {
+        fn rows(counts: &BTreeMap<String, u64>) -> impl Iterator<Item = Vec<String>> {
+            counts.iter().map(|(name, count)| vec![name.clone(), count.to_string()])
+        }
+
+        let report = Report {
+            headline: self.headline(scenario),
+            problems: self.problems.iter().map(|(_, why)| why.clone()).collect(),
+            failures: self.failures.iter().map(|(signature, (_, runs))| (signature.as_str(), *runs)).collect(),
+            learning: &self.learning,
+            sections: vec![
+                Section::new("Known bugs", &["SIGNATURE", "RUNS"], rows(&self.known)),
+                Section::new("Faults", &["ALL RUNS"], self.storms.summary().map(|summary| vec![summary])),
+                Section::new("Counts", &["WHAT", "ALL RUNS"], rows(&self.counts)),
+                Section::new("Markers", &["MARKER", "RUNS THAT REACHED IT"], rows(&self.markers)),
+            ],
+        };
+        report.write(folder)
+    }
+}

@@ -1,0 +1,234 @@
+//! A hunt: runs by seed and from a corpus, until a limit is reached. Its log lets the same command resume it.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use serde_json::{Map, Value};
+
+use super::execution::{Due, Execution, Finished, execute};
+use super::header::{Header, SystemKind};
+use super::system::{Ending, Input, Record, Run, SystemUnderTest};
+use crate::base::Seed;
+use crate::harness::search::files;
+use crate::harness::search::guide::{Choice, Guide, Past, Setting};
+use crate::harness::search::hunt::{self as budget, Limits, Log};
+use crate::trace::{Digest, Rolling};
+
+/// What to hunt.
+pub struct Hunt<'a> {
+    /// The kind of system.
+    pub system: SystemKind,
+    /// The system's first scenarios, as the log names them. They take turns.
+    pub storms: Vec<String>,
+    /// The same as the corpus names them, and then the regression scenarios that a corpus runs now and then.
+    pub corpus_names: Vec<String>,
+    /// The places of the scenarios that canaries run in, and the most canaries.
+    pub canaries: (Range<usize>, u64),
+    /// The first seed. Without it, that of the resumed hunt or a random one.
+    pub base: Option<Seed>,
+    /// How many seeds each storm gets. Without it every run has a seed of its own, since storms of one seed are alike.
+    pub seeds: Option<u64>,
+    /// When the hunt ends, and this machine's shard.
+    pub limits: Limits,
+    /// The folder of the log; none for a hunt that cannot be resumed or merged.
+    pub log: Option<&'a Path>,
+    /// The folder of the corpus.
+    pub corpus: Option<&'a Path>,
+    /// What the runs depend on besides this program, such as the scenarios.
+    pub contents: Vec<Vec<u8>>,
+    /// The system's own settings, for the log. A hunt with other settings is not resumed.
+    pub settings: Map<String, Value>,
+    /// How the runs are carried out.
+    pub execution: Execution<'a>,
+}
+
+/// What the caller hears of.
+pub enum Event<'a, S: SystemUnderTest> {
+    /// These runs were taken from this log, each with the time at which it ended.
+    Resumed(Vec<(S::Record, Duration)>, &'a Path),
+    /// A run has ended, after so much of the hunt's time.
+    Ran(Box<Finished<S::Outcome>>, S::Record, Duration),
+    /// The log or the corpus could not be written.
+    Unwritten(&'a Path, io::Error),
+    /// A file of the corpus is skipped.
+    Warning(&'a str),
+}
+
+/// The end of a hunt.
+pub struct Hunted<Outcome> {
+    /// Its wall-clock time, with that before it was resumed.
+    pub spent: Duration,
+    /// The hunts of its corpus, this one last.
+    pub history: Vec<Past>,
+    /// The run that could not be carried out, and ended it.
+    pub void: Option<Finished<Outcome>>,
+}
+
+/// What a log has of the hunt that is resumed.
+#[derive(Default)]
+struct Earlier {
+    base: Seed,
+    spent: Duration,
+    /// Each run's number, and whether it is a canary.
+    done: BTreeSet<(u64, bool)>,
+    failed: usize,
+    is_caught: bool,
+}
+
+/// Hunts until a limit is reached or the hunt is interrupted.
+///
+/// # Errors
+/// A message, if the log or the corpus cannot be used.
+pub fn hunt<S: SystemUnderTest>(
+    system: &S,
+    request: &Hunt<'_>,
+    mut notify: impl FnMut(Event<'_, S>),
+) -> Result<Hunted<S::Outcome>, String> {
+    let header = request.header();
+    let guide = request.corpus.map(|folder| request.open_corpus(folder, &header, &mut notify)).transpose()?;
+    let (log, earlier) = request.open_log(header, &mut notify)?;
+
+    let budget = budget::Hunt::new(request.limits, earlier.spent);
+    for _ in 0..earlier.failed {
+        budget.fail();
+    }
+    let is_caught = AtomicBool::new(earlier.is_caught);
+
+    let numbers = budget.numbers().filter(|number| !earlier.done.contains(&(*number, false)));
+    let mut storms = numbers.map(|number| request.storm(number, earlier.base, guide.as_ref())).fuse();
+    let canaries = request.canaries(&earlier).take_while(|_| !is_caught.load(Ordering::Relaxed));
+
+    // Canaries come early, since a hunt may be stopped at any time. One storm comes first, so that the shortest hunt has one.
+    let due = storms.next().into_iter().chain(canaries).chain(storms);
+
+    let learn = |due: &Due<Option<Choice>>, run: &mut Run<S::Outcome>| {
+        // At once: writing the failure folder takes longer than many runs.
+        if run.ending.signature().is_some() && !due.input.is_canary {
+            budget.fail();
+        }
+
+        let feedback = run.feedback.take().filter(|_| run.ending == Ending::Passed);
+        Some(guide.as_ref()?.report(due.ticket.as_ref()?, feedback))
+    };
+    let void = execute(system, due, &request.execution, learn, |finished| {
+        let record = system.record(&finished);
+        is_caught.fetch_or(record.is_caught(), Ordering::Relaxed);
+
+        if let Some(log) = &log
+            && let Err(error) = log.run(finished.number, budget.spent(), &record)
+        {
+            notify(Event::Unwritten(log.path(), error));
+        }
+        notify(Event::Ran(Box::new(finished), record, budget.spent()));
+    });
+
+    let (history, unwritten) = guide.map(Guide::finish).unwrap_or_default();
+    if let Some((corpus, error)) = request.corpus.zip(unwritten) {
+        notify(Event::Unwritten(corpus, error));
+    }
+
+    // A hunt that a void run has ended is not complete: `merge` must say so, and the same command runs that seed again.
+    if let Some(log) = log.filter(|_| void.is_none() && !(request.execution.interrupted)()) {
+        log.end();
+    }
+    Ok(Hunted { spent: budget.spent(), history, void })
+}
+
+impl Hunt<'_> {
+    fn header(&self) -> Header {
+        // Hashing the program takes time, and a plain sweep has no use for the result.
+        let is_kept = self.log.is_some() || self.corpus.is_some();
+
+        Header {
+            system: Some(self.system),
+            stormglass: env!("CARGO_PKG_VERSION").into(),
+            scenarios: self.storms.clone(),
+            base: self.base.unwrap_or_else(|| Seed(files::fresh_seed())),
+            seeds: self.seeds,
+            digest: is_kept.then(|| files::own_digest(&self.contents).to_string()),
+            shard: self.limits.shard,
+            corpus: self.corpus.is_some(),
+            settings: self.settings.clone(),
+        }
+    }
+
+    fn open_corpus<'f, S: SystemUnderTest>(
+        &self,
+        folder: &'f Path,
+        header: &Header,
+        notify: &mut impl FnMut(Event<'_, S>),
+    ) -> Result<Guide<'f>, String> {
+        let (guide, warnings) = Guide::open(Setting {
+            folder,
+            scenarios: self.corpus_names.clone(),
+            storms: self.storms.len(),
+            build: build_digest(header),
+            repeatable: self.base.is_some(),
+            shard: self.limits.shard,
+        })?;
+
+        for warning in &warnings {
+            notify(Event::Warning(warning));
+        }
+        Ok(guide)
+    }
+
+    fn open_log<S: SystemUnderTest>(
+        &self,
+        header: Header,
+        notify: &mut impl FnMut(Event<'_, S>),
+    ) -> Result<(Option<Log>, Earlier), String> {
+        let Some(folder) = self.log else { return Ok((None, Earlier { base: header.base, ..Earlier::default() })) };
+
+        let is_same = |old: &Header| *old == Header { base: self.base.unwrap_or(old.base), ..header.clone() };
+        let (log, logged) = Log::open::<_, S::Record>(folder, header.clone(), is_same)?;
+
+        let mut earlier = Earlier { base: logged.header.base, spent: logged.spent, ..Earlier::default() };
+        for (number, record) in &logged.runs {
+            earlier.done.insert((*number, record.is_canary()));
+            earlier.failed += usize::from(record.has_failed() && !record.is_canary());
+            earlier.is_caught |= record.is_caught();
+        }
+
+        if !logged.runs.is_empty() {
+            let records = logged.runs.into_iter().map(|(_, record)| record);
+            notify(Event::Resumed(records.zip(logged.times).collect(), log.path()));
+        }
+        Ok((Some(log), earlier))
+    }
+
+    /// The run with this number. With a corpus, the guide may choose another one in its place.
+    fn storm(&self, number: u64, base: Seed, guide: Option<&Guide<'_>>) -> Due<Option<Choice>> {
+        let count = self.storms.len() as u64;
+        let scenario = (number % count) as usize;
+        let seed = Seed(base.0.wrapping_add(if self.seeds.is_some() { number / count } else { number }));
+
+        let Some(guide) = guide else { return Due { number, input: Input::new(scenario, seed), ticket: None } };
+
+        let choice = guide.choose(scenario, seed);
+        let variation = Some(choice.input.variation.clone());
+        let input = Input { variation, ..Input::new(choice.scenario, choice.input.seed) };
+        Due { number, input, ticket: Some(choice) }
+    }
+
+    fn canaries(&self, earlier: &Earlier) -> impl Iterator<Item = Due<Option<Choice>>> + Send {
+        let (scenarios, most) = &self.canaries;
+        let numbered = (0..*most).zip(scenarios.clone().cycle());
+
+        numbered.filter(|(number, _)| !earlier.done.contains(&(*number, true))).map(|(number, scenario)| {
+            let seed = Seed(earlier.base.0.wrapping_add(number));
+            Due { number, input: Input { is_canary: true, ..Input::new(scenario, seed) }, ticket: None }
+        })
+    }
+}
+
+/// Identifies the code that gave a corpus its feedback. A setting such as a planted bug makes it other code.
+fn build_digest(header: &Header) -> Digest {
+    let mut rolling = Rolling::default();
+    rolling.bytes(serde_json::json!([header.digest, header.settings]).to_string().as_bytes());
+    rolling.digest()
+}

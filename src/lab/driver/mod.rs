@@ -1,0 +1,43 @@
+//! The driver: sweeps, hunts, repeats, shards, merging, failure folders, shrinking and explaining, for every [`SystemUnderTest`].
+//!
+//! | module | job |
+//! |---|---|
+//! | `system` | the trait, and what passes through it |
+//! | `execution` | runs on all cores; a sweep is a list of them |
+//! | `hunt` | chooses runs by seed and from a corpus, within limits, and keeps a log to resume from |
+//! | `header` | what identifies a hunt in its log |
+//! | `repeat` | runs a seed again, and compares the two runs |
+//! | `folder` | failure folders |
+//! | `failure` | shrinks and explains one failure |
+//! | `merge` | joins hunts and shards |
+//! | `command` | quotes the commands that reports print |
+//! | `known` | lists of known bugs |
+//!
+//! The algorithms behind it are in `harness::search`. Nothing here prints: what the user must hear of goes to the caller.
+
+#![expect(clippy::disallowed_types, reason = "the driver runs outside of the simulation")]
+
+mod command;
+mod execution;
+mod failure;
+mod folder;
+mod header;
+mod hunt;
+mod known;
+mod merge;
+mod repeat;
+mod system;
+
+#[cfg(test)]
+mod tests;
+
+pub use command::shell_word;
+pub use execution::{Execution, Finished, sweep};
+pub use failure::{Effort, Failure, Need, Shrunk};
+pub use folder::{FailureFiles, File, Folders, Readme, report_shrunk};
+pub use header::{Header, SystemKind};
+pub use hunt::{Event, Hunt, Hunted, hunt};
+pub use known::read_known;
+pub use merge::{LoggedHunt, Merged, find_hunts, merge};
+pub use repeat::{Difference, REPEAT_EVERY, repeat};
+pub use system::{Ending, Fingerprint, Input, Record, Run, Start, SystemUnderTest};

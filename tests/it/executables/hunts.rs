@@ -1,0 +1,137 @@
+//! Hunts on executables: shards, a corpus, and known bugs.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::{LOG, Place};
+
+const LOST: &str = "acknowledged-writes-were-lost";
+
+fn without_sync() -> String {
+    LOG.replace("SYNC: sync", "SYNC: ''")
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn shards_with_one_corpus_merge_into_one_report() {
+    let place = Place::new(&without_sync());
+    let shard = |part: &str| format!("hunt s.yaml --seeds 0..8 --corpus corpus --shard {part} --timeout 20m");
+
+    place.exits(10, &shard("1/2"));
+    assert!(place.exits(10, "merge failures").contains("shard-2-of-2 is missing"));
+    place.exits(10, &shard("2/2"));
+
+    let merged = place.exits(10, "merge failures --into all");
+    assert!(merged.contains("log: 8 runs") && !merged.contains("missing"), "{merged}");
+    assert!(place.read("all/index.html").contains(LOST));
+    assert!(place.exits(10, "merge failures --format junit").contains(&format!("<failure type=\"{LOST}\"")));
+
+    for file in ["README.md", "report.txt", "outcome.json", "index.html", "seen.jsonl"] {
+        assert!(place.read(&format!("all/{LOST}/{file}")).len() > 20, "{file}");
+    }
+    place.exits(10, &format!("run all/{LOST}/{LOST}.yaml"));
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_second_hunt_goes_on_from_the_corpus() {
+    let place = Place::new(LOG);
+    let hunt = "hunt s.yaml --seeds 0..4 --corpus corpus";
+
+    assert!(!place.exits(0, hunt).contains("corpus: 0 new behaviours"));
+    assert!(fs::read_dir(place.0.path().join("corpus")).unwrap().count() > 1);
+
+    // The same seeds have nothing new for it.
+    let again = place.exits(0, hunt);
+    assert!(again.contains("corpus: 0 new behaviours"), "{again}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_varied_run_is_reproduced_by_its_command() {
+    let place = Place::new(LOG);
+    let lines = place.exits(0, "hunt s.yaml --seeds 0..4 --corpus corpus --format json --quiet");
+
+    let runs = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let varied = runs.into_iter().find(|run| run["reproduce"].as_str().unwrap().contains("--variation")).unwrap();
+    let (_, arguments) = varied["reproduce"].as_str().unwrap().split_once(" run ").unwrap();
+
+    let again = place.exits(0, &format!("run {} --format json", arguments.replace('\'', "")));
+    assert_eq!(serde_json::from_str::<Value>(&again).unwrap()["trace_hash"], varied["trace_hash"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_bug_beside_a_known_one_is_found() {
+    let checks = |second: &str| {
+        let check = |script: &str| format!("{{hosts: [admin], command: [sh, -c, '{script}']}}");
+        let place = Place::of_client("echo out of stock; exit 1", &format!("checks: [{}]", check(second)));
+        fs::write(place.0.path().join("known.yaml"), "# Reported.\n- exit-status-1-out-of-stock\n").unwrap();
+        place
+    };
+
+    let alone = checks("exit 0");
+    alone.exits(10, "hunt s.yaml --seeds 0..2");
+    let told = alone.exits(0, "hunt s.yaml --seeds 0..2 --known known.yaml");
+    assert!(told.contains("known bug in 2 runs: exit-status-1-out-of-stock"), "{told}");
+
+    let beside = checks("echo paid twice; exit 1");
+    let told = beside.exits(10, "hunt s.yaml --seeds 0..2 --known known.yaml");
+    assert!(told.contains("in 2 runs: exit-status-1-paid-twice"), "{told}");
+
+    // The plan gets past the known bug without the file.
+    let replayed = beside.exits(10, "run failures/exit-status-1-paid-twice/exit-status-1-paid-twice.yaml");
+    assert!(replayed.contains("paid twice"), "{replayed}");
+
+    assert!(beside.exits(2, "hunt goosefs-storm --known known.yaml").contains("no list of known bugs"));
+}
+
+#[test]
+fn a_known_loss_hides_no_other_violation_of_the_history() {
+    let lines = [
+        r#"{"type":"invoke","f":"add","key":"k","value":1}"#,
+        r#"{"type":"ok"}"#,
+        r#"{"type":"invoke","f":"list","key":"k"}"#,
+        r#"{"type":"ok","value":[2]}"#,
+    ];
+    let script: String = lines.iter().map(|line| format!("echo '{line}' >> $STORMGLASS_HISTORY; sleep 0.1;")).collect();
+
+    let told = Place::of_client(&script, &format!("known: [{LOST}]")).exits(10, "run s.yaml");
+    assert!(told.contains("known bug, 1 times") && told.contains("values that were never added"), "{told}");
+
+    // Nor does it hide a set that nobody has listed.
+    let unlisted = script.replace("[2]", "[]")
+        + &script[..script.find("echo '{\"type\":\"invoke\",\"f\":\"list").unwrap()].replace("\"k\"", "\"other\"");
+    assert!(Place::of_client(&unlisted, &format!("known: [{LOST}]")).exits(13, "run s.yaml").contains("no `list`"));
+}
+
+#[test]
+fn a_server_restarts_after_a_known_crash() {
+    let server = "[ -e /crashed ] || { : > /crashed; sleep 1; echo bad luck; exit 3; }; : > /back; sleep 9999";
+    let scenario = format!(
+        "name: s\nimage: {{paths: [/bin/sh, /bin/sleep]}}\nservers: [{{hosts: [db], command: [sh, -c, '{server}']}}]\nfor: 5s\n\
+         checks: [{{hosts: [db], command: [sh, -c, '[ -e /back ]']}}]\n"
+    );
+
+    Place::new(&scenario).exits(15, "run s.yaml");
+    Place::new(&format!("{scenario}known: [exit-status-3-bad-luck]")).exits(0, "run s.yaml");
+}
+
+#[test]
+fn a_log_of_the_first_format_is_not_merged_and_its_folder_takes_a_new_hunt() {
+    let place = Place::new(LOG);
+    fs::create_dir(place.0.path().join("old")).unwrap();
+    fs::write(place.0.path().join("old/hunt.jsonl"), include_str!("hunt-1.jsonl")).unwrap();
+
+    assert!(place.exits(2, "merge old").contains("older release"));
+    place.exits(0, "hunt s.yaml --seeds 1..2 --failures old");
+    assert!(place.exits(0, "merge old").contains("1 runs, 0 failed"));
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn merged_hunts_must_reach_what_each_of_them_asks_for() {
+    let place = Place::of_client("true", "");
+    place.exits(0, "hunt s.yaml --seeds 0..1 --failures first");
+
+    fs::write(place.0.path().join("s.yaml"), place.read("s.yaml") + "must_reach: [elected]").unwrap();
+    place.exits(13, "hunt s.yaml --seeds 1..2 --failures second");
+
+    assert!(place.exits(13, "merge first second").contains("none of 2 runs reached"));
+}
