@@ -4,9 +4,8 @@ import logging
 import os
 from typing import Any
 
-from kazoo.client import KazooClient  # type: ignore[import-not-found]
-
 import workload
+from kazoo.client import KazooClient  # type: ignore[import-not-found]
 
 TIMEOUT = 2
 logging.disable(logging.WARNING)

@@ -7,7 +7,7 @@ pub use crate::harness::search::shrink::{Try, length, without};
 
 pub(crate) const PASSES: [Pass; 4] = [moments, settings, hosts, order];
 
-/// The smallest scenario that was found. `fails` is a scenario as [`crate::cache::scenario::text::value`] gives it.
+/// The smallest scenario that was found. `fails` is a scenario as `scenario::text::value` gives it.
 pub fn shrink(fails: Value, attempt: Try<'_>) -> Value {
     shrink::shrink(fails, &PASSES, attempt)
 }
