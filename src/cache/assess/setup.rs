@@ -11,7 +11,7 @@ use crate::cache::scenario::diagnostic::Diagnostic;
 use crate::cache::scenario::kubernetes::FluidVersion;
 use crate::cache::scenario::load::{self, tell};
 use crate::cache::scenario::mounts::{is_writable, on_file_server};
-use crate::cache::scenario::profile::{self, Profile};
+use crate::cache::scenario::profile::Profile;
 use crate::cache::scenario::{LoadError, ManifestSource, Scenario, Span, Spec, text};
 use crate::erased;
 use crate::kube::fluid::api::Mount;
@@ -118,13 +118,11 @@ impl Setup {
         }
         let Scenario { spec: mut base, files, .. } = draft;
         base.under_stores = stores.into_values().filter_map(|store| erased::from_value(&store).ok()).collect();
+        base.profile = Profile::installed(runtime, choices.fluid);
+
         let read =
             |path: &str| files.get(path).map(|text| text.clone().into_bytes()).ok_or_else(|| "no such file".to_owned());
-        let mut written = text::value(&base);
-        if let Some(own) = Profile::installed(runtime, choices.fluid) {
-            written[profile::KEY] = json!(own);
-        }
-        let scenario = load::parse(&format!("{}.yaml", base.name), text::text(&written), &read)?;
+        let scenario = load::parse(&format!("{}.yaml", base.name), text::text(&text::value(&base)), &read)?;
         let zones: BTreeSet<&str> = nodes.iter().map(|node| &*node.zone).collect();
         let labels: BTreeSet<String> =
             nodes.iter().flat_map(|node| &node.labels).map(|(key, value)| format!("{key}={value}")).collect();
