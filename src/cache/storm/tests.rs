@@ -52,7 +52,7 @@ fn strikes(plan: &Scenario, name: &str) -> Vec<(Duration, String)> {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
-#[cfg_attr(not(feature = "all-tests"), allow(dead_code, reason = "a slow test"))]
+#[cfg_attr(not(feature = "all-tests"), expect(dead_code, reason = "a slow test"))]
 fn every_seed_makes_a_legal_plain_scenario_that_reads_back_the_same() {
     for scenario in both() {
         for seed in 0..150 {
