@@ -74,9 +74,17 @@ pub mod failure {
 #[doc(hidden)]
 pub mod snapshot {
     use super::{Outcome, own, own_outcomes};
+    use crate::compat::violation::Violation;
 
     /// The text that a snapshot test keeps of these runs.
     pub fn snapshot(outcomes: &[Outcome]) -> String {
-        own::snapshot::snapshot(&own_outcomes(outcomes))
+        let mut text = String::new();
+
+        for (released, outcome) in outcomes.iter().zip(own_outcomes(outcomes)) {
+            // Stored snapshots name a later finding by the released variant that carries it.
+            let names = released.violations.iter().map(Violation::name).collect();
+            text += &own::snapshot::snapshot(&outcome, names);
+        }
+        text
     }
 }

@@ -5,18 +5,12 @@
 
 use std::fmt::Write;
 
-use crate::cache::oracle::Violation;
 use crate::cache::outcome::Outcome;
 
-/// Outcomes of one scenario, one paragraph per seed, in the order given.
-pub fn snapshot(outcomes: &[Outcome]) -> String {
-    outcomes.iter().map(one).collect()
-}
-
-fn one(outcome: &Outcome) -> String {
+/// The paragraph of one run. `names` are those of its violations.
+pub fn snapshot(outcome: &Outcome, mut names: Vec<&str>) -> String {
     let declared = if outcome.as_declared() { "as declared" } else { "NOT as declared" };
     let mut out = format!("seed {}: {}, {declared}\n", outcome.seed, outcome.verdict);
-    let mut names: Vec<&str> = outcome.violations.iter().map(Violation::name).collect();
     names.sort_unstable();
     names.dedup();
     if !names.is_empty() {
@@ -56,16 +50,21 @@ fn one(outcome: &Outcome) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cache::oracle::Violation;
     use crate::cache::outcome::tests::sample;
+
+    fn named(outcome: &Outcome) -> String {
+        snapshot(outcome, outcome.violations.iter().map(Violation::name).collect())
+    }
 
     #[test]
     fn a_snapshot_is_short_and_leaves_moving_counts_out() {
         let mut moved = sample();
         moved.events += 17;
         moved.trace_hash.0 += 1;
-        assert_eq!(snapshot(&[sample()]), snapshot(&[moved]));
+        assert_eq!(named(&sample()), named(&moved));
         insta::with_settings!({ snapshot_path => "../../../snapshots/report", prepend_module_to_snapshot => false }, {
-            insta::assert_snapshot!("snapshot", snapshot(&[sample()]));
+            insta::assert_snapshot!("snapshot", named(&sample()));
         });
     }
 }
