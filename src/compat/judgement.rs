@@ -37,7 +37,7 @@ impl From<own::Finding> for Finding {
 pub struct Judgement {
     /// The one word.
     pub verdict: Verdict,
-    /// The broken promises, the gravest first; of those with one cause, the first.
+    /// The violations, the most severe first. Of those with one cause, only the first is listed.
     pub violations: Vec<Violation>,
     /// How often each of them was found.
     #[serde(default)]

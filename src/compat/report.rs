@@ -42,7 +42,7 @@ pub mod sweep {
         own::sweep::summary(&own_outcomes(outcomes), program, paint)
     }
 
-    /// 0 if every run ended as declared, or else the exit code of the gravest verdict.
+    /// 0 if every run ended as declared, or else the exit code of the most severe verdict.
     pub fn exit_code(outcomes: &[Outcome]) -> u8 {
         own::sweep::exit_code(&own_outcomes(outcomes))
     }

@@ -20,13 +20,13 @@ pub trait Prompt {
     fn answer(&mut self, now: SimTime, answer: Answer);
 
     /// The run has come to its end, and why: the cluster did not form, or the last [`Ask`] was cut short by a limit. Gives
-    /// whether to go on asking, for whoever wants to look at what is there. The run ends like this all the same.
+    /// whether to go on asking, so that the user can inspect the cluster. The run still ends with this result.
     fn ended(&mut self, now: SimTime, why: &str) -> bool {
         let _ = (now, why);
         false
     }
 
-    /// Set by whoever asks, from any thread, when what runs now shall end and the world stay. It is asked for once, when the
+    /// The caller sets it, from any thread, when what runs now shall end and the world stay. It is asked for once, when the
     /// first step may come, and matters only between an [`Ask`] and its answer.
     fn stop(&self) -> Arc<AtomicBool> {
         Arc::default()

@@ -179,14 +179,14 @@ fn print_cases(format: Format, cases: &[ci::Case]) {
 /// Carries out a command on each item, and prints the cases that it collects. Returns the exit code of the most severe verdict.
 fn each<T>(all: &[T], format: Format, mut command: impl FnMut(&T, &mut Vec<ci::Case>) -> Judged) -> Ended {
     let mut cases = Vec::new();
-    let mut gravest = Verdict::Pass;
+    let mut most_severe = Verdict::Pass;
 
     for item in all {
-        gravest = gravest.max(command(item, &mut cases)?);
+        most_severe = most_severe.max(command(item, &mut cases)?);
     }
 
     print_cases(format, &cases);
-    Ok(gravest.exit_code())
+    Ok(most_severe.exit_code())
 }
 
 impl Commands for OnExecutables {

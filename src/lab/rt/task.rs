@@ -42,7 +42,7 @@ impl JoinError {
     }
 }
 
-/// Why a task gave no output, with the message and the payload of its panic. Whoever joins the task gets it as a [`JoinError`].
+/// Why a task gave no output, with the message and the payload of its panic. A join of the task returns it as a [`JoinError`].
 pub(crate) enum TaskFailure {
     Cancelled,
     Panicked(String, Box<dyn Any + Send>),
