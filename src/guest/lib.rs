@@ -81,7 +81,7 @@ use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Settings;
 pub use stormglass_kernel::{Executable, Exit, Image, Output};
 use stormglass_lab::sim::mistake;
-pub use stormglass_lab::{self as lab, Seeds, Sim, seeds};
+pub use stormglass_lab::{self as lab, FileSystemKind, Seeds, Sim, seeds};
 
 #[expect(deprecated, reason = "they stay for released tests")]
 pub use self::closures::{client, host, run, run_on};
@@ -171,7 +171,7 @@ impl Guest {
         self
     }
 
-    /// Lets the unsupported uses of a system call, such as `"io_uring_setup"`, fail with `ENOSYS` without failing the test.
+    /// Lets the unsupported uses of a system call, such as `"fork"`, fail with `ENOSYS` without failing the test.
     pub fn allow_unsupported(mut self, call: &str) -> Self {
         self.settings.allowed.insert(call.into());
         self

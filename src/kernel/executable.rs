@@ -5,15 +5,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_lab::Sim;
-use stormglass_lab::sim::mistake;
+use stormglass_lab::sim::{Reporter, mistake};
 
 use crate::linux::Kernel;
 use crate::settings::{Capture, Settings};
 use crate::{Exit, Image, reports};
 
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/// Lines at the end of an output in which the cause of a failure is looked for.
-const LAST_LINES: usize = 400;
 
 /// A Linux program for x86-64, static or dynamic, with its arguments, environment and files.
 ///
@@ -52,18 +50,6 @@ pub struct Output {
     pub stdout: String,
     /// Its standard error.
     pub stderr: String,
-}
-
-/// The line that most likely says why a program failed.
-fn cause(output: &str) -> Option<&str> {
-    let fatal =
-        ["panic: ", "fatal error: ", "Fatal error: ", " C | ", r#""level":"fatal""#, r#""level":"panic""#, "FATAL"];
-    let lines =
-        || output.lines().rev().take(LAST_LINES).filter(|line| !line.starts_with([' ', '\t']) && !line.is_empty());
-    let last_with = |words: &[&str]| lines().find(|line| words.iter().any(|word| line.contains(word)));
-    let line =
-        [&fatal[..], &["Error", "Exception"], &["ERROR"]].into_iter().find_map(last_with).or_else(|| lines().next())?;
-    Some(&line[..line.floor_char_boundary(400)])
 }
 
 impl Executable {
@@ -115,6 +101,14 @@ impl Executable {
         self
     }
 
+    /// Runs it as a user of its image, with that user's group, `HOME` and `USER`. See [`Image::with_user`].
+    pub fn user_named(self, name: &str) -> Self {
+        let Some(account) = self.settings.image.as_ref().and_then(|image| image.account(name)) else {
+            mistake(&format!("the image has no user {name:?}; add one with `Image::with_user`"));
+        };
+        self.user(account.ids[0], account.ids[1]).env("HOME", account.home).env("USER", name)
+    }
+
     /// Sets how many CPUs the program sees, from 1 to 64. The default is 2.
     pub fn cpus(mut self, cpus: u32) -> Self {
         self.settings.set_cpus(cpus);
@@ -148,7 +142,7 @@ impl Executable {
         self
     }
 
-    /// Lets the unsupported uses of a system call, such as `"inotify_init1"`, fail with `ENOSYS` without failing the test.
+    /// Lets the uses of a system call that would fail the test, such as `"clone"` with rare flags, fail with `ENOSYS`.
     pub fn allow_unsupported(mut self, call: &str) -> Self {
         if call.parse::<syscalls::Sysno>().is_err() {
             mistake(&format!("allow_unsupported: there is no system call {call:?}; use the name that the error gave"));
@@ -183,6 +177,7 @@ impl Executable {
                 let ended = match process.await {
                     // A JVM and a shell exit with 128 and the signal's number.
                     (Exit::Code(0 | 143) | Exit::Signal(libc::SIGTERM), true, _) => Ok(()),
+                    (exit, _, capture) if capture.excuses(exit, &reporter) => Ok(()),
                     (exit @ Exit::Code(0), ..) => Err(format!("{exit}\n  a server must stay in the foreground")),
                     (exit, _, capture) => Err(capture.failure(exit)),
                 };
@@ -220,30 +215,19 @@ impl Executable {
 }
 
 impl Capture {
+    /// Whether an exit code is the program's answer to a SIGTERM from outside. If so, that is counted.
+    pub fn excuses(&self, exit: Exit, reporter: &Reporter) -> bool {
+        let is_orderly = self.recent.is_orderly_stop(exit);
+        reporter.count("exit codes excused after SIGTERM", is_orderly.into());
+        is_orderly
+    }
+
     /// How a program ended, and the line that most likely says why.
     pub fn failure(&self, exit: Exit) -> String {
-        cause(&self.both.text()).map_or_else(|| exit.to_string(), |line| format!("{exit}\n  {line}"))
+        self.recent.cause().map_or_else(|| exit.to_string(), |line| format!("{exit}\n  {line}"))
     }
 }
 
 fn kernel(sim: &Sim) -> Rc<Kernel> {
     Kernel::of(sim).unwrap_or_else(|why| mistake(&why))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::cause;
-
-    #[test]
-    fn the_cause_is_the_most_severe_line() {
-        for (output, want) in [
-            ("ERROR slow\npanic: no commit\n\ngoroutine 1:\nmain.run()\n\tmain.go:3\n", Some("panic: no commit")),
-            ("Traceback:\n  File x\nValueError: lost\nbye\n", Some("ValueError: lost")),
-            ("ERROR Main: Fatal error: no port\nWARN onError\n", Some("ERROR Main: Fatal error: no port")),
-            ("starting\nno such key\n", Some("no such key")),
-            ("", None),
-        ] {
-            assert_eq!(cause(output), want);
-        }
-    }
 }

@@ -17,6 +17,7 @@ pub mod real;
 pub mod container;
 mod executable;
 mod image;
+mod last_words;
 #[doc(hidden)]
 pub mod reports;
 #[doc(hidden)]

@@ -10,6 +10,7 @@ use stormglass_lab::sim::mistake;
 
 use crate::Image;
 use crate::container::Container;
+use crate::last_words::LastWords;
 
 /// Of an output at least so many of the last bytes are kept.
 const KEPT: usize = 1 << 20;
@@ -146,6 +147,7 @@ pub struct Capture {
     /// Standard output, and standard error.
     pub streams: [Tail; 2],
     pub both: Tail,
+    pub recent: LastWords,
     /// Whether it stays out of the host's log.
     pub quiet: bool,
 }

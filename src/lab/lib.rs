@@ -79,6 +79,7 @@
 //! | [`Sim::partition`], [`Sim::partition_one_way`], [`Sim::isolate`], [`Sim::slow_link`], [`Sim::lossy_link`], [`Sim::reset_connections`] | inject network faults |
 //! | [`Sim::disk_full`], [`Sim::disk_stall`], [`Sim::disk_sync_error`], [`Sim::disk_fault`], [`Sim::wrong_clock`] | inject disk and clock faults |
 //! | [`Sim::storm`], [`Sim::storm_of`], [`Sim::heal`] | start a storm (random faults chosen by the seed); end all faults |
+//! | [`Sim::filesystem`], [`Sim::add_disk`] | choose what a power loss can undo; give a host another disk |
 //! | [`Sim::chance`] | get a seeded RNG |
 //! | [`Seeds::catch`] | check that the test detects a planted bug |
 //! | [`history`] | check linearizability against a register, map or queue |
@@ -130,8 +131,8 @@
 //!
 //! TCP with handshake, backpressure, half close, resets and retransmission; DNS; files; clocks with drift; SIGTERM. A
 //! power loss keeps synced data and a valid subset of the rest. A new or renamed file is durable only once its
-//! directory is synced: `File::open(dir)` and `sync_all`. The seed decides the task schedule, and time jumps to the
-//! next event.
+//! directory is synced: `File::open(dir)` and `sync_all`. [`FileSystemKind::Ext4`] loses less. The seed decides the task
+//! schedule, and time jumps to the next event.
 //!
 //! | of tokio | |
 //! |---|---|
@@ -185,7 +186,12 @@ mod compat;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::seeds::steering::{Findings, Reporting, Steering};
+    pub use crate::sim::excuse::CORRUPTIONS;
     pub use crate::sim::failure::{FailureKind, note_failure};
+    pub use crate::sim::gaps::{Gap, Gaps};
+    pub use crate::world::disk::page_cache::{Allocation, PageCache};
+    pub use crate::world::engine::glass::clocks::HostClocks;
+    pub use crate::world::engine::glass::net::sharing::{Reuse, SocketDetails};
 
     /// Sweeps, hunts, failure folders and shrinking, for every system under test.
     pub mod driver {
@@ -201,3 +207,5 @@ pub use seeds::session;
 pub use seeds::{Seeds, seeds};
 #[cfg(feature = "sim")]
 pub use sim::Sim;
+#[cfg(feature = "sim")]
+pub use world::disk::FileSystemKind;

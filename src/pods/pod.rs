@@ -131,7 +131,9 @@ impl Pod {
                     None => exit.to_string(),
                 };
                 let what = format!("ended at {:.3} with an error: {how}", sim.lab().now());
-                if !sim.excuses(container.client.process(), &what) {
+                let capture = container.settings.capture.as_ref().filter(|_| !out_of_memory);
+                let has_obeyed = capture.is_some_and(|capture| capture.excuses(exit, &sim.reporter()));
+                if !has_obeyed && !sim.excuses(container.client.process(), &what) {
                     fail(&format!("`{}` {what}", self.name));
                 }
             }

@@ -173,7 +173,7 @@ impl Linked {
             libc::SYS_tgkill => self.kill(a, c.int()).await,
             _ => self.process.call(thread, number, args).await,
         };
-        self.conclude(thread, number, args, result)
+        self.process.conclude(thread, number, args, result)
     }
 
     /// Serves what is no system call.

@@ -4,8 +4,10 @@
 mod archive;
 mod data;
 pub(crate) mod elf;
+mod packages;
 mod paths;
 pub(crate) mod tree;
+pub(crate) mod users;
 
 use std::fmt;
 use std::io;
@@ -26,6 +28,7 @@ use crate::settings::absolute;
 pub struct Image {
     tree: Arc<Tree>,
     config: Arc<Config>,
+    accounts: Vec<users::Account>,
     digest: Arc<OnceLock<String>>,
 }
 
@@ -52,7 +55,7 @@ fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
 
 impl Image {
     fn of(tree: Tree, config: Config) -> Self {
-        Self { tree: Arc::new(tree), config: Arc::new(config), digest: Arc::default() }
+        Self { tree: Arc::new(tree), config: Arc::new(config), accounts: Vec::new(), digest: Arc::default() }
     }
 
     /// A directory of this machine as `/`. Its symbolic links are resolved within it.
@@ -133,6 +136,9 @@ impl Image {
             let (mut hash, Config { entrypoint, arguments, environment, directory, user }) =
                 (Rolling::default(), &*self.config);
             self.tree.feed(&mut hash);
+            for account in &self.accounts {
+                hash.bytes(account.name.as_bytes());
+            }
             hash.bytes(serde_json::json!([entrypoint, arguments, environment, directory, user]).to_string().as_bytes());
             hash.digest().to_string()
         })

@@ -38,7 +38,7 @@ fn entry(path: &Path) -> io::Result<Option<Entry>> {
     Ok(Some(entry))
 }
 
-fn children(directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub fn children(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let entries = fs::read_dir(directory).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut paths: Vec<PathBuf> = entries.map_err(at(directory))?;
     paths.sort();
@@ -126,6 +126,24 @@ fn follow(tree: &mut Tree, path: &Path, links: usize) -> io::Result<PathBuf> {
         }
     }
     Ok(reached)
+}
+
+/// Adds what is at a path, and nothing that is below it or that it names. It leaves out what is missing, or is closed to this user.
+pub fn add_alone(tree: &mut Tree, path: &Path) -> io::Result<()> {
+    tree.require_room()?;
+    let Some((directory, name)) = path.parent().zip(path.file_name()) else { return Ok(()) };
+    if GENERATED.iter().any(|generated| path.starts_with(generated)) {
+        return Ok(());
+    }
+
+    let path = follow(tree, directory, 0)?.join(name);
+    match entry(&path) {
+        Ok(Some(entry)) if tree.get(text(&path)?).is_none() => tree.insert(text(&path)?, entry),
+        Ok(_) => {}
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => {}
+        Err(error) => return Err(at(&path)(error)),
+    }
+    Ok(())
 }
 
 fn is_generated(path: &Path) -> bool {

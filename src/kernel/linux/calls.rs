@@ -5,12 +5,13 @@ use std::rc::Rc;
 
 use libc::*;
 
+use super::credentials::Identity;
 use super::epoll::millis;
 use super::fs::Place;
 use super::io::Buffers;
 use super::process::Process;
 use super::time::read_span;
-use super::{Errno, Result, Unsupported};
+use super::{Result, gaps, require};
 use crate::Exit;
 use crate::real::{Arg, Mapping};
 
@@ -42,13 +43,25 @@ impl Process {
     }
 
     async fn descriptor_call(self: &Rc<Self>, number: i64, args: [Arg; 6]) -> Result {
-        let [a, b, c, d, e, _] = args;
+        let [a, b, c, d, e, f] = args;
         match number {
-            SYS_close => self.close(a.int()),
+            SYS_close => self.close_lingering(a).await,
+            SYS_preadv2 | SYS_pwritev2 => {
+                self.transfer_with_flags(number == SYS_pwritev2, a, Buffers::vector(b, c)?, d, f.int()).await
+            }
+            SYS_memfd_create => self.memfd_create(b.int() as u32),
+            SYS_inotify_init => self.inotify_init(0),
+            SYS_inotify_init1 => self.inotify_init(a.int()),
+            SYS_inotify_add_watch => self.inotify_add_watch(a, Place::path(b), c.int() as u32),
+            SYS_inotify_rm_watch => self.inotify_rm_watch(a, b.int()),
+            SYS_timerfd_gettime => self.timerfd_gettime(a, b.ptr()),
             SYS_close_range => self.close_range([a, b], c.int() as u32),
             SYS_dup => self.fcntl(a, F_DUPFD, Arg::ZERO).await,
             SYS_dup2 => self.duplicate_to(a, b.int(), 0),
-            SYS_dup3 => self.duplicate_to(a, b.int(), c.int()),
+            SYS_dup3 => {
+                require(a.int() != b.int(), EINVAL)?;
+                self.duplicate_to(a, b.int(), c.int())
+            }
             SYS_fcntl => self.fcntl(a, b.int(), c).await,
             SYS_ioctl => self.ioctl(a, b, c.ptr()),
             SYS_pipe => self.pipe(a.ptr(), 0),
@@ -92,18 +105,19 @@ impl Process {
             SYS_openat => self.open(at(a, b), c.int(), d).await,
             SYS_lseek => self.files.get(a)?.object.seek(b.long(), c.int()),
             SYS_sendfile => self.sendfile(a, b, c.ptr(), d.size()).await,
-            SYS_fsync | SYS_fdatasync => self.fsync(a).await,
-            SYS_sync => self.sync_all().await.or(Ok(0)),
-            SYS_syncfs => {
-                self.files.get(a)?;
-                self.sync_all().await
-            }
+            SYS_fsync | SYS_fdatasync => self.fsync(a, number == SYS_fdatasync).await,
+            SYS_sync => self.sync_all(None).await.or(Ok(0)),
+            SYS_syncfs => self.syncfs(a).await,
+            SYS_chroot => self.chroot(path(a)),
             SYS_ftruncate => self.ftruncate(a, b.long()).await,
             SYS_truncate => self.truncate(path(a), b.long()).await,
             SYS_fallocate => self.fallocate(a, b.int(), c.long(), d.long()).await,
             SYS_flock => self.flock(a, b.int()).await,
             // Advice, and a writeback that promises no durability.
-            SYS_fadvise64 | SYS_readahead | SYS_sync_file_range => self.files.get(a).map(|_| 0),
+            SYS_fadvise64 | SYS_readahead | SYS_sync_file_range => {
+                self.files.get(a)?;
+                self.ignore_call(number, args)
+            }
             SYS_getdents64 => self.getdents(a, b.ptr(), c.size()).await,
             SYS_stat => self.stat(path(a), 0, b.ptr()),
             SYS_lstat => self.stat(path(a), AT_SYMLINK_NOFOLLOW, b.ptr()),
@@ -123,6 +137,11 @@ impl Process {
             SYS_fchown => self.chown(Place::fd(a), 0, [b, c]),
             SYS_fchownat => self.chown(at(a, b), e.int(), [c, d]),
             SYS_utimensat => self.utimensat(if b == Arg::ZERO { Place::fd(a) } else { at(a, b) }, c.ptr(), d.int()),
+            SYS_utime => self.utime(path(a), b.ptr()),
+            SYS_utimes => self.utimes(path(a), b.ptr()),
+            SYS_futimesat => self.utimes(if b == Arg::ZERO { Place::fd(a) } else { at(a, b) }, c.ptr()),
+            SYS_mknod => self.mknod(path(a), b.int() as u32).await,
+            SYS_mknodat => self.mknod(at(a, b), c.int() as u32).await,
             SYS_mkdir => self.mkdir(path(a), b).await,
             SYS_mkdirat => self.mkdir(at(a, b), c).await,
             SYS_rmdir => self.unlink(path(a), AT_REMOVEDIR).await,
@@ -142,7 +161,7 @@ impl Process {
             SYS_fchdir => self.chdir(Place::fd(a)),
             SYS_umask => Ok(self.umask.replace(a.int() as u32 & 0o777) as usize),
             // `ls` and `cp` ask for them in passing.
-            SYS_getxattr..=SYS_flistxattr if self.settings.image.is_some() => Err(Errno(EOPNOTSUPP)),
+            SYS_getxattr..=SYS_flistxattr if self.settings.image.is_some() => Err(gaps::missing(number)),
             SYS_setxattr..=SYS_fremovexattr => self.lacks("extended attributes", EOPNOTSUPP),
             SYS_mmap => self.mmap(args),
             SYS_munmap => self.memory().unmap(Mapping::named(a, b)),
@@ -155,7 +174,8 @@ impl Process {
         }
     }
 
-    async fn process_call(self: &Rc<Self>, number: i64, [a, b, c, d, _, _]: [Arg; 6]) -> Result {
+    async fn process_call(self: &Rc<Self>, number: i64, args: [Arg; 6]) -> Result {
+        let [a, b, c, d, ..] = args;
         let wall = || self.clock(true);
         match number {
             SYS_clock_gettime => self.clock_gettime(a, b.ptr()),
@@ -179,25 +199,35 @@ impl Process {
             }
             SYS_getpid => Ok(self.pid as usize),
             SYS_getppid => Ok(self.parent_pid() as usize),
-            SYS_getuid | SYS_geteuid => Ok(self.user.get()[0] as usize),
-            SYS_getgid | SYS_getegid => Ok(self.user.get()[1] as usize),
-            SYS_getgroups => Ok(0),
+            SYS_getuid => Ok(self.ids(Identity::User).real as usize),
+            SYS_geteuid => Ok(self.ids(Identity::User).effective as usize),
+            SYS_getgid => Ok(self.ids(Identity::Group).real as usize),
+            SYS_getegid => Ok(self.ids(Identity::Group).effective as usize),
+            SYS_getgroups => self.getgroups(a.int(), b.ptr()),
+            SYS_adjtimex => self.adjtimex(a.ptr()),
+            SYS_clock_adjtime => self.adjtimex(b.ptr()),
             SYS_getcpu => a.ptr().give(0u32).and(b.ptr().give(0u32)),
             SYS_uname => self.uname(a.ptr()),
             SYS_sysinfo => self.sysinfo(a.ptr()),
-            SYS_getrusage => b.ptr().write([0u64; 18]).map(|()| 0),
+            SYS_getrusage => {
+                require((RUSAGE_CHILDREN..=RUSAGE_THREAD).contains(&a.int()), EINVAL)?;
+                b.ptr().write([0u64; 18]).map(|()| 0)
+            }
             SYS_getrlimit => self.prlimit(a, Arg::ZERO.ptr(), b.ptr()),
             SYS_setrlimit => self.prlimit(a, b.ptr(), Arg::ZERO.ptr()),
             SYS_prlimit64 => self.prlimit(b, c.ptr(), d.ptr()),
             SYS_sched_getaffinity => self.sched_getaffinity(b.size(), c.ptr()),
-            SYS_prctl => Self::prctl(a.int(), b.ptr(), c.size()),
-            // These tune the real machine, and change nothing that a program can see.
-            SYS_set_robust_list | SYS_rseq | SYS_sigaltstack | SYS_sched_setaffinity | SYS_setpriority => Ok(0),
-            SYS_mlock | SYS_munlock | SYS_mlockall | SYS_munlockall => Ok(0),
-            // As on an older kernel: glibc and std fall back to other calls.
-            SYS_clone3 | SYS_copy_file_range | SYS_splice | SYS_membarrier | SYS_pidfd_open => Err(Errno(ENOSYS)),
-            SYS_clone | SYS_fork | SYS_vfork | SYS_execve => Err(Unsupported("a child process")),
-            _ => Err(Unsupported("")),
+            SYS_prctl => self.prctl(args),
+            SYS_getpriority => Ok((20 - self.nice.get()) as usize),
+            SYS_setpriority => {
+                self.nice.set(c.int().clamp(-20, 19));
+                self.ignore_call(number, args)
+            }
+            // Only a linked guest gets here. The simulator's own thread does these for it.
+            SYS_rseq | SYS_sigaltstack => Ok(0),
+            SYS_set_robust_list | SYS_sched_setaffinity | SYS_ioprio_set | SYS_capset => self.ignore_call(number, args),
+            SYS_mlock | SYS_mlock2 | SYS_munlock | SYS_mlockall | SYS_munlockall => self.ignore_call(number, args),
+            _ => Err(gaps::missing(number)),
         }
     }
 }

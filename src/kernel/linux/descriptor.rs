@@ -7,10 +7,9 @@ use std::rc::Rc;
 use std::task::Waker;
 use std::time::Duration;
 
-use super::fs::File;
 use super::output::Output;
 use super::process::Process;
-use super::{Errno, INVALID, Result, Unsupported, require};
+use super::{Absent, Errno, INVALID, Result, require};
 use crate::real::{Arg, Ptr};
 use crate::reports::{self, Topic};
 
@@ -19,7 +18,8 @@ pub const LIMIT: i32 = 65_536;
 /// The first number that a linked guest gets. A `File` that a guest hands to the test must not close one of the test's own.
 const FIRST: i32 = 100;
 /// What `F_SETFL` can change.
-const CHANGEABLE: i32 = libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT | libc::O_NOATIME;
+const CHANGEABLE: i32 = libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT | libc::O_NOATIME | libc::O_ASYNC;
+const NO_SIGIO: &str = "`O_ASYNC`, which sends no SIGIO";
 
 /// What a descriptor refers to. A call that would block fails with `EAGAIN`.
 pub trait Object: Any {
@@ -46,6 +46,16 @@ pub trait Object: Any {
         Err(Errno(libc::ENOTTY))
     }
 
+    /// `SIOCOUTQ`.
+    fn unsent(&self) -> Result {
+        Err(Errno(libc::ENOTTY))
+    }
+
+    /// Its inode, if it shares that with another description.
+    fn inode(&self) -> Option<u32> {
+        None
+    }
+
     /// How long a read or a write may block.
     fn timeout(&self, _writing: bool) -> Option<Duration> {
         None
@@ -63,6 +73,10 @@ pub struct Description {
     pub flags: Cell<i32>,
     /// By which it was opened.
     pub path: Option<String>,
+    /// For what has no path.
+    pub inode: u32,
+    /// `F_SETOWN`.
+    signal_owner: Cell<i32>,
 }
 
 impl Description {
@@ -76,7 +90,8 @@ impl Description {
 
     /// Whether it was opened for writing, or for reading.
     pub fn allows(&self, writing: bool) -> bool {
-        self.flags.get() & libc::O_ACCMODE != if writing { libc::O_RDONLY } else { libc::O_WRONLY }
+        !self.has(libc::O_PATH)
+            && self.flags.get() & libc::O_ACCMODE != if writing { libc::O_RDONLY } else { libc::O_WRONLY }
     }
 }
 
@@ -86,15 +101,35 @@ pub struct Table {
     open: RefCell<BTreeMap<i32, (Rc<Description>, bool)>>,
     first: i32,
     pub limit: Cell<i32>,
+    last_inode: Rc<Cell<u32>>,
 }
 
 impl Table {
-    pub fn new(of_executable: bool) -> Self {
+    pub fn new(of_executable: bool, last_inode: Rc<Cell<u32>>) -> Self {
+        let first = if of_executable { 0 } else { FIRST };
+        let table = Self { open: RefCell::default(), first, limit: Cell::new(LIMIT), last_inode };
+
         let standard: [Box<dyn Object>; 3] =
             [Box::new(Device::Null), Box::new(Output::Standard), Box::new(Output::Error)];
-        let open = |object| (Rc::new(Description { object, flags: Cell::new(libc::O_RDWR), path: None }), false);
-        let open = RefCell::new((0..).zip(standard.map(open)).collect());
-        Self { open, first: if of_executable { 0 } else { FIRST }, limit: Cell::new(LIMIT) }
+        for (fd, object) in (0..).zip(standard) {
+            let path = (fd == 0).then(|| "/dev/null".into());
+            table.open.borrow_mut().insert(fd, (table.describe(object, libc::O_RDWR, path), false));
+        }
+        table
+    }
+
+    pub fn next_inode(&self) -> u32 {
+        self.last_inode.update(|last| last.wrapping_add(1));
+        self.last_inode.get()
+    }
+
+    fn describe(&self, object: Box<dyn Object>, flags: i32, path: Option<String>) -> Rc<Description> {
+        let inode = object.inode().unwrap_or_else(|| self.next_inode());
+        Rc::new(Description { object, flags: Cell::new(flags), path, inode, signal_owner: Cell::new(0) })
+    }
+
+    pub fn descriptions(&self) -> Vec<Rc<Description>> {
+        self.open.borrow().values().map(|(description, _)| description.clone()).collect()
     }
 
     pub fn get(&self, fd: Arg) -> Result<Rc<Description>> {
@@ -116,7 +151,7 @@ impl Table {
 
     pub fn add_at(&self, object: impl Object, flags: i32, path: Option<String>) -> Result {
         let kept = flags & !(libc::O_CLOEXEC | libc::O_CREAT | libc::O_EXCL | libc::O_TRUNC);
-        self.share(Rc::new(Description { object: Box::new(object), flags: Cell::new(kept), path }), flags)
+        self.share(self.describe(Box::new(object), kept, path), flags)
     }
 
     pub fn share(&self, description: Rc<Description>, flags: i32) -> Result {
@@ -211,7 +246,9 @@ impl Process {
     pub fn close(&self, fd: i32) -> Result {
         let (description, _) = self.files.open.borrow_mut().remove(&fd).ok_or(Errno(libc::EBADF))?;
         // POSIX: closing any descriptor of a file releases the process's record locks on it.
-        description.object_as::<File>().inspect(|file| self.kernel.locks.release_process(self.id, Some(file.id)));
+        if let Some(file) = description.lockable() {
+            self.kernel.locks.release_process(self.id, Some(file.id));
+        }
         Ok(0)
     }
 
@@ -260,18 +297,22 @@ impl Process {
             libc::F_GETFL => Ok(description.flags.get() as usize),
             libc::F_SETFL => {
                 description.flags.update(|flags| flags & !CHANGEABLE | argument.int() & CHANGEABLE);
+                if description.has(libc::O_ASYNC) { self.ignore(NO_SIGIO) } else { Ok(0) }
+            }
+            libc::F_SETOWN => {
+                description.signal_owner.set(argument.int());
                 Ok(0)
             }
+            libc::F_GETOWN => Ok(description.signal_owner.get() as usize),
             libc::F_GETLK
             | libc::F_SETLK
             | libc::F_SETLKW
             | libc::F_OFD_GETLK
             | libc::F_OFD_SETLK
             | libc::F_OFD_SETLKW => self.record_lock(&description, command, argument.ptr()).await,
-            libc::F_GETPIPE_SZ => Ok(super::pipe::PIPE_CAPACITY),
-            // As for a user who has used up `pipe-user-pages-soft`.
-            libc::F_SETPIPE_SZ => Err(Errno(libc::EPERM)),
-            _ => Err(Unsupported("this command")),
+            libc::F_GETPIPE_SZ => description.pipe_size(None),
+            libc::F_SETPIPE_SZ => description.pipe_size(Some(argument.int() as usize)),
+            _ => Err(Absent("", libc::EINVAL)),
         }
     }
 
@@ -286,17 +327,19 @@ impl Process {
         const INTERFACE: u64 = 0x89;
         let description = self.files.get(fd)?;
         match u64::from(request.int() as u32) {
-            libc::FIONBIO => {
-                let flag = if argument.read::<i32>()? == 0 { 0 } else { libc::O_NONBLOCK };
-                description.flags.update(|flags| flags & !libc::O_NONBLOCK | flag);
-                Ok(0)
+            request @ (libc::FIONBIO | libc::FIOASYNC) => {
+                let flag = if request == libc::FIONBIO { libc::O_NONBLOCK } else { libc::O_ASYNC };
+                let value = if argument.read::<i32>()? == 0 { 0 } else { flag };
+                description.flags.update(|flags| flags & !flag | value);
+                if value == libc::O_ASYNC { self.ignore(NO_SIGIO) } else { Ok(0) }
             }
+            libc::TIOCOUTQ => argument.write(description.object.unsent()? as i32).map(|()| 0),
             libc::FIONREAD => argument.write(description.object.available()? as i32).map(|()| 0),
             request @ (libc::FIOCLEX | libc::FIONCLEX) => self.set_close_on_exec(fd, request == libc::FIOCLEX),
             libc::FICLONE => Err(Errno(libc::EOPNOTSUPP)),
             request if request >> 8 & 0xff == TERMINAL => Err(Errno(libc::ENOTTY)),
             request if request >> 8 == INTERFACE => self.interface_request(request, argument),
-            _ => Err(Unsupported("this request")),
+            _ => Err(Absent("", libc::ENOTTY)),
         }
     }
 }

@@ -14,7 +14,7 @@ use libc::{EPOLLERR, EPOLLET, EPOLLHUP, EPOLLIN, EPOLLONESHOT};
 use stormglass_lab::base::lock;
 
 use super::descriptor::{Description, LIMIT, Object};
-use super::fs::{File, FixedFile};
+use super::fs::{Directory, File, FixedFile};
 use super::pipe::when;
 use super::process::Process;
 use super::wait::WaitQueue;
@@ -125,7 +125,9 @@ impl Process {
     pub fn epoll_ctl(&self, epoll: Arg, operation: i32, fd: Arg, event: Ptr) -> Result {
         let (own, description) = (self.files.get(epoll)?, self.files.get(fd)?);
         require(
-            description.object_as::<File>().is_none() && description.object_as::<FixedFile>().is_none(),
+            description.object_as::<File>().is_none()
+                && description.object_as::<FixedFile>().is_none()
+                && description.object_as::<Directory>().is_none(),
             libc::EPERM,
         )?;
         let epoll: &Epoll = own.object_as().filter(|_| !Rc::ptr_eq(&own, &description)).ok_or(INVALID)?;

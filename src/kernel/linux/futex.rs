@@ -8,8 +8,11 @@ use std::task::{Poll, Waker};
 
 use super::process::Process;
 use super::time::read_span;
-use super::{Errno, Result, Unsupported, require};
-use crate::real::Arg;
+use super::{Absent, Errno, Result, require};
+use crate::real::{Arg, Ptr};
+
+/// `ROBUST_LIST_LIMIT`.
+const LONGEST_ROBUST_LIST: usize = 2048;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
@@ -64,7 +67,50 @@ impl Process {
         })
     }
 
-    pub async fn futex(&self, [word, operation, value, limit, _, bits]: [Arg; 6]) -> Result {
+    /// Marks the robust futexes that a thread holds as it ends, and wakes a waiter of each. `head` is its `struct robust_list_head`.
+    pub(super) fn release_robust_futexes(&self, head: Ptr, thread: u32) -> Result<()> {
+        let [first, offset, being_changed] = head.read::<[u64; 3]>()?;
+        // The lowest bit of a link marks priority inheritance.
+        let entry_at = |link: u64| Arg::of(link & !1).ptr();
+
+        let mut entries = Vec::from_iter(entry_at(being_changed).given());
+        let mut next = entry_at(first);
+        while next != head
+            && entries.len() < LONGEST_ROBUST_LIST
+            && let Ok(link) = next.read()
+        {
+            entries.push(next);
+            next = entry_at(link);
+        }
+
+        for word in entries.into_iter().map(|entry| entry.add(offset as usize)) {
+            let value = word.read::<u32>()?;
+            if value & libc::FUTEX_TID_MASK == thread {
+                word.write(value & libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED)?;
+            }
+            self.wake_futex(word.address(), 1, u32::MAX);
+        }
+        Ok(())
+    }
+
+    /// The change of `FUTEX_WAKE_OP`. Returns whether the old value meets its condition.
+    fn change_futex(word: Ptr, code: i32) -> Result<bool> {
+        let old = word.read::<i32>()?;
+        let compared = code << 20 >> 20;
+        let mut operand = code << 8 >> 20;
+        if code >> 28 & libc::FUTEX_OP_OPARG_SHIFT != 0 {
+            operand = 1 << (operand & 31);
+        }
+
+        let results = [operand, old.wrapping_add(operand), old | operand, old & !operand, old ^ operand];
+        word.write(*results.get((code >> 28 & 7) as usize).ok_or(Errno(libc::ENOSYS))?)?;
+
+        let conditions =
+            [old == compared, old != compared, old < compared, old <= compared, old > compared, old >= compared];
+        conditions.get((code >> 24 & 15) as usize).copied().ok_or(Errno(libc::ENOSYS))
+    }
+
+    pub async fn futex(&self, [word, operation, value, limit, other, bits]: [Arg; 6]) -> Result {
         let command = operation.int() & libc::FUTEX_CMD_MASK;
         let bits = if matches!(command, libc::FUTEX_WAIT | libc::FUTEX_WAKE) { u32::MAX } else { bits.int() as u32 };
         let mut limit = match command {
@@ -81,11 +127,18 @@ impl Process {
                     u32::MAX,
                 ));
             }
-            _ => return Err(Unsupported("priority inheritance or FUTEX_WAKE_OP")),
+            libc::FUTEX_WAKE_OP => {
+                let others = if Self::change_futex(other.ptr(), bits as i32)? { limit.int().max(1) } else { 0 };
+                let woken = self.wake_futex(word.size(), value.int().max(1) as usize, u32::MAX);
+                return Ok(woken + self.wake_futex(other.size(), others as usize, u32::MAX));
+            }
+            _ => return Err(Absent("priority inheritance", libc::ENOSYS)),
         };
+
+        let mut wall_deadline = None;
         if command == libc::FUTEX_WAIT_BITSET {
-            let now = self.clock(operation.int() & libc::FUTEX_CLOCK_REALTIME != 0);
-            limit = limit.map(|deadline| deadline.saturating_sub(now));
+            wall_deadline = limit.filter(|_| operation.int() & libc::FUTEX_CLOCK_REALTIME != 0);
+            limit = limit.map(|deadline| deadline.saturating_sub(self.clock(false)));
         }
         require(word.ptr().read::<i32>()? == value.int(), libc::EAGAIN)?;
         if self.scheduler.temper.wakes_spuriously() {
@@ -99,6 +152,10 @@ impl Process {
             self.kernel.world.waiting_for("a lock or another thread");
             if waiter.woken.get() { Poll::Ready(0) } else { Poll::Pending }
         });
-        self.within(limit, woken).await?.ok_or(Errno(libc::ETIMEDOUT))
+        let ended = match wall_deadline {
+            Some(deadline) => self.interruptible(self.before_wall_time(deadline, woken)).await?,
+            None => self.within(limit, woken).await?,
+        };
+        ended.ok_or(Errno(libc::ETIMEDOUT))
     }
 }

@@ -10,12 +10,16 @@ use stormglass_lab::rt::time::sleep;
 use super::descriptor::Description;
 use super::fs::{File, FixedFile};
 use super::output::Output;
+use super::pipe::when;
 use super::process::Process;
-use super::{AGAIN, Errno, Result, require};
+use super::{AGAIN, Absent, Errno, Result, require};
 use crate::real::{Arg, Ptr};
 
 /// `IOV_MAX`.
 const MOST_BUFFERS: usize = 1024;
+
+/// A write to a pipe or a socket copies so many bytes at a time. It is more than the largest datagram.
+const WINDOW: usize = 256 << 10;
 
 /// The buffers of one call.
 pub enum Buffers {
@@ -54,6 +58,25 @@ impl Buffers {
                 parts.iter().try_for_each(|(at, len)| at.with_bytes(*len, |bytes| all.extend_from_slice(bytes)))?;
                 look(&all)
             }
+        }
+    }
+
+    /// At most `most` bytes, from `skip` on.
+    pub fn part(&self, mut skip: usize, mut most: usize) -> Self {
+        let mut cut = |at: Ptr, len: usize| {
+            let skipped = skip.min(len);
+            let taken = most.min(len - skipped);
+            skip -= skipped;
+            most -= taken;
+            (at.add(skipped), taken)
+        };
+
+        match self {
+            Self::One(at, len) => {
+                let (at, len) = cut(*at, *len);
+                Self::One(at, len)
+            }
+            Self::Several(parts) => Self::Several(parts.iter().map(|(at, len)| cut(*at, *len)).collect()),
         }
     }
 
@@ -148,11 +171,12 @@ impl Process {
         if let Some(file) = description.object_as::<FixedFile>() {
             return file.read_into(&buffers, offset);
         }
-        require(offset.is_none(), libc::ESPIPE)?;
+        if offset.is_some() {
+            description.object.seek(0, libc::SEEK_CUR)?;
+        }
         self.block_on(&description, Wait::READ, || buffers.scatter(0, |into| description.object.read(self, into))).await
     }
 
-    /// `write`, `pwrite` and their vectored forms.
     /// Adds the first `count` bytes to the kernel's checksum.
     pub(super) fn note_written(&self, bytes: &[u8], count: usize) {
         if self.settings.image.is_some() {
@@ -160,21 +184,57 @@ impl Process {
         }
     }
 
+    /// Gives `write` the bytes from `skip` on, until it takes no more. Returns how many it took.
+    pub(super) fn feed(&self, buffers: &Buffers, skip: usize, mut write: impl FnMut(&[u8]) -> Result) -> Result {
+        let mut taken = 0;
+        loop {
+            let window = buffers.part(skip + taken, WINDOW);
+            match window.gather(|bytes| write(bytes).inspect(|count| self.note_written(bytes, *count))) {
+                Ok(WINDOW) if skip + taken + WINDOW < buffers.len() => taken += WINDOW,
+                Ok(count) => return Ok(taken + count),
+                Err(_) if taken > 0 => return Ok(taken),
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// `preadv2` and `pwritev2`.
+    pub async fn transfer_with_flags(
+        &self,
+        writes: bool,
+        fd: Arg,
+        buffers: Buffers,
+        offset: Arg,
+        flags: i32,
+    ) -> Result {
+        if flags & !(libc::RWF_HIPRI | libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_APPEND) != 0 {
+            return Err(Absent("`RWF_NOWAIT` or a newer flag", libc::EOPNOTSUPP));
+        }
+
+        let offset = (offset.long() != -1).then_some(offset);
+        let description = self.files.get(fd)?;
+        match description.object_as::<File>() {
+            _ if !writes => self.read(fd, buffers, offset).await,
+            Some(file) if description.allows(true) => {
+                let syncs = when(flags & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0, libc::O_DSYNC);
+                let appends = when(flags & libc::RWF_APPEND != 0, libc::O_APPEND);
+                file.write_from(self, &buffers, offset, description.flags.get() | syncs | appends).await
+            }
+            _ => self.write(fd, buffers, offset).await,
+        }
+    }
+
+    /// `write`, `pwrite` and their vectored forms.
     pub async fn write(&self, fd: Arg, buffers: Buffers, offset: Option<Arg>) -> Result {
         let description = self.files.get(fd)?;
         require(description.allows(true), libc::EBADF)?;
         if let Some(file) = description.object_as::<File>() {
             return file.write_from(self, &buffers, offset, description.flags.get()).await;
         }
-        require(offset.is_none(), libc::ESPIPE)?;
-        let write = |done: usize| {
-            buffers.gather(|bytes| {
-                description
-                    .object
-                    .write(self, &bytes[done..])
-                    .inspect(|count| self.note_written(&bytes[done..], *count))
-            })
-        };
+        if offset.is_some() {
+            description.object.seek(0, libc::SEEK_CUR)?;
+        }
+        let write = |done: usize| self.feed(&buffers, done, |bytes| description.object.write(self, bytes));
         let written = self.transfer(&description, Wait::WRITE, buffers.len(), write).await;
 
         // A fault may wait for this line of output, and must come before the next call.

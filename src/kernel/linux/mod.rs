@@ -1,14 +1,17 @@
 //! The kernel of guests: each system call as a function on the world's engine and disks. It has no unsafe code.
 //!
-//! It follows Linux on x86-64. What it lacks is [`Error::Unsupported`]: that fails the test by name, and never reaches the machine.
+//! It follows Linux on x86-64. What it lacks never reaches the machine; `gaps.rs` says what happens then.
 
 mod calls;
+mod credentials;
 mod descriptor;
 mod epoll;
 mod exe;
 mod fs;
 mod futex;
+mod gaps;
 mod io;
+mod ipc;
 mod memory;
 mod names;
 mod output;
@@ -31,7 +34,7 @@ use stormglass_lab::sim::Reporter;
 use stormglass_lab::world::disk::Disks;
 use stormglass_lab::world::engine::World;
 
-pub use self::Error::{Errno, Unsupported};
+pub use self::Error::{Absent, Errno, Unsupported};
 pub use self::process::{Body, Process, Program};
 pub use self::socket::encode_address;
 use crate::container::Container;
@@ -41,7 +44,9 @@ use crate::reports::Reports;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Error {
     Errno(i32),
-    /// The simulator lacks this part of the call.
+    /// The simulator lacks this part of the call, and fails with this errno, as a Linux without it does.
+    Absent(&'static str, i32),
+    /// The simulator lacks this part of the call, and no Linux does. To go on would falsify the result.
     Unsupported(&'static str),
 }
 
@@ -60,7 +65,7 @@ impl Error {
     /// What the program is told.
     pub const fn errno(self) -> i32 {
         match self {
-            Errno(errno) => errno,
+            Errno(errno) | Absent(_, errno) => errno,
             Unsupported(_) => libc::ENOSYS,
         }
     }
@@ -84,6 +89,13 @@ pub struct Kernel {
     pub reporter: Reporter,
     /// The last ID given to a thread or an open file.
     last_id: Cell<u32>,
+    /// The last inode given to a pipe, a socket or their like.
+    last_inode: Rc<Cell<u32>>,
+    /// Seeds the order of names in directories, and the boot IDs.
+    salt: u64,
+    ipc: ipc::Namespaces,
+    named_pipes: pipe::NamedPipes,
+    watchers: fs::Watchers,
     futexes: futex::Futexes,
     locks: fs::Locks,
     mirrors: fs::Mirrors,
@@ -127,6 +139,11 @@ impl Kernel {
             disks: sim.lab().disks.clone(),
             reporter: sim.reporter(),
             last_id: Cell::new(1),
+            last_inode: Rc::default(),
+            salt: sim.chance("kernel").bits(),
+            ipc: ipc::Namespaces::default(),
+            named_pipes: pipe::NamedPipes::default(),
+            watchers: fs::Watchers::default(),
             futexes: futex::Futexes::default(),
             locks: fs::Locks::default(),
             mirrors: fs::Mirrors::default(),

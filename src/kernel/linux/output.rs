@@ -73,6 +73,7 @@ impl Process {
         let line = String::from_utf8_lossy(&line);
         if let Some(capture) = &self.settings.capture {
             [&capture.streams[output as usize], &capture.both].into_iter().for_each(|tail| tail.push(&line));
+            capture.recent.push(self.kernel.world.world_now(), &plain(&line));
             if capture.quiet {
                 return;
             }

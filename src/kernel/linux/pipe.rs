@@ -1,25 +1,28 @@
-//! Pipes and `eventfd`.
+//! Pipes, named pipes and `eventfd`.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::Read;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::task::Waker;
 
 use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT};
+use stormglass_lab::world::disk::FileId;
 
-use super::descriptor::Object;
+use super::descriptor::{Description, Object};
 use super::process::Process;
 use super::wait::WaitQueue;
-use super::{AGAIN, INVALID, Result, require};
+use super::{AGAIN, Errno, INVALID, Result, require};
 use crate::real::Ptr;
 
-pub const PIPE_CAPACITY: usize = 64 << 10;
+const PIPE_CAPACITY: usize = 64 << 10;
+/// `fs.pipe-max-size`.
+const LARGEST_PIPE: usize = 1 << 20;
 
 /// Bytes on their way within a host: a pipe, or one direction of a Unix stream.
 pub struct Channel {
     bytes: RefCell<VecDeque<u8>>,
-    capacity: usize,
+    capacity: Cell<usize>,
     pub reader_gone: Cell<bool>,
     pub writer_gone: Cell<bool>,
     pub readers: WaitQueue,
@@ -29,7 +32,14 @@ pub struct Channel {
 impl Channel {
     pub fn new(capacity: usize, readers: WaitQueue, writers: WaitQueue) -> Rc<Self> {
         let (reader_gone, writer_gone) = (Cell::new(false), Cell::new(false));
-        Rc::new(Self { bytes: RefCell::default(), capacity, reader_gone, writer_gone, readers, writers })
+        Rc::new(Self {
+            bytes: RefCell::default(),
+            capacity: Cell::new(capacity),
+            reader_gone,
+            writer_gone,
+            readers,
+            writers,
+        })
     }
 
     pub fn len(&self) -> usize {
@@ -38,7 +48,7 @@ impl Channel {
 
     /// Whether a write of `PIPE_BUF` bytes, which is atomic, fits.
     pub fn has_room(&self) -> bool {
-        self.len() + libc::PIPE_BUF <= self.capacity
+        self.len() + libc::PIPE_BUF <= self.capacity.get()
     }
 
     pub fn read(&self, into: &mut [u8], peek: bool) -> Result {
@@ -59,7 +69,7 @@ impl Channel {
 
     pub fn write(&self, bytes: &[u8]) -> Result {
         require(!self.reader_gone.get() && !self.writer_gone.get(), libc::EPIPE)?;
-        let count = bytes.len().min(self.capacity - self.len());
+        let count = bytes.len().min(self.capacity.get() - self.len());
         require(count == bytes.len() || self.has_room(), libc::EAGAIN)?;
         self.bytes.borrow_mut().extend(&bytes[..count]);
         self.readers.wake();
@@ -74,14 +84,93 @@ impl Channel {
     }
 }
 
-struct PipeEnd {
+/// The descriptions that read a pipe, or those that write it.
+#[derive(Default)]
+struct Side {
+    open: Cell<u32>,
+    ever_opened: Cell<u64>,
+}
+
+struct Pipe {
     channel: Rc<Channel>,
-    writer: bool,
+    inode: u32,
+    /// The readers, and the writers.
+    sides: [Side; 2],
+}
+
+/// The named pipes that are open.
+#[derive(Default)]
+pub struct NamedPipes(RefCell<BTreeMap<FileId, Weak<Pipe>>>);
+
+struct PipeEnd {
+    pipe: Rc<Pipe>,
+    reads: bool,
+    writes: bool,
+    /// The writers that had come and gone when it was opened. They are no hang-up to it.
+    earlier_writers: u64,
+}
+
+impl Pipe {
+    fn new(inode: u32) -> Rc<Self> {
+        let channel = Channel::new(PIPE_CAPACITY, WaitQueue::default(), WaitQueue::default());
+        Rc::new(Self { channel, inode, sides: Default::default() })
+    }
+
+    fn open(self: &Rc<Self>, flags: i32) -> PipeEnd {
+        let [_, writers] = &self.sides;
+        let end = PipeEnd {
+            pipe: self.clone(),
+            reads: flags & libc::O_ACCMODE != libc::O_WRONLY,
+            writes: flags & libc::O_ACCMODE != libc::O_RDONLY,
+            earlier_writers: writers.ever_opened.get() - u64::from(writers.open.get()),
+        };
+
+        end.count(|side| {
+            side.open.update(|open| open + 1);
+            side.ever_opened.update(|opened| opened + 1);
+        });
+        end
+    }
+}
+
+impl PipeEnd {
+    /// Changes the counts of its sides, and tells the other ends.
+    fn count(&self, change: impl Fn(&Side)) {
+        let Pipe { channel, sides: [readers, writers], .. } = &*self.pipe;
+        if self.reads {
+            change(readers);
+        }
+        if self.writes {
+            change(writers);
+        }
+
+        channel.reader_gone.set(readers.open.get() == 0);
+        channel.writer_gone.set(writers.open.get() == 0);
+        channel.readers.wake();
+        channel.writers.wake();
+    }
 }
 
 impl Drop for PipeEnd {
     fn drop(&mut self) {
-        self.channel.close(self.writer);
+        self.count(|side| side.open.update(|open| open - 1));
+    }
+}
+
+impl Description {
+    /// `F_GETPIPE_SZ`, or `F_SETPIPE_SZ`.
+    pub fn pipe_size(&self, wanted: Option<usize>) -> Result {
+        let channel = &self.object_as::<PipeEnd>().ok_or(Errno(libc::EBADF))?.pipe.channel;
+
+        if let Some(wanted) = wanted {
+            require(wanted <= LARGEST_PIPE, libc::EPERM)?;
+            let size = wanted.next_power_of_two().max(libc::PIPE_BUF);
+            require(size >= channel.len(), libc::EBUSY)?;
+
+            channel.capacity.set(size);
+            channel.writers.wake();
+        }
+        Ok(channel.capacity.get())
     }
 }
 
@@ -92,26 +181,35 @@ pub const fn when(condition: bool, event: i32) -> i32 {
 
 impl Object for PipeEnd {
     fn events(&self, waker: &Waker) -> i32 {
-        let channel = &self.channel;
-        if self.writer {
+        let Pipe { channel, sides: [_, writers], .. } = &*self.pipe;
+        let mut events = 0;
+
+        if self.writes {
             channel.writers.add(waker);
-            when(channel.has_room(), EPOLLOUT) | when(channel.reader_gone.get(), EPOLLERR)
-        } else {
-            channel.readers.add(waker);
-            when(channel.len() > 0, EPOLLIN) | when(channel.writer_gone.get(), EPOLLHUP)
+            events |= when(channel.has_room(), EPOLLOUT) | when(channel.reader_gone.get(), EPOLLERR);
         }
+        if self.reads {
+            channel.readers.add(waker);
+            let has_hung_up = channel.writer_gone.get() && writers.ever_opened.get() > self.earlier_writers;
+            events |= when(channel.len() > 0, EPOLLIN) | when(has_hung_up, EPOLLHUP);
+        }
+        events
+    }
+
+    fn inode(&self) -> Option<u32> {
+        Some(self.pipe.inode)
     }
 
     fn read(&self, _: &Process, into: &mut [u8]) -> Result {
-        self.channel.read(into, false)
+        self.pipe.channel.read(into, false)
     }
 
     fn write(&self, _: &Process, bytes: &[u8]) -> Result {
-        self.channel.write(bytes)
+        self.pipe.channel.write(bytes)
     }
 
     fn available(&self) -> Result {
-        Ok(self.channel.len())
+        Ok(self.pipe.channel.len())
     }
 
     fn mode(&self) -> u32 {
@@ -152,10 +250,39 @@ impl Object for EventFd {
 
 impl Process {
     pub fn pipe(&self, into: Ptr, flags: i32) -> Result {
-        let channel = Channel::new(PIPE_CAPACITY, WaitQueue::default(), WaitQueue::default());
-        let reader = self.files.add(PipeEnd { channel: channel.clone(), writer: false }, flags | libc::O_RDONLY)?;
-        let writer = self.files.add(PipeEnd { channel, writer: true }, flags | libc::O_WRONLY)?;
+        require(flags & !(libc::O_CLOEXEC | libc::O_NONBLOCK) == 0, libc::EINVAL)?;
+        let pipe = Pipe::new(self.files.next_inode());
+
+        let reader = self.files.add(pipe.open(libc::O_RDONLY), flags | libc::O_RDONLY)?;
+        let writer = self.files.add(pipe.open(libc::O_WRONLY), flags | libc::O_WRONLY);
+        let writer = writer.inspect_err(|_| _ = self.close(reader as i32))?;
         into.write([reader as i32, writer as i32]).map(|()| 0)
+    }
+
+    /// Opens a description's pipe again, if it has one.
+    pub(super) fn reopen_pipe(&self, description: &Description, flags: i32) -> Option<Result> {
+        description.object_as::<PipeEnd>().map(|end| self.files.add(end.pipe.open(flags), flags))
+    }
+
+    /// It waits for the other side, as fifo(7) says.
+    pub(super) async fn open_named_pipe(&self, file: FileId, flags: i32, path: String) -> Result {
+        let all = &self.kernel.named_pipes.0;
+        all.borrow_mut().retain(|_, pipe| pipe.strong_count() > 0);
+        let pipe =
+            all.borrow().get(&file).and_then(Weak::upgrade).unwrap_or_else(|| Pipe::new(self.files.next_inode()));
+        all.borrow_mut().insert(file, Rc::downgrade(&pipe));
+
+        let end = pipe.open(flags);
+        let other = &pipe.sides[usize::from(end.reads)];
+
+        if other.open.get() == 0 && flags & libc::O_NONBLOCK != 0 {
+            require(end.reads, libc::ENXIO)?;
+        } else if other.open.get() == 0 {
+            let before = other.ever_opened.get();
+            let opened = || require(other.ever_opened.get() > before, libc::EAGAIN);
+            self.retry(&pipe.channel.readers, "the other end of a named pipe", None, opened).await?;
+        }
+        self.files.add_at(end, flags, Some(path))
     }
 
     pub fn eventfd(&self, count: i32, flags: i32) -> Result {

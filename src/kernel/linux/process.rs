@@ -2,23 +2,25 @@
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
 
-use stormglass_lab::base::{HostId, ProcessId, Stream};
+use stormglass_lab::base::{HostId, ProcessId, SimTime, Stream};
 use stormglass_lab::trace::Kind;
 use stormglass_lab::world::engine::glass::net::Owner;
 
+use super::credentials::Credentials;
 use super::descriptor::Table;
+use super::fs::Location;
 use super::memory::Memory;
 use super::names::call_name;
 use super::output::Lines;
 use super::schedule::Scheduler;
 use super::wait::WaitQueue;
-use super::{Errno, Error, Kernel, Result};
+use super::{Errno, Kernel, Result};
 use crate::Exit;
 use crate::container::Container;
 use crate::real::Arg;
@@ -64,9 +66,19 @@ pub struct Process {
     pub scheduler: Scheduler,
     pub(super) files: Table,
     pub(super) memory: RefCell<Rc<Memory>>,
-    pub(super) directory: RefCell<String>,
+    pub(super) directory: Location,
+    /// What `chroot` has set; empty for `/`. Resolved paths begin with it.
+    pub(super) root: RefCell<String>,
     pub(super) umask: Cell<u32>,
-    pub(super) user: Cell<[u32; 2]>,
+    pub(super) credentials: RefCell<Credentials>,
+    /// The host's monotonic time at its boot.
+    pub(super) booted: SimTime,
+    /// Since when its shared mappings may have stores that the disk has not seen.
+    pub(super) stores_since: Cell<Option<SimTime>>,
+    /// The absent features that its log has named.
+    pub(super) reported_gaps: RefCell<BTreeSet<String>>,
+    /// It is kept, and has no effect.
+    pub(super) nice: Cell<i32>,
     /// The soft and hard limits that it has set.
     pub(super) limits: RefCell<BTreeMap<u32, [u64; 2]>>,
     pub program: RefCell<Program>,
@@ -95,11 +107,16 @@ impl Process {
             container: container
                 .unwrap_or_else(|| kernel.containers.borrow_mut().entry(owner.host).or_default().clone()),
             scheduler: Scheduler::new(stream("guest/schedule"), stream("guest/temper"), settings.image.is_some()),
-            files: Table::new(settings.image.is_some()),
+            files: Table::new(settings.image.is_some(), kernel.last_inode.clone()),
             memory: RefCell::default(),
-            directory: RefCell::new(settings.directory.clone()),
+            directory: Location::new(settings.directory.clone(), None),
+            root: RefCell::default(),
             umask: Cell::new(0o022),
-            user: Cell::new(settings.user),
+            credentials: RefCell::new(Credentials::new(settings.user)),
+            booted: kernel.clocks_of(owner.host).map(|clocks| clocks.booted()).unwrap_or_default(),
+            stores_since: Cell::new(None),
+            reported_gaps: RefCell::default(),
+            nice: Cell::new(0),
             limits: RefCell::default(),
             program: RefCell::default(),
             entropy: RefCell::new(stream("guest/entropy")),
@@ -180,34 +197,17 @@ impl Process {
         .await
     }
 
-    /// Logs a call if that is wanted, and fails the test for an unsupported one. Returns what the thread gets.
-    pub fn conclude(&self, thread: u32, number: i64, args: [Arg; 6], result: Result) -> i64 {
+    /// Logs a call if that is wanted, and reports a feature that it lacked. Returns what the thread gets.
+    pub fn conclude(self: &Rc<Self>, thread: u32, number: i64, args: [Arg; 6], result: Result) -> i64 {
         if self.settings.strace {
             let args = args.map(|arg| format!("{:#x}", arg.size()))[..4].join(", ");
             self.tell("call", format!("[{thread}] {}({args}) = {result:?}", call_name(number)));
         }
-        if let Err(Error::Unsupported(part)) = result {
-            let (name, host) = (call_name(number), self.host_name());
-            let which = match number {
-                libc::SYS_setsockopt | libc::SYS_getsockopt => {
-                    format!(" (level {}, name {})", args[1].int(), args[2].int())
-                }
-                libc::SYS_ioctl | libc::SYS_fcntl => format!(" ({:#x})", args[1].int()),
-                libc::SYS_prctl => format!(" ({})", args[0].int()),
-                _ => String::new(),
-            };
-            let call = format!("`{name}`{}{part}{which}", if part.is_empty() { "" } else { " with " });
-            self.tell("unsupported", call.clone());
-            if !self.settings.allowed.contains(&name) {
-                let program =
-                    self.settings.image.as_ref().map(|_| format!(" It was running {}.", self.program.borrow().path));
-                let program = program.unwrap_or_default();
-                self.kernel.reporter.mistake(format!(
-                    "`{host}` called {call}, which is not simulated.{program} If the program can do without it, \
-                     `allow_unsupported({name:?})`, or `allow_unsupported: [{name}]` in a scenario, lets the call fail with ENOSYS"
-                ));
-            }
+        if let Err(error) = result {
+            self.report_gap(number, args, error);
         }
+
+        self.expect_stores();
         result.map_or_else(|error| -i64::from(error.errno()), |value| value as i64)
     }
 
@@ -217,11 +217,17 @@ impl Process {
             return;
         }
         self.exit.set(Some(exit));
+        if let Some(capture) = &self.settings.capture {
+            capture.recent.note_end_of_process(exit);
+        }
+
         self.flush_lines();
         self.body.stop(self);
+        self.collect_stores();
         drop(self.memory.take());
         self.files.clear();
         self.kernel.locks.release_process(self.id, None);
+        self.undo_semaphores();
         self.ended.wake();
     }
 }

@@ -1,9 +1,14 @@
 //! Waiting: for a change of an object, and for a time.
 
+use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
-use std::task::{Wake, Waker};
+use std::task::{Poll, Wake, Waker};
+use std::time::Duration;
 
 use stormglass_lab::base::lock;
+
+use super::process::Process;
+use super::{AGAIN, Result};
 
 /// Wakes those who wait for an object to change, each once. It is a waker itself, for the engine's sockets and timers.
 #[derive(Default, Clone)]
@@ -37,5 +42,26 @@ impl WaitQueue {
 
     pub fn waker(&self) -> Waker {
         self.0.clone().into()
+    }
+}
+
+impl Process {
+    /// Repeats `attempt` at each change of `queue` while it fails with `EAGAIN`, for at most `limit`. `what` is for the deadlock report.
+    pub(super) async fn retry<T>(
+        &self,
+        queue: &WaitQueue,
+        what: &'static str,
+        limit: Option<Duration>,
+        mut attempt: impl FnMut() -> Result<T>,
+    ) -> Result<T> {
+        let attempts = poll_fn(|cx| match attempt() {
+            Err(AGAIN) => {
+                queue.add(cx.waker());
+                self.kernel.world.waiting_for(what);
+                Poll::Pending
+            }
+            other => Poll::Ready(other),
+        });
+        self.within(limit, attempts).await?.unwrap_or(Err(AGAIN))
     }
 }

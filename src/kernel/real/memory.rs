@@ -189,6 +189,17 @@ impl Ptr {
     }
 }
 
+/// The next range of a real file that is no hole, from `start` on.
+pub fn next_data(file: &File, start: usize) -> Option<std::ops::Range<usize>> {
+    // SAFETY: the call takes numbers.
+    let seek = |from, whence: i32| {
+        checked(unsafe { raw(libc::SYS_lseek, [file.as_raw_fd() as usize, from, whence as usize, 0, 0, 0]) })
+    };
+
+    let start = seek(start, libc::SEEK_DATA).ok()?;
+    Some(start..seek(start, libc::SEEK_HOLE).ok()?)
+}
+
 /// An unused address for a mapping of a linked guest, the same in every run.
 pub fn suggest(len: usize) -> usize {
     thread_local!(static NEXT: Cell<usize> = const { Cell::new(MAPPINGS) });
@@ -210,6 +221,11 @@ impl Mapping {
 
     pub(crate) const fn len(self) -> usize {
         self.end - self.start
+    }
+
+    /// Its part of another range, which it overlaps.
+    pub(crate) fn within(self, other: Self) -> Self {
+        Self { start: self.start.max(other.start), end: self.end.min(other.end) }
     }
 
     /// `mmap`, of anonymous memory or of `file`.

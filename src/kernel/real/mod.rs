@@ -18,7 +18,7 @@ use stormglass_lab::rt::backend::Engine;
 
 pub use self::branch::{cpu_model, fork_simulator};
 pub use self::cpuid::never_trap_cpuid;
-pub use self::memory::{Arg, Mapping, Plain, Ptr, suggest};
+pub use self::memory::{Arg, Mapping, Plain, Ptr, next_data, suggest};
 pub use self::space::{Context, LIMIT, Space, Turn, VDSO, register};
 use crate::linux::{Errno, Result};
 

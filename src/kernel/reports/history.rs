@@ -198,8 +198,20 @@ impl Operations {
     }
 
     pub fn check(&self, reporter: &Reporter) {
+        /// Fewer successful operations than this get a warning. So do fewer than half of all.
+        const FEW: u64 = 10;
+
         let problems = match self.verdict() {
-            Ok(counts) => return counts.into_iter().for_each(|(what, count)| reporter.count(what, count)),
+            Ok([(all_name, all), (succeeded_name, succeeded)]) => {
+                reporter.count(all_name, all);
+                reporter.count(succeeded_name, succeeded);
+
+                if 2 * succeeded < all || (1..FEW).contains(&succeeded) {
+                    reporter.count("runs with few successes", 1);
+                    reporter.warn("few operations succeeded, so a pass shows little; raise `for`, or lower the storm's `faults_per_minute`".into());
+                }
+                return;
+            }
             Err(problems) => problems,
         };
 

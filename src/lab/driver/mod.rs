@@ -9,6 +9,7 @@
 //! | `repeat` | runs a seed again, and compares the two runs |
 //! | `folder` | failure folders |
 //! | `failure` | shrinks and explains one failure |
+//! | `ext4` | says whether a failure shows on ext4 too |
 //! | `merge` | joins hunts and shards |
 //! | `command` | quotes the commands that reports print |
 //! | `known` | lists of known bugs |
@@ -19,6 +20,7 @@
 
 mod command;
 mod execution;
+mod ext4;
 mod failure;
 mod folder;
 mod header;
@@ -33,6 +35,7 @@ mod tests;
 
 pub use command::shell_word;
 pub use execution::{Execution, Finished, sweep};
+pub use ext4::OnExt4;
 pub use failure::{Effort, Failure, Need, Shrunk};
 pub use folder::{FailureFiles, File, Folders, Readme, report_shrunk};
 pub use header::{Header, SystemKind};

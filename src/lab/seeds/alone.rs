@@ -59,6 +59,9 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         .map(|text| serde_json::from_str(&text).unwrap_or_else(|error| mistake(&format!("{VARIATION}: {error}"))));
     let mut session = Session::varied(Seed(request.seed), trace, report.is_some(), variation, |line| say(&line));
     session.sim.storms.borrow_mut().replay = request.plan.as_ref().map(|plan| plan.steps.clone());
+    if let Some(attempt) = env::parsed(env::EXT4_ATTEMPT) {
+        session.sim.lab().disks.attempt_on_ext4(attempt);
+    }
     session.cut(&env::cuts());
     request.plan.iter().for_each(|plan| session.cut(&plan.cuts));
     let _log = WorldLog::hear(heard(type_name_of_val(&test)));

@@ -21,6 +21,8 @@ pub(super) const TRACE: &str = "STORMGLASS_TRACE";
 pub(super) const REPORT: &str = "STORMGLASS_REPORT";
 /// Set for child processes; also the word before their answer.
 pub(super) const ANSWER: &str = "STORMGLASS_ANSWER";
+/// The number of an attempt to repeat a failure on ext4.
+pub(super) const EXT4_ATTEMPT: &str = "STORMGLASS_EXT4_ATTEMPT";
 
 /// The spin loops that earlier starts of this run have found.
 const CUTS: &str = "STORMGLASS_CUTS";

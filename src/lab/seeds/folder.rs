@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::plan::Plan;
 use super::system::Test;
-use crate::driver::{Effort, Ending, Failure, report_shrunk};
+use crate::driver::{Effort, Ending, Failure, OnExt4, report_shrunk};
 use crate::harness::search::failures::{self, REPORT};
 use crate::harness::search::hunt::{Hunt, Limits};
 use crate::harness::search::{child, files};
@@ -46,6 +46,10 @@ pub(super) fn finish(test: &Test<'_>, folder: &Path, signature: &str, time: Dura
     }
     for need in failure.explain(&run.outcome, &effort).unwrap_or_default() {
         let _ = writeln!(text, "  It fails only if `{}` comes{}.", need.step, need.window);
+    }
+
+    if run.outcome.answer.has_used_posix {
+        let _ = writeln!(text, "{}", OnExt4::find(signature, |attempt| test.replay_on_ext4(&path, attempt)));
     }
 
     let command = test.call.selector() + &replay(test.name, &path);

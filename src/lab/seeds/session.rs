@@ -18,6 +18,7 @@ use crate::harness::variation::Branch;
 use crate::markers;
 use crate::rt::interpose;
 use crate::sim::failure::{FailureKind, take_kind};
+use crate::sim::gaps::Gaps;
 pub use crate::sim::machine::Machine;
 use crate::sim::planned::Planned;
 pub use crate::sim::tally::StormTally;
@@ -63,6 +64,10 @@ pub struct Answer {
     pub(super) known: BTreeMap<String, u64>,
     #[serde(default)]
     pub(super) missed_steps: Vec<String>,
+    #[serde(default)]
+    pub(super) gaps: Gaps,
+    #[serde(default)]
+    pub(super) has_used_posix: bool,
 }
 
 impl Answer {
@@ -193,6 +198,8 @@ impl Session {
             kind: take_kind(failure.as_ref().map(|(_, message)| message.as_str())),
             known: sim.known.take().map(|known| known.seen).unwrap_or_default(),
             missed_steps: storms.missed,
+            gaps: sim.reporter.gaps(),
+            has_used_posix: sim.lab().disks.has_used_posix(),
             failure,
             warnings: sim.reporter.take_warnings(),
             counts: sim.reporter.counts(),

@@ -12,6 +12,7 @@ use crate::base::Seed;
 use crate::harness::search::probe::Feedback;
 use crate::harness::variation::Branch;
 use crate::sim::failure::{FailureKind, KnownBugs};
+use crate::sim::gaps::{Gap, Gaps};
 use crate::sim::planned::Planned;
 use crate::sim::tell::mistake;
 use crate::sim::{Reporter, Sim};
@@ -32,6 +33,12 @@ pub trait Steering {
 
     /// Puts these steps before those of the first storm that the seed draws. `drawn_for` shortens the drawn part.
     fn open_with(&self, steps: &[Value], drawn_for: Option<Duration>);
+
+    /// Sets the rate of the drawn faults, and whether they hit only a minority of the servers.
+    fn limit_storm(&self, faults_per_minute: Option<u32>, spares_majority: bool);
+
+    /// Makes this run one of the attempts to repeat a failure on ext4, which are counted from 1. Call it before [`Session::reseed`].
+    fn attempt_on_ext4(&self, attempt: u64);
 
     /// From now on, the failures with these signatures are counted, and the run goes on.
     fn tolerate(&self, signatures: BTreeSet<String>);
@@ -63,6 +70,16 @@ impl Steering for Session {
         storms.drawn_for = drawn_for;
     }
 
+    fn limit_storm(&self, faults_per_minute: Option<u32>, spares_majority: bool) {
+        let mut storms = self.sim.storms.borrow_mut();
+        storms.faults_per_minute = faults_per_minute;
+        storms.spares_majority = spares_majority;
+    }
+
+    fn attempt_on_ext4(&self, attempt: u64) {
+        self.sim.lab().disks.attempt_on_ext4(attempt);
+    }
+
     fn tolerate(&self, signatures: BTreeSet<String>) {
         let signature_of: fn(&Sim, _, &str) -> String = cause::signature;
         self.sim.known.replace(Some(KnownBugs { signatures, signature_of, seen: BTreeMap::new() }));
@@ -84,11 +101,25 @@ pub trait Findings {
     /// The steps of its plan that never came, each with the reason.
     fn missed_steps(&self) -> &[String];
 
+    /// The calls that the kernel did not carry out as Linux does.
+    fn gaps(&self) -> &Gaps;
+
+    /// Whether a power loss under `posix` met unsynced changes.
+    fn has_used_posix(&self) -> bool;
+
     /// Takes its feedback for a corpus.
     fn take_feedback(&mut self) -> Option<Feedback>;
 }
 
 impl Findings for Answer {
+    fn gaps(&self) -> &Gaps {
+        &self.gaps
+    }
+
+    fn has_used_posix(&self) -> bool {
+        self.has_used_posix
+    }
+
     fn failure_kind(&self) -> Option<FailureKind> {
         self.kind
     }
@@ -113,6 +144,9 @@ pub trait Reporting {
 
     /// Whether a fault waits for a line of the trace. A process then yields after each line of its output.
     fn is_watching(&self) -> bool;
+
+    /// Lists a call in the result.
+    fn note_gap(&self, gap: Gap, call: String);
 }
 
 impl Reporting for Reporter {
@@ -122,5 +156,9 @@ impl Reporting for Reporter {
 
     fn is_watching(&self) -> bool {
         self.has_moments()
+    }
+
+    fn note_gap(&self, gap: Gap, call: String) {
+        self.add_gap(gap, call);
     }
 }

@@ -90,6 +90,9 @@ impl<'a> Sweep<'a> {
             Err(if failed_before { Failed::Found(text) } else { Failed::Void(text) })
         });
         totals.warnings.iter().take(WARNINGS).for_each(|warning| warn(&format!("{}: {warning}", self.test.name)));
+        for line in totals.gaps.lines() {
+            say(&line);
+        }
         totals.learning.summary().iter().for_each(|summary| say(summary));
         if self.limits.time.is_some() && totals.runs > 0 {
             let problem = result

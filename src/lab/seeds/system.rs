@@ -77,6 +77,7 @@ impl SystemUnderTest for Test<'_> {
             reached: answer.reached.clone(),
             warnings: answer.warnings.clone(),
             new: finished.new.clone(),
+            gaps: answer.gaps.clone(),
         }
     }
 
@@ -151,6 +152,11 @@ impl Test<'_> {
     /// The log of a seed, with its variation as JSON.
     pub fn log_of(&self, seed: u64, variation: &str) -> String {
         self.start(&[(SEED, &seed.to_string()), (VARIATION, variation)]).outcome.log
+    }
+
+    /// One attempt to repeat the failure of a plan file on ext4.
+    pub fn replay_on_ext4(&self, plan: &Path, attempt: u64) -> Ending {
+        self.start(&[(PLAN, &plan.to_string_lossy()), (env::EXT4_ATTEMPT, &attempt.to_string())]).ending
     }
 
     fn start(&self, variables: &[(&str, &str)]) -> Run<Outcome> {

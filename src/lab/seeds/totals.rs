@@ -9,6 +9,7 @@ use crate::base::Seed;
 use crate::driver;
 use crate::harness::report::hunt::{Learning, Report, Section};
 use crate::harness::search::guide::Novelty;
+use crate::sim::gaps::Gaps;
 use crate::sim::tally::StormTally;
 
 /// One run in the log.
@@ -27,6 +28,8 @@ pub(super) struct Record {
     pub warnings: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new: Option<Novelty>,
+    #[serde(default, skip_serializing_if = "Gaps::is_empty")]
+    pub gaps: Gaps,
 }
 
 impl driver::Record for Record {
@@ -52,6 +55,7 @@ pub(super) struct Totals {
     /// By signature: how many runs, and the lowest seed with its variation.
     pub failures: BTreeMap<String, (u64, (u64, String))>,
     pub learning: Learning,
+    pub gaps: Gaps,
 }
 
 impl Totals {
@@ -59,6 +63,7 @@ impl Totals {
     pub fn add(&mut self, record: &Record, at: Duration) {
         self.runs += 1;
         self.storms += record.storms;
+        self.gaps.extend(&record.gaps);
         for (kind, (injected, effects)) in &record.acted {
             let sum = self.acted.entry(kind.clone()).or_default();
             *sum = (sum.0 + injected, sum.1 + effects);

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::crash_loop::CRASH_LOOP;
 use super::failure::{FailureKind, fail_as};
+use super::gaps::{Gap, Gaps};
 use super::machine::Machine;
 use super::tell::mistake;
 use super::{Crash, Host, Sim, TEST};
@@ -35,6 +36,7 @@ struct Findings {
     /// Why the test shows nothing.
     void: Option<(FailureKind, String)>,
     warnings: BTreeSet<String>,
+    gaps: Gaps,
     aiming: bool,
     watching: bool,
     threads: Option<Box<dyn Fn() -> Vec<String>>>,
@@ -124,6 +126,14 @@ impl Reporter {
     pub(crate) fn cuts(&self) -> (Vec<u64>, Option<u64>) {
         let findings = self.0.borrow();
         (findings.used_cuts.clone(), findings.needed_cut)
+    }
+
+    pub(crate) fn add_gap(&self, gap: Gap, call: String) {
+        self.0.borrow_mut().gaps.insert(gap, call);
+    }
+
+    pub(crate) fn gaps(&self) -> Gaps {
+        self.0.borrow().gaps.clone()
     }
 
     pub(crate) fn machine(&self) -> Machine {

@@ -101,8 +101,16 @@ impl Targets {
     fn of(sim: &Sim, full: bool) -> Self {
         let test_is_peer = full || sim.client_hosts().iter().any(|name| name == TEST);
         let hosts = sim.hosts.borrow();
+        let with_program = hosts.iter().filter(|(_, host)| host.program.is_some());
+        let mut servers: Vec<String> = with_program.map(|(name, _)| name.clone()).collect();
+        if sim.storms.borrow().spares_majority {
+            // The minority is the same for the whole run, because a server needs time to recover after its fault has ended.
+            sim.seed.stream("minority", 0).shuffle(&mut servers);
+            servers.truncate(servers.len().saturating_sub(1) / 2);
+        }
+
         Self {
-            servers: hosts.iter().filter(|(_, host)| host.program.is_some()).map(|(name, _)| name.clone()).collect(),
+            servers,
             peers: hosts.keys().filter(|name| test_is_peer || *name != TEST).cloned().collect(),
             has_test: hosts.contains_key(TEST),
         }

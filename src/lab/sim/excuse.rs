@@ -19,8 +19,21 @@ const DISK_ERRORS: [&str; 7] = [
 ];
 /// How a guest ends whose `main` returns an error or panics.
 const ERROR_EXIT: &str = "with an error: exit status ";
-/// An exit code names no error, so it must come this soon after the fault.
+/// How a process ends by a signal. Only `SIGABRT` can be its own decision.
+const SIGNAL: &str = "with an error: killed by signal ";
+/// An exit code names no error, so it must come this soon after the fault. An abort must come this soon after the failed call.
 const EXITS_WITHIN: Duration = Duration::from_secs(5);
+
+/// How glibc and the sanitizers report corrupted memory. That is no decision to stop.
+pub const CORRUPTIONS: [&str; 7] =
+    ["double free", "free(): ", "malloc(): ", "munmap_chunk(): ", "corrupted size", " detected ***", "Sanitizer: "];
+
+/// The signal that has ended a program. A shell reports that of its child as 128 and the signal's number.
+fn fatal_signal(what: &str) -> Option<i32> {
+    let number_after = |words| what.lines().next()?.split_once(words)?.1.parse::<i32>().ok();
+    let of_child = number_after(ERROR_EXIT).filter(|code| (129..=159).contains(code)).map(|code| code - 128);
+    number_after(SIGNAL).or(of_child)
+}
 
 /// A storm's fault that makes a disk return errors.
 struct Failing {
@@ -87,10 +100,21 @@ impl Sim {
     #[doc(hidden)]
     pub fn excuses(&self, process: ProcessId, what: &str) -> bool {
         let named = DISK_ERRORS.iter().any(|error| what.contains(error));
+        let signal = fatal_signal(what);
+        if CORRUPTIONS.iter().any(|words| what.contains(words)) {
+            return false;
+        }
+
         let explains = |failing: &Failing| {
+            let Some(hit) = self.lab.disks.last_hit(failing.id, process) else { return false };
             let until = self.ledger.borrow().entries[failing.entry].until;
             let recent = until == SimTime::NEVER || self.lab.now() <= until + EXITS_WITHIN;
-            self.lab.disks.has_hit(failing.id, process) && (named || recent && what.contains(ERROR_EXIT))
+
+            match signal {
+                None => named || recent && what.contains(ERROR_EXIT),
+                Some(libc::SIGABRT) => named || self.lab.now() <= hit + EXITS_WITHIN,
+                Some(_) => false,
+            }
         };
         let errors = &mut *self.disk_errors.borrow_mut();
         let excused = errors.faults.iter().any(explains);

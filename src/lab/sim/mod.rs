@@ -6,10 +6,12 @@
 mod at_disk_call;
 mod checks;
 mod crash_loop;
+mod disks;
 mod draw;
-mod excuse;
+pub(crate) mod excuse;
 pub(crate) mod failure;
 mod faults;
+pub(crate) mod gaps;
 mod here;
 pub(crate) mod machine;
 mod moment;
@@ -130,8 +132,9 @@ type Act = Box<dyn FnOnce(&Sim)>;
 struct Host {
     id: HostId,
     disk: DiskId,
-    /// The containers and the claims of a pod.
+    /// The containers of a pod.
     containers: Vec<ProcessId>,
+    /// Its other disks, such as the claims of a pod.
     volumes: Vec<DiskId>,
     /// The last process that started on it.
     latest: Option<ProcessId>,

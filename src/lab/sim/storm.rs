@@ -81,6 +81,10 @@ pub(crate) struct Storms {
     pub opening: Vec<Planned>,
     /// The faults of that storm are drawn for this long at most.
     pub drawn_for: Option<Duration>,
+    /// In place of the rate that the seed draws.
+    pub faults_per_minute: Option<u32>,
+    /// Whether the drawn faults hit only a minority of the servers.
+    pub spares_majority: bool,
     /// The steps of a plan that never came, each with the reason.
     pub missed: Vec<String>,
     /// The steps of the storms so far. Those that have struck name the hosts that they hit.
@@ -197,7 +201,8 @@ impl Sim {
             let seed: Seed = self.seed.fork("storm", storms.count);
             let generator =
                 Generator { seed, lasting, kinds, second: lasting / NOMINAL, density, stretch: 1, brief: false };
-            steps.extend(plan(generator, &Drawing(draw), &storms.variation, self.now() - first_began + opening));
+            let drawing = Drawing { draw, faults_per_minute: storms.faults_per_minute };
+            steps.extend(plan(generator, &drawing, &storms.variation, self.now() - first_began + opening));
         }
         storms.count += 1;
 
@@ -351,15 +356,46 @@ fn end_within(step: &mut Planned, left: Duration) {
 }
 
 /// Draws a fault of a kind.
-struct Drawing<'a>(Draw<'a>);
+struct Drawing<'a> {
+    draw: Draw<'a>,
+    faults_per_minute: Option<u32>,
+}
+
+impl Drawing<'_> {
+    fn all(&self, generator: &Generator<'_>) -> Vec<(Duration, Planned)> {
+        generator.faults(self.draw).into_iter().map(|drawn| (drawn.at, drawn.fault)).collect()
+    }
+
+    /// A sample of a storm that is dense enough, so that the seed still decides the mix of kinds.
+    fn sample(&self, generator: &Generator<'_>, count: usize) -> Vec<(Duration, Planned)> {
+        const DOUBLINGS: u32 = 20;
+
+        let calms = generator.calms();
+        let mut faults = Vec::new();
+        for doubling in 0..DOUBLINGS {
+            faults = self.all(&Generator { density: generator.density << doubling, ..*generator });
+            faults.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
+            if faults.len() >= count {
+                break;
+            }
+        }
+
+        generator.seed.stream("sample", 0).shuffle(&mut faults);
+        faults.truncate(count);
+        faults
+    }
+}
 
 impl Faults<Planned> for Drawing<'_> {
     fn draw(&self, generator: &Generator<'_>) -> Vec<(Duration, Planned)> {
-        generator.faults(self.0).into_iter().map(|drawn| (drawn.at, drawn.fault)).collect()
+        match self.faults_per_minute {
+            None => self.all(generator),
+            Some(rate) => self.sample(generator, (generator.lasting * rate).as_millis().div_ceil(60_000) as usize),
+        }
     }
 
     fn at(&self, trigger: &Trigger, kind: &str, rng: &mut Stream, lasting: Span) -> Option<(Planned, bool)> {
-        let step = self.0(kind, rng, lasting)?;
+        let step = (self.draw)(kind, rng, lasting)?;
         let hits = step.target() == Some(&trigger.host);
         Some((step, hits))
     }

@@ -8,27 +8,35 @@ use stormglass_guest::{self as guest, Guest, Sim, seeds};
 
 use crate::{SEC, fails_with};
 
-fn inotify() -> Option<i32> {
-    // SAFETY: takes only a number.
-    (unsafe { libc::inotify_init1(0) } < 0).then(|| std::io::Error::last_os_error().raw_os_error()).flatten()
+fn errno_of(call: i64) -> Option<i32> {
+    // SAFETY: the simulator refuses these calls without a look at their arguments.
+    (unsafe { libc::syscall(call) } < 0).then(|| std::io::Error::last_os_error().raw_os_error()).flatten()
+}
+
+fn pause() -> Option<i32> {
+    errno_of(libc::SYS_pause)
+}
+
+#[test]
+fn a_probe_gets_the_error_of_a_linux_without_the_feature() {
+    seeds(0..1).run(|sim| {
+        let errors = guest::run(sim, || [libc::SYS_io_uring_setup, libc::SYS_mount].map(errno_of));
+        assert_eq!(errors, [Some(libc::ENOSYS), Some(libc::EPERM)]);
+    });
 }
 
 #[test]
 fn an_unsupported_call_fails_even_a_host_that_may_crash() {
-    fails_with(
-        &["`app` called `inotify_init1`, which is not simulated", "allow_unsupported(\"inotify_init1\")"],
-        |sim| {
-            guest::host(sim, "app", || assert!(inotify().is_some()));
-            sim.may_crash("app");
-            sim.run_for(SEC);
-        },
-    );
+    fails_with(&["`app` called `pause`, which is not simulated", "allow_unsupported(\"pause\")"], |sim| {
+        guest::host(sim, "app", || assert!(pause().is_some()));
+        sim.may_crash("app");
+        sim.run_for(SEC);
+    });
 }
 
 #[test]
 fn an_allowed_call_gives_enosys() {
-    seeds(0..1)
-        .run(|sim| assert_eq!(Guest::new().allow_unsupported("inotify_init1").run(sim, inotify), Some(libc::ENOSYS)));
+    seeds(0..1).run(|sim| assert_eq!(Guest::new().allow_unsupported("pause").run(sim, pause), Some(libc::ENOSYS)));
 }
 
 #[test]

@@ -47,11 +47,10 @@ fn on_threads(count: u64, work: impl Fn(u64) + Sync) {
 /// Asserts that the test fails, and that its message has all these parts.
 fn fails_with(parts: &[&str], test: impl Fn(&Sim) + Sync) {
     let result = catch_unwind(AssertUnwindSafe(|| seeds(0..1).shrink_for(Duration::ZERO).run(&test)));
-    let panic = result.unwrap_err();
     if std::env::var_os("STORMGLASS_ANSWER").is_some() {
-        // The child process of a seed fails as usual.
-        std::panic::resume_unwind(panic);
+        // The child process of a seed ends as usual. An attempt on ext4 may pass.
+        return result.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     }
-    let said = panic.downcast::<String>().unwrap();
+    let said = result.unwrap_err().downcast::<String>().unwrap();
     parts.iter().for_each(|part| assert!(said.contains(part), "`{part}` is missing in:\n{said}"));
 }

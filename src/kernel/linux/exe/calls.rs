@@ -7,9 +7,11 @@ use std::rc::Rc;
 use libc::*;
 
 use super::thread::Thread;
+use crate::linux::credentials::Identity::{Group, User};
+use crate::linux::fs::Place;
 use crate::linux::process::Process;
-use crate::linux::time::timespec;
-use crate::linux::{Errno, INVALID, Result, Unsupported};
+use crate::linux::time::{read_span, timespec};
+use crate::linux::{Absent, Errno, INVALID, Result};
 use crate::real::{Arg, Context};
 
 const ARCH_SET_FS: i32 = 0x1002;
@@ -34,7 +36,20 @@ impl Process {
                 let args = [flags as u64, 0, 0, 0, 0, 0].map(Arg::of);
                 return Box::pin(self.clone_task(thread, context, args)).await;
             }
-            SYS_execve => return Box::pin(self.execve(thread, context, [a, b, c].map(Arg::ptr))).await,
+            SYS_execve => return Box::pin(self.execve(thread, context, a.ptr().c_string()?, [b.ptr(), c.ptr()])).await,
+            SYS_execveat => {
+                let place = Place::at(a, b);
+                let path = if place.is_descriptor(e.int())? {
+                    format!("/dev/fd/{}", a.int())
+                } else {
+                    self.resolve(place, true)?
+                };
+                return Box::pin(self.execve(thread, context, path.into(), [c.ptr(), d.ptr()])).await;
+            }
+            SYS_semop => return Box::pin(self.semop(a.int(), b.ptr(), c.size(), None)).await,
+            SYS_semtimedop => return Box::pin(self.semop(a.int(), b.ptr(), c.size(), read_span(d.ptr())?)).await,
+            SYS_msgsnd => return Box::pin(self.msgsnd(a.int(), b.ptr(), c.size(), d.int())).await,
+            SYS_msgrcv => return Box::pin(self.msgrcv(a.int(), b.ptr(), c.size(), d.long(), e.int())).await,
             SYS_wait4 => return Box::pin(self.wait4(a.int(), b.ptr(), c.int(), d.ptr())).await,
             SYS_waitid => return Box::pin(self.waitid([a, b].map(Arg::int), c.ptr(), d.int(), e.ptr())).await,
             SYS_rt_sigtimedwait => return Box::pin(self.sigtimedwait(thread, a.ptr(), b.ptr(), c.ptr())).await,
@@ -81,13 +96,33 @@ impl Process {
                 Ok(0)
             }
             SYS_prctl if a.int() == PR_SET_PDEATHSIG => self.set_parent_death_signal(b.int()),
+            SYS_set_robust_list => {
+                thread.robust_list.set(a.ptr().given());
+                Ok(0)
+            }
+            // musl probes for robust futexes with it.
+            SYS_get_robust_list if a.int() == 0 => {
+                b.ptr().give(thread.robust_list.get().map_or(0, |head| head.address() as u64))
+            }
+            SYS_shmget => self.shmget(a.int(), b.size(), c.int()),
+            SYS_shmat => self.shmat(a.int(), b, c.int()),
+            SYS_shmdt => self.shmdt(a),
+            SYS_shmctl => self.shmctl(a.int(), b.int(), c.ptr()),
+            SYS_semget => self.semget(a.int(), b.int(), c.int()),
+            SYS_semctl => self.semctl(a.int(), b.int(), c.int(), d),
+            SYS_msgget => self.msgget(a.int(), b.int()),
+            SYS_msgctl => self.msgctl(a.int(), b.int(), c.ptr()),
             SYS_rt_sigaction => self.sigaction(a.int(), b.ptr(), c.ptr()),
             SYS_rt_sigprocmask => Self::sigprocmask(thread, a.int(), b.ptr(), c.ptr()),
             SYS_rt_sigpending => a.ptr().give(self.exe().signals.waiting(thread)),
             SYS_rt_sigreturn => self.leave_handler(thread, context),
             SYS_sigaltstack => Self::sigaltstack(thread, context, a.ptr(), b.ptr()),
             SYS_signalfd4 => self.signalfd(a, b.ptr(), d.int()),
+            SYS_rt_sigqueueinfo => self.sigqueue(a.int(), None, b.int(), c.ptr()),
+            SYS_rt_tgsigqueueinfo => self.sigqueue(a.int(), Some(b.int()), c.int(), d.ptr()),
             SYS_kill => self.kill(a.int(), b.int()),
+            SYS_pidfd_open => self.pidfd_open(a.int(), b.int()),
+            SYS_pidfd_send_signal => self.pidfd_send_signal(a, b.int(), c.ptr()),
             SYS_tkill => self.tgkill(self.pid as i32, a.int(), b.int()),
             SYS_tgkill => self.tgkill(a.int(), b.int(), c.int()),
             SYS_alarm => Ok(self.alarm(a.int() as u32)),
@@ -96,49 +131,48 @@ impl Process {
             SYS_timer_create => self.timer_create(a, b.ptr(), c.ptr()),
             SYS_timer_settime => self.timer_settime(a.int(), b.int(), c.ptr(), d.ptr()),
             SYS_timer_gettime => self.timer_settime(a.int(), 0, Arg::ZERO.ptr(), b.ptr()),
+            SYS_timer_getoverrun => self.ignore_call(number, args),
             SYS_timer_delete => self.timer_delete(a.int()),
             SYS_getpgrp => self.group_of(0, false),
             SYS_getpgid | SYS_getsid => self.group_of(a.int(), number == SYS_getsid),
             SYS_setpgid => self.setpgid(a.int(), b.int()),
             SYS_setsid => self.setsid(),
-            SYS_setuid | SYS_setgid => self.set_id(number == SYS_setgid, a),
-            SYS_setreuid | SYS_setresuid | SYS_setregid | SYS_setresgid => {
-                self.set_id([SYS_setregid, SYS_setresgid].contains(&number), b)
-            }
-            SYS_getresuid | SYS_getresgid => [a, b, c]
-                .into_iter()
-                .try_fold(0, |_, into| into.ptr().give(self.user.get()[usize::from(number == SYS_getresgid)])),
+            SYS_setuid => self.set_id(User, a),
+            SYS_setgid => self.set_id(Group, a),
+            SYS_setreuid => self.set_two_ids(User, a, b),
+            SYS_setregid => self.set_two_ids(Group, a, b),
+            SYS_setresuid => self.set_all_ids(User, [a, b, c]),
+            SYS_setresgid => self.set_all_ids(Group, [a, b, c]),
+            SYS_getresuid => self.get_all_ids(User, [a, b, c]),
+            SYS_getresgid => self.get_all_ids(Group, [a, b, c]),
+            SYS_setfsuid => self.ignore_call(number, args).and(Ok(self.user()[0] as usize)),
+            SYS_setfsgid => self.ignore_call(number, args).and(Ok(self.user()[1] as usize)),
+            SYS_setgroups => self.setgroups(a.int(), b.ptr()),
             SYS_capget => self.capget(a.ptr(), b.ptr()),
             // As on a processor without protection keys.
-            SYS_pkey_alloc => Err(Errno(ENOSPC)),
-            SYS_setgroups | SYS_sched_getscheduler => Ok(0),
+            SYS_pkey_alloc => Err(Absent("", ENOSPC)),
+            SYS_sched_setparam..=SYS_sched_getscheduler if a.int() < 0 => Err(INVALID),
+            SYS_sched_getaffinity | SYS_sched_setaffinity if a.int() < 0 => Err(Errno(ESRCH)),
+            SYS_sched_getscheduler => Ok(SCHED_OTHER as usize),
             SYS_sched_getparam => b.ptr().give(0u32),
-            SYS_sched_get_priority_min | SYS_sched_get_priority_max => Ok(0),
-            // A nice value of 0.
-            SYS_getpriority => Ok(20),
+            // As in a container without the capability.
+            SYS_sched_setscheduler if [SCHED_FIFO, SCHED_RR].contains(&(b.int() & !SCHED_RESET_ON_FORK)) => {
+                Err(Absent("a real-time policy", EPERM))
+            }
+            SYS_sched_setscheduler | SYS_sched_setparam => self.ignore_call(number, args),
+            SYS_sched_get_priority_min | SYS_sched_get_priority_max => match a.int() {
+                SCHED_FIFO | SCHED_RR => Ok(if number == SYS_sched_get_priority_min { 1 } else { 99 }),
+                SCHED_OTHER | SCHED_BATCH | SCHED_IDLE => Ok(0),
+                _ => Err(INVALID),
+            },
             SYS_times => a.ptr().give([0u64; 4]).map(|_| (self.clock(false).as_millis() / 10) as usize),
             SYS_clock_getres => b.ptr().give(timespec(std::time::Duration::from_nanos(1))),
-            SYS_prlimit64 if ![0, self.pid as i32].contains(&a.int()) => Err(Unsupported("another process")),
-            // As in a container, or on an older kernel: runtimes probe for these and do without.
-            SYS_rseq | SYS_io_uring_setup | SYS_openat2 | SYS_fchmodat2 | SYS_get_mempolicy | SYS_mbind => {
-                Err(Errno(ENOSYS))
-            }
+            SYS_prlimit64 => self.named(a.int())?.prlimit(b, c.ptr(), d.ptr()),
+            SYS_rseq => Err(Absent("", ENOSYS)),
             // Go falls back on this error only.
-            SYS_splice => Err(INVALID),
+            SYS_splice => Err(Absent("", EINVAL)),
             _ => return Ok(None),
         };
         result.map(Some)
-    }
-
-    /// Real, effective and saved IDs are one.
-    fn set_id(&self, of_group: bool, id: Arg) -> Result {
-        let mut ids = self.user.get();
-        if id.int() != -1 {
-            ids[usize::from(of_group)] = id.int() as u32;
-        }
-        // A program that has dropped its privileges checks that it cannot get them back.
-        crate::linux::require(self.user.get()[0] == 0 || ids == self.user.get(), EPERM)?;
-        self.user.set(ids);
-        Ok(0)
     }
 }

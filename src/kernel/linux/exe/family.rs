@@ -14,7 +14,7 @@ use super::signal::Info;
 use super::thread::Thread;
 use crate::Exit;
 use crate::linux::process::Process;
-use crate::linux::{Errno, INVALID, Result, Unsupported, require};
+use crate::linux::{Absent, Errno, INVALID, Result, Unsupported, require};
 use crate::real::register::{RAX, RSP};
 use crate::real::{Arg, Context, Ptr};
 
@@ -35,6 +35,9 @@ pub struct Family {
     group: Cell<u32>,
     session: Cell<u32>,
     parent_death_signal: Cell<i32>,
+    is_stopped: Cell<bool>,
+    /// A stop or a continuation that no wait has told yet.
+    change: Cell<Option<Info>>,
 }
 
 fn texts(list: Ptr) -> Result<Vec<Vec<u8>>> {
@@ -64,7 +67,12 @@ impl Process {
     pub(super) fn inherit(&mut self, parent: &Self) {
         (self.container, self.files, self.limits) =
             (parent.container.clone(), parent.files.clone(), parent.limits.clone());
-        (self.directory, self.umask, self.user) = (parent.directory.clone(), parent.umask.clone(), parent.user.clone());
+        self.directory = parent.directory.clone();
+        self.root = parent.root.clone();
+        self.umask = parent.umask.clone();
+        self.credentials = parent.credentials.clone();
+        self.nice = parent.nice.clone();
+        self.reported_gaps = parent.reported_gaps.clone();
         self.program = parent.program.clone();
         self.scheduler.reading.set(parent.scheduler.reading.get());
         self.exe().signals.inherit(&parent.exe().signals);
@@ -108,6 +116,46 @@ impl Process {
         parent.raise(None, self.exit_info());
     }
 
+    /// Stops the process, or lets it continue, because of this signal.
+    pub(super) fn set_stopped(&self, is_stopped: bool, signal: i32) {
+        if self.family().is_stopped.replace(is_stopped) == is_stopped {
+            return;
+        }
+
+        let code = if is_stopped { libc::CLD_STOPPED } else { libc::CLD_CONTINUED };
+        let info = Info { value: signal as u64, ..Info::sent(libc::SIGCHLD, code, self.pid) };
+        self.family().change.set(Some(info));
+
+        let Some(parent) = self.family().parent.borrow().upgrade() else { return };
+        parent.exe().signals.changes.wake();
+        if !parent.exe().signals.action(libc::SIGCHLD).get().has(libc::SA_NOCLDSTOP) {
+            parent.raise(None, info);
+        }
+    }
+
+    /// Differs: a call that was waiting when the process stopped is completed first.
+    pub(super) async fn while_stopped(&self) {
+        poll_fn(|cx| {
+            if !self.family().is_stopped.get() {
+                return Poll::Ready(());
+            }
+            self.exe().signals.changes.add(cx.waker());
+            self.kernel.world.waiting_for("SIGCONT");
+            Poll::Pending
+        })
+        .await;
+    }
+
+    /// What a wait with these options tells of this child.
+    fn news(&self, options: i32) -> Option<Info> {
+        if self.has_ended() {
+            return (options & libc::WEXITED != 0).then(|| self.exit_info());
+        }
+
+        let option = if self.family().is_stopped.get() { libc::WSTOPPED } else { libc::WCONTINUED };
+        self.family().change.get().filter(|_| options & option != 0)
+    }
+
     fn exit_info(&self) -> Info {
         let (code, status) = match self.exit.get() {
             Some(Exit::Signal(signal)) => (libc::CLD_KILLED, signal as u64),
@@ -130,7 +178,15 @@ impl Process {
             | libc::CLONE_PARENT_SETTID
             | libc::CLONE_CHILD_SETTID
             | libc::CLONE_CHILD_CLEARTID
+            | libc::CLONE_PIDFD
             | libc::CSIGNAL;
+        const NAMESPACES: i32 = libc::CLONE_NEWCGROUP
+            | libc::CLONE_NEWIPC
+            | libc::CLONE_NEWNET
+            | libc::CLONE_NEWNS
+            | libc::CLONE_NEWPID
+            | libc::CLONE_NEWUSER
+            | libc::CLONE_NEWUTS;
         let [flags, stack, parent_id, child_id, tls, _] = args;
         let (has, mut context) = (|flag| flags.int() & flag != 0, context.clone());
         context.registers[RAX] = 0;
@@ -142,6 +198,9 @@ impl Process {
             new.id.set(self.next_pid());
             self.clone()
         } else {
+            if has(NAMESPACES) {
+                return Err(Absent("a namespace", libc::EPERM));
+            }
             if has(!SUPPORTED) || has(libc::CLONE_VM) && !has(libc::CLONE_VFORK) {
                 return Err(Unsupported("these flags"));
             }
@@ -152,6 +211,11 @@ impl Process {
             child.memory.replace(memory);
             (new.stack, new.frames) = (thread.stack.clone(), thread.frames.clone());
             new.id.set(child.pid);
+
+            if has(libc::CLONE_PIDFD) {
+                let given = self.pidfd_open(child.pid as i32, 0).and_then(|fd| parent_id.ptr().give(fd as i32));
+                given.inspect_err(|_| child.end(Exit::Signal(libc::SIGKILL)))?;
+            }
             child
         };
         let id = new.id.get();
@@ -190,9 +254,12 @@ impl Process {
         &self,
         thread: &Rc<Thread>,
         context: &mut Context,
-        [path, args, environment]: [Ptr; 3],
+        path: Vec<u8>,
+        [args, environment]: [Ptr; 2],
     ) -> Result {
-        *context = self.load(&path.c_string()?, texts(args)?, texts(environment)?)?;
+        *context = self.load(&path, texts(args)?, texts(environment)?)?;
+        self.credentials.borrow_mut().at_exec();
+
         let exe = self.exe();
         let others = exe.threads.replace([(self.pid, thread.clone())].into());
         others.values().filter(|other| !Rc::ptr_eq(other, thread)).for_each(|other| other.abort(self));
@@ -207,23 +274,26 @@ impl Process {
         Ok(0)
     }
 
-    /// Waits for the end of a child that `meant` picks; none with `WNOHANG` if all still run.
-    async fn reap(&self, meant: impl Fn(&Self) -> bool, options: i32) -> Result<Option<Rc<Self>>> {
-        let ended = poll_fn(|cx| {
+    /// Waits for news of a child that `meant` picks; none with `WNOHANG` if there is none yet.
+    async fn reap(&self, meant: impl Fn(&Self) -> bool, options: i32) -> Result<Option<Info>> {
+        let attempt = || {
             let mut children = self.family().children.borrow_mut();
             require(children.iter().any(|child| meant(child)), libc::ECHILD)?;
-            Poll::Ready(Ok(match children.iter().position(|child| meant(child) && child.has_ended()) {
-                Some(index) if options & libc::WNOWAIT != 0 => Some(children[index].clone()),
-                Some(index) => Some(children.remove(index)),
-                None if options & libc::WNOHANG != 0 => None,
-                None => {
-                    self.exe().signals.changes.add(cx.waker());
-                    self.kernel.world.waiting_for("a child process");
-                    return Poll::Pending;
+
+            let Some(index) = children.iter().position(|child| meant(child) && child.news(options).is_some()) else {
+                return require(options & libc::WNOHANG != 0, libc::EAGAIN).map(|()| None);
+            };
+            let news = children[index].news(options);
+
+            if options & libc::WNOWAIT == 0 {
+                children[index].family().change.take();
+                if children[index].has_ended() {
+                    children.remove(index);
                 }
-            }))
-        });
-        self.interruptible(ended).await?
+            }
+            Ok(news)
+        };
+        self.retry(&self.exe().signals.changes, "a child process", None, attempt).await
     }
 
     /// Whether `kill` or `wait4` means `other` by this number.
@@ -241,10 +311,16 @@ impl Process {
     }
 
     pub(super) async fn wait4(&self, number: i32, status: Ptr, options: i32, usage: Ptr) -> Result {
-        let Some(child) = self.reap(|child| self.means(number, child), options).await? else { return Ok(0) };
-        let Info { code, value, .. } = child.exit_info();
-        status.give((if code == libc::CLD_EXITED { value << 8 } else { value }) as u32)?;
-        usage.give([0u64; 18]).map(|_| child.pid as usize)
+        let news = self.reap(|child| self.means(number, child), options | libc::WEXITED).await?;
+        let Some(Info { code, value, source, .. }) = news else { return Ok(0) };
+
+        status.give(match code {
+            libc::CLD_EXITED => value << 8,
+            libc::CLD_STOPPED => value << 8 | 0x7f,
+            libc::CLD_CONTINUED => 0xffff,
+            _ => value,
+        } as u32)?;
+        usage.give([0u64; 18]).map(|_| source as usize)
     }
 
     pub(super) async fn waitid(&self, [kind, id]: [i32; 2], info: Ptr, options: i32, usage: Ptr) -> Result {
@@ -252,13 +328,18 @@ impl Process {
             libc::P_ALL => -1,
             libc::P_PID if id > 0 => id,
             libc::P_PGID if id >= 0 => -id,
+            libc::P_PIDFD => self.pid_behind(id)?,
             _ => return Err(INVALID),
         };
-        let child = self.reap(|child| self.means(number, child), options).await?;
-        info.give(child.map_or([0; 16], |child| child.exit_info().words())).and(usage.give([0u64; 18]))
+        let is_nonblocking = kind as u32 == libc::P_PIDFD && self.files.by_number(id)?.has(libc::O_NONBLOCK);
+        let own_options = if is_nonblocking { options | libc::WNOHANG } else { options };
+
+        let news = self.reap(|child| self.means(number, child), own_options).await?;
+        require(news.is_some() || options & libc::WNOHANG != 0, libc::EAGAIN)?;
+        info.give(news.map_or([0; 16], Info::words)).and(usage.give([0u64; 18]))
     }
 
-    fn named(self: &Rc<Self>, pid: i32) -> Result<Rc<Self>> {
+    pub(super) fn named(self: &Rc<Self>, pid: i32) -> Result<Rc<Self>> {
         if pid == 0 { Ok(self.clone()) } else { self.neighbour(pid as u32).ok_or(Errno(libc::ESRCH)) }
     }
 

@@ -16,7 +16,9 @@ const PROGRAM_AT: usize = 0x5555_5540_0000;
 const HEAP_AT: usize = 0x5600_0000_0000;
 const LOADER_AT: usize = 0x6fff_8000_0000;
 const VDSO_AT: usize = 0x6fff_c000_0000;
-const STACK: Mapping = Mapping { start: 0x6fff_ff00_0000, end: 0x6fff_ff80_0000 };
+const STACK_END: usize = 0x6fff_ff80_0000;
+/// The stack has the size of its limit, within these bounds.
+const STACK_SIZES: [u64; 2] = [8 << 20, 1000 << 20];
 /// Scripts whose interpreter is a script.
 const DEEPEST: usize = 4;
 /// Interrupts are on, and bit 1 is always set.
@@ -62,7 +64,7 @@ fn write_stack(
     mut auxiliary: Vec<[u64; 2]>,
 ) -> Result<u64> {
     let all = lists.into_iter().flatten().map(Vec::as_slice).chain(extra.iter().map(|(_, bytes)| *bytes));
-    let start = STACK.end - 8 - all.map(|text| text.len() + 1).sum::<usize>();
+    let start = STACK_END - 8 - all.map(|text| text.len() + 1).sum::<usize>();
     let (mut texts, mut words) = (Vec::new(), vec![lists[0].len() as u64]);
     let mut add = |text: &[u8]| {
         texts.extend(text.iter().chain(&[0]));
@@ -77,7 +79,7 @@ fn write_stack(
 
 impl Process {
     fn open_program(&self, path: &[u8]) -> Result<File> {
-        let path = self.resolve_from(&self.directory.borrow(), path, true)?;
+        let path = self.resolve_at(libc::AT_FDCWD, path, true)?;
         let node = self.node_at(&path)?;
         require(node.kind() == libc::S_IFREG && node.attributes.mode & 0o111 != 0, libc::EACCES)?;
         Ok(File { data: self.content(&node)?, path })
@@ -114,14 +116,15 @@ impl Process {
         let loader_base =
             loader.as_ref().map(|(file, elf)| map(&memory, space, file, elf, LOADER_AT)).transpose()?.unwrap_or(0);
         map(&memory, space, &vdso.0, &vdso.1, VDSO_AT)?;
-        memory.map_private(STACK, PROT_READ | PROT_WRITE, None, Some("[stack]"))?;
+        let stack_size = self.limit(libc::RLIMIT_STACK)[0].clamp(STACK_SIZES[0], STACK_SIZES[1]) as usize;
+        let stack = Mapping { start: STACK_END - stack_size.next_multiple_of(PAGE), end: STACK_END };
+        memory.map_private(stack, PROT_READ | PROT_WRITE, None, Some("[stack]"))?;
         memory.heap_end.set(HEAP_AT);
 
         let holder =
             elf.loaded().find(|segment| (segment.offset..segment.offset + segment.stored).contains(&elf.headers));
         let headers = holder.map_or(0, |segment| base + segment.address + elf.headers - segment.offset);
-        let ([user, group], entry, mut random) =
-            (self.user.get().map(u64::from), base.wrapping_add(elf.entry), [0; 16]);
+        let ([user, group], entry, mut random) = (self.user().map(u64::from), base.wrapping_add(elf.entry), [0; 16]);
         self.entropy.borrow_mut().fill(&mut random);
         let auxiliary = vec![
             [libc::AT_SYSINFO_EHDR, VDSO_AT as u64],
@@ -144,6 +147,7 @@ impl Process {
         context.registers[FLAGS] = FIRST_FLAGS;
         let args = args.iter().map(|arg| String::from_utf8_lossy(arg).into()).collect();
         self.program.replace(Program { path: file.path, args });
+        self.release_all_robust_futexes();
         self.memory.replace(Rc::new(memory));
         Ok(context)
     }

@@ -4,6 +4,7 @@ mod calls;
 mod family;
 mod frame;
 mod load;
+mod pidfd;
 mod signal;
 mod spin;
 mod thread;
@@ -39,11 +40,13 @@ pub struct Executables {
     all: RefCell<BTreeMap<u32, Weak<Process>>>,
     /// How often any thread was resumed.
     turns: Cell<u64>,
+    /// The one that is being served.
+    current: RefCell<Weak<Process>>,
 }
 
 impl Executables {
     pub fn new(chance: Stream) -> Self {
-        Self { chance: chance.into(), all: RefCell::default(), turns: Cell::new(0) }
+        Self { chance: chance.into(), all: RefCell::default(), turns: Cell::new(0), current: RefCell::default() }
     }
 
     fn living(&self) -> Vec<Rc<Process>> {
@@ -69,6 +72,10 @@ struct Exe {
 impl Body for Exe {
     fn stop(&self, process: &Process) {
         process.kernel.executables.all.borrow_mut().remove(&process.id);
+        // A lock in a mapped file stays locked through a power loss.
+        if process.kernel.clocks_of(process.host()).is_some_and(|clocks| clocks.has_power()) {
+            process.release_all_robust_futexes();
+        }
         self.threads.take().values().for_each(|thread| thread.abort(process));
         self.timers.clear(process, |_| true);
         process.leave_family();
@@ -92,10 +99,19 @@ impl Kernel {
             real::spawn(&*self.world, "signal", async move {
                 let _ = terminated().await;
                 asked.set(true);
-                process.upgrade().inspect(|process| process.raise(None, Info::sent(libc::SIGTERM, libc::SI_USER, 0)));
+
+                let Some(process) = process.upgrade() else { return };
+                if let Some(capture) = &process.settings.capture {
+                    capture.recent.note_sigterm();
+                }
+                process.raise(None, Info::sent(libc::SIGTERM, libc::SI_USER, 0));
             });
         }
         let exit = process.wait().await;
+        if let Some(capture) = &process.settings.capture {
+            capture.recent.note_exit(self.world.world_now());
+        }
+
         // So that two runs which differ only in data have different traces.
         if !process.settings.capture.as_ref().is_some_and(|capture| capture.quiet) {
             process.tell("exits", format!("{exit}; checksum of all writes {:08x}", self.written.get()));
@@ -144,6 +160,7 @@ impl Kernel {
                     memories.push(memory);
                 }
             }
+            self.ipc.branch(&mut mirrors)?;
         }
         Ok(ended)
     }
@@ -163,6 +180,10 @@ impl Process {
         let first = if self.settings.container.is_some() { 2 } else { FIRST_PID };
         self.container.state.last_pid.update(|last| (last + 1).max(first));
         self.container.state.last_pid.get()
+    }
+
+    pub(super) fn executables_on_host(&self) -> Vec<Rc<Self>> {
+        self.kernel.executables.living().into_iter().filter(|other| other.host() == self.host()).collect()
     }
 
     /// The executables in its container.

@@ -1,8 +1,8 @@
-//! Sending, blocking and awaiting signals. They arrive at system calls and faults only, and no signal stops a process.
+//! Sending, blocking and awaiting signals. They arrive at system calls and faults only.
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
-use std::rc::{Rc, Weak};
+use std::rc::Rc;
 use std::task::{Poll, Waker};
 
 use libc::{SIGCHLD, SIGKILL, SIGSTOP};
@@ -14,7 +14,7 @@ use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::time::read_span;
 use crate::linux::wait::WaitQueue;
-use crate::linux::{AGAIN, Errno, INVALID, Result, Unsupported, require};
+use crate::linux::{AGAIN, Errno, INVALID, Kernel, Result, require};
 use crate::real::{Arg, Ptr};
 
 const LAST: i32 = 64;
@@ -172,6 +172,10 @@ impl Process {
         if signal == 0 || self.has_ended() {
             return;
         }
+        if signal == libc::SIGCONT {
+            self.set_stopped(false, signal);
+        }
+
         let takes = |thread: &&Rc<Thread>| thread.mask.get() & bit(signal) == 0;
         let taker = match thread {
             Some(thread) => Some(thread).filter(takes).cloned(),
@@ -180,6 +184,9 @@ impl Process {
         let action = exe.signals.action(signal).get();
         match &taker {
             None => thread.map_or(&exe.signals.shared, |thread| &thread.pending).add(info),
+            Some(_) if STOPPING.contains(&signal) && action.handler == libc::SIG_DFL as u64 && self.pid != 1 => {
+                self.set_stopped(true, signal)
+            }
             Some(_) if action.ignores(signal) => {}
             Some(taker) if action.is_handled() => {
                 taker.pending.add(info);
@@ -192,29 +199,49 @@ impl Process {
         exe.signals.changes.wake();
     }
 
-    fn check_signal(&self, signal: i32) -> Result<()> {
-        require((0..=LAST).contains(&signal), libc::EINVAL)?;
-        let stops =
-            STOPPING.contains(&signal) && self.exe().signals.action(signal).get().handler == libc::SIG_DFL as u64;
-        if stops { Err(Unsupported("a signal that stops a process")) } else { Ok(()) }
-    }
-
     pub(super) fn kill(&self, number: i32, signal: i32) -> Result {
         let mut targets = self.neighbours();
         targets.retain(|other| self.means(number, other) && (number != -1 || ![1, self.pid].contains(&other.pid)));
         require(!targets.is_empty() || self.has_ended_child(number), libc::ESRCH)?;
-        targets.iter().try_for_each(|target| target.check_signal(signal))?;
+        require((0..=LAST).contains(&signal), libc::EINVAL)?;
         targets.iter().for_each(|target| target.raise(None, Info::sent(signal, libc::SI_USER, self.pid)));
         Ok(0)
     }
 
     pub(super) fn tgkill(self: &Rc<Self>, pid: i32, thread: i32, signal: i32) -> Result {
-        let target = if pid as u32 == self.pid { Some(self.clone()) } else { self.neighbour(pid as u32) }
-            .ok_or(Errno(libc::ESRCH))?;
-        let thread = target.exe().threads.borrow().get(&(thread as u32)).cloned().ok_or(Errno(libc::ESRCH))?;
-        target.check_signal(signal)?;
-        target.raise(Some(&thread), Info::sent(signal, libc::SI_TKILL, self.pid));
+        self.send_signal(pid, Some(thread), Info::sent(signal, libc::SI_TKILL, self.pid))
+    }
+
+    pub(super) fn sigqueue(self: &Rc<Self>, pid: i32, thread: Option<i32>, signal: i32, info: Ptr) -> Result {
+        let [_, code, source, value] = info.read::<[u64; 4]>()?;
+        self.send_signal(pid, thread, Info { signal, code: code as i32, source, value })
+    }
+
+    fn send_signal(self: &Rc<Self>, pid: i32, thread: Option<i32>, info: Info) -> Result {
+        let target = if pid as u32 == self.pid { self.clone() } else { self.named(pid)? };
+        let find = |id: i32| target.exe().threads.borrow().get(&(id as u32)).cloned().ok_or(Errno(libc::ESRCH));
+        let thread = thread.map(find).transpose()?;
+        require((0..=LAST).contains(&info.signal), libc::EINVAL)?;
+
+        target.raise(thread.as_ref(), info);
         Ok(0)
+    }
+
+    /// The lines of `/proc/PID/status` about the signals that it ignores and handles.
+    pub(in crate::linux) fn signal_status(&self) -> String {
+        let Some(exe) = self.as_exe() else { return String::new() };
+        let mut ignored = 0;
+        let mut caught = 0;
+
+        for signal in 1..=LAST {
+            let action = exe.signals.action(signal).get();
+            if action.is_handled() {
+                caught |= bit(signal);
+            } else if action.handler == libc::SIG_IGN as u64 {
+                ignored |= bit(signal);
+            }
+        }
+        format!("SigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\n")
     }
 
     pub(super) fn sigaction(&self, signal: i32, new: Ptr, old: Ptr) -> Result {
@@ -224,6 +251,13 @@ impl Process {
         if let Some([handler, flags, restorer, mask]) = new.given().map(Ptr::read::<[u64; 4]>).transpose()? {
             require(UNBLOCKABLE & bit(signal) == 0, libc::EINVAL)?;
             action.set(Action { handler, flags, restorer, mask: mask & !UNBLOCKABLE });
+
+            if action.get().ignores(signal) {
+                let threads = self.exe().threads.borrow();
+                for pending in threads.values().map(|thread| &thread.pending).chain([&self.exe().signals.shared]) {
+                    pending.0.borrow_mut().retain(|info| info.signal != signal);
+                }
+            }
         }
         old.give([handler, flags, restorer, mask])
     }
@@ -259,21 +293,22 @@ impl Process {
         if fd.int() == -1 {
             return self
                 .files
-                .add(SignalFd { process: Rc::downgrade(self), set: Cell::new(set.read()?) }, flags | libc::O_RDWR);
+                .add(SignalFd { kernel: self.kernel.clone(), set: Cell::new(set.read()?) }, flags | libc::O_RDWR);
         }
         self.files.get(fd)?.object_as::<SignalFd>().ok_or(INVALID)?.set.set(set.read()?);
         Ok(fd.size())
     }
 }
 
+/// It shows the signals of the process that asks, which may have inherited it.
 struct SignalFd {
-    process: Weak<Process>,
+    kernel: Rc<Kernel>,
     set: Cell<u64>,
 }
 
 impl Object for SignalFd {
     fn events(&self, waker: &Waker) -> i32 {
-        let Some(process) = self.process.upgrade() else { return 0 };
+        let Some(process) = self.kernel.executables.current.borrow().upgrade() else { return 0 };
         let exe = process.exe();
         exe.signals.changes.add(waker);
         when(exe.signals.waiting(&exe.current.borrow()) & self.set.get() != 0, libc::EPOLLIN)

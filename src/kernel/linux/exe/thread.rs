@@ -14,7 +14,7 @@ use crate::Exit;
 use crate::linux::process::Process;
 use crate::linux::{Errno, Result};
 use crate::real::register::{ARGUMENTS, RAX, RIP};
-use crate::real::{self, Arg, Context, Turn};
+use crate::real::{self, Arg, Context, Ptr, Turn};
 
 #[derive(Default)]
 pub struct Thread {
@@ -31,6 +31,7 @@ pub struct Thread {
     pub frames: RefCell<Vec<(u64, Vec<u8>)>>,
     /// The address of a futex that is cleared when it ends.
     pub clear_at_exit: Cell<u64>,
+    pub robust_list: Cell<Option<Ptr>>,
 }
 
 impl Thread {
@@ -57,6 +58,7 @@ impl Process {
             let Some(space) = &memory.space else { return Poll::Ready(()) };
             own.waker.borrow_mut().get_or_insert_with(|| cx.waker().clone());
             process.exe().current.replace(own.clone());
+            process.kernel.executables.current.replace(Rc::downgrade(&process));
             space.enter(|| work.as_mut().poll(cx))
         });
         thread.task.set(real::spawn(&*self.kernel.world, "thread", task));
@@ -71,6 +73,7 @@ impl Process {
             if self.has_ended() {
                 return;
             }
+            self.while_stopped().await;
             let mut turn = Turn { clocks: self.clocks(), thread: thread.id.get().into(), ..Turn::default() };
             let stop = self.take_turn(&mut context, &mut turn, &mut spins);
             scheduler.reading.update(|reading| reading.max(turn.clocks[0]));
@@ -117,6 +120,9 @@ impl Process {
         if result == Err(Errno(libc::EPIPE)) && raises_sigpipe(number, args) {
             self.raise(Some(thread), Info::sent(libc::SIGPIPE, libc::SI_USER, self.pid));
         }
+        if result == Err(Errno(libc::EFBIG)) && self.limit(libc::RLIMIT_FSIZE)[0] != libc::RLIM_INFINITY {
+            self.raise(Some(thread), Info::sent(libc::SIGXFSZ, libc::SI_USER, self.pid));
+        }
         if result != Err(Errno(libc::EINTR)) {
             thread.usual_mask.take().inspect(|mask| thread.mask.set(*mask));
         }
@@ -130,7 +136,7 @@ impl Process {
             [SYS_read, SYS_readv, SYS_accept, SYS_accept4, SYS_recvfrom, SYS_recvmsg, SYS_recvmmsg].contains(&number);
         let writing =
             [SYS_write, SYS_writev, SYS_connect, SYS_sendto, SYS_sendmsg, SYS_sendmmsg, SYS_sendfile].contains(&number);
-        let may = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl].contains(&number)
+        let may = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl, SYS_open, SYS_openat].contains(&number)
             || number == SYS_futex && limit == Arg::ZERO
             || (reading || writing) && self.files.get(fd).is_ok_and(|open| open.object.timeout(writing).is_none());
         may && self.exe().signals.next_restarts(thread)
@@ -142,7 +148,21 @@ impl Process {
         address.ptr().give(0u32).map(|_| self.wake_futex(address.size(), 1, u32::MAX))
     }
 
+    fn release_robust_list(&self, thread: &Thread) {
+        if let Some((head, space)) = thread.robust_list.take().zip(self.memory().space.as_ref()) {
+            let _list_may_be_broken = space.enter(|| self.release_robust_futexes(head, thread.id.get()));
+        }
+    }
+
+    /// Its memory is about to go.
+    pub(super) fn release_all_robust_futexes(&self) {
+        for thread in self.exe().threads.borrow().values() {
+            self.release_robust_list(thread);
+        }
+    }
+
     fn end_thread(&self, thread: &Thread, context: &Context) {
+        self.release_robust_list(thread);
         let _ = self.release_thread(thread);
         let mut threads = self.exe().threads.borrow_mut();
         threads.remove(&thread.id.get());

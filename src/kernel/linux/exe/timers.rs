@@ -16,6 +16,7 @@ use crate::real::{self, Arg, Ptr};
 
 /// The ID of `ITIMER_REAL`.
 const ALARM: i32 = -1;
+const ON_CPU_TIME: &str = "a timer on CPU time";
 /// A shorter period would only fill the trace.
 const SHORTEST: Duration = Duration::from_micros(50);
 
@@ -26,13 +27,15 @@ struct Timer {
     thread: Option<u32>,
     wall: bool,
     due: Option<SimTime>,
+    /// Its first expiry, if that was set as a time of the wall clock.
+    wall_deadline: Option<Duration>,
     period: Duration,
     task: Option<TaskId>,
 }
 
 impl Timer {
     const fn new(info: Info, thread: Option<u32>, wall: bool) -> Self {
-        Self { info, thread, wall, due: None, period: Duration::ZERO, task: None }
+        Self { info, thread, wall, due: None, wall_deadline: None, period: Duration::ZERO, task: None }
     }
 }
 
@@ -71,7 +74,12 @@ impl Process {
     async fn run_timer(self: Rc<Self>, id: i32, first: Duration) {
         let (exe, mut wait) = (self.exe(), Some(first));
         while let Some(time) = wait {
-            sleep(time).await;
+            let deadline = exe.timers.0.borrow_mut().get_mut(&id).and_then(|timer| timer.wall_deadline.take());
+            match deadline {
+                Some(deadline) => _ = self.before_wall_time(deadline, std::future::pending::<()>()).await,
+                None => sleep(time).await,
+            }
+
             let Some(mut timer) = exe.timers.0.borrow().get(&id).copied() else { return };
             wait = (!timer.period.is_zero()).then(|| timer.period.max(SHORTEST));
             (timer.due, timer.task) =
@@ -94,6 +102,10 @@ impl Process {
             libc::EINVAL,
         )?;
         let new = new.map(|times| times.map(|[seconds, micros]| Duration::new(seconds, 1000 * micros as u32)));
+        require((libc::ITIMER_REAL..=libc::ITIMER_PROF).contains(&which), libc::EINVAL)?;
+        if which != libc::ITIMER_REAL && new.is_some_and(|[_, first]| !first.is_zero()) {
+            self.ignore(ON_CPU_TIME)?;
+        }
         let old = if which == libc::ITIMER_REAL { self.set_timer(ALARM, new)? } else { Default::default() };
         into.give(old.map(|time| [time.as_secs(), time.subsec_micros().into()]))
     }
@@ -105,6 +117,9 @@ impl Process {
         let [low, high, signal, how, thread] = event.given().map_or(Ok(usual), Ptr::read::<[i32; 5]>)?;
         let silent = how == libc::SIGEV_NONE
             || matches!(clock.int(), ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID);
+        if silent && how != libc::SIGEV_NONE {
+            self.ignore(ON_CPU_TIME)?;
+        }
         require(silent || (1..=64).contains(&signal), libc::EINVAL)?;
         let value = u64::from(low as u32) | u64::from(high as u32) << 32;
         let info = Info { signal: if silent { 0 } else { signal }, code: libc::SI_TIMER, source: id as u64, value };
@@ -120,6 +135,9 @@ impl Process {
                 Ok::<_, crate::linux::Error>([read_span(new)?, read_span(new.add(16))?].map(Option::unwrap_or_default))
             })
             .transpose()?;
+        if let Some(([_, first], timer)) = times.zip(self.exe().timers.0.borrow_mut().get_mut(&id)) {
+            timer.wall_deadline = (wall && flags & libc::TIMER_ABSTIME != 0).then_some(first);
+        }
         if let Some([_, first]) =
             times.as_mut().filter(|[_, first]| flags & libc::TIMER_ABSTIME != 0 && !first.is_zero())
         {

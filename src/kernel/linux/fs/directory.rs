@@ -1,40 +1,35 @@
 //! Open directories.
 
-use std::cell::RefCell;
-use std::collections::{BTreeSet, VecDeque};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use stormglass_lab::rt::backend::{FileKind, Files};
-use stormglass_lab::world::disk::FileId;
+use stormglass_lab::trace::Rolling;
+use stormglass_lab::world::disk::DiskId;
 
-use super::layers::{MISSING, Node};
-use super::path::parent;
+use super::Place;
+use super::layers::Node;
+use super::locks::Lockable;
+use super::path::{Location, bytes_of, parent};
 use crate::linux::descriptor::Object;
 use crate::linux::process::Process;
-use crate::linux::{Errno, Kernel, Result, Unsupported, require};
+use crate::linux::{Errno, INVALID, Kernel, Result, require};
 use crate::real::{Arg, Ptr};
 
 pub struct Directory {
-    kernel: Rc<Kernel>,
-    pub(super) id: FileId,
-    pub(super) token: u32,
-    path: String,
-    /// It was not on the disk when it was opened.
-    fixed: bool,
-    /// The names that are left to read, once reading has begun.
-    names: RefCell<Option<VecDeque<String>>>,
+    pub(super) lockable: Lockable,
+    pub(super) location: Location,
+    /// Names with a lower hash have been read.
+    position: Cell<u64>,
+    /// The names that are left to read, each after its hash, once reading has begun.
+    names: RefCell<Option<BTreeSet<(u64, String)>>>,
 }
 
 impl Directory {
     pub(super) fn new(kernel: &Rc<Kernel>, node: &Node, path: String) -> Self {
-        let (id, fixed) = (node.id, node.fixed.is_some());
-        Self { kernel: kernel.clone(), id, token: kernel.next_id(), path, fixed, names: RefCell::default() }
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        self.kernel.locks.release_description(self.id, self.token);
+        let location = Location::new(path, node.fixed.is_none().then_some(node.id));
+        Self { lockable: Lockable::new(kernel, node.id), location, position: Cell::new(0), names: RefCell::default() }
     }
 }
 
@@ -45,28 +40,21 @@ impl Object for Directory {
 
     fn seek(&self, offset: i64, whence: i32) -> Result {
         match (offset, whence) {
-            (0, libc::SEEK_SET) => drop(self.names.take()),
-            (0, libc::SEEK_CUR) if self.names.borrow().is_none() => {}
-            _ => return Err(Unsupported("a position in a directory")),
+            (0.., libc::SEEK_SET) => {
+                self.position.set(offset as u64);
+                self.names.take();
+            }
+            (0, libc::SEEK_CUR) => {}
+            _ => return Err(INVALID),
         }
-        Ok(0)
+        Ok(self.position.get() as usize)
     }
 }
 
 impl Process {
-    /// The path of an open directory.
-    pub(super) fn path_of<'d>(&self, directory: &'d Directory) -> Result<&'d str> {
-        match self.node_at(&directory.path) {
-            Ok(node) if node.id == directory.id || directory.fixed => Ok(&directory.path),
-            _ if self.kernel.node(directory.id).is_ok_and(|node| node.links > 0) => {
-                Err(Unsupported("an open directory that was moved"))
-            }
-            _ => Err(MISSING),
-        }
-    }
-
     pub(super) async fn sync_directory(&self, directory: &Directory) -> Result {
-        let path = self.path_of(directory)?;
+        // A removed directory has no entries to sync.
+        let Ok(path) = &self.locate(&directory.location) else { return Ok(0) };
         match self.on_disk(path).filter(|_| self.node_at(path).is_ok_and(|node| node.fixed.is_none())) {
             Some((on_disk, _)) => {
                 self.kernel.finish_sync(self.kernel.disks.sync_dir_begin(self.host(), &on_disk)).await
@@ -76,13 +64,19 @@ impl Process {
     }
 
     /// Syncs each file and directory on the host's disks. It goes on after an error, and returns the first.
-    pub(in crate::linux) async fn sync_all(&self) -> Result {
-        let (kernel, host) = (&self.kernel, self.host());
-        let mut left = BTreeSet::from_iter(
-            kernel.disks.mounts(host).into_iter().map(|(at, _)| format!("/{}", at.trim_matches('/'))),
-        );
+    pub(in crate::linux) async fn sync_all(&self, only: Option<DiskId>) -> Result {
+        let kernel = &self.kernel;
+        let host = self.host();
+        let is_meant = |disk: DiskId| only.is_none_or(|only| only == disk);
+
+        let mounts = kernel.disks.mounts(host).into_iter();
+        let mut left = BTreeSet::from_iter(mounts.map(|(at, _)| format!("/{}", at.trim_matches('/'))));
         let mut result = Ok(0);
         while let Some(directory) = left.pop_first() {
+            if !kernel.disks.find(host, &directory).is_ok_and(|found| is_meant(found.disk)) {
+                continue;
+            }
+
             // Others may remove entries meanwhile.
             let Ok(entries) = kernel.disks.read_dir(host, &directory).result else { continue };
             for (name, kind) in entries {
@@ -90,12 +84,19 @@ impl Process {
                 if kind == FileKind::Dir {
                     left.insert(path);
                 } else if let Ok(file) = self.open_file(&path, 0).result {
-                    result = result.and(file.sync().await);
+                    result = result.and(kernel.finish_sync(file.begin_flush()).await);
                 }
             }
             result = result.and(kernel.finish_sync(kernel.disks.sync_dir_begin(host, &directory)).await);
         }
         result
+    }
+
+    pub(in crate::linux) async fn syncfs(&self, fd: Arg) -> Result {
+        let (node, _) = self.find(Place::fd(fd), 0)?;
+        // What the image has stands for a part of the root disk.
+        let on_disk = if node.fixed.is_none() { node.id } else { self.kernel.disks.find(self.host(), "/")? };
+        self.sync_all(Some(on_disk.disk)).await
     }
 
     /// The names of all layers.
@@ -117,38 +118,54 @@ impl Process {
         Ok(names.into_iter().chain(lower).collect())
     }
 
-    /// The seed decides the order of the names, as a hash does in ext4.
+    /// Orders the names of a directory, as ext4 does with a seed of its own.
+    fn hash_name(&self, name: &str) -> u64 {
+        let mut hash = Rolling::default();
+        hash.word(self.kernel.salt);
+        hash.word(self.host().0.into());
+        hash.bytes(name.as_bytes());
+        hash.digest().0 as u64 >> 2
+    }
+
     pub(in crate::linux) async fn getdents(&self, fd: Arg, into: Ptr, room: usize) -> Result {
         /// Of `struct linux_dirent64` before the name.
         const HEAD: usize = 19;
         let description = self.files.get(fd)?;
         let directory: &Directory = description.object_as().ok_or(Errno(libc::ENOTDIR))?;
-        let path = self.path_of(directory)?;
+        let path = self.locate(&directory.location)?;
+
         if directory.names.borrow().is_none() {
-            let mut names = self.list(path).await?;
-            names.extend([".".into(), "..".into()]);
-            self.entropy.borrow_mut().shuffle(&mut names);
-            directory.names.replace(Some(names.into()));
+            let names = self.list(&path).await?.into_iter().chain([".".into(), "..".into()]);
+            let hashed = names.map(|name| (self.hash_name(&name), name));
+            directory.names.replace(Some(hashed.filter(|(hash, _)| *hash >= directory.position.get()).collect()));
         }
-        let (mut names, mut records) = (directory.names.borrow_mut(), Vec::new());
-        while let Some(name) = names.as_mut().and_then(VecDeque::pop_front) {
-            let size = (HEAD + name.len() + 1).next_multiple_of(8);
+
+        let mut names = directory.names.borrow_mut();
+        let names = names.get_or_insert_default();
+        let mut records = Vec::new();
+        while let Some((hash, name)) = names.pop_first() {
+            let bytes = bytes_of(&name);
+            let size = (HEAD + bytes.len() + 1).next_multiple_of(8);
             let end = records.len() + size;
             if end > room {
-                names.get_or_insert_default().push_front(name);
+                names.insert((hash, name));
                 require(!records.is_empty(), libc::EINVAL)?;
                 break;
             }
+            directory.position.set(hash + 1);
+
             let entry = match &*name {
-                "." => path.to_owned(),
-                ".." => parent(path).to_owned(),
+                "." => path.clone(),
+                ".." => parent(&path).to_owned(),
                 _ => format!("{}/{name}", path.trim_end_matches('/')),
             };
             let Ok(node) = self.node_at(&entry) else { continue };
-            let (inode, kind) = (node.id.inode as u64 + 1, (node.kind() >> 12) as u8);
-            records.extend(
-                [&inode.to_ne_bytes()[..], &[1; 8], &(size as u16).to_ne_bytes(), &[kind], name.as_bytes()].concat(),
-            );
+
+            records.extend((node.id.inode as u64 + 1).to_ne_bytes());
+            records.extend(directory.position.get().to_ne_bytes());
+            records.extend((size as u16).to_ne_bytes());
+            records.push((node.kind() >> 12) as u8);
+            records.extend(bytes);
             records.resize(end, 0);
         }
         into.write_bytes(&records).map(|()| records.len())

@@ -1,34 +1,34 @@
 //! Open files.
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::rc::Rc;
 
-use libc::{O_CREAT, O_DIRECTORY, O_EXCL, O_TRUNC};
-use stormglass_lab::rt::backend::{FileKey, Files, OpenFlags, Timed, tell};
-use stormglass_lab::trace::Kind;
+use stormglass_lab::__private::Allocation;
+use stormglass_lab::rt::backend::{FileKey, Files, SyncKey, Timed};
 use stormglass_lab::world::disk::FileId;
 
-use super::directory::Directory;
-use super::layers::{Fixed, MISSING};
+use super::locks::Lockable;
 use super::path::Place;
 use crate::image::Opened;
-use crate::linux::descriptor::{Description, Device, Object, Report};
+use crate::linux::descriptor::{Description, Object, Report};
 use crate::linux::io::{Buffers, Wait};
 use crate::linux::process::Process;
 use crate::linux::{Errno, INVALID, Kernel, Result, Unsupported, require};
 use crate::real::{Arg, Ptr};
 
-/// The disks keep files in memory, and holes too.
-const LARGEST: u64 = 4 << 30;
-const TOO_LARGE: crate::linux::Error = Unsupported("a file of more than 4 GiB");
+/// The disks keep a file's data in memory. Holes do not count.
+const LARGEST: usize = 4 << 30;
+const EVERYTHING: Range<usize> = 0..usize::MAX;
 
 pub struct File {
     pub(super) kernel: Rc<Kernel>,
     /// Open for reading and writing; the description says what the program may do.
     pub(super) key: FileKey,
     pub id: FileId,
-    /// Names this description to the locks.
-    pub(super) token: u32,
+    pub(super) lockable: Lockable,
+    /// What inotify reports when it is closed; 0 if the kernel has opened it for itself.
+    pub(super) close_event: u32,
     pub(super) offset: Cell<u64>,
     /// Whether it is written back when it is closed.
     pub(super) flushes: Cell<bool>,
@@ -40,7 +40,22 @@ impl Object for File {
     }
 
     fn seek(&self, offset: i64, whence: i32) -> Result {
-        seek(&self.offset, self.len()?, offset, whence)
+        let len = self.len()?;
+        if ![libc::SEEK_DATA, libc::SEEK_HOLE].contains(&whence) || offset as u64 >= len {
+            return seek(&self.offset, len, offset, whence);
+        }
+
+        self.collect_mapped(EVERYTHING, false)?;
+        let from = offset as usize;
+        let extents = self.kernel.page_cache().extents(self.id);
+        let next = extents.iter().find(|extent| extent.end > from && extent.start < len as usize);
+
+        let found = if whence == libc::SEEK_DATA {
+            next.ok_or(Errno(libc::ENXIO))?.start.max(from)
+        } else {
+            next.filter(|extent| extent.start <= from).map_or(from, |extent| extent.end.min(len as usize))
+        };
+        seek(&self.offset, len, found as i64, libc::SEEK_SET)
     }
 }
 
@@ -48,73 +63,150 @@ impl Drop for File {
     fn drop(&mut self) {
         // A process that a fault ends closes nothing itself.
         if self.flushes.get() && self.kernel.world.alive() {
-            let Timed { result, stalled, .. } = self.kernel.disks.sync_begin(self.key, false);
-            let _unreported = result.ok().filter(|_| stalled.is_none()).map(|sync| self.kernel.disks.sync_end(sync));
+            let Timed { result, stalled, .. } = self.begin_flush();
+            let _reported_later =
+                result.ok().filter(|_| stalled.is_none()).map(|sync| self.kernel.disks.sync_end(sync));
         }
-        self.kernel.locks.release_description(self.id, self.token);
+        self.kernel.notify(self.id, self.close_event);
         self.kernel.disks.close(self.key);
     }
 }
 
 impl File {
+    pub(super) fn new(kernel: &Rc<Kernel>, key: FileKey) -> std::io::Result<Self> {
+        let id = kernel.disks.id_of(key)?;
+        let lockable = Lockable::new(kernel, id);
+        Ok(Self {
+            kernel: kernel.clone(),
+            key,
+            id,
+            lockable,
+            close_event: 0,
+            offset: Cell::new(0),
+            flushes: Cell::new(false),
+        })
+    }
+
     pub(super) fn len(&self) -> Result<u64> {
-        Ok(self.kernel.disks.file_len(self.key).result?)
+        Ok(self.kernel.disks.status(self.id)?.len)
+    }
+
+    /// Another program gets it, and may outlive the one that has opened it.
+    pub fn note_passed(&self) {
+        self.kernel.page_cache().disown(self.key);
+    }
+
+    /// Whether it is in `/dev/shm`, or from `memfd_create`.
+    pub fn is_in_memory(&self) -> bool {
+        self.kernel.page_cache().is_volatile(self.id.disk)
+    }
+
+    /// Its content or its length has changed.
+    pub(super) fn note_modified(&self) -> Result<()> {
+        self.kernel.touch(self.id);
+        self.kernel.notify(self.id, libc::IN_MODIFY);
+        self.mirror().map(drop)
     }
 
     pub async fn read_into(&self, buffers: &Buffers, offset: Option<Arg>) -> Result {
         let (at, mut timed) = (position(&self.offset, offset)?, None);
-        self.collect_mapped(at..at.saturating_add(buffers.len() as u64))?;
+        self.collect_mapped(at as usize..(at as usize).saturating_add(buffers.len()), false)?;
         let count = buffers.scatter(0, |into| {
             Ok(*timed.insert(self.kernel.disks.read_at(self.key, at, into)).result.as_ref().unwrap_or(&0))
         })?;
         offset.is_none().then(|| self.offset.set(at + count as u64));
+        if count > 0 {
+            self.kernel.notify(self.id, libc::IN_ACCESS);
+        }
         self.kernel.finish(timed.ok_or(INVALID)?).await
     }
 
     pub async fn write_from(&self, process: &Process, buffers: &Buffers, offset: Option<Arg>, flags: i32) -> Result {
-        let begin =
-            |bytes: &[u8]| self.begin_write(bytes, offset, flags).inspect(|_| process.note_written(bytes, bytes.len()));
-        self.finish_write(buffers.gather(begin)?, flags).await
+        let begun = buffers.gather(|bytes| {
+            process.note_written(bytes, bytes.len());
+            if let Some(capture) = &process.settings.capture {
+                capture.recent.note_file_write(bytes);
+            }
+            self.begin_write(process, bytes, offset, flags)
+        });
+        self.finish_write(begun?, flags).await
     }
 
-    async fn write(&self, bytes: &[u8], offset: Option<Arg>, flags: i32) -> Result {
-        self.finish_write(self.begin_write(bytes, offset, flags)?, flags).await
-    }
-
-    fn begin_write(&self, bytes: &[u8], offset: Option<Arg>, flags: i32) -> Result<Timed<usize>> {
+    /// Returns the bytes of the file that were written.
+    fn begin_write(
+        &self,
+        process: &Process,
+        bytes: &[u8],
+        offset: Option<Arg>,
+        flags: i32,
+    ) -> Result<Timed<Range<usize>>> {
         let at = if flags & libc::O_APPEND == 0 { position(&self.offset, offset)? } else { self.len()? };
-        if at.saturating_add(bytes.len() as u64) > LARGEST {
-            return Err(TOO_LARGE);
+        let allowed = process.limit(libc::RLIMIT_FSIZE)[0].saturating_sub(at) as usize;
+        require(allowed > 0 || bytes.is_empty(), libc::EFBIG)?;
+
+        if at as usize + bytes.len() > LARGEST && self.stored()? + bytes.len() > LARGEST {
+            return Err(Unsupported("a file with more than 4 GiB of data"));
         }
-        let timed = self.kernel.disks.write_at(self.key, at, bytes);
-        let count = *timed.result.as_ref().unwrap_or(&0);
-        offset.is_none().then(|| self.offset.set(at + count as u64));
-        self.kernel.touch(self.id);
-        self.mirror_write(at, &bytes[..count]).map(|()| timed)
+
+        let Timed { result, takes, stalled } =
+            self.kernel.disks.write_at(self.key, at, &bytes[..bytes.len().min(allowed)]);
+        if let Ok(count @ 1..) = result {
+            if offset.is_none() {
+                self.offset.set(at + count as u64);
+            }
+            self.note_modified()?;
+            self.mirror_write(at, &bytes[..count])?;
+        }
+        Ok(Timed { result: result.map(|count| at as usize..at as usize + count), takes, stalled })
     }
 
-    async fn finish_write(&self, timed: Timed<usize>, flags: i32) -> Result {
-        let count = self.kernel.finish(timed).await?;
+    /// The bytes that are in no hole.
+    fn stored(&self) -> Result {
+        let mut total = 0;
+        self.kernel.page_cache().visit(self.id, EVERYTHING, &mut |_, bytes| {
+            total += bytes.len();
+            Ok(())
+        })?;
+        Ok(total)
+    }
+
+    async fn finish_write(&self, timed: Timed<Range<usize>>, flags: i32) -> Result {
+        let written = self.kernel.finish(timed).await?;
         // O_SYNC includes this bit.
-        if flags & libc::O_DSYNC != 0 {
-            self.sync().await?;
+        if flags & libc::O_DSYNC != 0 && !written.is_empty() {
+            self.sync_range(written.clone()).await?;
         }
-        Ok(count)
+        Ok(written.len())
     }
 
-    pub async fn sync(&self) -> Result {
-        self.collect_mapped(0..u64::MAX)?;
-        self.kernel.finish_sync(self.kernel.disks.sync_begin(self.key, false)).await
+    async fn sync(&self, data_only: bool) -> Result {
+        self.collect_mapped(EVERYTHING, false)?;
+        self.kernel
+            .finish_sync(self.kernel.disks.sync_begin(self.key, data_only))
+            .await
+            .inspect_err(|_| self.note_failed_sync())
     }
 
-    async fn set_len(&self, len: i64) -> Result {
+    pub async fn sync_range(&self, range: Range<usize>) -> Result {
+        self.collect_mapped(range.clone(), false)?;
+        self.kernel
+            .finish_sync(self.kernel.page_cache().sync_range_begin(self.key, range))
+            .await
+            .inspect_err(|_| self.note_failed_sync())
+    }
+
+    /// Begins a writeback whose error the next sync reports.
+    pub(super) fn begin_flush(&self) -> Timed<SyncKey> {
+        let _disk_may_be_gone = self.collect_mapped(EVERYTHING, false);
+        self.kernel.page_cache().flush_begin(self.key)
+    }
+
+    pub(super) async fn set_len(&self, process: &Process, len: i64) -> Result {
         let len = u64::try_from(len).map_err(|_| INVALID)?;
-        if len > LARGEST {
-            return Err(TOO_LARGE);
-        }
+        require(len <= process.limit(libc::RLIMIT_FSIZE)[0].max(self.len()?), libc::EFBIG)?;
+
         let timed = self.kernel.disks.set_len(self.key, len);
-        self.kernel.touch(self.id);
-        self.mirror_len()?;
+        self.note_modified()?;
         self.kernel.finish(timed).await.map(|()| 0)
     }
 }
@@ -122,7 +214,8 @@ impl File {
 /// A file that is not on a disk, open for reading.
 pub struct FixedFile {
     pub data: Opened,
-    offset: Cell<u64>,
+    pub(super) offset: Cell<u64>,
+    pub(super) lockable: Lockable,
 }
 
 impl FixedFile {
@@ -170,80 +263,10 @@ impl Description {
 }
 
 impl Process {
-    /// Opens the regular file at a path of the host.
-    pub(super) fn open_file(&self, path: &str, flags: i32) -> Timed<File> {
-        let (create, disks) = (flags & O_CREAT != 0, &self.kernel.disks);
-        let (create_new, truncate) = (create && flags & O_EXCL != 0, flags & O_TRUNC != 0);
-        let flags = OpenFlags { read: true, write: true, append: false, truncate, create, create_new };
-        let Timed { result, takes, stalled } = disks.open(self.host(), path, flags);
-        let (kernel, token) = (self.kernel.clone(), self.kernel.next_id());
-        let (offset, flushes) = Default::default();
-        let result = result.and_then(|key| Ok(File { kernel, key, id: disks.id_of(key)?, token, offset, flushes }));
-        Timed { result, takes, stalled }
-    }
-
-    pub async fn open(&self, place: Place, flags: i32, mode: Arg) -> Result {
-        // As on a file system without it: callers fall back to a named file.
-        require(flags & libc::O_TMPFILE != libc::O_TMPFILE, libc::EOPNOTSUPP)?;
-        let exclusive = flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL;
-        let path = self.resolve(place, flags & libc::O_NOFOLLOW == 0 && !exclusive)?;
-        let writes = flags & (libc::O_ACCMODE | O_TRUNC) != libc::O_RDONLY;
-        let exists = match self.node_at(&path) {
-            Err(MISSING) if flags & O_CREAT != 0 => false,
-            Err(error) => return Err(error),
-            Ok(_) if exclusive => return Err(Errno(libc::EEXIST)),
-            Ok(node) if node.is_directory() => {
-                require(flags & (libc::O_ACCMODE | O_CREAT) == libc::O_RDONLY, libc::EISDIR)?;
-                return self.files.add_at(Directory::new(&self.kernel, &node, path.clone()), flags, Some(path));
-            }
-            Ok(node) => {
-                require(flags & O_DIRECTORY == 0, libc::ENOTDIR)?;
-                if node.kind() == libc::S_IFLNK {
-                    // Only its path is used.
-                    require(flags & libc::O_PATH != 0, libc::ELOOP)?;
-                    return self.files.add_at(Device::Null, flags, Some(path));
-                }
-                match &node.fixed {
-                    Some(Fixed::Device(device)) => return device.open(self, flags, path),
-                    Some(Fixed::Open(description)) => return self.files.share(description.clone(), flags),
-                    Some(Fixed::File(data)) if !writes => {
-                        let file = FixedFile { data: self.open_data(data)?, offset: Cell::new(0) };
-                        return self.files.add_at(file, flags, Some(path));
-                    }
-                    _ => require(node.kind() == libc::S_IFREG, libc::ENXIO)?,
-                }
-                true
-            }
-        };
-        let on_disk =
-            if writes || !exists { self.to_change(&path)? } else { self.on_disk(&path).ok_or(MISSING)?.0.into() };
-        exists.then(|| self.copy_up(&path)).transpose()?;
-        let opened = self.open_file(&on_disk, flags);
-        // A crash can be aimed at this change too.
-        if opened.result.is_ok() && (!exists || flags & O_TRUNC != 0) {
-            let what = if exists { "cut" } else { "create" };
-            tell(|| Kind::Disk { what, file: on_disk.as_str().into(), bytes: 0 });
-        }
-        match &opened.result {
-            Ok(_) if !exists => self.note_created(&path, libc::S_IFREG, mode.int() as u32)?,
-            Ok(file) if flags & O_TRUNC != 0 => {
-                file.flushes.set(self.settings.auto_da_alloc);
-                self.kernel.touch(file.id);
-                file.mirror_len()?;
-            }
-            _ => {}
-        }
-        let file = self.kernel.finish(opened).await?;
-        if !exists {
-            self.sync_name(&path).await?;
-        }
-        self.files.add_at(file, flags, Some(path))
-    }
-
-    pub async fn fsync(&self, fd: Arg) -> Result {
+    pub async fn fsync(&self, fd: Arg, data_only: bool) -> Result {
         let description = self.files.get(fd)?;
         if let Some(file) = description.object_as::<File>() {
-            return file.sync().await;
+            return file.sync(data_only).await;
         }
         if description.object_as::<FixedFile>().is_some() || description.object_as::<Report>().is_some() {
             return Ok(0);
@@ -258,14 +281,14 @@ impl Process {
         }
         let file = description.writable_file(libc::EINVAL)?;
         file.flushes.update(|flushes| flushes || len == 0 && self.settings.auto_da_alloc);
-        file.set_len(len).await
+        file.set_len(self, len).await
     }
 
     pub async fn truncate(&self, place: Place, len: i64) -> Result {
         let path = self.resolve(place, true)?;
         let on_disk = self.to_change(&path)?;
         self.copy_up(&path)?;
-        self.kernel.finish(self.open_file(&on_disk, 0)).await?.set_len(len).await
+        self.kernel.finish(self.open_file(&on_disk, 0)).await?.set_len(self, len).await
     }
 
     /// It moves at most 64 KiB, as Linux may.
@@ -274,16 +297,20 @@ impl Process {
         require(from.allows(false) && to.allows(true), libc::EBADF)?;
         let own = from.object.seek(0, libc::SEEK_CUR).or(Err(INVALID))? as u64;
         let at = offset.given().map_or(Ok(own), Ptr::read)?;
+        require(at as i64 >= 0, libc::EINVAL)?;
         let count = match from.object_as::<File>() {
             Some(file) => {
-                file.collect_mapped(at..at.saturating_add(bytes.len() as u64))?;
+                file.collect_mapped(at as usize..at as usize + bytes.len(), false)?;
                 self.kernel.finish(self.kernel.disks.read_at(file.key, at, &mut bytes)).await?
             }
             None => from.object_as::<FixedFile>().ok_or(INVALID)?.data.read_at(at, &mut bytes)?,
         };
         let sent = match to.object_as::<File>() {
             _ if count == 0 => 0,
-            Some(file) => file.write(&bytes[..count], None, to.flags.get()).await?,
+            Some(file) => {
+                let begun = file.begin_write(self, &bytes[..count], None, to.flags.get())?;
+                file.finish_write(begun, to.flags.get()).await?
+            }
             None => self.block_on(&to, Wait::WRITE, || to.object.write(self, &bytes[..count])).await?,
         };
         match offset.given() {
@@ -294,11 +321,25 @@ impl Process {
 
     pub async fn fallocate(&self, fd: Arg, mode: i32, offset: i64, len: i64) -> Result {
         let description = self.files.get(fd)?;
-        let (file, end) = (description.writable_file(libc::EBADF)?, offset.saturating_add(len));
+        let file = description.writable_file(libc::EBADF)?;
         require(offset >= 0 && len > 0, libc::EINVAL)?;
-        if mode != 0 {
-            return self.lacks("modes of `fallocate`", libc::EOPNOTSUPP);
+
+        let grows = mode & libc::FALLOC_FL_KEEP_SIZE == 0;
+        let how = match mode & !libc::FALLOC_FL_KEEP_SIZE {
+            0 => Allocation { reserves: true, zeroes: false, grows },
+            libc::FALLOC_FL_ZERO_RANGE => Allocation { reserves: true, zeroes: true, grows },
+            libc::FALLOC_FL_PUNCH_HOLE if grows => return Err(Errno(libc::EOPNOTSUPP)),
+            libc::FALLOC_FL_PUNCH_HOLE => Allocation { reserves: false, zeroes: true, grows },
+            _ => return self.lacks("modes of `fallocate` that shift data", libc::EOPNOTSUPP),
+        };
+
+        let timed = self.kernel.page_cache().allocate(file.key, offset as u64, len as u64, how);
+        if timed.result.is_ok() {
+            file.note_modified()?;
         }
-        if end as u64 > file.len()? { file.set_len(end).await } else { Ok(0) }
+        if timed.result.is_ok() && how.zeroes {
+            file.mirror_zeros(offset as usize..(offset + len) as usize)?;
+        }
+        self.kernel.finish(timed).await.map(|()| 0)
     }
 }

@@ -1,13 +1,14 @@
 //! The files that a container runtime and Linux provide: `/dev`, `/proc`, `/sys`, and names in `/etc`. None depends on the real machine.
 
-use std::fmt::Write;
 use std::rc::Rc;
+
+use stormglass_lab::base::Seed;
 
 use super::layers::{Fixed, Node};
 use crate::container::below;
-use crate::image::Data;
 use crate::image::tree::{EPOCH, Entry};
-use crate::linux::descriptor::{Device, LIMIT, Object};
+use crate::image::{Data, users};
+use crate::linux::descriptor::{Device, Object};
 use crate::linux::process::Process;
 use crate::linux::socket::NAME_SERVER;
 use crate::linux::system::{MEMORY, RELEASE};
@@ -23,6 +24,31 @@ enum Made {
 
 fn cpus(process: &Process) -> String {
     format!("0-{}\n", process.settings.cpus - 1)
+}
+
+fn cpu_info(process: &Process) -> String {
+    let count = process.settings.cpus;
+    let one = |cpu| {
+        format!(
+            "processor\t: {cpu}\nmodel name\t: Simulated CPU\ncpu MHz\t\t: 1000.000\nphysical id\t: 0\nsiblings\t: {count}\n\
+             core id\t\t: {cpu}\ncpu cores\t: {count}\n\n"
+        )
+    };
+    (0..count).map(one).collect()
+}
+
+fn uuid([high, low]: [u64; 2]) -> String {
+    let digits = format!("{high:016x}{low:016x}");
+    format!("{}-{}-4{}-8{}-{}\n", &digits[..8], &digits[8..12], &digits[13..16], &digits[17..20], &digits[20..])
+}
+
+fn boot_id(process: &Process) -> String {
+    let mut chance = Seed(process.kernel.salt).fork("host", process.host().0.into()).stream("boot", process.booted.0);
+    uuid([chance.bits(), chance.bits()])
+}
+
+fn accounts(process: &Process) -> Vec<users::Account> {
+    users::accounts(process.settings.image.as_ref(), process.settings.user)
 }
 
 /// These hide the image's.
@@ -42,21 +68,22 @@ const MACHINE: &[(&str, Made)] = &[
     ("/etc/hostname", Made::Of(|process| process.hostname() + "\n")),
     ("/etc/hosts", Made::Of(Process::hosts)),
     ("/etc/resolv.conf", Made::Of(Process::resolver)),
-    (
-        "/proc/cpuinfo",
-        Made::Of(|process| (0..process.settings.cpus).map(|cpu| format!("processor\t: {cpu}\n\n")).collect()),
-    ),
+    ("/proc/cpuinfo", Made::Of(cpu_info)),
+    ("/proc/diskstats", Made::Text("")),
+    ("/proc/filesystems", Made::Text("nodev\tproc\nnodev\ttmpfs\n\text4\n")),
     ("/proc/loadavg", Made::Text("0.00 0.00 0.00 1/1 1\n")),
     (
         "/proc/meminfo",
         Made::Of(|_| {
             let (all, half) = (MEMORY >> 10, MEMORY >> 11);
             format!(
-                "MemTotal: {all} kB\nMemFree: {half} kB\nMemAvailable: {half} kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n"
+                "MemTotal: {all} kB\nMemFree: {half} kB\nMemAvailable: {half} kB\nBuffers: 0 kB\nCached: 0 kB\n\
+                 SwapTotal: 0 kB\nSwapFree: 0 kB\n"
             )
         }),
     ),
     ("/proc/mounts", Made::Link("self/mounts")),
+    ("/proc/net", Made::Link("self/net")),
     (
         "/proc/stat",
         Made::Of(|process| {
@@ -68,10 +95,20 @@ const MACHINE: &[(&str, Made)] = &[
             )
         }),
     ),
+    ("/proc/sys/fs/file-max", Made::Text("1048576\n")),
+    ("/proc/sys/fs/nr_open", Made::Text("1048576\n")),
+    ("/proc/sys/fs/pipe-max-size", Made::Text("1048576\n")),
+    ("/proc/sys/kernel/cap_last_cap", Made::Text("40\n")),
     ("/proc/sys/kernel/hostname", Made::Of(|process| process.hostname() + "\n")),
     ("/proc/sys/kernel/osrelease", Made::Of(|_| format!("{RELEASE}\n"))),
+    ("/proc/sys/kernel/pid_max", Made::Text("4194304\n")),
+    ("/proc/sys/kernel/random/boot_id", Made::Of(boot_id)),
+    ("/proc/sys/kernel/random/uuid", Made::Of(|process| uuid([(); 2].map(|()| process.entropy.borrow_mut().bits())))),
     ("/proc/sys/net/core/somaxconn", Made::Text("4096\n")),
+    ("/proc/sys/net/ipv4/ip_local_port_range", Made::Text("32768\t60999\n")),
+    ("/proc/sys/vm/max_map_count", Made::Text("1048576\n")),
     ("/proc/uptime", Made::Of(|process| format!("{:.2} 0.00\n", process.clock(false).as_secs_f64()))),
+    ("/proc/version", Made::Of(|_| format!("Linux version {RELEASE} #1 SMP\n"))),
     ("/sys/devices/system/cpu/online", Made::Of(cpus)),
     ("/sys/devices/system/cpu/possible", Made::Of(cpus)),
     ("/sys/devices/system/cpu/present", Made::Of(cpus)),
@@ -79,19 +116,17 @@ const MACHINE: &[(&str, Made)] = &[
 
 /// These are there unless the image has its own.
 const USUAL: &[(&str, Made)] = &[
-    ("/etc/group", Made::Text("root:x:0:\n")),
+    ("/etc/group", Made::Of(|process| users::group_file(&accounts(process)))),
+    ("/etc/mtab", Made::Link("/proc/self/mounts")),
     ("/etc/nsswitch.conf", Made::Text("passwd: files\ngroup: files\nhosts: files dns\n")),
-    ("/etc/passwd", Made::Text("root:x:0:0:root:/root:/bin/sh\n")),
+    ("/etc/passwd", Made::Of(|process| users::password_file(&accounts(process)))),
     // mimalloc would read it at each start of a linked guest.
     ("/proc/sys/vm/overcommit_memory", Made::Text("1\n")),
     ("/root", Made::Directory),
     ("/run", Made::Directory),
+    ("/var/run", Made::Link("/run")),
     ("/var/tmp", Made::Directory),
 ];
-
-/// In `/proc/PID`.
-const OF_PROCESS: [&str; 13] =
-    ["cmdline", "comm", "cwd", "exe", "fd", "limits", "maps", "mountinfo", "mounts", "stat", "statm", "status", "task"];
 
 impl Process {
     fn hosts(&self) -> String {
@@ -107,7 +142,7 @@ impl Process {
         }
     }
 
-    fn text(&self, path: &str, text: &str) -> Node {
+    pub(super) fn text(&self, path: &str, text: &str) -> Node {
         self.node_of(path, &Entry::file(Data::of(text.as_bytes()), 0o644))
     }
 
@@ -154,75 +189,7 @@ impl Process {
             let pids = self.neighbours().into_iter().map(|other: Rc<Self>| other.pid).chain([self.pid]);
             pids.map(|pid| pid.to_string()).chain(["self".into()]).collect()
         });
-        let own = self.of_process(path, |process, rest| match rest {
-            [] => Some(OF_PROCESS.map(String::from).into()),
-            ["fd"] => Some(process.files.numbers().iter().map(ToString::to_string).collect::<Vec<_>>()),
-            ["task"] => Some(process.thread_ids().iter().map(ToString::to_string).collect()),
-            _ => None,
-        });
+        let own = self.of_process(path, Self::own_names);
         listed.chain(processes.or(own).into_iter().flatten()).collect()
-    }
-
-    fn own_node(&self, path: &str, names: &[&str]) -> Option<Node> {
-        let (program, pid, [user, group]) = (self.program.borrow(), self.pid, self.user.get());
-        let name: String = program.path.rsplit('/').next()?.chars().take(15).collect();
-        let (parent, threads) = (self.parent_pid(), self.thread_ids().len());
-        let link = |target: &str| Some(self.node_of(path, &Entry::link(target.into())));
-        let mounts = ["/"].into_iter().chain(self.container.mounts.iter().map(|mount| &*mount.at));
-        let text = match names {
-            [] | ["fd" | "task"] => return Some(self.node_of(path, &Entry::directory())),
-            ["task", thread, rest @ ..] if self.thread_ids().contains(&thread.parse().ok()?) => {
-                return self.own_node(path, rest);
-            }
-            ["exe"] => return link(&program.path),
-            ["cwd"] => return link(&self.directory.borrow()),
-            ["fd", fd] => {
-                let open = self.files.by_number(fd.parse().ok()?).ok()?;
-                return open.path.as_deref().map_or_else(
-                    || Some(self.fixed(path, Fixed::Open(open.clone()), open.object.mode(), EPOCH)),
-                    link,
-                );
-            }
-            ["cmdline"] => program.args.iter().map(|arg| format!("{arg}\0")).collect(),
-            ["comm"] => format!("{name}\n"),
-            ["limits"] => {
-                format!("Limit Soft Limit Hard Limit Units\nMax open files            {LIMIT}  {LIMIT}  files\n")
-            }
-            ["maps"] => self.maps(),
-            ["mounts"] => mounts.map(|at| format!("/dev/vda {at} ext4 rw 0 0\n")).collect(),
-            ["mountinfo"] => {
-                mounts.zip(1..).map(|(at, id)| format!("{id} 1 0:{id} / {at} rw - ext4 /dev/vda rw\n")).collect()
-            }
-            // Memory and CPU time are not measured: they would differ between runs.
-            ["stat"] => format!(
-                "{pid} ({name}) S {parent} {pid} {pid} 0 -1{} 20 0 {threads}{}\n",
-                " 0".repeat(9),
-                " 0".repeat(32)
-            ),
-            ["statm"] => "0 0 0 0 0 0 0\n".into(),
-            ["status"] => format!(
-                "Name:\t{name}\nState:\tS (sleeping)\nTgid:\t{pid}\nPid:\t{pid}\nPPid:\t{parent}\nTracerPid:\t0\n\
-                 Uid:\t{user}\t{user}\t{user}\t{user}\nGid:\t{group}\t{group}\t{group}\t{group}\nVmRSS:\t0 kB\nThreads:\t{threads}\n"
-            ),
-            _ => return None,
-        };
-        Some(self.text(path, &text))
-    }
-
-    fn maps(&self) -> String {
-        let mut text = String::new();
-        for region in self.memory().regions() {
-            let flag = |bit: i32, letter| if region.protection & bit == 0 { '-' } else { letter };
-            let flags = String::from_iter([
-                flag(libc::PROT_READ, 'r'),
-                flag(libc::PROT_WRITE, 'w'),
-                flag(libc::PROT_EXEC, 'x'),
-            ]);
-            let (start, end) = (region.range.start, region.range.end);
-            let (label, offset) =
-                region.label.as_ref().map_or(("", 0), |(label, base)| (label, start.wrapping_sub(*base)));
-            let _ = writeln!(text, "{start:x}-{end:x} {flags}p {offset:08x} 00:00 0 {label}");
-        }
-        text
     }
 }

@@ -9,17 +9,19 @@ use std::time::Duration;
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
 use stormglass_lab::rt::backend::{FileKind, Files};
 use stormglass_lab::trace::Rolling;
-use stormglass_lab::world::disk::{Attributes, DiskId, FileId};
+use stormglass_lab::world::disk::{Attributes, DiskConfig, DiskId, FileId, Timing};
 
 use super::path::parent;
 use crate::container::{Source, below};
-use crate::image::tree::{Content, Entry};
+use crate::image::tree::{Content, EPOCH, Entry};
 use crate::image::{Data, Opened};
 use crate::linux::descriptor::{Description, Device};
 use crate::linux::process::Process;
+use crate::linux::system::MEMORY;
 use crate::linux::{Errno, Error, Kernel, Result, require};
 
 pub const MISSING: Error = Errno(libc::ENOENT);
+pub const SHARED_MEMORY: &str = "/dev/shm";
 
 /// What is not on a disk.
 pub enum Fixed {
@@ -77,6 +79,31 @@ impl Process {
         };
         let id = FileId { disk: DiskId(u32::MAX - 1 - self.host().0), inode: hash.digest().0 as usize >> 16 };
         Node { id, len, links: 1, attributes, fixed: Some(fixed) }
+    }
+
+    /// The node of a description that has no path.
+    pub(super) fn open_node(&self, open: &Rc<Description>) -> Node {
+        let fixed = Fixed::Open(open.clone());
+        if let Some(node) = open.lockable().and_then(|file| self.kernel.node(file.id).ok()) {
+            return Node { fixed: Some(fixed), ..node };
+        }
+
+        let mut node = self.fixed("", fixed, open.object.mode(), EPOCH);
+        // `stat` counts inodes from 1.
+        node.id.inode = open.inode.wrapping_sub(1) as usize;
+        node.attributes.owner = self.user();
+        node
+    }
+
+    /// Mounts a tmpfs at a path of the host, unless a disk is there. Most hosts never need one.
+    pub(super) fn mount_memory(&self, at: &str) -> Result<()> {
+        let disks = &self.kernel.disks;
+        if disks.mounts(self.host()).iter().all(|(own, _)| own != at) {
+            let config =
+                DiskConfig { capacity: MEMORY / 2, timing: Timing::NONE, volatile: true, ..DiskConfig::default() };
+            disks.mount(self.host(), at, disks.add_disk(config)).map_err(|_| Errno(libc::EBUSY))?;
+        }
+        Ok(())
     }
 
     pub(super) fn node_of(&self, path: &str, entry: &Entry) -> Node {
@@ -164,6 +191,9 @@ impl Process {
             return Err(if self.lower(path).is_some() { Errno(libc::EACCES) } else { MISSING });
         }
         if self.container.mount_of(path).is_none() {
+            if below(SHARED_MEMORY, path).is_some() {
+                self.mount_memory(&format!("{}{SHARED_MEMORY}", self.container.root))?;
+            }
             self.copy_up(parent(path))?;
         }
         Ok(on_disk.into())
@@ -198,7 +228,7 @@ impl Process {
             let _ = disks.remove_file(self.host(), &on_disk);
             return Err(Errno(libc::ENOSPC));
         }
-        disks.sync_end(disks.sync_dir_begin(self.host(), parent(&on_disk)).result?)?;
+        self.kernel.page_cache().make_name_durable(node.id)?;
         self.disk_node(path)
     }
 
@@ -218,7 +248,9 @@ impl Process {
     pub(in crate::linux) fn content(&self, node: &Node) -> Result<Opened> {
         require(!node.is_directory(), libc::EISDIR)?;
         match &node.fixed {
-            None => Ok(Opened::Memory(self.kernel.disks.content(node.id, |bytes| bytes.into())?)),
+            None | Some(Fixed::Open(_)) => {
+                Ok(Opened::Memory(self.kernel.disks.content(node.id, |bytes| bytes.into())?))
+            }
             Some(Fixed::Link(target)) => Ok(Opened::Memory(target.as_bytes().into())),
             Some(Fixed::File(data)) => self.open_data(data),
             Some(_) => Err(Errno(libc::EACCES)),

@@ -1,21 +1,53 @@
-//! Advisory locks: `flock`, and record locks of a process or of a description. Differs: no deadlock is detected.
+//! Advisory locks: `flock`, and record locks of a process or of a description.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::future::poll_fn;
-use std::task::Poll;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use stormglass_lab::world::disk::FileId;
 
 use super::directory::Directory;
-use super::file::File;
+use super::file::{File, FixedFile};
 use crate::linux::descriptor::Description;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
-use crate::linux::{AGAIN, Errno, INVALID, Result, require};
+use crate::linux::{AGAIN, Errno, INVALID, Kernel, Result, require};
 use crate::real::{Arg, Ptr};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A description as the locks know it. Its own locks end with it.
+pub struct Lockable {
+    kernel: Rc<Kernel>,
+    pub id: FileId,
+    token: u32,
+}
+
+impl Lockable {
+    pub(super) fn new(kernel: &Rc<Kernel>, id: FileId) -> Self {
+        Self { kernel: kernel.clone(), id, token: kernel.next_id() }
+    }
+}
+
+impl Drop for Lockable {
+    fn drop(&mut self) {
+        let own = [Holder::Description(self.token), Holder::Whole(self.token)];
+        self.kernel.locks.release(|file, holder| file == self.id && own.contains(&holder));
+    }
+}
+
+impl Description {
+    /// Files and directories have one.
+    pub fn lockable(&self) -> Option<&Lockable> {
+        if let Some(file) = self.object_as::<File>() {
+            return Some(&file.lockable);
+        }
+        if let Some(file) = self.object_as::<FixedFile>() {
+            return Some(&file.lockable);
+        }
+        self.object_as::<Directory>().map(|directory| &directory.lockable)
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Holder {
     Process(u32),
     Description(u32),
@@ -29,6 +61,8 @@ struct Lock {
     start: u64,
     end: u64,
     exclusive: bool,
+    /// What `F_GETLK` names as the holder.
+    pid: i32,
 }
 
 impl Lock {
@@ -42,7 +76,18 @@ impl Lock {
 #[derive(Default)]
 pub struct Locks {
     held: RefCell<BTreeMap<FileId, Vec<Lock>>>,
+    /// The locks that threads wait for, each under an ID of its own.
+    wanted: RefCell<BTreeMap<u32, (FileId, Lock)>>,
     waiters: WaitQueue,
+}
+
+/// Ends a wait when it is dropped.
+struct Waiting<'a>(&'a Locks, u32);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0.wanted.borrow_mut().remove(&self.1);
+    }
 }
 
 impl Locks {
@@ -50,15 +95,46 @@ impl Locks {
         self.held.borrow().get(&file)?.iter().find(|lock| lock.conflicts(wanted)).copied()
     }
 
-    /// Takes the range from its holder's locks, and adds `range` itself if it is to be `held`.
+    /// Whether a process would wait for itself, through the processes that hold what it wants.
+    fn would_deadlock(&self, file: FileId, lock: Lock) -> bool {
+        let mut seen = BTreeSet::new();
+        let mut left = vec![(file, lock)];
+
+        while let Some((file, wanted)) = left.pop() {
+            let Some(Lock { holder: holder @ Holder::Process(_), .. }) = self.conflict(file, &wanted) else { continue };
+            if holder == lock.holder {
+                return true;
+            }
+            if seen.insert(holder) {
+                left.extend(self.wanted.borrow().values().filter(|(_, other)| other.holder == holder));
+            }
+        }
+        false
+    }
+
+    /// Takes the range from its holder's locks. If it is to be `held`, adds it, merged with the neighbours of its kind.
     fn set(&self, file: FileId, range: Lock, held: bool) {
         let mut all = self.held.borrow_mut();
-        let (own, mut locks): (Vec<_>, Vec<_>) =
-            all.remove(&file).into_iter().flatten().partition(|lock| lock.holder == range.holder);
-        let parts = own.into_iter().flat_map(|lock| {
-            [Lock { end: lock.end.min(range.start), ..lock }, Lock { start: lock.start.max(range.end), ..lock }]
-        });
-        locks.extend(parts.filter(|part| part.start < part.end).chain(held.then_some(range)));
+        let mut merged = range;
+        let mut locks = Vec::new();
+
+        for lock in all.remove(&file).unwrap_or_default() {
+            let touches = lock.start <= range.end && range.start <= lock.end;
+            if lock.holder != range.holder || !touches {
+                locks.push(lock);
+            } else if held && lock.exclusive == range.exclusive {
+                merged.start = merged.start.min(lock.start);
+                merged.end = merged.end.max(lock.end);
+            } else {
+                let parts = [Lock { end: range.start, ..lock }, Lock { start: range.end, ..lock }];
+                locks.extend(parts.into_iter().filter(|part| part.start < part.end));
+            }
+        }
+
+        if held {
+            locks.push(merged);
+        }
+        locks.sort_by_key(|lock| lock.start);
         all.insert(file, locks);
         self.waiters.wake();
     }
@@ -75,38 +151,39 @@ impl Locks {
     pub fn release_process(&self, process: u32, only: Option<FileId>) {
         self.release(|file, holder| holder == Holder::Process(process) && only.is_none_or(|only| only == file));
     }
-
-    pub fn release_description(&self, only: FileId, token: u32) {
-        self.release(|file, holder| {
-            file == only && [Holder::Description(token), Holder::Whole(token)].contains(&holder)
-        });
-    }
 }
 
 impl Process {
     async fn acquire(&self, file: FileId, lock: Lock, waits: bool) -> Result {
         let locks = &self.kernel.locks;
-        let free = poll_fn(|cx| match locks.conflict(file, &lock) {
-            None => Poll::Ready(Ok(())),
-            Some(_) if !waits => Poll::Ready(Err(AGAIN)),
-            Some(_) => {
-                locks.waiters.add(cx.waker());
-                self.kernel.world.waiting_for("a file lock");
-                Poll::Pending
-            }
-        });
-        self.interruptible(free).await??;
+        if locks.conflict(file, &lock).is_some() {
+            require(waits, libc::EAGAIN)?;
+            require(!locks.would_deadlock(file, lock), libc::EDEADLK)?;
+
+            let waiting = Waiting(locks, self.kernel.next_id());
+            locks.wanted.borrow_mut().insert(waiting.1, (file, lock));
+            let is_free = || locks.conflict(file, &lock).map_or(Ok(()), |_| Err(AGAIN));
+            self.retry(&locks.waiters, "a file lock", None, is_free).await?;
+        }
+
         locks.set(file, lock, true);
         Ok(0)
     }
 
     pub async fn flock(&self, fd: Arg, operation: i32) -> Result {
         let description = self.files.get(fd)?;
-        let file = description.object_as::<File>().map(|file| (file.id, file.token));
-        let directory = || description.object_as::<Directory>().map(|directory| (directory.id, directory.token));
-        let ((id, token), command) = (file.or_else(directory).ok_or(INVALID)?, operation & !libc::LOCK_NB);
+        let Some(&Lockable { id, token, .. }) = description.lockable() else {
+            return self.ignore("`flock` of a pipe, a socket or a device");
+        };
+        let command = operation & !libc::LOCK_NB;
         require(matches!(command, libc::LOCK_SH | libc::LOCK_EX | libc::LOCK_UN), libc::EINVAL)?;
-        let lock = Lock { holder: Holder::Whole(token), start: 0, end: u64::MAX, exclusive: command == libc::LOCK_EX };
+        let lock = Lock {
+            holder: Holder::Whole(token),
+            start: 0,
+            end: u64::MAX,
+            exclusive: command == libc::LOCK_EX,
+            pid: -1,
+        };
         // A conversion gives the old lock up first.
         self.kernel.locks.set(id, lock, false);
         if command == libc::LOCK_UN { Ok(0) } else { self.acquire(id, lock, operation == command).await }
@@ -114,20 +191,22 @@ impl Process {
 
     /// The lock commands of `fcntl`, with a `struct flock`.
     pub async fn record_lock(&self, description: &Description, command: i32, at: Ptr) -> Result {
-        let file: &File = description.object_as().ok_or(Errno(libc::EBADF))?;
+        let file = description.lockable().ok_or(Errno(libc::EBADF))?;
         let ([kind, whence], [start, len]) =
             (at.read::<[u16; 2]>()?.map(i32::from), at.add(8).read::<[u64; 2]>()?.map(|n| n as i64));
         let base = match whence {
             libc::SEEK_SET => 0,
-            libc::SEEK_CUR => file.offset.get(),
-            libc::SEEK_END => file.len()?,
+            libc::SEEK_CUR => description.object.seek(0, libc::SEEK_CUR)? as u64,
+            libc::SEEK_END if let Some(fixed) = description.object_as::<FixedFile>() => fixed.data.len(),
+            libc::SEEK_END => self.kernel.node(file.id)?.len,
             _ => return Err(INVALID),
         };
         let start = base.checked_add_signed(start.saturating_add(len.min(0))).ok_or(INVALID)?;
         let end = if len == 0 { u64::MAX } else { start.saturating_add(len.unsigned_abs()) };
         let of_process = matches!(command, libc::F_GETLK | libc::F_SETLK | libc::F_SETLKW);
         let holder = if of_process { Holder::Process(self.id) } else { Holder::Description(file.token) };
-        let lock = Lock { holder, start, end, exclusive: kind == libc::F_WRLCK };
+        let pid = if of_process { self.pid as i32 } else { -1 };
+        let lock = Lock { holder, start, end, exclusive: kind == libc::F_WRLCK, pid };
         match (command, kind) {
             (libc::F_GETLK | libc::F_OFD_GETLK, libc::F_RDLCK | libc::F_WRLCK) => {
                 let Some(other) = self.kernel.locks.conflict(file.id, &lock) else {
@@ -135,7 +214,7 @@ impl Process {
                 };
                 at.write([if other.exclusive { libc::F_WRLCK } else { libc::F_RDLCK } as u16, 0])?;
                 at.add(8).write([other.start, if other.end == u64::MAX { 0 } else { other.end - other.start }])?;
-                at.add(24).write(if let Holder::Process(id) = other.holder { id } else { u32::MAX }).map(|()| 0)
+                at.add(24).write(other.pid).map(|()| 0)
             }
             (libc::F_GETLK | libc::F_OFD_GETLK, _) => Err(INVALID),
             (_, libc::F_UNLCK) => {

@@ -3,27 +3,37 @@
 mod directory;
 mod file;
 mod generated;
+mod inotify;
 mod layers;
 mod locks;
 mod mirror;
 mod names;
+mod open;
 mod path;
+mod proc;
 mod status;
 
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
 
+use stormglass_lab::__private::PageCache;
 use stormglass_lab::rt::backend::{Files, SyncKey, Timed};
 use stormglass_lab::rt::time::sleep;
 
+pub use self::directory::Directory;
 pub use self::file::{File, FixedFile};
+pub use self::inotify::Watchers;
 pub use self::locks::Locks;
 pub use self::mirror::{Mirror, Mirrors};
-pub use self::path::Place;
+pub use self::path::{Location, Place};
 use super::{Kernel, Result};
 
 impl Kernel {
+    fn page_cache(&self) -> PageCache<'_> {
+        PageCache(&self.disks)
+    }
+
     /// Waits for as long as the device takes for a call that has had its effect.
     async fn finish<T>(&self, Timed { result, takes, stalled }: Timed<T>) -> Result<T> {
         if let Some(device) = stalled {

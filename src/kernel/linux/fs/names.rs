@@ -4,9 +4,9 @@ use stormglass_lab::rt::backend::{Files, Timed};
 use stormglass_lab::world::disk::FileId;
 
 use super::layers::Node;
-use super::path::{Place, parent};
+use super::path::{Ending, Place, parent};
 use crate::linux::process::Process;
-use crate::linux::{Errno, Result, require};
+use crate::linux::{Absent, Errno, Result, require};
 use crate::real::{Arg, Ptr};
 
 impl Process {
@@ -17,6 +17,21 @@ impl Process {
         }
         self.kernel.finish(timed).await?;
         self.sync_name(path).await
+    }
+
+    /// Waits for the new name at `path`.
+    async fn add_name(&self, path: &str, timed: Timed<()>) -> Result {
+        if timed.result.is_ok() {
+            self.notify_name(path, libc::IN_CREATE | self.node_at(path)?.event_flag(), 0);
+        }
+        self.change(path, timed).await
+    }
+
+    /// The path for a new name that is no directory's.
+    fn resolve_new_file(&self, place: Place) -> Result<String> {
+        let (path, ending) = self.resolve_name(place)?;
+        require(ending == Ending::Name || self.node_at(&path).is_ok(), libc::ENOENT)?;
+        Ok(path)
     }
 
     /// With `dirsync`, waits until a changed name is durable.
@@ -47,12 +62,24 @@ impl Process {
     }
 
     pub async fn mkdir(&self, place: Place, mode: Arg) -> Result {
-        let path = self.resolve(place, false)?;
+        let (path, _) = self.resolve_name(place)?;
         let timed = self.kernel.disks.create_dir(self.host(), &self.to_create(&path)?);
         if timed.result.is_ok() {
             self.note_created(&path, libc::S_IFDIR, mode.int() as u32)?;
         }
-        self.change(&path, timed).await
+        self.add_name(&path, timed).await
+    }
+
+    pub async fn mknod(&self, place: Place, mode: u32) -> Result {
+        let kind = match mode & libc::S_IFMT {
+            0 => libc::S_IFREG,
+            kind @ (libc::S_IFREG | libc::S_IFIFO | libc::S_IFSOCK) => kind,
+            _ => return Err(Absent("a device", libc::EPERM)),
+        };
+
+        let path = self.resolve_new_file(place)?;
+        let attributes = self.new_attributes(kind | mode & !libc::S_IFMT & !self.umask.get());
+        self.add_name(&path, self.kernel.disks.create_node(self.host(), &self.to_create(&path)?, attributes, &[])).await
     }
 
     /// Copies up what is about to be removed or replaced, so that the disk checks the call.
@@ -67,29 +94,68 @@ impl Process {
     }
 
     pub async fn unlink(&self, place: Place, flags: i32) -> Result {
-        let (path, disks) = (self.resolve(place, false)?, &self.kernel.disks);
-        let (on_disk, directory) = (self.to_remove(&path)?, flags & libc::AT_REMOVEDIR != 0);
-        let timed =
-            if directory { disks.remove_dir(self.host(), &on_disk) } else { disks.remove_file(self.host(), &on_disk) };
-        timed.result.is_ok().then(|| self.hide(&path));
+        let (path, ending) = self.resolve_name(place)?;
+        let node = self.node_at(&path)?;
+        let removes_directory = flags & libc::AT_REMOVEDIR != 0;
+        match ending {
+            Ending::Dot if removes_directory => return Err(Errno(libc::EINVAL)),
+            Ending::DotDot if removes_directory => return Err(Errno(libc::ENOTEMPTY)),
+            Ending::Slash => require(node.is_directory(), libc::ENOTDIR)?,
+            _ => {}
+        }
+        require(removes_directory || !node.is_directory(), libc::EISDIR)?;
+
+        let disks = &self.kernel.disks;
+        let on_disk = self.to_remove(&path)?;
+        let timed = if removes_directory {
+            disks.remove_dir(self.host(), &on_disk)
+        } else {
+            disks.remove_file(self.host(), &on_disk)
+        };
+        if timed.result.is_ok() {
+            self.hide(&path);
+            self.kernel.notify_unlinked(&node);
+            self.notify_name(&path, libc::IN_DELETE | node.event_flag(), 0);
+        }
         self.change(&path, timed).await
     }
 
     pub async fn rename(&self, from: Place, to: Place, flags: u32) -> Result {
-        let (from, to) = (self.resolve(from, false)?, self.resolve(to, false)?);
+        let (from, from_ending) = self.resolve_name(from)?;
+        let (to, to_ending) = self.resolve_name(to)?;
+        let moved = self.node_at(&from)?;
+        let replaced = self.node_at(&to).ok();
+
+        for ending in [from_ending, to_ending] {
+            require(![Ending::Dot, Ending::DotDot].contains(&ending), libc::EBUSY)?;
+            require(ending != Ending::Slash || moved.is_directory(), libc::ENOTDIR)?;
+        }
         if flags & !libc::RENAME_NOREPLACE != 0 {
             return self.lacks("`RENAME_EXCHANGE`", libc::EINVAL);
         }
-        require(flags == 0 || self.node_at(&to).is_err(), libc::EEXIST)?;
+        require(flags == 0 || replaced.is_none(), libc::EEXIST)?;
+        if replaced.as_ref().is_some_and(|node| node.id == moved.id) {
+            return Ok(0);
+        }
+
+        let above = self.node_at(parent(&from))?;
+        let is_mount = moved.fixed.is_none() && above.fixed.is_none() && moved.id.disk != above.id.disk;
+        require(!is_mount, libc::EBUSY)?;
+
         // As in overlayfs; `mv` then copies it.
         require(!self.lower(&from).is_some_and(|node| node.is_directory()), libc::EXDEV)?;
-        if self.settings.auto_da_alloc && self.node_at(&to).is_ok() {
+        // ext4 writes a file back when it replaces another, with the stores into its mappings.
+        if replaced.is_some() && self.kernel.mirrors.has(moved.id) {
+            self.open_file(&self.to_remove(&from)?, 0).result?.collect_mapped(0..usize::MAX, false)?;
+        }
+        if self.settings.auto_da_alloc && replaced.is_some() {
             let _not_a_file = self.open_file(&self.to_remove(&from)?, 0).result.map(|file| file.flushes.set(true));
         }
         let timed = self.kernel.disks.rename(self.host(), &self.to_remove(&from)?, &self.to_remove(&to)?);
         if timed.result.is_ok() {
             self.touch_parent(&from);
             self.hide(&from);
+            self.notify_moved([&from, &to], &moved, replaced.as_ref());
         }
         self.change(&to, timed).await?;
         if parent(&from) == parent(&to) { Ok(0) } else { self.sync_name(&from).await }
@@ -97,20 +163,21 @@ impl Process {
 
     pub async fn link(&self, from: Place, to: Place, flags: i32) -> Result {
         let file = self.copy_up(&self.resolve(from, flags & libc::AT_SYMLINK_FOLLOW != 0)?)?.id;
-        let to = self.resolve(to, false)?;
-        self.change(&to, self.kernel.disks.link(self.host(), file, &self.to_create(&to)?)).await
+        let to = self.resolve_new_file(to)?;
+        self.add_name(&to, self.kernel.disks.link(self.host(), file, &self.to_create(&to)?)).await
     }
 
     pub async fn symlink(&self, target: Ptr, place: Place) -> Result {
-        let (target, path) = (target.c_string()?, self.resolve(place, false)?);
+        let target = target.c_string()?;
+        let path = self.resolve_new_file(place)?;
         require(!target.is_empty(), libc::ENOENT)?;
         let attributes = self.new_attributes(libc::S_IFLNK | 0o777);
-        self.change(&path, self.kernel.disks.create_node(self.host(), &self.to_create(&path)?, attributes, &target))
+        self.add_name(&path, self.kernel.disks.create_node(self.host(), &self.to_create(&path)?, attributes, &target))
             .await
     }
 
     pub fn readlink(&self, place: Place, into: Ptr, room: usize) -> Result {
-        let node = self.node_at(&self.resolve(place, false)?)?;
+        let (node, _) = self.find(place, libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH)?;
         require(node.kind() == libc::S_IFLNK, libc::EINVAL)?;
         let target = self.content(&node)?.bytes(0, room as u64)?;
         into.write_bytes(&target).map(|()| target.len())
@@ -118,10 +185,11 @@ impl Process {
 
     /// The file that names a Unix socket.
     pub fn create_socket_file(&self, path: &[u8]) -> Result<FileId> {
-        let path = self.resolve_from(&self.directory.borrow(), path, false)?;
+        let path = self.resolve_at(libc::AT_FDCWD, path, false)?;
         require(self.node_at(&path).is_err(), libc::EADDRINUSE)?;
         let attributes = self.new_attributes(libc::S_IFSOCK | 0o777 & !self.umask.get());
         self.kernel.disks.create_node(self.host(), &self.to_change(&path)?, attributes, &[]).result?;
+        self.notify_name(&path, libc::IN_CREATE, 0);
         Ok(self.node_at(&path)?.id)
     }
 
@@ -141,7 +209,18 @@ impl Process {
     pub fn preload(&self) -> Result<()> {
         // A full or failing disk must not keep every program from starting.
         let _ = self.make_directories("/tmp");
-        self.directory.replace(self.make_directories(&self.settings.directory)?);
+        self.enter(self.make_directories(&self.settings.directory)?)?;
+
+        // A new disk belongs to the first user of its host.
+        for (at, _) in
+            self.kernel.disks.mounts(self.host()).iter().filter(|(at, _)| at != "/" && self.container.root.is_empty())
+        {
+            let root = self.kernel.disks.find(self.host(), at)?;
+            if self.kernel.disks.status(root)?.attributes.is_none() {
+                self.kernel.disks.set_attributes(root, self.new_attributes(libc::S_IFDIR | 0o755))?;
+            }
+        }
+
         for (path, content) in &self.settings.files {
             let (directory, name) = (self.make_directories(parent(path))?, path.rsplit('/').next().unwrap_or_default());
             let path = self.resolve_from(&directory, name.as_bytes(), false)?;

@@ -1,16 +1,65 @@
 //! Resolves paths: the working directory, `..` and symbolic links. The disks get only absolute paths without them.
 
+use std::cell::{Cell, RefCell};
+
 use stormglass_lab::world::disk::FileId;
 
 use super::directory::Directory;
-use super::file::File;
-use super::layers::{Fixed, Node};
-use crate::image::tree::{EPOCH, MOST_LINKS};
+use super::layers::{MISSING, Node};
+use crate::container::{Source, below};
+use crate::image::tree::MOST_LINKS;
 use crate::linux::process::Process;
-use crate::linux::{Errno, Result, Unsupported, require};
+use crate::linux::{Errno, Result, require};
 use crate::real::{Arg, Ptr};
 
 const NAME_MAX: usize = 255;
+/// The disks keep names as text. A byte that is not UTF-8 becomes the character of private use that is so far above this one.
+const RAW_BYTES: u32 = 0x10_fe00;
+
+fn text_of(path: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in path.utf8_chunks() {
+        text += chunk.valid();
+        text.extend(chunk.invalid().iter().filter_map(|byte| char::from_u32(RAW_BYTES + u32::from(*byte))));
+    }
+    text
+}
+
+/// A path as the program wrote it.
+pub fn bytes_of(path: &str) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(path.len());
+    for character in path.chars() {
+        match u32::from(character).checked_sub(RAW_BYTES) {
+            Some(raw @ 0x80..=0xff) => bytes.push(raw as u8),
+            _ => bytes.extend(character.encode_utf8(&mut [0; 4]).bytes()),
+        }
+    }
+    bytes
+}
+
+/// A file or a directory that is in use, and the path that it last had. It follows renames.
+#[derive(Clone)]
+pub struct Location {
+    path: RefCell<String>,
+    /// None if it was not on a disk, where nothing moves.
+    id: Cell<Option<FileId>>,
+}
+
+impl Location {
+    pub fn new(path: String, id: Option<FileId>) -> Self {
+        Self { path: path.into(), id: id.into() }
+    }
+}
+
+/// How a path ends. Calls that add or remove a name depend on it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    Name,
+    /// It can only name a directory.
+    Slash,
+    Dot,
+    DotDot,
+}
 
 /// What a system call names: a path from a directory, or a descriptor alone.
 #[derive(Clone, Copy)]
@@ -32,6 +81,10 @@ impl Place {
         Self { fd: fd.int(), path: None }
     }
 
+    pub(super) fn text(self) -> Result<Vec<u8>> {
+        self.path.map_or(Ok(b".".to_vec()), Ptr::c_string)
+    }
+
     /// Whether it names the descriptor itself, with these `AT_*` flags.
     pub fn is_descriptor(self, flags: i32) -> Result<bool> {
         let Some(path) = self.path else { return Ok(true) };
@@ -45,16 +98,81 @@ pub fn parent(path: &str) -> &str {
 
 impl Process {
     /// The absolute path of a place, whose last name need not exist. `follow` says whether a link there is followed.
-    pub(super) fn resolve(&self, place: Place, follow: bool) -> Result<String> {
-        let path = place.path.map_or(Ok(b".".to_vec()), Ptr::c_string)?;
+    pub(in crate::linux) fn resolve(&self, place: Place, follow: bool) -> Result<String> {
+        self.resolve_at(place.fd, &place.text()?, follow)
+    }
+
+    /// The absolute path of a name that is to be added or removed. A link there is never followed.
+    pub(super) fn resolve_name(&self, place: Place) -> Result<(String, Ending)> {
+        let text = place.text()?;
+        let end = text.iter().rposition(|byte| *byte != b'/').map_or(text.len(), |last| last + 1);
+
+        let ending = match text[..end].rsplit(|byte| *byte == b'/').next() {
+            Some(b".") => Ending::Dot,
+            Some(b"..") => Ending::DotDot,
+            _ if end < text.len() => Ending::Slash,
+            _ => Ending::Name,
+        };
+        Ok((self.resolve_at(place.fd, &text[..end], false)?, ending))
+    }
+
+    /// Whether a place leads through links to a target that ends with a slash. No file can be created there.
+    pub(super) fn asks_for_directory(&self, place: Place) -> Result<bool> {
+        let mut path = self.resolve(place, false)?;
+
+        for _ in 0..MOST_LINKS {
+            let link = self.node_at(&path).ok().filter(|node| node.kind() == libc::S_IFLNK);
+            let Some(link) = link else { break };
+            let target = self.content(&link)?.bytes(0, link.len)?;
+            if target.ends_with(b"/") {
+                return Ok(true);
+            }
+            path = self.resolve_from(parent(&path), &target, false)?;
+        }
+        Ok(false)
+    }
+
+    pub(in crate::linux) fn resolve_at(&self, fd: i32, path: &[u8], follow: bool) -> Result<String> {
         if self.settings.strace {
-            self.tell("path", String::from_utf8_lossy(&path).into());
+            self.tell("path", String::from_utf8_lossy(path).into());
         }
-        if path.starts_with(b"/") || place.fd == libc::AT_FDCWD {
-            return self.resolve_from(&self.directory.borrow(), &path, follow);
+
+        let directory = if path.starts_with(b"/") {
+            String::new()
+        } else if fd == libc::AT_FDCWD {
+            self.locate(&self.directory)?
+        } else {
+            self.locate(&self.files.by_number(fd)?.object_as::<Directory>().ok_or(Errno(libc::ENOTDIR))?.location)?
+        };
+        self.resolve_from(&directory, path, follow)
+    }
+
+    /// The path that it has now; `ENOENT` if it has been removed.
+    pub(super) fn locate(&self, location: &Location) -> Result<String> {
+        let known = location.path.borrow().clone();
+        let Some(id) = location.id.get() else { return Ok(known) };
+
+        let leads_to_it = |path: &String| {
+            self.on_disk(path).is_some_and(|(path, _)| self.kernel.disks.find(self.host(), &path).ok() == Some(id))
+        };
+        if leads_to_it(&known) {
+            return Ok(known);
         }
-        let description = self.files.by_number(place.fd)?;
-        self.resolve_from(self.path_of(description.object_as().ok_or(Errno(libc::ENOTDIR))?)?, &path, follow)
+        require(self.kernel.node(id)?.links > 0, libc::ENOENT)?;
+
+        let mut paths = Vec::new();
+        for on_host in self.kernel.page_cache().paths_of(self.host(), id) {
+            paths.extend(below(&self.container.root, &on_host).map(String::from));
+            for mount in &self.container.mounts {
+                if let Source::Disk(directory) = &mount.source {
+                    paths.extend(below(directory, &on_host).map(|rest| format!("{}{rest}", mount.at)));
+                }
+            }
+        }
+
+        let found = paths.into_iter().find(leads_to_it).ok_or(MISSING)?;
+        location.path.replace(found.clone());
+        Ok(found)
     }
 
     pub(in crate::linux) fn resolve_from(&self, directory: &str, path: &[u8], follow: bool) -> Result<String> {
@@ -64,14 +182,17 @@ impl Process {
         let mut next = Some(path.to_vec());
         loop {
             if let Some(path) = next.take() {
-                let path = String::from_utf8(path).map_err(|_| Unsupported("a path that is not UTF-8"))?;
-                path.starts_with('/').then(|| at.clear());
+                let path = text_of(&path);
+                if path.starts_with('/') {
+                    at.clone_from(&self.root.borrow());
+                }
                 left.extend(path.split('/').rev().map(str::to_owned));
             }
             let Some(name) = left.pop() else { return Ok(if at.is_empty() { "/".into() } else { at }) };
-            require(name.len() <= NAME_MAX, libc::ENAMETOOLONG)?;
+            require(name.len() <= NAME_MAX || bytes_of(&name).len() <= NAME_MAX, libc::ENAMETOOLONG)?;
             match name.as_str() {
                 "" | "." => continue,
+                ".." if at == *self.root.borrow() => continue,
                 ".." => {
                     at.truncate(at.rfind('/').unwrap_or(0));
                     continue;
@@ -101,31 +222,52 @@ impl Process {
             return Ok((self.node_at(&path)?, Some(path)));
         }
         let open = self.files.by_number(place.fd)?;
-        let id = open.object_as::<File>().map(|file| file.id).or_else(|| Some(open.object_as::<Directory>()?.id));
-        if let Some(node) = id.and_then(|id| self.kernel.node(id).ok()) {
+        if let Some(node) = open.lockable().and_then(|file| self.kernel.node(file.id).ok()) {
             return Ok((node, None));
         }
         match open.path.as_ref().and_then(|path| self.node_at(path).ok()) {
             Some(node) => Ok((node, open.path.clone())),
-            None => Ok((self.fixed("", Fixed::Open(open.clone()), open.object.mode(), EPOCH), None)),
+            None => Ok((self.open_node(&open), None)),
         }
     }
 
     /// The file at a path from the working directory.
     pub fn find_path(&self, path: &[u8]) -> Result<FileId> {
-        Ok(self.node_at(&self.resolve_from(&self.directory.borrow(), path, true)?)?.id)
+        Ok(self.node_at(&self.resolve_at(libc::AT_FDCWD, path, true)?)?.id)
     }
 
     pub fn getcwd(&self, into: Ptr, len: usize) -> Result {
-        let path = [self.directory.borrow().as_bytes(), &[0]].concat();
+        let whole = self.locate(&self.directory)?;
+        let path = bytes_of(&match whole.strip_prefix(self.root.borrow().as_str()) {
+            Some("") => "/\0".into(),
+            Some(within) if within.starts_with('/') => format!("{within}\0"),
+            _ => format!("(unreachable){whole}\0"),
+        });
+
         require(path.len() <= len, libc::ERANGE)?;
         into.write_bytes(&path).map(|()| path.len())
     }
 
-    pub fn chdir(&self, place: Place) -> Result {
+    pub fn chroot(&self, place: Place) -> Result {
         let path = self.resolve(place, true)?;
         require(self.node_at(&path)?.is_directory(), libc::ENOTDIR)?;
-        self.directory.replace(path);
+        require(self.is_privileged(), libc::EPERM)?;
+
+        self.root.replace(path.trim_end_matches('/').into());
+        Ok(0)
+    }
+
+    pub fn chdir(&self, place: Place) -> Result {
+        self.enter(self.resolve(place, true)?)
+    }
+
+    /// Makes a resolved path the working directory.
+    pub(super) fn enter(&self, path: String) -> Result {
+        let node = self.node_at(&path)?;
+        require(node.is_directory(), libc::ENOTDIR)?;
+
+        self.directory.path.replace(path);
+        self.directory.id.set(node.fixed.is_none().then_some(node.id));
         Ok(0)
     }
 }

@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::task::Waker;
 
-use super::{Address, NOT_SUPPORTED, Options, Protocol};
+use super::{Address, NOT_SUPPORTED, Options, Protocol, Received};
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
-use crate::linux::{AGAIN, Errno, INVALID, Result, Unsupported};
+use crate::linux::{AGAIN, Absent, Errno, INVALID, Result};
 use crate::real::{Arg, Ptr};
 
 /// The netlink address of every socket.
@@ -77,7 +77,7 @@ impl Process {
             libc::SIOCGIFBRDADDR => inet(Ipv4Addr::UNSPECIFIED),
             libc::SIOCGIFNETMASK => inet((u32::MAX << (32 - own.prefix)).into()),
             libc::SIOCGIFHWADDR => [own.hardware.to_ne_bytes().into(), own.mac()].concat(),
-            _ => return Err(Unsupported("this request")),
+            _ => return Err(Absent("", libc::EOPNOTSUPP)),
         };
         at.write(record(own, value)).map(|()| 0)
     }
@@ -161,7 +161,12 @@ impl Protocol for Netlink {
                     ];
                     message(libc::RTM_NEWROUTE, [head, attribute(libc::RTA_OIF, &index)].concat())
                 }
-                _ => return Err(Unsupported("a netlink request for other than links, addresses and routes")),
+                _ => {
+                    return Err(Absent(
+                        "a netlink request for other than links, addresses and routes",
+                        libc::EOPNOTSUPP,
+                    ));
+                }
             });
         }
         let replies = [reply, message(libc::NLMSG_DONE as u16, vec![0; 4])];
@@ -170,12 +175,10 @@ impl Protocol for Netlink {
         Ok(request.len())
     }
 
-    fn receive(&self, into: &mut [u8], peek: bool) -> Result<(usize, Option<Address>)> {
+    fn receive(&self, into: &mut [u8], peek: bool) -> Result<Received> {
         let mut replies = self.replies.borrow_mut();
         let reply = if peek { replies.front().cloned() } else { replies.pop_front() }.ok_or(AGAIN)?;
-        let fits = reply.len().min(into.len());
-        into[..fits].copy_from_slice(&reply[..fits]);
-        Ok((reply.len(), Some(Address::Netlink(0))))
+        Ok(Received::datagram(&reply, into, Some(Address::Netlink(0))))
     }
 
     fn available(&self) -> usize {

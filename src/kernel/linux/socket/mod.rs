@@ -5,6 +5,7 @@ mod dns;
 mod interfaces;
 mod messages;
 mod options;
+mod tables;
 mod tcp;
 mod udp;
 mod unix;
@@ -13,24 +14,52 @@ use std::rc::Rc;
 use std::task::Waker;
 use std::time::Duration;
 
-use libc::{AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_STREAM};
+use libc::{AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_SEQPACKET, SOCK_STREAM};
 use stormglass_lab::rt::net::lookup_host;
+use stormglass_lab::rt::time::sleep;
 use stormglass_lab::world::engine::glass::net::{Ctx, Net};
 
 use self::address::Address;
 pub use self::address::encode_address;
 pub use self::dns::NAME_SERVER;
+use self::messages::Control;
 use self::options::Options;
+pub use self::tables::NET_TABLES;
 pub use self::udp::Groups;
 pub use self::unix::UnixNames;
 use super::descriptor::{Description, Object};
 use super::io::{Buffers, Wait};
 use super::process::Process;
-use super::{Errno, Kernel, Result, Unsupported, require};
+use super::{Absent, Errno, Kernel, Result, require};
 use crate::real::{Arg, Ptr};
 
 const SOCKET_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 const NOT_SUPPORTED: super::Error = Errno(libc::EOPNOTSUPP);
+
+/// A process ID, a user and a group: `struct ucred`.
+type Peer = [u32; 3];
+
+/// What one call has received.
+#[derive(Default)]
+struct Received {
+    /// Of the whole datagram, if it is one.
+    len: usize,
+    sender: Option<Address>,
+    control: Control,
+}
+
+impl Received {
+    /// Copies what fits of a datagram.
+    fn datagram(payload: &[u8], into: &mut [u8], sender: Option<Address>) -> Self {
+        let fits = payload.len().min(into.len());
+        into[..fits].copy_from_slice(&payload[..fits]);
+        Self { len: payload.len(), sender, control: Control::default() }
+    }
+
+    fn bytes(len: usize) -> Self {
+        Self { len, ..Self::default() }
+    }
+}
 
 /// What a protocol does. A call that would block fails with `EAGAIN`.
 trait Protocol {
@@ -42,7 +71,7 @@ trait Protocol {
     fn connected(&self) -> Result<()> {
         Ok(())
     }
-    fn listen(&self, _backlog: u32) -> Result<()> {
+    fn listen(&self, _process: &Process, _backlog: u32) -> Result<()> {
         Err(NOT_SUPPORTED)
     }
     fn is_listening(&self) -> bool {
@@ -52,8 +81,22 @@ trait Protocol {
         Err(NOT_SUPPORTED)
     }
     fn send(&self, process: &Process, bytes: &[u8], to: Option<Address>) -> Result;
-    /// Returns the length, of the whole datagram if it is one, and the sender.
-    fn receive(&self, into: &mut [u8], peek: bool) -> Result<(usize, Option<Address>)>;
+    /// Only Unix sockets carry `control`. They take it out once it is sent.
+    fn send_with(&self, process: &Process, bytes: &[u8], to: Option<Address>, _control: &mut Control) -> Result {
+        self.send(process, bytes, to)
+    }
+    fn receive(&self, into: &mut [u8], peek: bool) -> Result<Received>;
+    /// The bytes that the peer has not taken yet.
+    fn unsent(&self) -> usize {
+        0
+    }
+    /// `SO_PEERCRED`.
+    fn peer(&self) -> Option<Peer> {
+        None
+    }
+    fn tcp_info(&self) -> Option<tcp::Info> {
+        None
+    }
     fn available(&self) -> usize;
     fn shutdown(&self, reading: bool, writing: bool) -> Result<()>;
     fn address(&self, of_peer: bool) -> Result<Address>;
@@ -82,7 +125,14 @@ impl Object for Socket {
     }
 
     fn read(&self, _: &Process, into: &mut [u8]) -> Result {
-        self.protocol.receive(into, false).map(|(len, _)| len.min(into.len()))
+        if into.is_empty() {
+            return Ok(0);
+        }
+        self.protocol.receive(into, false).map(|received| received.len.min(into.len()))
+    }
+
+    fn unsent(&self) -> Result {
+        Ok(self.protocol.unsent())
     }
 
     fn write(&self, process: &Process, bytes: &[u8]) -> Result {
@@ -133,22 +183,23 @@ impl Process {
         let protocol: Rc<dyn Protocol> = match (domain, kind & !SOCKET_FLAGS, protocol) {
             (AF_INET | AF_INET6, SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Rc::new(tcp::Tcp::new(self, domain)),
             (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Rc::new(udp::Udp::new(self, domain)),
-            (AF_UNIX, kind @ (SOCK_STREAM | SOCK_DGRAM), 0) => unix::Unix::new(kind),
+            (AF_UNIX, kind @ (SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET), 0 | AF_UNIX) => unix::Unix::new(kind),
             (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Rc::new(interfaces::Netlink::default()),
             // As without CAP_NET_RAW. Java's `isReachable` then tries TCP.
-            (AF_INET | AF_INET6, libc::SOCK_RAW, _) => return Err(Errno(libc::EPERM)),
-            _ => return Err(Unsupported("a protocol other than TCP, UDP and Unix streams and datagrams")),
+            (AF_INET | AF_INET6, libc::SOCK_RAW, _) | (libc::AF_PACKET, ..) => {
+                return Err(Absent("raw packets", libc::EPERM));
+            }
+            (AF_INET | AF_INET6 | AF_UNIX | libc::AF_NETLINK, ..) => return Err(Absent("", libc::EPROTONOSUPPORT)),
+            _ => return Err(Absent("", libc::EAFNOSUPPORT)),
         };
         self.add_socket(domain, kind, protocol, Options::default())
     }
 
     pub fn socketpair(&self, domain: i32, kind: i32, into: Ptr) -> Result {
         require(domain == AF_UNIX, libc::EOPNOTSUPP)?;
-        if !matches!(kind & !SOCKET_FLAGS, SOCK_STREAM | SOCK_DGRAM) {
-            return Err(Unsupported("SOCK_SEQPACKET, which starts a child process"));
-        }
-        let [one, other] =
-            unix::Unix::pair(kind & !SOCKET_FLAGS).map(|end| self.add_socket(domain, kind, end, Options::default()));
+        require(matches!(kind & !SOCKET_FLAGS, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET), libc::ESOCKTNOSUPPORT)?;
+        let [one, other] = unix::Unix::pair(self, kind & !SOCKET_FLAGS)
+            .map(|end| self.add_socket(domain, kind, end, Options::default()));
         into.write([one? as i32, other? as i32]).map(|()| 0)
     }
 
@@ -163,7 +214,7 @@ impl Process {
     pub fn listen(&self, fd: Arg, backlog: i32) -> Result {
         /// `net.core.somaxconn`. Linux queues one more than it is asked for.
         const MOST: u32 = 4096;
-        self.files.get(fd)?.socket()?.protocol.listen((backlog as u32).min(MOST) + 1).map(|()| 0)
+        self.files.get(fd)?.socket()?.protocol.listen(self, (backlog as u32).min(MOST) + 1).map(|()| 0)
     }
 
     pub async fn accept(&self, fd: Arg, address: Ptr, len: Ptr, flags: i32) -> Result {
@@ -179,7 +230,11 @@ impl Process {
     pub async fn connect(&self, fd: Arg, address: Ptr, len: i32) -> Result {
         let description = self.files.get(fd)?;
         let socket = description.socket()?;
-        let started = socket.protocol.connect(self, Address::read(address, len, socket.domain)?, &socket.options);
+        let address = Address::read(address, len, socket.domain)?;
+
+        // A Unix socket waits for room in the listener's queue.
+        let start = || socket.protocol.connect(self, address.clone(), &socket.options);
+        let started = self.block_on(&description, Wait { what: "a listener", ..Wait::WRITE }, start).await;
         socket.protocol.apply(&socket.options);
         if !matches!(started, Err(Errno(libc::EINPROGRESS | libc::EALREADY))) || description.has(libc::O_NONBLOCK) {
             return started.map(|()| 0);
@@ -191,6 +246,29 @@ impl Process {
             Err(super::AGAIN) => Err(Errno(libc::EINPROGRESS)),
             ended => ended.map(|()| 0),
         }
+    }
+
+    /// `close`. With `SO_LINGER`, the last one of a TCP socket waits until the peer has its bytes.
+    pub async fn close_lingering(&self, fd: Arg) -> Result {
+        /// Between two looks. Nothing wakes a task at an acknowledgement.
+        const PAUSE: Duration = Duration::from_millis(5);
+
+        let description = self.files.get(fd)?;
+        self.close(fd.int())?;
+
+        if let Ok(socket) = description.socket()
+            && let Some(limit) = socket.options.linger()
+            && socket.domain != AF_UNIX
+            && Rc::strong_count(&description) == 1
+        {
+            let delivered = async {
+                while socket.protocol.unsent() > 0 {
+                    sleep(PAUSE).await;
+                }
+            };
+            let _closes_anyway = self.within(Some(limit), delivered).await;
+        }
+        Ok(0)
     }
 
     pub fn shutdown(&self, fd: Arg, how: i32) -> Result {
@@ -205,61 +283,71 @@ impl Process {
     }
 
     pub async fn sendto(&self, fd: Arg, buffers: Buffers, flags: i32, to: Ptr, len: i32) -> Result {
+        self.send(fd, buffers, flags, (to, len), Control::default()).await
+    }
+
+    async fn send(&self, fd: Arg, buffers: Buffers, flags: i32, (to, len): (Ptr, i32), mut control: Control) -> Result {
         let description = self.files.get(fd)?;
         let socket = description.socket()?;
-        if flags & !(libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL | libc::MSG_MORE | libc::MSG_EOR | libc::MSG_CONFIRM) != 0
-        {
-            return Err(Unsupported("these flags"));
+        if flags & (libc::MSG_OOB | libc::MSG_FASTOPEN) != 0 {
+            return Err(Absent("`MSG_OOB` or `MSG_FASTOPEN`", libc::EOPNOTSUPP));
         }
-        let to = to.given().map(|to| Address::read(to, len, socket.domain)).transpose()?;
-        let send = |done: usize| {
-            buffers.gather(|bytes| {
-                socket
-                    .protocol
-                    .send(self, &bytes[done..], to.clone())
-                    .inspect(|count| self.note_written(&bytes[done..], *count))
-            })
-        };
+
+        let to = to.given().filter(|_| len != 0).map(|to| Address::read(to, len, socket.domain)).transpose()?;
+        let send =
+            |done| self.feed(&buffers, done, |bytes| socket.protocol.send_with(self, bytes, to.clone(), &mut control));
         self.transfer(&description, Wait { never: flags & libc::MSG_DONTWAIT != 0, ..Wait::WRITE }, buffers.len(), send)
             .await
     }
 
-    /// Returns the length, of the whole datagram if it is one, and the sender.
-    async fn receive(
-        &self,
-        fd: Arg,
-        buffers: &Buffers,
-        flags: i32,
-        from: Ptr,
-        len: Ptr,
-    ) -> Result<(usize, Option<Address>)> {
+    async fn receive(&self, fd: Arg, buffers: &Buffers, flags: i32, from: Ptr, len: Ptr) -> Result<Received> {
         let description = self.files.get(fd)?;
         let socket = description.socket()?;
-        if flags & (libc::MSG_OOB | libc::MSG_ERRQUEUE) != 0 {
-            return Err(Unsupported("these flags"));
+        // Nobody can send urgent data, and no error is queued.
+        require(flags & libc::MSG_OOB == 0, libc::EINVAL)?;
+        require(flags & libc::MSG_ERRQUEUE == 0, libc::EAGAIN)?;
+
+        let wait = Wait { never: flags & libc::MSG_DONTWAIT != 0, ..Wait::READ };
+        let peek = flags & libc::MSG_PEEK != 0;
+        let mut wanted = if flags & libc::MSG_WAITALL != 0 && socket.kind == SOCK_STREAM { buffers.len() } else { 0 };
+        if peek {
+            self.await_bytes(&description, wait, std::mem::take(&mut wanted)).await?;
         }
-        let (peek, mut sender) = (flags & libc::MSG_PEEK != 0, None);
-        let wanted =
-            if flags & libc::MSG_WAITALL != 0 && socket.kind == SOCK_STREAM && !peek { buffers.len() } else { 0 };
+
+        let mut last = Received::default();
         let step = |done| {
+            // Descriptors end a read.
+            if !last.control.rights.is_empty() {
+                return Ok(0);
+            }
             buffers.scatter(done, |into| {
-                let (count, address) = socket.protocol.receive(into, peek)?;
-                sender = address;
-                Ok(count)
+                last = socket.protocol.receive(into, peek)?;
+                Ok(last.len)
             })
         };
-        let count = self
-            .transfer(&description, Wait { never: flags & libc::MSG_DONTWAIT != 0, ..Wait::READ }, wanted, step)
-            .await?;
-        match &sender {
+        last.len = self.transfer(&description, wait, wanted, step).await?;
+
+        match &last.sender {
             Some(sender) => sender.write(from, len, socket.domain)?,
             None => from.given().map_or(Ok(()), |_| len.write(0u32))?,
         }
-        Ok((count, sender))
+        Ok(last)
+    }
+
+    /// Waits until a TCP socket has so many bytes, or will get no more. A signal or a timeout is an error only if it has none.
+    async fn await_bytes(&self, description: &Description, wait: Wait, count: usize) -> Result<()> {
+        let socket = description.socket()?;
+        let is_over =
+            || socket.domain == AF_UNIX || socket.events(Waker::noop()) & (libc::EPOLLRDHUP | libc::EPOLLHUP) != 0;
+
+        let waited = self
+            .block_on(description, wait, || require(socket.protocol.available() >= count || is_over(), libc::EAGAIN))
+            .await;
+        if socket.protocol.available() > 0 { Ok(()) } else { waited }
     }
 
     pub async fn recvfrom(&self, fd: Arg, buffers: Buffers, flags: i32, from: Ptr, len: Ptr) -> Result {
-        let (count, _) = self.receive(fd, &buffers, flags, from, len).await?;
+        let count = self.receive(fd, &buffers, flags, from, len).await?.len;
         Ok(if flags & libc::MSG_TRUNC == 0 { count.min(buffers.len()) } else { count })
     }
 

@@ -1,4 +1,4 @@
-//! Socket options. One that is not listed here is unsupported.
+//! Socket options. One that is not listed here is absent.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -6,10 +6,13 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use libc::*;
+use stormglass_lab::__private::Reuse;
 use stormglass_lab::world::engine::glass::net::{Keepalive, TcpOptions};
 
+use super::tcp::SEGMENT;
+use super::{NOT_SUPPORTED, Socket};
 use crate::linux::process::Process;
-use crate::linux::{Errno, Error, Result, Unsupported, require};
+use crate::linux::{Absent, Result, require};
 use crate::real::{Arg, Ptr};
 
 /// Level and name.
@@ -17,6 +20,8 @@ type Name = (i32, i32);
 
 /// `net.core.rmem_max` and `wmem_max`, and the default size of a buffer.
 const BUFFER: i32 = 212_992;
+/// `net.ipv4.ip_default_ttl`.
+pub const HOPS: i32 = 64;
 
 /// Each option with the number of its `int`s and their default.
 const KNOWN: &[(Name, usize, i32)] = &[
@@ -32,40 +37,65 @@ const KNOWN: &[(Name, usize, i32)] = &[
     ((IPPROTO_TCP, TCP_USER_TIMEOUT), 1, 0),
     ((IPPROTO_IPV6, IPV6_V6ONLY), 1, 0),
     ((IPPROTO_IP, IP_PKTINFO), 1, 0),
-    // The rest is only kept: the network has no TIME_WAIT, Nagle's algorithm, delayed acknowledgements or routers.
+    ((IPPROTO_IP, IP_RECVTOS), 1, 0),
+    ((IPPROTO_IP, IP_RECVTTL), 1, 0),
+    ((IPPROTO_IPV6, IPV6_RECVPKTINFO), 1, 0),
+    ((IPPROTO_IPV6, IPV6_RECVHOPLIMIT), 1, 0),
+    ((IPPROTO_IPV6, IPV6_RECVTCLASS), 1, 0),
+    ((SOL_SOCKET, SO_PASSCRED), 1, 0),
     ((SOL_SOCKET, SO_REUSEADDR), 1, 0),
     ((SOL_SOCKET, SO_REUSEPORT), 1, 0),
-    ((SOL_SOCKET, SO_BROADCAST), 1, 0),
-    ((SOL_SOCKET, SO_PRIORITY), 1, 0),
+    // The network always behaves as these ask: it has no Nagle's algorithm, and delays no acknowledgement.
     ((IPPROTO_TCP, TCP_NODELAY), 1, 0),
     ((IPPROTO_TCP, TCP_QUICKACK), 1, 1),
-    ((IPPROTO_TCP, TCP_CORK), 1, 0),
-    ((IPPROTO_TCP, TCP_DEFER_ACCEPT), 1, 0),
-    ((IPPROTO_TCP, TCP_FASTOPEN), 1, 0),
-    ((IPPROTO_TCP, TCP_MAXSEG), 1, 1448),
-    ((IPPROTO_TCP, TCP_NOTSENT_LOWAT), 1, 0),
-    ((SOL_SOCKET, SO_OOBINLINE), 1, 0),
-    ((IPPROTO_IP, IP_MTU_DISCOVER), 1, 1),
-    ((IPPROTO_IP, IP_MULTICAST_ALL), 1, 1),
-    ((IPPROTO_IP, IP_MULTICAST_IF), 1, 0),
-    ((IPPROTO_IP, IP_RECVERR), 1, 0),
-    ((IPPROTO_IP, IP_RECVTOS), 1, 0),
-    ((IPPROTO_IPV6, IPV6_MULTICAST_HOPS), 1, 1),
-    ((IPPROTO_IPV6, IPV6_RECVERR), 1, 0),
-    ((IPPROTO_IP, IP_TTL), 1, 64),
-    ((IPPROTO_IP, IP_TOS), 1, 0),
-    ((IPPROTO_IP, IP_MULTICAST_TTL), 1, 1),
-    ((IPPROTO_IP, IP_MULTICAST_LOOP), 1, 1),
-    ((IPPROTO_IPV6, IPV6_UNICAST_HOPS), 1, 64),
-    ((IPPROTO_IPV6, IPV6_TCLASS), 1, 0),
-    ((IPPROTO_IPV6, IPV6_MULTICAST_LOOP), 1, 1),
 ];
 
+/// The options that are only kept, each with its name for the report and its default.
+const IGNORED: &[(Name, &str, i32)] = &[
+    ((SOL_SOCKET, SO_BROADCAST), "SO_BROADCAST", 0),
+    ((SOL_SOCKET, SO_DONTROUTE), "SO_DONTROUTE", 0),
+    ((SOL_SOCKET, SO_OOBINLINE), "SO_OOBINLINE", 0),
+    ((SOL_SOCKET, SO_PRIORITY), "SO_PRIORITY", 0),
+    ((SOL_SOCKET, SO_RCVLOWAT), "SO_RCVLOWAT", 1),
+    ((IPPROTO_TCP, TCP_CORK), "TCP_CORK", 0),
+    ((IPPROTO_TCP, TCP_DEFER_ACCEPT), "TCP_DEFER_ACCEPT", 0),
+    ((IPPROTO_TCP, TCP_FASTOPEN), "TCP_FASTOPEN", 0),
+    ((IPPROTO_TCP, TCP_LINGER2), "TCP_LINGER2", 60),
+    ((IPPROTO_TCP, TCP_MAXSEG), "TCP_MAXSEG", SEGMENT),
+    ((IPPROTO_TCP, TCP_NOTSENT_LOWAT), "TCP_NOTSENT_LOWAT", 0),
+    ((IPPROTO_TCP, TCP_SYNCNT), "TCP_SYNCNT", 6),
+    ((IPPROTO_IP, IP_FREEBIND), "IP_FREEBIND", 0),
+    ((IPPROTO_IP, IP_MTU_DISCOVER), "IP_MTU_DISCOVER", 1),
+    ((IPPROTO_IP, IP_MULTICAST_ALL), "IP_MULTICAST_ALL", 1),
+    ((IPPROTO_IP, IP_MULTICAST_IF), "IP_MULTICAST_IF", 0),
+    ((IPPROTO_IP, IP_MULTICAST_LOOP), "IP_MULTICAST_LOOP", 1),
+    ((IPPROTO_IP, IP_MULTICAST_TTL), "IP_MULTICAST_TTL", 1),
+    ((IPPROTO_IP, IP_RECVERR), "IP_RECVERR", 0),
+    ((IPPROTO_IP, IP_TOS), "IP_TOS", 0),
+    ((IPPROTO_IP, IP_TTL), "IP_TTL", HOPS),
+    ((IPPROTO_IPV6, IPV6_DONTFRAG), "IPV6_DONTFRAG", 0),
+    ((IPPROTO_IPV6, IPV6_MTU), "IPV6_MTU", 1500),
+    ((IPPROTO_IPV6, IPV6_MTU_DISCOVER), "IPV6_MTU_DISCOVER", 1),
+    ((IPPROTO_IPV6, IPV6_MULTICAST_HOPS), "IPV6_MULTICAST_HOPS", 1),
+    ((IPPROTO_IPV6, IPV6_MULTICAST_LOOP), "IPV6_MULTICAST_LOOP", 1),
+    ((IPPROTO_IPV6, IPV6_RECVERR), "IPV6_RECVERR", 0),
+    ((IPPROTO_IPV6, IPV6_TCLASS), "IPV6_TCLASS", 0),
+    ((IPPROTO_IPV6, IPV6_UNICAST_HOPS), "IPV6_UNICAST_HOPS", HOPS),
+];
+
+/// The number of an option's `int`s, and their default.
 fn known(name: Name) -> Result<(usize, i32)> {
-    // As on an older kernel: programs probe for these.
-    require(name.0 != IPPROTO_UDP && name != (SOL_SOCKET, SO_INCOMING_NAPI_ID), ENOPROTOOPT)?;
-    let found = KNOWN.iter().find(|(known, ..)| *known == name);
-    found.map(|(_, len, default)| (*len, *default)).ok_or(Unsupported("this option"))
+    if let Some((_, len, default)) = KNOWN.iter().find(|(known, ..)| *known == name) {
+        return Ok((*len, *default));
+    }
+    let ignored = IGNORED.iter().find(|(ignored, ..)| *ignored == name);
+    ignored.map(|(.., default)| (1, *default)).ok_or(Absent("", ENOPROTOOPT))
+}
+
+impl Socket {
+    fn require_level(&self, level: i32) -> Result<()> {
+        require(self.domain != AF_UNIX || level == SOL_SOCKET, EOPNOTSUPP)
+    }
 }
 
 /// The options that were set.
@@ -110,14 +140,14 @@ impl Options {
         if only_v6 { (Ipv6Addr::LOCALHOST, address.port()).into() } else { address }
     }
 
-    /// The error of a `bind`. Linux would have let these sockets share the port.
-    pub fn bind_error(&self, error: std::io::Error) -> Error {
-        match Error::from(error) {
-            Errno(EADDRINUSE) if self.int((SOL_SOCKET, SO_REUSEPORT)) != 0 => {
-                Unsupported("a port shared by SO_REUSEPORT")
-            }
-            other => other,
-        }
+    pub fn reuse(&self) -> Reuse {
+        Reuse { address: self.int((SOL_SOCKET, SO_REUSEADDR)) != 0, port: self.int((SOL_SOCKET, SO_REUSEPORT)) != 0 }
+    }
+
+    /// How long a `close` waits.
+    pub fn linger(&self) -> Option<Duration> {
+        let [on, seconds, ..] = self.set((SOL_SOCKET, SO_LINGER))?;
+        (on != 0 && seconds > 0).then(|| Duration::from_secs(seconds as u64))
     }
 }
 
@@ -125,13 +155,20 @@ impl Process {
     pub fn setsockopt(&self, fd: Arg, name: Name, from: Ptr, len: i32) -> Result {
         let description = self.files.get(fd)?;
         let socket = description.socket()?;
+        socket.require_level(name.0)?;
+
         if let (IPPROTO_IP, change @ (IP_ADD_MEMBERSHIP | IP_DROP_MEMBERSHIP)) = name {
             return socket.protocol.join(from.read::<[u8; 4]>()?.into(), change == IP_ADD_MEMBERSHIP).map(|()| 0);
         }
         let (ints, _) = known(name)?;
-        require(len as usize >= 4 * ints, EINVAL)?;
         let mut value = [0; 4];
-        value[..ints].copy_from_slice(&from.read_all(ints)?);
+        if name.0 == IPPROTO_IP && len == 1 {
+            value[0] = from.read::<u8>()?.into();
+        } else {
+            require(len as usize >= 4 * ints, EINVAL)?;
+            value[..ints].copy_from_slice(&from.read_all(ints)?);
+        }
+
         match name {
             // Linux doubles it, for its own bookkeeping.
             (SOL_SOCKET, SO_SNDBUF) => value[0] = (2 * value[0].clamp(0, BUFFER)).max(4608),
@@ -140,6 +177,10 @@ impl Process {
             (IPPROTO_IP, IP_TTL) => require((1..=255).contains(&value[0]), EINVAL)?,
             _ => {}
         }
+        if let Some((_, text, _)) = IGNORED.iter().find(|(own, _, default)| *own == name && *default != value[0]) {
+            self.ignore(&format!("`{text}`"))?;
+        }
+
         socket.options.0.borrow_mut().insert(name, value);
         socket.protocol.apply(&socket.options);
         Ok(0)
@@ -148,13 +189,17 @@ impl Process {
     pub fn getsockopt(&self, fd: Arg, name: Name, into: Ptr, len: Ptr) -> Result {
         let description = self.files.get(fd)?;
         let socket = description.socket()?;
+        socket.require_level(name.0)?;
+
         let value = match name {
             (SOL_SOCKET, SO_ERROR) => vec![socket.protocol.take_error()],
             (SOL_SOCKET, SO_TYPE) => vec![socket.kind],
             (SOL_SOCKET, SO_DOMAIN) => vec![socket.domain],
             (SOL_SOCKET, SO_ACCEPTCONN) => vec![socket.protocol.is_listening().into()],
-            // Differs: these are the caller's own.
-            (SOL_SOCKET, SO_PEERCRED) => [self.pid].into_iter().chain(self.user.get()).map(|id| id as i32).collect(),
+            (SOL_SOCKET, SO_PEERCRED) => {
+                socket.protocol.peer().unwrap_or([0, u32::MAX, u32::MAX]).map(|id| id as i32).into()
+            }
+            (IPPROTO_TCP, TCP_INFO) => socket.protocol.tcp_info().ok_or(NOT_SUPPORTED)?.words(),
             (SOL_SOCKET, SO_PROTOCOL) if socket.domain == AF_UNIX => vec![0],
             (SOL_SOCKET, SO_PROTOCOL) => vec![if socket.kind == SOCK_STREAM { IPPROTO_TCP } else { IPPROTO_UDP }],
             _ => {

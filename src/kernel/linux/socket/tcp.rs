@@ -1,21 +1,27 @@
 //! TCP sockets, on the engine's connections.
 
 use std::cell::Cell;
+use std::mem::offset_of;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
-use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
+use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP, tcp_info};
+use stormglass_lab::__private::SocketDetails;
 use stormglass_lab::io::ReadBuf;
 use stormglass_lab::rt::backend::SocketKey;
 use stormglass_lab::world::engine::glass::net::{Ctx, Net, Owner, Readiness, TcpOptions};
 
 use super::address::{Address, wildcard};
-use super::{Options, Protocol};
+use super::{Options, Protocol, Received};
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
 use crate::linux::{AGAIN, Errno, INVALID, Kernel, Result, require};
+
+/// The maximum segment size on Ethernet.
+pub const SEGMENT: i32 = 1448;
 
 #[derive(Clone, Copy)]
 enum State {
@@ -24,6 +30,51 @@ enum State {
     Listening(SocketKey),
     /// Connecting, connected or dead.
     Stream(SocketKey),
+}
+
+/// The states that `TCP_INFO` and `/proc/net/tcp` show, with Linux's numbers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    Established = 1,
+    SynSent = 2,
+    FinWait = 5,
+    Closed = 7,
+    CloseWait = 8,
+    Listening = 10,
+}
+
+pub struct Info {
+    pub phase: Phase,
+    round_trip: Duration,
+    retransmissions: u32,
+    /// Unacknowledged segments, or a listener's waiting connections.
+    queued: u64,
+}
+
+impl Info {
+    /// `struct tcp_info`, up to `tcpi_total_retrans`. The network has no congestion control, so those fields have Linux's first values.
+    pub fn words(&self) -> Vec<i32> {
+        let round_trip = self.round_trip.as_micros() as i32;
+        let fields = [
+            (offset_of!(tcp_info, tcpi_state), self.phase as i32 | (self.retransmissions.min(255) as i32) << 16),
+            (offset_of!(tcp_info, tcpi_rto), round_trip.saturating_add(200_000)),
+            (offset_of!(tcp_info, tcpi_snd_mss), SEGMENT),
+            (offset_of!(tcp_info, tcpi_rcv_mss), SEGMENT),
+            (offset_of!(tcp_info, tcpi_unacked), self.queued as i32),
+            (offset_of!(tcp_info, tcpi_pmtu), 1500),
+            (offset_of!(tcp_info, tcpi_rtt), round_trip),
+            (offset_of!(tcp_info, tcpi_rttvar), round_trip / 2),
+            (offset_of!(tcp_info, tcpi_snd_ssthresh), i32::MAX),
+            (offset_of!(tcp_info, tcpi_snd_cwnd), 10),
+            (offset_of!(tcp_info, tcpi_advmss), SEGMENT),
+        ];
+
+        let mut words = vec![0; offset_of!(tcp_info, tcpi_total_retrans) / 4 + 1];
+        for (offset, value) in fields {
+            words[offset / 4] = value;
+        }
+        words
+    }
 }
 
 pub struct Tcp {
@@ -35,6 +86,8 @@ pub struct Tcp {
     bound: Cell<Option<IpAddr>>,
     read_shut: Cell<bool>,
     tuned: Cell<bool>,
+    /// A `connect` has begun, and no later one has told how it ended.
+    connecting: Cell<bool>,
     queue: WaitQueue,
     /// The waker of `queue`.
     waker: Waker,
@@ -48,7 +101,18 @@ impl Tcp {
     fn with(kernel: Rc<Kernel>, owner: Owner, domain: i32, state: State) -> Self {
         let (queue, state) = (WaitQueue::default(), Cell::new(state));
         let (bound, read_shut, tuned) = Default::default();
-        Self { kernel, owner, domain, state, bound, read_shut, tuned, waker: queue.waker(), queue }
+        Self {
+            kernel,
+            owner,
+            domain,
+            state,
+            bound,
+            read_shut,
+            tuned,
+            connecting: Cell::new(false),
+            waker: queue.waker(),
+            queue,
+        }
     }
 
     fn key(&self) -> Option<SocketKey> {
@@ -105,7 +169,7 @@ impl Protocol for Tcp {
         require(self.key().is_none(), libc::EINVAL)?;
         let address = address.inet(libc::EADDRNOTAVAIL)?;
         let bind =
-            |net: &mut Net| net.bind(self.owner, options.binding(address)).map_err(|error| options.bind_error(error));
+            |net: &mut Net| Ok(SocketDetails(net).bind(self.owner, options.binding(address), options.reuse())?);
         self.state.set(State::Bound(self.kernel.net(|net, _| bind(net))?));
         self.bound.set(Some(address.ip()));
         Ok(())
@@ -116,18 +180,25 @@ impl Protocol for Tcp {
         match self.state.get() {
             State::New | State::Bound(_) => {}
             State::Stream(key) if self.readiness(key).connecting => return Err(Errno(libc::EALREADY)),
-            State::Stream(_) => return self.connected().and(Err(Errno(libc::EISCONN))),
-            State::Listening(_) => return Err(Errno(libc::EISCONN)),
+            State::Stream(_) if self.connecting.get() => return self.connected(),
+            State::Stream(_) | State::Listening(_) => return Err(Errno(libc::EISCONN)),
         }
         let key = self.kernel.net(|net, cx| Ok(net.connect_from(cx, self.owner, self.key(), to)?))?;
         self.state.set(State::Stream(key));
         self.readiness(key);
+        self.connecting.set(true);
         Err(Errno(libc::EINPROGRESS))
     }
 
     fn connected(&self) -> Result<()> {
         let key = self.stream(libc::ENOTCONN)?;
-        let ended = self.poll(|net, _, context| net.poll_connected(key, context));
+        let mut ended = self.poll(|net, _, context| net.poll_connected(key, context));
+        self.connecting.set(ended == Err(AGAIN));
+        if ended.is_ok() && self.readiness(key).dead {
+            // `SO_ERROR` has taken the reason.
+            ended = Err(Errno(libc::ECONNABORTED));
+        }
+
         if ended.is_err_and(|error| error != AGAIN) {
             // The socket may try again.
             self.kernel.tell_net(|net, cx| net.close(cx, key))?;
@@ -136,12 +207,13 @@ impl Protocol for Tcp {
         ended
     }
 
-    fn listen(&self, backlog: u32) -> Result<()> {
+    fn listen(&self, _: &Process, backlog: u32) -> Result<()> {
         let key = match self.state.get() {
             State::New => self.kernel.net(|net, _| Ok(net.bind(self.owner, wildcard(self.domain))?))?,
             State::Bound(key) | State::Listening(key) => key,
             State::Stream(_) => return Err(INVALID),
         };
+        self.kernel.net(|net, _| require(SocketDetails(net).may_listen(key), libc::EADDRINUSE))?;
         self.state.set(State::Listening(key));
         self.kernel.tell_net(|net, cx| net.set_backlog(cx, key, backlog))?;
         self.readiness(key);
@@ -169,20 +241,50 @@ impl Protocol for Tcp {
         Ok(sent)
     }
 
-    fn receive(&self, into: &mut [u8], peek: bool) -> Result<(usize, Option<Address>)> {
+    fn receive(&self, into: &mut [u8], peek: bool) -> Result<Received> {
         let key = self.stream(libc::ENOTCONN)?;
         if peek && self.available() > 0 {
-            return self.kernel.net(|net, _| Ok((net.peek(key, into), None)));
+            return self.kernel.net(|net, _| Ok(Received::bytes(net.peek(key, into))));
         }
         let mut buffer = ReadBuf::new(into);
         match self.poll(|net, cx, context| net.poll_read(cx, key, context, &mut buffer)) {
-            Err(AGAIN) if self.read_shut.get() => Ok((0, None)),
-            read => read.map(|()| (buffer.filled().len(), None)),
+            Err(AGAIN) if self.read_shut.get() => Ok(Received::default()),
+            read => read.map(|()| Received::bytes(buffer.filled().len())),
         }
     }
 
     fn available(&self) -> usize {
         self.stream(0).map_or(0, |key| self.readiness(key).waiting as usize)
+    }
+
+    fn unsent(&self) -> usize {
+        match self.state.get() {
+            State::Stream(key) if !self.readiness(key).dead => {
+                self.kernel.net(|net, _| Ok(SocketDetails(net).unacknowledged(key) as usize)).unwrap_or(0)
+            }
+            _ => 0,
+        }
+    }
+
+    fn tcp_info(&self) -> Option<Info> {
+        let closed = Info { phase: Phase::Closed, round_trip: Duration::ZERO, retransmissions: 0, queued: 0 };
+        let key = match self.state.get() {
+            State::New | State::Bound(_) => return Some(closed),
+            State::Listening(key) => {
+                return Some(Info { phase: Phase::Listening, queued: self.readiness(key).waiting, ..closed });
+            }
+            State::Stream(key) => key,
+        };
+
+        let phase = match self.readiness(key) {
+            Readiness { dead: true, .. } | Readiness { read_closed: true, write_closed: true, .. } => Phase::Closed,
+            Readiness { connecting: true, .. } => Phase::SynSent,
+            Readiness { read_closed: true, .. } => Phase::CloseWait,
+            Readiness { write_closed: true, .. } => Phase::FinWait,
+            _ => Phase::Established,
+        };
+        let (round_trip, retransmissions) = self.kernel.net(|net, _| Ok(SocketDetails(net).timing(key))).ok()?;
+        Some(Info { phase, round_trip, retransmissions, queued: self.unsent().div_ceil(SEGMENT as usize) as u64 })
     }
 
     fn shutdown(&self, reading: bool, writing: bool) -> Result<()> {

@@ -7,15 +7,16 @@ use std::rc::Rc;
 use std::task::Waker;
 
 use libc::{EPOLLERR, EPOLLIN, EPOLLOUT};
+use stormglass_lab::__private::SocketDetails;
 use stormglass_lab::base::HostId;
 use stormglass_lab::world::engine::glass::net::{Owner, UdpKey, UdpState};
 
 use super::address::{Address, wildcard};
-use super::{NAME_SERVER, Options, Protocol, dns};
+use super::{NAME_SERVER, Options, Protocol, Received, dns};
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
-use crate::linux::{AGAIN, Errno, Kernel, Result, Unsupported, require};
+use crate::linux::{AGAIN, Errno, Kernel, Result, require};
 
 /// The members of multicast groups: how many sockets of a host have joined.
 #[derive(Default)]
@@ -33,12 +34,25 @@ pub struct Udp {
     /// The answers of the DNS server.
     answers: Rc<RefCell<VecDeque<Vec<u8>>>>,
     groups: RefCell<BTreeSet<Ipv4Addr>>,
+    read_shut: Cell<bool>,
+    write_shut: Cell<bool>,
 }
 
 impl Udp {
     pub fn new(process: &Process, domain: i32) -> Self {
         let (key, bound, queue, answers, groups) = Default::default();
-        Self { kernel: process.kernel.clone(), owner: process.owner, domain, key, bound, queue, answers, groups }
+        Self {
+            kernel: process.kernel.clone(),
+            owner: process.owner,
+            domain,
+            key,
+            bound,
+            queue,
+            answers,
+            groups,
+            read_shut: Cell::new(false),
+            write_shut: Cell::new(false),
+        }
     }
 
     /// It also asks the engine to wake the queue at the next change.
@@ -89,7 +103,7 @@ impl Protocol for Udp {
     fn events(&self, waker: &Waker) -> i32 {
         self.queue.add(waker);
         EPOLLOUT
-            | when(!self.answers.borrow().is_empty(), EPOLLIN)
+            | when(!self.answers.borrow().is_empty() || self.read_shut.get(), EPOLLIN)
             | self.state().map_or(0, |state| when(state.next.is_some(), EPOLLIN) | when(state.failed, EPOLLERR))
     }
 
@@ -102,7 +116,7 @@ impl Protocol for Udp {
             options.binding(address)
         };
         self.key.set(Some(
-            self.kernel.net(|net, _| net.udp_bind(self.owner, binding).map_err(|error| options.bind_error(error)))?,
+            self.kernel.net(|net, _| Ok(SocketDetails(net).udp_bind(self.owner, binding, options.reuse())?))?,
         ));
         self.bound.set(Some(address.ip()));
         self.state();
@@ -120,6 +134,7 @@ impl Protocol for Udp {
     }
 
     fn send(&self, process: &Process, bytes: &[u8], to: Option<Address>) -> Result {
+        require(!self.write_shut.get(), libc::EPIPE)?;
         let (to, key) = (to.map(|to| to.inet(libc::ENETUNREACH)).transpose()?, self.bound_key(process)?);
         match to.or_else(|| self.state()?.peer) {
             Some(to) if to == NAME_SERVER.into() => self.ask_name_server(bytes.to_vec()),
@@ -129,16 +144,18 @@ impl Protocol for Udp {
         Ok(bytes.len())
     }
 
-    fn receive(&self, into: &mut [u8], peek: bool) -> Result<(usize, Option<Address>)> {
+    fn receive(&self, into: &mut [u8], peek: bool) -> Result<Received> {
+        if self.read_shut.get() && self.available() == 0 {
+            return Ok(Received::default());
+        }
+
         let key = self.key.get().ok_or(AGAIN)?;
         let answer = if peek { self.answers.borrow().front().cloned() } else { self.answers.borrow_mut().pop_front() };
         let (from, payload) = match answer {
             Some(answer) => (NAME_SERVER.into(), answer),
             None => self.kernel.net(|net, _| net.udp_receive(key, peek)?.ok_or(AGAIN))?,
         };
-        let fits = payload.len().min(into.len());
-        into[..fits].copy_from_slice(&payload[..fits]);
-        Ok((payload.len(), Some(Address::Inet(from))))
+        Ok(Received::datagram(&payload, into, Some(Address::Inet(from))))
     }
 
     fn available(&self) -> usize {
@@ -156,8 +173,12 @@ impl Protocol for Udp {
         }
     }
 
-    fn shutdown(&self, _: bool, _: bool) -> Result<()> {
-        Err(Unsupported("a UDP socket"))
+    /// As in Linux, it acts even where it fails for lack of a peer.
+    fn shutdown(&self, reading: bool, writing: bool) -> Result<()> {
+        self.read_shut.update(|shut| shut || reading);
+        self.write_shut.update(|shut| shut || writing);
+        self.queue.wake();
+        self.address(true).map(drop)
     }
 
     fn address(&self, of_peer: bool) -> Result<Address> {

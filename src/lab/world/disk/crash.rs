@@ -3,17 +3,22 @@
 //! A crash is a series of picks, one per unsynced thing; the picks alone determine the state. [`CrashStates`] walks the
 //! tree of picks depth first, so it needs to know nothing of what is picked.
 
+use serde::{Deserialize, Serialize};
+
 use crate::base::Stream;
 
 use super::fs::FileSystem;
 
-/// Which states a power loss can leave.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum CrashModel {
-    /// All that POSIX allows.
+/// Decides which states a power loss can leave of what was not synced.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FileSystemKind {
+    /// All that POSIX allows. A new name needs a sync of its directory.
+    #[default]
     Posix,
-    /// As on ext4 with `data=ordered`: appended data survives as a prefix, which zeros may follow within its last block. An idle disk
-    /// writes back too.
+    /// ext4 with its default mount options. Names become durable in order, within seconds, and with a sync of their file.
     Ext4,
 }
 

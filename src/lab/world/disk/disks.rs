@@ -10,13 +10,17 @@ use std::rc::Rc;
 use std::task::Waker;
 use std::time::Duration;
 
-use super::crash::{ByStream, CrashModel, CrashStates};
+use super::crash::{ByStream, CrashStates, FileSystemKind};
 use super::device::{Device, Timing};
 use super::fault::{DiskFault, FaultId, Faults};
 use super::files::Tables;
+use super::flusher::Flusher;
 use super::fs::{FileSystem, errno};
 use super::watched::Watch;
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
+
+/// ext4's mount option `commit`.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Names a disk of this world.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,7 +37,7 @@ pub struct DiskConfig {
     pub volatile: bool,
     /// May be mounted on several hosts (`ReadWriteMany`).
     pub shared: bool,
-    /// Unsynced changes reach the platter on their own after this long; between once and twice it.
+    /// Unsynced changes reach the platter on their own after this long, or up to a sixth later.
     pub writeback: Duration,
 }
 
@@ -80,54 +84,49 @@ pub(super) struct Disk {
     pub(super) chance: Stream,
     pub(super) config: DiskConfig,
     crash_chance: Stream,
-    model: CrashModel,
     /// Whom a stall keeps waiting, in order.
     pub(super) waiting: Vec<Waker>,
     pub(super) watch: Option<Watch>,
-    /// When the last writeback was, and the last change that was there then.
-    written_back: (SimTime, u64),
+    flusher: Flusher,
+    /// Commits ext4's journal.
+    committer: Flusher,
+    /// Whether a crash under `posix` has had unsynced changes to pick from.
+    has_used_posix: bool,
 }
 
 impl Disk {
-    /// Brings old changes to the platter, as the kernel's flusher does.
+    /// Brings old changes to the platter, as the kernel's flusher does. Every change of the file system must follow a call of this.
     pub(super) fn write_back(&mut self, now: SimTime) {
-        self.catch_up(now);
-        self.flush_if_due(now);
-    }
+        let holds = self.faults.holds_writeback();
 
-    fn flush_if_due(&mut self, now: SimTime) {
-        let (at, seq) = self.written_back;
-        if now.since(at) < self.config.writeback {
-            return;
+        if self.fs.kind == FileSystemKind::Ext4
+            && let Some(seq) = self.committer.advance(now, self.fs.seq(), holds)
+        {
+            self.fs.commit(seq);
         }
-        if !self.faults.holds_writeback() {
+        if let Some(seq) = self.flusher.advance(now, self.fs.seq(), holds) {
             self.fs.write_back(seq);
-        }
-        self.written_back = (now, self.fs.seq());
-    }
-
-    /// Does the writebacks that were due since the last write.
-    fn catch_up(&mut self, now: SimTime) {
-        if self.model == CrashModel::Ext4 {
-            self.flush_if_due(now.min(self.written_back.0 + self.config.writeback));
-            self.flush_if_due(now);
         }
     }
 
     pub(super) fn crash(&mut self, now: SimTime) {
-        self.catch_up(now);
+        self.write_back(now);
         if self.config.volatile {
-            self.replace(FileSystem::new(self.config.capacity));
+            self.replace(FileSystem::new(self.config.capacity), now);
         }
-        let mut survival = ByStream::new(&mut self.crash_chance, self.written_back.1, self.fs.seq());
-        self.fs.crash_as(&mut survival, self.model);
+
+        self.has_used_posix |= self.fs.is_open_to_posix_losses();
+        self.fs.crash(&mut ByStream::new(&mut self.crash_chance, self.flusher.flushed, self.fs.seq()));
         self.device.reset();
     }
 
-    fn replace(&mut self, fs: FileSystem) {
+    fn replace(&mut self, mut fs: FileSystem, now: SimTime) {
+        fs.kind = self.fs.kind;
         self.fs = fs;
+
         self.device.reset();
-        self.written_back.1 = 0;
+        self.flusher.restart(now);
+        self.committer.restart(now);
     }
 }
 
@@ -143,7 +142,9 @@ pub struct Disks {
     pub(super) state: RefCell<State>,
     seed: Seed,
     fault_ids: Cell<u32>,
-    model: Cell<CrashModel>,
+    kind: Cell<FileSystemKind>,
+    /// Above 0, every disk is ext4, and this number varies what its crashes keep.
+    ext4_attempt: Cell<u64>,
 }
 
 pub(super) struct State {
@@ -180,32 +181,70 @@ impl Disks {
         process: impl Fn() -> Option<ProcessId> + 'static,
     ) -> Self {
         let state = State { disks: Vec::new(), mounts: BTreeMap::new(), tables: Tables::default() };
-        let (now, process) = (Rc::new(now), Rc::new(process));
-        let (state, model) = (RefCell::new(state), Cell::new(CrashModel::Posix));
-        Self { now, process, state, seed: seed.fork("disk", 0), fault_ids: Cell::new(0), model }
+        Self {
+            now: Rc::new(now),
+            process: Rc::new(process),
+            state: RefCell::new(state),
+            seed: seed.fork("disk", 0),
+            fault_ids: Cell::new(0),
+            kind: Cell::default(),
+            ext4_attempt: Cell::new(0),
+        }
     }
 
-    /// Disks that are added from now on keep a prefix of appended data in a power loss, and write back when idle, as ext4 does.
+    /// Every disk has ext4 from now on.
     #[doc(hidden)]
     pub fn behave_as_ext4(&self) {
-        self.model.set(CrashModel::Ext4);
+        self.set_kind(FileSystemKind::Ext4);
+    }
+
+    /// Sets the file system of every disk, also of later ones.
+    pub(crate) fn set_kind(&self, kind: FileSystemKind) {
+        if self.ext4_attempt.get() > 0 || self.kind.replace(kind) == kind {
+            return;
+        }
+
+        for disk in &mut self.state.borrow_mut().disks {
+            // The two kinds log unsynced changes differently.
+            disk.fs.sync_all();
+            disk.fs.kind = kind;
+        }
+    }
+
+    /// Makes this run one of the attempts to repeat a failure on ext4, which are counted from 1.
+    pub(crate) fn attempt_on_ext4(&self, attempt: u64) {
+        self.behave_as_ext4();
+        self.ext4_attempt.set(attempt);
+    }
+
+    /// Whether the run might have taken another course on ext4.
+    pub(crate) fn has_used_posix(&self) -> bool {
+        self.state.borrow().disks.iter().any(|disk| disk.has_used_posix)
+    }
+
+    fn crash_entity(&self, disk: u64) -> u64 {
+        self.ext4_attempt.get() << 32 | disk
     }
 
     /// A new, empty disk, mounted nowhere.
     pub fn add_disk(&self, config: DiskConfig) -> DiskId {
         let mut state = self.state.borrow_mut();
         let entity = state.disks.len() as u32;
+        let mut fs = FileSystem::new(config.capacity);
+        fs.kind = self.kind.get();
+
         state.disks.push(Disk {
-            fs: FileSystem::new(config.capacity),
+            fs,
             device: Device::new(config.timing),
             faults: Faults::default(),
             chance: self.seed.stream("fault", entity.into()),
-            crash_chance: self.seed.stream("crash", entity.into()),
-            model: self.model.get(),
+            crash_chance: self.seed.stream("crash", self.crash_entity(entity.into())),
             waiting: Vec::new(),
             watch: None,
             config,
-            written_back: (SimTime::ZERO, 0),
+            flusher: Flusher::new(config.writeback),
+            committer: Flusher::new(COMMIT_INTERVAL),
+            has_used_posix: false,
         });
         DiskId(entity)
     }
@@ -213,12 +252,17 @@ impl Disks {
     /// From now on another seed decides the faults and the crashes of the disks that exist.
     pub(crate) fn reseed(&self, seed: Seed) {
         for (disk, entity) in self.state.borrow_mut().disks.iter_mut().zip(0..) {
-            (disk.chance, disk.crash_chance) = (seed.stream("disk/fault", entity), seed.stream("disk/crash", entity));
+            disk.chance = seed.stream("disk/fault", entity);
+            disk.crash_chance = seed.stream("disk/crash", self.crash_entity(entity));
         }
     }
 
-    fn with<T>(&self, id: DiskId, f: impl FnOnce(&mut Disk) -> T) -> Result<T, DiskError> {
-        self.state.borrow_mut().disk(id).map(f).ok_or(DiskError::NoDisk(id))
+    pub(super) fn with<T>(&self, id: DiskId, f: impl FnOnce(&mut Disk) -> T) -> Result<T, DiskError> {
+        let mut state = self.state.borrow_mut();
+        let disk = state.disk(id).ok_or(DiskError::NoDisk(id))?;
+
+        disk.write_back((self.now)());
+        Ok(f(disk))
     }
 
     /// Shows `disk` at the absolute path `at` of `host`; the longest mount that matches a path wins.
@@ -249,7 +293,7 @@ impl Disks {
         let disk = self.take_mount(host, at)?;
         let mut state = self.state.borrow_mut();
         state.disk(disk).into_iter().for_each(|d| d.fs.sync_all());
-        close_all(&mut state, |owner| owner.disk == disk && owner.host == host);
+        close_all(&mut state, (self.now)(), |owner| owner.disk == disk && owner.host == host);
         Ok(disk)
     }
 
@@ -260,7 +304,7 @@ impl Disks {
     pub fn detach(&self, host: HostId, at: &str) -> Result<DiskId, DiskError> {
         let disk = self.take_mount(host, at)?;
         let mut state = self.state.borrow_mut();
-        close_all(&mut state, |owner| owner.disk == disk && owner.host == host);
+        close_all(&mut state, (self.now)(), |owner| owner.disk == disk && owner.host == host);
         state.disk(disk).into_iter().for_each(|disk| disk.crash((self.now)()));
         Ok(disk)
     }
@@ -282,7 +326,7 @@ impl Disks {
     /// disk's own stream. Mounts stay.
     pub fn power_loss(&self, host: HostId) {
         let mut state = self.state.borrow_mut();
-        close_all(&mut state, |owner| owner.host == host);
+        close_all(&mut state, (self.now)(), |owner| owner.host == host);
         let mut disks: Vec<DiskId> = state.mounts.get(&host).into_iter().flatten().map(|m| m.disk).collect();
         disks.sort_unstable();
         disks.dedup();
@@ -299,7 +343,7 @@ impl Disks {
 
     /// The process is gone: its handles close; what it wrote stays in the page cache.
     pub fn process_died(&self, process: ProcessId) {
-        close_all(&mut self.state.borrow_mut(), |owner| owner.process == Some(process));
+        close_all(&mut self.state.borrow_mut(), (self.now)(), |owner| owner.process == Some(process));
     }
 
     /// Turns a fault on.
@@ -308,8 +352,8 @@ impl Disks {
     /// `NoDisk`.
     pub fn inject(&self, disk: DiskId, fault: DiskFault) -> Result<FaultId, DiskError> {
         let id = FaultId(self.fault_ids.get());
-        self.with(disk, |d| d.catch_up((self.now)()))?;
-        self.with(disk, |d| d.faults.inject(id, fault, d.fs.used(), super::fault::Caller(self.process.clone())))?;
+        let caller = super::fault::Caller { process: self.process.clone(), now: self.now.clone() };
+        self.with(disk, |d| d.faults.inject(id, fault, d.fs.used(), caller))?;
         self.fault_ids.set(id.0 + 1);
         Ok(id)
     }
@@ -333,7 +377,7 @@ impl Disks {
     fn clear_faults(&self, which: Option<FaultId>) {
         let mut state = self.state.borrow_mut();
         for disk in &mut state.disks {
-            disk.catch_up((self.now)());
+            disk.write_back((self.now)());
             disk.faults.clear(which);
             disk.faults.take_over(disk.waiting.len() as u64);
         }
@@ -348,9 +392,9 @@ impl Disks {
         self.state.borrow().disks.iter().find_map(|disk| disk.faults.hits(fault)).unwrap_or(0)
     }
 
-    /// Whether a fault changed a call of this process.
-    pub(crate) fn has_hit(&self, fault: FaultId, process: ProcessId) -> bool {
-        self.state.borrow().disks.iter().any(|disk| disk.faults.has_hit(fault, process))
+    /// When a fault last changed a call of this process.
+    pub(crate) fn last_hit(&self, fault: FaultId, process: ProcessId) -> Option<SimTime> {
+        self.state.borrow().disks.iter().find_map(|disk| disk.faults.last_hit(fault, process))
     }
 
     /// Drops from the page cache what failed syncs have left there.
@@ -389,9 +433,10 @@ impl Disks {
     /// `NoDisk`.
     pub fn snapshot(&self, disk: DiskId) -> Result<DiskImage, DiskError> {
         self.with(disk, |d| {
-            d.catch_up((self.now)());
+            d.has_used_posix |= d.fs.is_open_to_posix_losses();
+
             let mut image = d.fs.clone();
-            image.crash_as(&mut ByStream::new(&mut d.crash_chance, d.written_back.1, d.fs.seq()), d.model);
+            image.crash(&mut ByStream::new(&mut d.crash_chance, d.flusher.flushed, d.fs.seq()));
             DiskImage(image)
         })
     }
@@ -401,8 +446,8 @@ impl Disks {
     /// # Errors
     /// `NoDisk`.
     pub fn restore(&self, disk: DiskId, image: &DiskImage) -> Result<(), DiskError> {
-        self.with(disk, |d| d.replace(image.0.clone()))?;
-        close_all(&mut self.state.borrow_mut(), |owner| owner.disk == disk);
+        self.with(disk, |d| d.replace(image.0.clone(), (self.now)()))?;
+        close_all(&mut self.state.borrow_mut(), (self.now)(), |owner| owner.disk == disk);
         Ok(())
     }
 
@@ -411,8 +456,8 @@ impl Disks {
     /// # Errors
     /// `NoDisk`.
     pub fn wipe(&self, disk: DiskId) -> Result<(), DiskError> {
-        self.with(disk, |d| d.replace(FileSystem::new(d.config.capacity)))?;
-        close_all(&mut self.state.borrow_mut(), |owner| owner.disk == disk);
+        self.with(disk, |d| d.replace(FileSystem::new(d.config.capacity), (self.now)()))?;
+        close_all(&mut self.state.borrow_mut(), (self.now)(), |owner| owner.disk == disk);
         Ok(())
     }
 
@@ -460,8 +505,11 @@ impl FileSystem {
 }
 
 /// Closes handles and forgets syncs.
-fn close_all(state: &mut State, gone: impl Fn(&super::files::Owner) -> bool) {
+fn close_all(state: &mut State, now: SimTime, gone: impl Fn(&super::files::Owner) -> bool) {
     for (disk, inode) in state.tables.close_all(gone) {
-        state.disk(disk).into_iter().for_each(|d| d.fs.closed(inode));
+        if let Some(disk) = state.disk(disk) {
+            disk.write_back(now);
+            disk.fs.closed(inode);
+        }
     }
 }

@@ -3,10 +3,10 @@
 //! Rule: a fault that is cleared keeps its count, so that a fault without effect can be told after the run. Damage that
 //! happens at once (bit rot, a lost name) is a call on `Disks`, not a fault here.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use crate::base::{ProcessId, Stream};
+use crate::base::{ProcessId, SimTime, Stream};
 
 /// How often a fault fires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,9 +88,12 @@ pub enum DiskFault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FaultId(pub u32);
 
-/// Tells the process that makes a call.
+/// Tells the process that makes a call, and the time.
 #[derive(Clone)]
-pub(super) struct Caller(pub Rc<dyn Fn() -> Option<ProcessId>>);
+pub(super) struct Caller {
+    pub process: Rc<dyn Fn() -> Option<ProcessId>>,
+    pub now: Rc<dyn Fn() -> SimTime>,
+}
 
 impl std::fmt::Debug for Caller {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -106,14 +109,16 @@ struct Injected {
     /// Bytes that were used when it began.
     used: u64,
     caller: Caller,
-    /// The processes whose calls it changed.
-    victims: BTreeSet<ProcessId>,
+    /// The processes whose calls it changed, each with the time of the last such call.
+    victims: BTreeMap<ProcessId, SimTime>,
 }
 
 impl Injected {
     fn hit(&mut self) {
         self.hits += 1;
-        self.victims.extend((self.caller.0)());
+        if let Some(process) = (self.caller.process)() {
+            self.victims.insert(process, (self.caller.now)());
+        }
     }
 }
 
@@ -131,7 +136,7 @@ impl Faults {
 
     /// Turns a fault on, while `used` bytes of the disk are in use.
     pub(super) fn inject(&mut self, id: FaultId, fault: DiskFault, used: u64, caller: Caller) {
-        self.active.push(Injected { id, fault, hits: 0, used, caller, victims: BTreeSet::new() });
+        self.active.push(Injected { id, fault, hits: 0, used, caller, victims: BTreeMap::new() });
     }
 
     /// Ends one fault, or all.
@@ -148,9 +153,9 @@ impl Faults {
         self.active.iter().chain(&self.past).find(|f| f.id == id).map(|f| f.hits)
     }
 
-    /// Whether the fault changed a call of this process.
-    pub(super) fn has_hit(&self, id: FaultId, process: ProcessId) -> bool {
-        self.active.iter().chain(&self.past).any(|f| f.id == id && f.victims.contains(&process))
+    /// When the fault last changed a call of this process.
+    pub(super) fn last_hit(&self, id: FaultId, process: ProcessId) -> Option<SimTime> {
+        self.active.iter().chain(&self.past).find(|f| f.id == id)?.victims.get(&process).copied()
     }
 
     /// Counts and gives what `f` sees in the first fault that it takes.
@@ -238,7 +243,11 @@ impl Faults {
 
     /// Whether the disk must not write back on its own: it would make true what a sync only claimed.
     pub(super) fn holds_writeback(&self) -> bool {
-        self.active.iter().any(|f| !matches!(f.fault, DiskFault::ReadError { .. } | DiskFault::Slow { .. }))
+        // On a full disk, a write that succeeded has its space.
+        let lets_through = |fault: &DiskFault| {
+            matches!(fault, DiskFault::ReadError { .. } | DiskFault::Slow { .. } | DiskFault::Full { .. })
+        };
+        !self.active.iter().all(|injected| lets_through(&injected.fault))
     }
 }
 
@@ -251,12 +260,16 @@ mod tests {
     use super::*;
     use crate::base::Seed;
 
+    fn nobody() -> Caller {
+        Caller { process: Rc::new(|| None), now: Rc::new(|| SimTime::ZERO) }
+    }
+
     #[test]
     fn a_fault_counts_what_it_did_and_keeps_the_count() {
         let mut faults = Faults::default();
         let mut chance = Seed(1).stream("disk", 0);
         let odds = Odds { num: 1, den: 1, limit: 2 };
-        faults.inject(FaultId(4), DiskFault::ReadError { under: "/journal".into(), odds }, 0, Caller(Rc::new(|| None)));
+        faults.inject(FaultId(4), DiskFault::ReadError { under: "/journal".into(), odds }, 0, nobody());
         assert!(!faults.read_fails("/data/x", &mut chance));
         let fired = (0..5).filter(|_| faults.read_fails("/journal/x", &mut chance)).count();
         assert_eq!((fired, faults.hits(FaultId(4))), (2, Some(2)));
@@ -267,7 +280,7 @@ mod tests {
     #[test]
     fn a_full_disk_gives_back_what_is_removed() {
         let mut faults = Faults::default();
-        faults.inject(FaultId(0), DiskFault::Full { free: 10 }, 100, Caller(Rc::new(|| None)));
+        faults.inject(FaultId(0), DiskFault::Full { free: 10 }, 100, nobody());
         assert_eq!([100, 106, 110, 120, 90].map(|used| faults.free(used)), [10, 4, 0, 0, 20]);
         faults.refused();
         assert_eq!(faults.hits(FaultId(0)), Some(1));

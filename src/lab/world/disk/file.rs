@@ -1,296 +1,238 @@
-//! The bytes of one file: what the page cache shows, and the undo log of changes that are not durable yet.
-//!
-//! Rule: the platter is the visible content with the pending changes undone, and `lost` laid over it. An append costs its
-//! own bytes only, so the hot path copies nothing twice; histories are rebuilt when a crash asks for them.
+//! One file: what the page cache shows, the space that it takes, and what a power loss leaves of it.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 
-use super::SECTOR;
-use super::crash::{CrashModel, Survival};
+use super::content::Content;
+use super::crash::{Oldest, Survival};
+use super::history::{Change, History, Version, index_at, sector_of, sectors_of_pages};
+use super::ranges::{Ranges, units};
+use super::{PAGE, SECTOR};
 
-/// Of ext4.
-const BLOCK: usize = 4096;
-
-/// One unsynced change of content or length.
-#[derive(Debug, Clone)]
-struct Change {
-    /// Position in the disk's order of changes.
-    seq: u64,
-    /// First byte touched.
-    start: usize,
-    /// One past the last byte touched.
-    end: usize,
-    /// Length before.
-    len_before: usize,
-    /// Bytes at `start` before; shorter than the change where the file was shorter.
-    before: Box<[u8]>,
-}
-
-impl Change {
-    fn sectors(&self) -> std::ops::Range<usize> {
-        if self.start == self.end { 0..0 } else { self.start / SECTOR..self.end.div_ceil(SECTOR) }
-    }
-
-    fn undo(&self, data: &mut Vec<u8>) {
-        resize(data, self.len_before);
-        let end = (self.start + self.before.len()).min(self.len_before);
-        if self.start < end {
-            data[self.start..end].copy_from_slice(&self.before[..end - self.start]);
-        }
-    }
+/// How a power loss ties a file's length to its data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ordering {
+    None,
+    /// As on ext4 with `data=ordered`, whose journal has lost every change from this one on.
+    Journaled {
+        first_lost: u64,
+    },
 }
 
 /// Content of one file.
 #[derive(Debug, Clone, Default)]
 pub(super) struct FileData {
-    data: Vec<u8>,
-    changes: Vec<Change>,
-    /// Sectors that the cache shows and the platter does not have, though nobody will write them: a failed sync.
-    lost: BTreeMap<usize, Box<[u8]>>,
-    lost_len: Option<usize>,
+    content: Content,
+    history: History,
+    /// The bytes that take space. `fallocate` can reserve some beyond the end.
+    allocated: Ranges,
     /// Bytes written since the last sync began: what the next one must move.
     pub(super) dirty: u64,
     /// Bytes that are not in the page cache.
     pub(super) cold: u64,
+    /// A writeback has failed, and no descriptor has reported that yet.
+    pub(super) has_unseen_error: bool,
 }
 
 impl FileData {
     pub(super) fn bytes(&self) -> &[u8] {
-        &self.data
+        self.content.bytes()
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.data.len()
+    pub(super) const fn content(&self) -> &Content {
+        &self.content
+    }
+
+    pub(super) const fn history(&self) -> &History {
+        &self.history
+    }
+
+    pub(super) const fn allocated(&self) -> &Ranges {
+        &self.allocated
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.content.len()
+    }
+
+    /// The bytes of the disk that it takes.
+    pub(super) const fn used(&self) -> u64 {
+        self.allocated.total() as u64
     }
 
     pub(super) fn is_durable(&self) -> bool {
-        self.changes.is_empty() && self.lost.is_empty() && self.lost_len.is_none()
+        !self.history.has_changes() && !self.history.has_lost()
     }
 
     /// Bytes read at `offset` into `buf`.
     pub(super) fn read_at(&self, offset: u64, buf: &mut [u8]) -> usize {
-        let start = usize::try_from(offset).map_or(self.data.len(), |at| at.min(self.data.len()));
-        let n = buf.len().min(self.data.len() - start);
-        buf[..n].copy_from_slice(&self.data[start..start + n]);
-        n
+        self.content.read(offset.min(self.len() as u64) as usize, buf)
+    }
+
+    /// What a write allocates: whole pages, as far as the file then reaches.
+    fn pages_of(&self, written: &Range<usize>) -> Range<usize> {
+        written.start / PAGE * PAGE..written.end.next_multiple_of(PAGE).min(self.len().max(written.end))
+    }
+
+    /// How many bytes of a write fit into `free` bytes of the disk.
+    pub(super) fn fitting(&self, written: Range<usize>, free: usize) -> usize {
+        self.allocated.fitting_end(self.pages_of(&written).start..written.end, free).saturating_sub(written.start)
+    }
+
+    /// Remembers a change of `range` that is about to be made.
+    fn record(&mut self, seq: u64, range: Range<usize>, is_write: bool) {
+        let before = self.content.pieces(range.clone()).map(|(start, bytes)| (start, bytes.into())).collect();
+        let written = if is_write { range } else { 0..0 };
+        let has_no_block = |page: usize| self.allocated.within(page * PAGE..(page + 1) * PAGE).next().is_none();
+        let is_delayed = units(&written, PAGE).any(has_no_block);
+
+        self.history.push(Change { seq, written, len_before: self.len(), is_delayed, is_committed: false, before });
     }
 
     pub(super) fn write_at(&mut self, seq: u64, start: usize, bytes: &[u8]) {
-        let len_before = self.data.len();
-        let end = start + bytes.len();
-        let overlap = start.min(len_before)..end.min(len_before);
-        let before = self.data[overlap].into();
-        self.changes.push(Change { seq, start, end, len_before, before });
+        let written = start..start + bytes.len();
+        self.record(seq, written.clone(), true);
+        self.allocated.insert(self.pages_of(&written));
+
+        self.content.write(start, bytes);
         self.dirty += bytes.len() as u64;
-        if start == len_before {
-            self.data.extend_from_slice(bytes);
-            return;
-        }
-        if end > len_before {
-            resize(&mut self.data, end);
-        }
-        self.data[start..end].copy_from_slice(bytes);
     }
 
     pub(super) fn set_len(&mut self, seq: u64, len: usize) {
-        let len_before = self.data.len();
-        if len == len_before {
-            return;
+        if len <= self.len() {
+            self.allocated.remove(len..usize::MAX);
         }
-        let (start, end) = if len < len_before { (len, len_before) } else { (len, len) };
-        let before = self.data[start.min(len_before)..end.min(len_before)].into();
-        self.changes.push(Change { seq, start, end, len_before, before });
-        resize(&mut self.data, len);
+        if len != self.len() {
+            self.record(seq, len..usize::MAX, false);
+            self.content.set_len(len);
+        }
+    }
+
+    pub(super) fn allocate(&mut self, range: Range<usize>) {
+        self.allocated.insert(range);
+    }
+
+    pub(super) fn punch_hole(&mut self, seq: u64, range: Range<usize>) {
+        self.allocated.remove(range.start.next_multiple_of(PAGE)..range.end / PAGE * PAGE);
+        self.record(seq, range.clone(), false);
+        self.content.clear(range);
     }
 
     /// Everything up to `seq` is on the platter.
     pub(super) fn persist(&mut self, seq: u64) {
-        let n = self.changes.partition_point(|c| c.seq <= seq);
-        let done = self.changes.drain(..n);
-        if self.lost.is_empty() && self.lost_len.is_none() {
-            return;
-        }
-        for change in done {
-            self.lost_len = None;
-            for sector in change.sectors() {
-                self.lost.remove(&sector);
-            }
-        }
+        self.history.persist(seq);
     }
 
-    /// A sync of everything up to `seq` failed, and the kernel marked the pages clean: they stay visible, and nobody will
-    /// write them unless they are written again (Linux since 4.13: the error is reported once).
-    pub(super) fn lose(&mut self, seq: u64) {
-        let n = self.changes.partition_point(|c| c.seq <= seq);
-        if n == 0 {
-            return;
-        }
-        let platter = self.platter();
-        for change in self.changes.drain(..n) {
-            for sector in change.sectors() {
-                self.lost.insert(sector, sector_of(&platter, sector).into());
-            }
-        }
-        self.lost_len = Some(platter.len());
+    /// The same for the pages that a range of bytes touches.
+    pub(super) fn persist_range(&mut self, range: &Range<usize>, seq: u64) {
+        self.history.persist_sectors(&self.content, sectors_of_pages(range), seq);
+    }
+
+    /// See [`History::persist_resize`].
+    pub(super) fn persist_resize(&mut self, seq: u64) {
+        self.history.persist_resize(&self.content, seq);
+    }
+
+    /// See [`History::lose`].
+    pub(super) fn lose(&mut self, only: Option<&Range<usize>>, seq: u64) {
+        self.history.lose(&self.content, only.map(sectors_of_pages), seq);
     }
 
     /// The kernel evicts the pages of a failed sync, and writes the later changes back. Reads then show the platter.
     pub(super) fn evict_lost(&mut self) {
-        if !self.lost.is_empty() || self.lost_len.is_some() {
+        if self.history.has_lost() {
             self.persist(u64::MAX);
-            *self = Self { data: self.platter(), ..Self::default() };
+            self.crash(&mut Oldest, Ordering::None);
+            self.cold = 0;
         }
     }
 
     /// Changes bits on the platter and in the cache.
     pub(super) fn rot(&mut self, offset: usize, mask: u8) {
-        if let Some(byte) = self.data.get_mut(offset) {
-            *byte ^= mask;
+        let mut byte = [0];
+        if self.content.read(offset, &mut byte) == 1 {
+            self.content.write(offset, &[byte[0] ^ mask]);
         }
-        let (sector, within) = (offset / SECTOR, offset % SECTOR);
-        if let Some(byte) = self.lost.get_mut(&sector).and_then(|s| s.get_mut(within)) {
-            *byte ^= mask;
-        }
-    }
-
-    fn without_changes(&self) -> Vec<u8> {
-        let mut data = sparse_copy(&self.data, self.data.len());
-        self.changes.iter().rev().for_each(|change| change.undo(&mut data));
-        data
-    }
-
-    /// What is durable now.
-    pub(super) fn platter(&self) -> Vec<u8> {
-        let mut data = self.without_changes();
-        self.lost_len.inspect(|len| resize(&mut data, *len));
-        for (sector, bytes) in &self.lost {
-            put_sector(&mut data, *sector, bytes);
-        }
-        data
+        self.history.rot(offset, mask);
     }
 
     /// The power goes: one version of the length and of each touched sector stays, as `survival` picks.
-    pub(super) fn crash(&mut self, survival: &mut dyn Survival, model: CrashModel) {
-        self.dirty = 0;
+    pub(super) fn crash(&mut self, survival: &mut dyn Survival, ordering: Ordering) {
         if !self.is_durable() {
-            let mut image = self.platter();
-            let history = self.history(image.len());
-            let (durable, (written, mut len)) =
-                (image.len(), pick(survival, &history.lens).unwrap_or((0, image.len())));
-            let is_ordered = model == CrashModel::Ext4 && history.lens.is_sorted_by_key(|(_, len)| *len);
-            if is_ordered && let Some((_, other)) = pick(survival, &history.lens) {
-                len = len.max(other).min(len.min(other).next_multiple_of(BLOCK));
+            self.keep_one_state(survival, ordering);
+        }
+
+        self.history = History::default();
+        self.has_unseen_error = false;
+        self.dirty = 0;
+        self.cold = self.len() as u64;
+    }
+
+    fn keep_one_state(&mut self, survival: &mut dyn Survival, ordering: Ordering) {
+        let first_lost = match ordering {
+            Ordering::None => u64::MAX,
+            Ordering::Journaled { first_lost } => first_lost,
+        };
+        let all_lengths = self.history.lengths(&self.content);
+        let lengths = reachable(&all_lengths, first_lost);
+        let written = pick(survival, lengths);
+
+        // Writeback can stop at any page. Within a page that has its block, the length can be ahead of the data.
+        let is_ordered = ordering != Ordering::None && lengths.is_sorted_by_key(|length| length.value);
+        let mut len = written.value;
+        if is_ordered {
+            let other = pick(survival, lengths).value;
+            len = len.max(other).min(len.min(other).next_multiple_of(PAGE));
+        }
+        let next_length = all_lengths.iter().map(|length| length.seq).find(|seq| *seq > written.seq);
+
+        let sectors = self.history.sectors(&self.content, 0..len.div_ceil(SECTOR));
+        if len < self.len() {
+            self.allocated.remove(len..usize::MAX);
+        }
+        self.content.set_len(len);
+
+        for (number, versions) in sectors {
+            let start = number * SECTOR;
+            let mut legal = reachable(&versions, first_lost);
+            if is_ordered && (start + SECTOR).min(len) > lengths[0].value {
+                // An appended sector has what it had while the file had that length.
+                legal = &legal[index_at(legal, written.seq)..=index_at(legal, next_length.unwrap_or(u64::MAX) - 1)];
             }
-            let grown = history.lens.iter().map(|(seq, _)| *seq).find(|seq| *seq > written).unwrap_or(u64::MAX);
-            resize(&mut image, len);
-            for (sector, versions) in history.sectors.range(..len.div_ceil(SECTOR)) {
-                let mut legal = &versions[..];
-                if is_ordered && (sector + 1) * SECTOR > durable {
-                    // What it had while the file had that length.
-                    let up_to = |seq| versions.partition_point(|(own, _)| *own <= seq);
-                    legal = &versions[up_to(written) - 1..up_to(grown - 1)];
-                }
-                let kept = pick(survival, legal);
-                kept.inspect(|(_, bytes)| put_sector(&mut image, *sector, bytes));
-            }
-            *self = Self { data: image, ..Self::default() };
-        }
-        self.cold = self.data.len() as u64;
-    }
 
-    /// All versions since the last sync, oldest first; the first of each is the platter's.
-    fn history(&self, platter_len: usize) -> History {
-        let mut redo = Vec::with_capacity(self.changes.len());
-        let mut data = sparse_copy(&self.data, self.data.len());
-        for change in self.changes.iter().rev() {
-            let end = change.end.min(data.len());
-            redo.push((change, data[change.start.min(end)..end].to_vec(), data.len()));
-            change.undo(&mut data);
-        }
-        let platter = self.platter();
-        let mut history = History { lens: vec![(0, platter_len)], sectors: BTreeMap::new() };
-        for (change, bytes, len) in redo.into_iter().rev() {
-            resize(&mut data, len);
-            data[change.start.min(len)..][..bytes.len()].copy_from_slice(&bytes);
-            push_new(&mut history.lens, change.seq, len);
-            for sector in change.sectors() {
-                let versions = history.sectors.entry(sector).or_insert_with(|| vec![(0, sector_of(&platter, sector))]);
-                push_new(versions, change.seq, sector_of(&data, sector));
+            let kept = pick(survival, legal).value;
+            if kept != sector_of(&self.content, number) {
+                let end = len.min(start + SECTOR);
+                self.content.write(start, &kept[..end - start]);
+                self.allocated.insert(self.pages_of(&(start..end)));
             }
         }
-        history
     }
 }
 
-/// From this size on, the allocator's zeros take no memory until they are written. Databases preallocate logs of 64 MiB.
-const SPARSE: usize = 1 << 20;
+/// The versions before the first one that needs a lost commit.
+fn reachable<T>(versions: &[Version<T>], first_lost: u64) -> &[Version<T>] {
+    let count = versions.iter().take_while(|version| version.is_in_place || version.seq < first_lost).count();
+    &versions[..count]
+}
 
-/// The first `len` bytes, or more with zeros. Pages of zeros are not touched.
-fn sparse_copy(data: &[u8], len: usize) -> Vec<u8> {
-    const PAGE: usize = 4096;
-    let mut copy = vec![0; len];
-    for (from, to) in data[..len.min(data.len())].chunks(PAGE).zip(copy.chunks_mut(PAGE)) {
-        if *from != [0; PAGE] {
-            to[..from.len()].copy_from_slice(from);
-        }
+fn pick<T: Copy>(survival: &mut dyn Survival, versions: &[Version<T>]) -> Version<T> {
+    if let [only] = versions {
+        return *only;
     }
-    copy
-}
 
-fn resize(data: &mut Vec<u8>, len: usize) {
-    if len.saturating_sub(data.len()) >= SPARSE.max(data.len()) {
-        *data = sparse_copy(data, len);
-    }
-    data.resize(len, 0);
-}
-
-struct History {
-    lens: Vec<(u64, usize)>,
-    sectors: BTreeMap<usize, Vec<(u64, [u8; SECTOR])>>,
-}
-
-/// A version equal to the one before is no new state.
-fn push_new<T: PartialEq>(versions: &mut Vec<(u64, T)>, seq: u64, value: T) {
-    if versions.last().is_none_or(|(_, last)| *last != value) {
-        versions.push((seq, value));
-    }
-}
-
-fn pick<T: Clone>(survival: &mut dyn Survival, versions: &[(u64, T)]) -> Option<(u64, T)> {
-    let index = match versions.len() {
-        0 => return None,
-        1 => 0,
-        n => {
-            let seqs: Vec<u64> = versions.iter().map(|(seq, _)| *seq).collect();
-            survival.pick(&seqs).min(n - 1)
-        }
-    };
-    versions.get(index).cloned()
-}
-
-fn sector_of(data: &[u8], sector: usize) -> [u8; SECTOR] {
-    let mut bytes = [0; SECTOR];
-    let start = (sector * SECTOR).min(data.len());
-    let end = (start + SECTOR).min(data.len());
-    bytes[..end - start].copy_from_slice(&data[start..end]);
-    bytes
-}
-
-fn put_sector(data: &mut [u8], sector: usize, bytes: &[u8]) {
-    let start = (sector * SECTOR).min(data.len());
-    let end = (start + SECTOR).min(data.len());
-    data[start..end].copy_from_slice(&bytes[..end - start]);
+    let seqs: Vec<u64> = versions.iter().map(|version| version.seq).collect();
+    versions[survival.pick(&seqs).min(versions.len() - 1)]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::disk::crash::{Newest, Oldest};
+    use crate::world::disk::crash::Newest;
 
     fn crashed(file: &FileData, survival: &mut dyn Survival) -> Vec<u8> {
         let mut file = file.clone();
-        file.crash(survival, CrashModel::Posix);
-        file.data
+        file.crash(survival, Ordering::None);
+        file.bytes().to_vec()
     }
 
     #[test]
@@ -311,8 +253,8 @@ mod tests {
             file.write_at(1, 0, &[1; 1000]);
             file.persist(synced);
             file.write_at(2, 0, &[2; 1000]);
-            file.crash(&mut Newest, CrashModel::Ext4);
-            assert_eq!(file.data, [2; 1000]);
+            file.crash(&mut Newest, Ordering::Journaled { first_lost: u64::MAX });
+            assert_eq!(file.bytes(), [2; 1000]);
         }
     }
 
@@ -331,7 +273,7 @@ mod tests {
         file.write_at(1, 0, &[1; 600]);
         file.persist(1);
         file.write_at(2, 0, &[2; 700]);
-        file.lose(2);
+        file.lose(None, 2);
         assert_eq!(file.bytes(), [2; 700]);
         assert_eq!(crashed(&file, &mut Newest), [1; 600]);
         file.persist(2);
@@ -342,6 +284,67 @@ mod tests {
     }
 
     #[test]
+    fn a_hole_does_not_make_an_append_durable() {
+        let mut file = FileData::default();
+        file.write_at(1, 0, &[1; 3 * PAGE]);
+        file.punch_hole(2, 0..PAGE);
+        file.persist_resize(2);
+        assert_eq!(crashed(&file, &mut Oldest), b"");
+    }
+
+    /// The model has a cache and a platter of whole pages. A failed sync only marks its pages clean.
+    #[test]
+    fn after_failed_syncs_the_platter_has_what_a_page_cache_would_have_written() {
+        const PAGES: usize = 3;
+
+        for seed in 0..500 {
+            let mut rng = crate::base::Seed(seed).stream("calls", 0);
+            let mut platter = vec![0; PAGES * PAGE];
+            let mut is_dirty = [false; PAGES];
+            let mut file = FileData::default();
+            file.write_at(1, 0, &platter);
+            file.persist(1);
+
+            for seq in 2..14 {
+                let at = rng.below((PAGES * PAGE) as u64) as usize;
+                if rng.ratio(1, 2) {
+                    file.write_at(seq, at, &[seq as u8]);
+                    is_dirty[at / PAGE] = true;
+                    continue;
+                }
+
+                let only = rng.ratio(1, 2).then_some(at..at + 1);
+                let fails = rng.ratio(1, 2);
+                match &only {
+                    _ if fails => file.lose(only.as_ref(), seq),
+                    Some(range) => file.persist_range(range, seq),
+                    None => file.persist(seq),
+                }
+
+                for page in only.map_or(0..PAGES, |range| units(&range, PAGE)) {
+                    if std::mem::take(&mut is_dirty[page]) && !fails {
+                        file.read_at((page * PAGE) as u64, &mut platter[page * PAGE..][..PAGE]);
+                    }
+                }
+                assert!(crashed(&file, &mut Oldest) == platter, "seed {seed}, call {seq}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_failed_sync_undoes_no_truncation() {
+        let mut file = FileData::default();
+        file.write_at(1, 0, b"0123456789");
+        file.persist(1);
+        file.set_len(2, 3);
+        file.write_at(3, 3, b"lost");
+        file.lose(None, 3);
+
+        file.evict_lost();
+        assert_eq!(file.bytes(), b"012");
+    }
+
+    #[test]
     fn a_cut_and_a_gap_are_undone() {
         let mut file = FileData::default();
         file.write_at(1, 0, b"0123456789");
@@ -349,9 +352,9 @@ mod tests {
         file.set_len(2, 3);
         file.write_at(3, 6, b"xy");
         assert_eq!(file.bytes(), b"012\0\0\0xy");
-        assert_eq!(file.platter(), b"0123456789");
+        assert_eq!(crashed(&file, &mut Oldest), b"0123456789");
         assert_eq!(crashed(&file, &mut Newest), b"012\0\0\0xy");
         file.persist(2);
-        assert_eq!(file.platter(), b"012");
+        assert_eq!(crashed(&file, &mut Oldest), b"012");
     }
 }

@@ -4,6 +4,7 @@
 //! it durable when it ends. Whom a stall keeps waiting goes on when it ends, not at a time told before. A key of a closed
 //! file names nothing: keys carry a generation.
 
+use std::cell::Cell;
 use std::io;
 use std::rc::Rc;
 use std::task::{Context, Poll};
@@ -11,7 +12,8 @@ use std::time::Duration;
 
 use super::disks::{Disk, DiskId, Disks, State};
 use super::fault::Pages;
-use super::fs::{Inode, errno};
+use super::fs::{FileSystem, Inode, Scope, errno};
+use super::status::FileId;
 use crate::base::{HostId, ProcessId};
 use crate::rt::backend::{DiskSpace, FileKey, FileKind, Files, Metadata, OpenFlags, Stalled, SyncKey, Timed, tell};
 use crate::rt::fs::unix::Status;
@@ -30,6 +32,8 @@ struct Handle {
     inode: Inode,
     flags: OpenFlags,
     path: Rc<str>,
+    /// A writeback of the file has failed since this handle's last sync. Linux reports that to each open description, once.
+    owes_error: Cell<bool>,
 }
 
 struct Sync {
@@ -37,7 +41,9 @@ struct Sync {
     process: Option<ProcessId>,
     host: HostId,
     inode: Inode,
-    dir: bool,
+    scope: Scope,
+    /// The handle that reports the result.
+    through: Option<FileKey>,
     seq: u64,
     path: Rc<str>,
 }
@@ -71,6 +77,11 @@ impl<T> Slab<T> {
         value.as_ref().filter(|_| u64::from(*generation) == key >> 32)
     }
 
+    fn get_mut(&mut self, key: u64) -> Option<&mut T> {
+        self.get(key)?;
+        self.slots[key as u32 as usize].1.as_mut()
+    }
+
     fn take(&mut self, key: u64) -> Option<T> {
         self.get(key)?;
         self.free.push(key as u32);
@@ -92,6 +103,21 @@ pub(super) struct Tables {
 }
 
 impl Tables {
+    fn note_failed_writeback(&self, file: FileId) {
+        for handle in self.handles.slots.iter().filter_map(|(_, handle)| handle.as_ref()) {
+            if handle.owner.disk == file.disk && handle.inode == file.inode {
+                handle.owes_error.set(true);
+            }
+        }
+    }
+
+    /// The handle stays open when the process that has opened it ends.
+    pub(super) fn disown(&mut self, file: FileKey) {
+        if let Some(handle) = self.handles.get_mut(file.0) {
+            handle.owner.process = None;
+        }
+    }
+
     /// Forgets what belongs to the owners that are `gone`; gives the files whose handle closed.
     pub(super) fn close_all(&mut self, gone: impl Fn(&Owner) -> bool) -> Vec<(DiskId, Inode)> {
         self.syncs.take_all(|sync| gone(&Owner { host: sync.host, process: sync.process, disk: sync.disk }));
@@ -171,18 +197,82 @@ impl Disks {
         if write {
             disk.write_back((self.now)());
         }
-        if (flags.create || flags.create_new) && disk.fs.lookup(within).is_err() || flags.truncate {
+        let exists = disk.fs.lookup(within).is_ok();
+        if (flags.create || flags.create_new) && !exists || flags.truncate {
             writable(disk, path)?;
         }
         let inode = disk.fs.open(within, flags.create, flags.create_new)?;
-        if flags.truncate {
-            disk.fs.set_len(inode, 0, u64::MAX)?;
+        if flags.truncate && exists {
+            disk.fs.set_len(inode, 0)?;
         }
         if flags.create || flags.create_new {
             disk.note((self.now)(), within, Author::Process);
         }
-        disk.fs.opened(inode);
         Ok((id, inode))
+    }
+
+    /// Opens a file that has been found. `path` names it to faults and in the trace.
+    pub(super) fn add_handle(&self, host: HostId, file: FileId, flags: OpenFlags, path: &str) -> io::Result<FileKey> {
+        let mut state = self.state.borrow_mut();
+        let fs = &mut state.disk(file.disk).ok_or_else(|| errno(libc::ENODEV))?.fs;
+        let owes_error = Cell::new(fs.file(file.inode)?.has_unseen_error);
+        fs.opened(file.inode);
+
+        let owner = Owner { host, process: (self.process)(), disk: file.disk };
+        Ok(FileKey(state.tables.handles.add(Handle { owner, inode: file.inode, flags, path: path.into(), owes_error })))
+    }
+
+    /// A change of an open file's length or blocks. `call` gets the bytes that faults leave free.
+    pub(super) fn reshape(
+        &self,
+        file: FileKey,
+        call: impl FnOnce(&mut FileSystem, Inode, u64) -> io::Result<()>,
+    ) -> Timed<()> {
+        self.on_file(file, |Target { disk, handle }| {
+            if !(handle.flags.write || handle.flags.append) {
+                return Err(errno(libc::EBADF));
+            }
+            disk.write_back((self.now)());
+            writable(disk, &handle.path)?;
+
+            let free = disk.faults.free(disk.fs.used());
+            let result = call(&mut disk.fs, handle.inode, free);
+            match &result {
+                Ok(()) => told("cut", &handle.path, 0),
+                Err(error) if error.kind() == io::ErrorKind::StorageFull => disk.faults.refused(),
+                Err(_) => {}
+            }
+            result
+        })
+    }
+
+    /// Whether a write error hits the writeback of a mapped page. No call waits for that, so the next sync reports the error.
+    pub(super) fn mapped_write_fails(&self, file: FileKey) -> io::Result<bool> {
+        let mut state = self.state.borrow_mut();
+        let Target { disk, handle } = target(&mut state, file)?;
+        if writable(disk, &handle.path).is_ok() {
+            return Ok(false);
+        }
+
+        let id = FileId { disk: handle.owner.disk, inode: handle.inode };
+        disk.fs.file_mut(id.inode)?.has_unseen_error = true;
+        state.tables.note_failed_writeback(id);
+        Ok(true)
+    }
+
+    /// Without `is_reported`, an error is left for the next sync through any handle.
+    pub(super) fn begin_on_file(&self, file: FileKey, scope: Scope, is_reported: bool) -> Timed<SyncKey> {
+        let sync = target(&mut self.state.borrow_mut(), file).map(|Target { disk, handle }| Sync {
+            disk: handle.owner.disk,
+            process: handle.owner.process,
+            host: handle.owner.host,
+            inode: handle.inode,
+            scope,
+            through: is_reported.then_some(file),
+            seq: disk.fs.seq(),
+            path: handle.path.clone(),
+        });
+        sync.map_or_else(refused, |sync| self.begin(sync))
     }
 
     fn begin(&self, sync: Sync) -> Timed<SyncKey> {
@@ -223,10 +313,11 @@ fn writable(disk: &mut Disk, path: &str) -> io::Result<()> {
 fn end(disk: &mut Disk, sync: &Sync) -> io::Result<()> {
     if !disk.faults.none() {
         if let Some(pages) = disk.faults.sync_fails(&sync.path, &mut disk.chance) {
-            if pages == Pages::Lost
-                && let Ok(file) = disk.fs.file_mut(sync.inode)
-            {
-                file.lose(sync.seq);
+            if let Ok(file) = disk.fs.file_mut(sync.inode) {
+                file.has_unseen_error = true;
+            }
+            if pages == Pages::Lost {
+                disk.fs.lose(sync.inode, &sync.scope, sync.seq);
             }
             return Err(errno(libc::EIO));
         }
@@ -234,21 +325,15 @@ fn end(disk: &mut Disk, sync: &Sync) -> io::Result<()> {
             return Ok(());
         }
     }
-    if sync.dir {
-        disk.fs.persist_dir(sync.inode, sync.seq);
-    } else {
-        disk.fs.file_mut(sync.inode)?.persist(sync.seq);
-    }
+    disk.fs.sync(sync.inode, &sync.scope, sync.seq);
     Ok(())
 }
 
 impl Files for Disks {
     fn open(&self, host: HostId, path: &str, flags: OpenFlags) -> Timed<FileKey> {
         let Timed { takes, stalled, .. } = self.on_path(host, path, |_, _| Ok(()));
-        let result = self.open_now(host, path, flags).map(|(disk, inode)| {
-            let owner = Owner { host, process: (self.process)(), disk };
-            FileKey(self.state.borrow_mut().tables.handles.add(Handle { owner, inode, flags, path: path.into() }))
-        });
+        let found = self.open_now(host, path, flags);
+        let result = found.and_then(|(disk, inode)| self.add_handle(host, FileId { disk, inode }, flags, path));
         Timed { result, takes, stalled }
     }
 
@@ -295,39 +380,15 @@ impl Files for Disks {
     }
 
     fn set_len(&self, file: FileKey, len: u64) -> Timed<()> {
-        self.on_file(file, |Target { disk, handle }| {
-            if !(handle.flags.write || handle.flags.append) {
-                return Err(errno(libc::EBADF));
-            }
-            writable(disk, &handle.path)?;
-            let free = disk.faults.free(disk.fs.used());
-            let result = disk.fs.set_len(handle.inode, len, free);
-            match result {
-                Ok(()) => told("cut", &handle.path, 0),
-                Err(_) => disk.faults.refused(),
-            }
-            result
-        })
+        self.reshape(file, |fs, inode, _| fs.set_len(inode, len))
     }
 
     fn file_len(&self, file: FileKey) -> Timed<u64> {
         self.on_file(file, |Target { disk, handle }| Ok(disk.fs.file(handle.inode)?.len() as u64))
     }
 
-    fn sync_begin(&self, file: FileKey, _data_only: bool) -> Timed<SyncKey> {
-        let sync = {
-            let mut state = self.state.borrow_mut();
-            target(&mut state, file).map(|Target { disk, handle }| Sync {
-                disk: handle.owner.disk,
-                process: handle.owner.process,
-                host: handle.owner.host,
-                inode: handle.inode,
-                dir: false,
-                seq: disk.fs.seq(),
-                path: handle.path.clone(),
-            })
-        };
-        sync.map_or_else(refused, |sync| self.begin(sync))
+    fn sync_begin(&self, file: FileKey, data_only: bool) -> Timed<SyncKey> {
+        self.begin_on_file(file, if data_only { Scope::Data } else { Scope::All }, true)
     }
 
     fn sync_dir_begin(&self, host: HostId, path: &str) -> Timed<SyncKey> {
@@ -336,8 +397,16 @@ impl Files for Disks {
             state.resolve(host, path).and_then(|(id, within)| {
                 let fs = &mut state.disk(id).ok_or_else(|| errno(libc::ENODEV))?.fs;
                 let (inode, seq) = (fs.lookup(within)?, fs.seq());
-                let dir = fs.file(inode).is_err();
-                Ok(Sync { disk: id, process: (self.process)(), host, inode, dir, seq, path: path.into() })
+                Ok(Sync {
+                    disk: id,
+                    process: (self.process)(),
+                    host,
+                    inode,
+                    scope: Scope::All,
+                    through: None,
+                    seq,
+                    path: path.into(),
+                })
             })
         };
         sync.map_or_else(refused, |sync| self.begin(sync))
@@ -347,8 +416,18 @@ impl Files for Disks {
         let mut state = self.state.borrow_mut();
         // The disk was taken away, or rolled back, while the sync was under way.
         let sync = state.tables.syncs.take(sync.0).ok_or_else(|| errno(libc::EIO))?;
-        let disk = state.disk(sync.disk).ok_or_else(|| errno(libc::ENODEV))?;
-        let ended = end(disk, &sync);
+        let State { disks, tables, .. } = &mut *state;
+        let disk = disks.get_mut(sync.disk.0 as usize).ok_or_else(|| errno(libc::ENODEV))?;
+        disk.write_back((self.now)());
+
+        let mut ended = end(disk, &sync);
+        if ended.is_err() {
+            tables.note_failed_writeback(FileId { disk: sync.disk, inode: sync.inode });
+        }
+        if sync.through.and_then(|file| tables.handles.get(file.0)).is_some_and(|handle| handle.owes_error.take()) {
+            disk.fs.file_mut(sync.inode)?.has_unseen_error = false;
+            ended = Err(errno(libc::EIO));
+        }
         told(if ended.is_ok() { "sync" } else { "sync failed" }, &sync.path, 0);
         ended
     }
@@ -366,8 +445,11 @@ impl Files for Disks {
 
     fn close(&self, file: FileKey) {
         let mut state = self.state.borrow_mut();
-        if let Some(handle) = state.tables.handles.take(file.0) {
-            state.disk(handle.owner.disk).into_iter().for_each(|disk| disk.fs.closed(handle.inode));
+        if let Some(handle) = state.tables.handles.take(file.0)
+            && let Some(disk) = state.disk(handle.owner.disk)
+        {
+            disk.write_back((self.now)());
+            disk.fs.closed(handle.inode);
         }
     }
 

@@ -1,7 +1,8 @@
 //! The file system against a naive model: one that keeps every state that ever was and replays.
 //!
 //! The model knows the rule, not the means: a length and a sector may be any version since the last sync, a set of name
-//! changes is legal if it holds what its members need.
+//! changes is legal if it holds what its members need. Beside that rule it checks what Linux guarantees, however the rule is written:
+//! a file that had a durable name, and that nobody has removed, has a name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,8 +10,8 @@ use std::io;
 use proptest::prelude::*;
 
 use super::crash::ByStream;
-use super::fs::{FileSystem, Inode, ROOT};
-use super::{Newest, Oldest, SECTOR};
+use super::fs::{FileSystem, Inode, ROOT, Scope};
+use super::{FileSystemKind, Newest, Oldest, PAGE, SECTOR};
 use crate::base::Seed;
 
 const NAMES: [&str; 6] = ["/f", "/g", "/d", "/d/f", "/d/g", "/e"];
@@ -24,15 +25,19 @@ enum Op {
     RemoveDir(usize),
     Rename(usize, usize),
     Sync(usize),
+    /// Of one page.
+    SyncPage(usize, usize),
     SyncDir(usize),
 }
 
 fn op() -> impl Strategy<Value = Op> {
     let name = || 0..NAMES.len();
     let size = || prop_oneof![0usize..20, 500usize..530, 900usize..1300];
+    let offset = || prop_oneof![3 => size(), 1 => 4000usize..4200, 1 => 8200usize..8300];
     prop_oneof![
-        6 => (name(), size(), size()).prop_map(|(n, at, len)| Op::Write(n, at, len)),
-        2 => (name(), size()).prop_map(|(n, len)| Op::SetLen(n, len)),
+        6 => (name(), offset(), size()).prop_map(|(n, at, len)| Op::Write(n, at, len)),
+        2 => (name(), 0..3usize).prop_map(|(n, page)| Op::SyncPage(n, page)),
+        2 => (name(), offset()).prop_map(|(n, len)| Op::SetLen(n, len)),
         2 => name().prop_map(Op::MakeDir),
         1 => name().prop_map(Op::Remove),
         1 => name().prop_map(Op::RemoveDir),
@@ -47,6 +52,8 @@ fn op() -> impl Strategy<Value = Op> {
 struct Change {
     sets: Vec<(usize, String, Option<usize>)>,
     concerns: Vec<usize>,
+    /// Of a rename: the directories above the new name.
+    ancestors: Vec<usize>,
     moves_dir: bool,
     durable: bool,
 }
@@ -56,10 +63,13 @@ struct Thing {
     dir: bool,
     /// Every content since the last sync, oldest first.
     versions: Vec<Vec<u8>>,
+    /// By page: the first of those versions that a sync of that page alone has left possible.
+    floors: BTreeMap<usize, usize>,
 }
 
 /// Things by number (0 is the root), and every change of names that ever was.
 struct Model {
+    kind: FileSystemKind,
     things: Vec<Thing>,
     changes: Vec<Change>,
 }
@@ -67,8 +77,8 @@ struct Model {
 type Tree = BTreeMap<String, usize>;
 
 impl Model {
-    fn new() -> Self {
-        Self { things: vec![Thing { dir: true, versions: vec![] }], changes: vec![] }
+    fn new(kind: FileSystemKind) -> Self {
+        Self { kind, things: vec![Thing { dir: true, versions: vec![], floors: BTreeMap::new() }], changes: vec![] }
     }
 
     /// All paths after the chosen changes.
@@ -100,7 +110,27 @@ impl Model {
 
     fn needs(&self, later: usize, earlier: usize) -> bool {
         let (a, b) = (&self.changes[later], &self.changes[earlier]);
-        earlier < later && (a.moves_dir || a.concerns.iter().any(|thing| b.concerns.contains(thing)))
+        let same_file = a.concerns.iter().chain(&a.ancestors).any(|thing| b.concerns.contains(thing));
+        let same_name =
+            a.sets.iter().any(|(dir, name, _)| b.sets.iter().any(|other| (dir, name) == (&other.0, &other.1)));
+        let empties_it = b.sets.iter().any(|(dir, ..)| a.concerns.contains(dir));
+
+        earlier < later && (self.kind == FileSystemKind::Ext4 || a.moves_dir || same_file || same_name || empties_it)
+    }
+
+    /// On ext4, the sync of a file makes its name durable.
+    fn sync_name(&mut self, thing: usize) {
+        let last = self.changes.iter().rposition(|change| change.concerns.contains(&thing));
+        if let Some(last) = last.filter(|_| self.kind == FileSystemKind::Ext4) {
+            self.changes[last].durable = true;
+            self.persist_needs(last);
+        }
+    }
+
+    /// The files and directories that every crash must leave a name for.
+    fn kept_for_sure(&self) -> BTreeSet<usize> {
+        let durable: BTreeSet<usize> = self.tree(|i| self.changes[i].durable).into_values().collect();
+        self.now().into_values().filter(|thing| durable.contains(thing)).collect()
     }
 
     /// Every tree that a crash may leave.
@@ -137,19 +167,32 @@ impl Model {
 
     /// Whether a crash may leave `content` in this thing.
     fn legal_content(&self, thing: usize, content: &[u8]) -> bool {
-        let versions = &self.things[thing].versions;
-        let piece = |version: &[u8], at: usize| -> Vec<u8> {
-            (at..at + SECTOR).map(|i| version.get(i).copied().unwrap_or(0)).collect()
+        let Thing { versions, floors, .. } = &self.things[thing];
+        let since_sync = |page: usize| &versions[floors.get(&page).copied().unwrap_or(0)..];
+        let holds_page = |page: &usize| {
+            since_sync(*page).iter().any(|version| version.len().min((page + 1) * PAGE) <= content.len())
         };
-        versions.iter().any(|version| version.len() == content.len())
+        // ext4 can stop a writeback at any page.
+        let is_cut_short = |version: &Vec<u8>| {
+            self.kind == FileSystemKind::Ext4 && content.len().is_multiple_of(PAGE) && content.len() < version.len()
+        };
+
+        let piece = |version: &[u8], at: usize| -> Vec<u8> {
+            let mut piece = version[at.min(version.len())..(at + SECTOR).min(version.len())].to_vec();
+            piece.extend_from_slice(&[0; SECTOR]);
+            piece
+        };
+        versions.iter().any(|version| version.len() == content.len() || is_cut_short(version))
+            && versions.iter().any(|version| version.len() <= content.len())
+            && floors.keys().all(holds_page)
             && (0..content.len()).step_by(SECTOR).all(|at| {
                 let end = content.len().min(at + SECTOR) - at;
-                versions.iter().any(|version| piece(version, at)[..end] == content[at..at + end])
+                since_sync(at / PAGE).iter().any(|version| piece(version, at)[..end] == content[at..at + end])
             })
     }
 
     fn change(&mut self, sets: Vec<(usize, String, Option<usize>)>, concerns: Vec<usize>, moves_dir: bool) {
-        self.changes.push(Change { sets, concerns, moves_dir, durable: false });
+        self.changes.push(Change { sets, concerns, ancestors: Vec::new(), moves_dir, durable: false });
     }
 
     fn split(path: &str) -> (&str, String) {
@@ -160,7 +203,7 @@ impl Model {
     fn make(&mut self, path: &str, dir: bool) -> Option<usize> {
         let (above, name) = Self::split(path);
         let above = *self.now().get(above).filter(|thing| self.things[**thing].dir)?;
-        self.things.push(Thing { dir, versions: vec![vec![]] });
+        self.things.push(Thing { dir, versions: vec![vec![]], floors: BTreeMap::new() });
         let thing = self.things.len() - 1;
         self.change(vec![(above, name, Some(thing))], vec![thing], false);
         Some(thing)
@@ -210,6 +253,8 @@ impl Model {
         }
         let concerns = [Some(moved), replaced].into_iter().flatten().collect();
         self.change(vec![(tree[from_dir], from_name, None), (to_dir, to_name, Some(moved))], concerns, is_dir);
+        let above = tree.iter().filter(|(path, _)| to.starts_with(&format!("{path}/")));
+        self.changes.last_mut()?.ancestors = above.map(|(_, thing)| *thing).collect();
         Some(())
     }
 
@@ -228,9 +273,17 @@ impl Model {
             Op::RemoveDir(n) => self.remove(NAMES[n], true),
             Op::Rename(a, b) => self.rename(NAMES[a], NAMES[b]),
             Op::Sync(n) => {
-                let thing = *self.now().get(NAMES[n])?;
-                let thing = Some(&mut self.things[thing]).filter(|thing| !thing.dir)?;
+                let number = *self.now().get(NAMES[n])?;
+                let thing = Some(&mut self.things[number]).filter(|thing| !thing.dir)?;
                 thing.versions.drain(..thing.versions.len() - 1);
+                thing.floors.clear();
+                self.sync_name(number);
+                Some(())
+            }
+            Op::SyncPage(n, page) => {
+                let number = *self.now().get(NAMES[n])?;
+                let thing = Some(&mut self.things[number]).filter(|thing| !thing.dir)?;
+                thing.floors.insert(page, thing.versions.len() - 1);
                 Some(())
             }
             Op::SyncDir(n) => {
@@ -245,7 +298,7 @@ impl Model {
 
 /// The root for most, so that it is synced often enough.
 fn dir_of(n: usize) -> &'static str {
-    if n < 3 { "" } else { NAMES[n] }
+    if n < 2 { "" } else { NAMES[n] }
 }
 
 fn inode(fs: &FileSystem, path: &str) -> io::Result<Inode> {
@@ -260,7 +313,7 @@ fn apply(fs: &mut FileSystem, op: &Op, byte: u8) -> io::Result<()> {
         }
         Op::SetLen(n, len) => {
             let inode = fs.open(NAMES[n], false, false)?;
-            fs.set_len(inode, len as u64, u64::MAX)
+            fs.set_len(inode, len as u64)
         }
         Op::MakeDir(n) => fs.create_dir(NAMES[n]),
         Op::Remove(n) => fs.remove_file(NAMES[n]),
@@ -268,13 +321,19 @@ fn apply(fs: &mut FileSystem, op: &Op, byte: u8) -> io::Result<()> {
         Op::Rename(a, b) => fs.rename(NAMES[a], NAMES[b]),
         Op::Sync(n) => {
             let (inode, seq) = (inode(fs, NAMES[n])?, fs.seq());
-            fs.file_mut(inode)?.persist(seq);
+            fs.file(inode)?;
+            fs.sync(inode, &Scope::All, seq);
+            Ok(())
+        }
+        Op::SyncPage(n, page) => {
+            let inode = fs.open(NAMES[n], false, false)?;
+            fs.sync(inode, &Scope::Bytes(page * PAGE..(page + 1) * PAGE), fs.seq());
             Ok(())
         }
         Op::SyncDir(n) => {
             let (inode, seq) = (inode(fs, dir_of(n))?, fs.seq());
             fs.read_dir(dir_of(n))?;
-            fs.persist_dir(inode, seq);
+            fs.sync(inode, &Scope::All, seq);
             Ok(())
         }
     }
@@ -283,13 +342,17 @@ fn apply(fs: &mut FileSystem, op: &Op, byte: u8) -> io::Result<()> {
 /// Whether some legal tree with legal contents is what `fs` shows.
 fn legal(model: &Model, trees: &[Tree], fs: &FileSystem) -> bool {
     let found = fs.walk();
-    trees.iter().any(|tree| {
-        tree.keys().eq(found.keys())
-            && tree.iter().zip(found.values()).all(|((_, thing), content)| match content {
-                None => model.things[*thing].dir,
-                Some(bytes) => !model.things[*thing].dir && model.legal_content(*thing, bytes),
-            })
-    })
+    // Both number their things in the order of creation.
+    let has_lost_a_file = model.kept_for_sure().into_iter().any(|thing| fs.path_of(thing).is_none());
+
+    !has_lost_a_file
+        && trees.iter().any(|tree| {
+            tree.keys().eq(found.keys())
+                && tree.iter().zip(found.values()).all(|((_, thing), content)| match content {
+                    None => model.things[*thing].dir,
+                    Some(bytes) => !model.things[*thing].dir && model.legal_content(*thing, bytes),
+                })
+        })
 }
 
 fn paths(fs: &FileSystem) -> Vec<String> {
@@ -297,11 +360,17 @@ fn paths(fs: &FileSystem) -> Vec<String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(60))]
+    #![proptest_config(ProptestConfig::with_cases(150))]
 
     #[test]
-    fn visible_is_the_replay_and_a_crash_is_legal(ops in prop::collection::vec(op(), 1..14), seed: u64) {
-        let (mut fs, mut model) = (FileSystem::new(1 << 30), Model::new());
+    fn visible_is_the_replay_and_a_crash_is_legal(ops in prop::collection::vec(op(), 1..14), seed: u64, is_ext4: bool) {
+        let mut fs = FileSystem::new(1 << 30);
+        fs.kind = if is_ext4 { FileSystemKind::Ext4 } else { FileSystemKind::Posix };
+        let mut model = Model::new(fs.kind);
+
+        // Two durable files, so that most runs have something to lose.
+        let first = [Op::Write(0, 0, 9), Op::MakeDir(2), Op::Write(3, 0, 9), Op::Sync(0), Op::SyncDir(2), Op::SyncDir(0)];
+        let ops = [&first[..], &ops].concat();
         for (i, op) in ops.iter().enumerate() {
             let byte = i as u8 + 1;
             let (got, want) = (apply(&mut fs, op, byte), model.apply(op, byte));
@@ -315,8 +384,8 @@ proptest! {
                 prop_assert_eq!(content.map(<[u8]>::to_vec), thing.versions.last().cloned().filter(|_| !thing.dir));
             }
         }
-        let used: usize = fs.walk().values().flatten().map(|content| content.len()).sum();
-        prop_assert_eq!(fs.used(), used as u64);
+        let used: u64 = model.now().values().filter_map(|thing| fs.file(*thing).ok()).map(|file| file.used()).sum();
+        prop_assert_eq!(fs.used(), used);
 
         let trees = model.legal_trees();
         let mut states = fs.crash_states(300);
@@ -325,7 +394,8 @@ proptest! {
             prop_assert!(legal(&model, &trees, &state), "{:?}", state.walk());
             seen.insert(paths(&state));
         }
-        if states.complete() {
+        // ext4 commits more than it guarantees. `tests/real/ext4.rs` compares that with the real one.
+        if states.complete() && !is_ext4 {
             let possible: BTreeSet<Vec<String>> = trees.iter().map(|tree| tree.keys().cloned().collect()).collect();
             prop_assert_eq!(seen, possible, "every legal tree is reached");
         }

@@ -236,6 +236,56 @@ fn the_kernel_writes_back_what_is_old() {
     assert_eq!(oldest.contents("/f").unwrap(), b"old");
 }
 
+/// What a power loss leaves of `/f` if it takes all that it can, at this second.
+fn least_left(rig: &Rig, second: u64) -> Option<Vec<u8>> {
+    rig.now.set(SimTime::from_secs(second));
+    let mut fs = rig.disks.file_system(rig.disk).unwrap();
+    fs.crash(&mut Oldest);
+    fs.contents("/f").ok().map(<[u8]>::to_vec)
+}
+
+#[test]
+fn an_idle_disk_writes_back_even_if_it_is_full_and_ext4_commits_names_sooner() {
+    for (kind, after_seven_seconds) in [(FileSystemKind::Posix, None), (FileSystemKind::Ext4, Some(Vec::new()))] {
+        let rig = plain();
+        rig.disks.set_kind(kind);
+        rig.now.set(SimTime::from_secs(101));
+        write(&rig, rig.open("/f"), 0, b"data").unwrap();
+        rig.disks.inject(rig.disk, DiskFault::Full { free: 0 }).unwrap();
+
+        assert_eq!(least_left(&rig, 105), None);
+        assert_eq!(least_left(&rig, 108), after_seven_seconds);
+        assert_eq!(least_left(&rig, 130), after_seven_seconds);
+        assert_eq!(least_left(&rig, 136).unwrap(), b"data");
+    }
+}
+
+#[test]
+fn a_failed_sync_is_told_once_to_each_handle_that_was_open() {
+    let rig = plain();
+    let [writer, flusher] = [(); 2].map(|()| rig.open("/f"));
+    write(&rig, writer, 0, b"data").unwrap();
+    rig.disks
+        .inject(rig.disk, DiskFault::SyncError { under: String::new(), odds: Odds::ONCE, pages: Pages::Lost })
+        .unwrap();
+
+    let failed = Err(Some(libc::EIO));
+    assert_eq!([flusher, flusher, writer, writer].map(|file| rig.sync(file)), [failed, Ok(()), failed, Ok(())]);
+    assert_eq!(rig.sync(rig.open("/f")), Ok(()));
+}
+
+#[test]
+fn a_hole_takes_no_space_until_it_is_written() {
+    let rig = plain();
+    let file = rig.open("/f");
+    write(&rig, file, 0, b"data").unwrap();
+    rig.disks.inject(rig.disk, DiskFault::Full { free: 0 }).unwrap();
+
+    rig.disks.set_len(file, 1 << 40).result.unwrap();
+    assert_eq!(write(&rig, file, 1 << 30, b"x"), Err(Some(libc::ENOSPC)));
+    assert_eq!(write(&rig, file, 0, b"more"), Ok(4));
+}
+
 /// What 100 snapshots have of a log with unsynced appends, `idle` seconds after them, and the whole log.
 fn snapshots_of_a_log(is_ext4: bool, idle: u64) -> (Vec<Vec<u8>>, Vec<u8>) {
     let mut rig = plain();

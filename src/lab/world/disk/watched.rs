@@ -78,6 +78,8 @@ impl Disks {
     pub fn put_file(&self, disk: DiskId, path: &str, content: &[u8]) -> io::Result<u64> {
         let mut state = self.state.borrow_mut();
         let disk = state.disk(disk).ok_or_else(|| errno(libc::ENODEV))?;
+        disk.write_back((self.now)());
+
         for (end, _) in path.match_indices('/').skip(1) {
             let _may_exist = disk.fs.create_dir(&path[..end]);
         }

@@ -233,7 +233,7 @@ static void spins(int step) {
 static void waits(void) { spins(0); }
 static void counts(void) { spins(1); }
 static void endless(void) { for (volatile unsigned long turns = 0;;) turns++; }
-static void unsupported(void) { SHOW(syscall(SYS_kcmp, 1, 1, 0, 0, 0)); }
+static void unsupported(void) { SHOW(syscall(SYS_clone, CLONE_FILES | SIGCHLD, 0, 0, 0, 0)); }
 
 int main(int count, char **args) {
 #define CASE(name) if (count > 1 && !strcmp(args[1], #name)) return name(), 0

@@ -1,6 +1,7 @@
 //! Executables through the Rust API. The C compiler that links Rust builds them.
 
 mod images;
+mod servers;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,25 +12,37 @@ use stormglass_guest::{Executable, Exit, Image, Sim, seeds};
 
 use crate::{SEC, fails_with};
 
+/// Builds a C file of this folder, unless that has been done.
+fn build(name: &str, link: &str) -> PathBuf {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/it/executables/{name}.c"));
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}{link}"));
+    // A program must not be replaced while another test runs it.
+    let lock = std::fs::File::create(program.with_extension("lock")).unwrap();
+    lock.lock().unwrap();
+
+    let changed = |path: &Path| path.metadata().and_then(|status| status.modified()).ok();
+    if changed(&program) < changed(&source) {
+        let own = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let built = own.path().join("cases");
+        assert!(Command::new("cc").args(["-pthread", link, "-o"]).args([&built, &source]).status().unwrap().success());
+        std::fs::rename(built, &program).unwrap();
+    }
+    program
+}
+
 /// `cases.c`, linked dynamically and statically.
 fn programs() -> &'static [PathBuf; 2] {
     static BUILT: OnceLock<[PathBuf; 2]> = OnceLock::new();
-    let build = |link: &str| {
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/executables/cases.c");
-        let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("cases{link}"));
-        let changed = |path: &Path| path.metadata().and_then(|status| status.modified()).ok();
-        if changed(&program) < changed(&source) {
-            // Other processes of this test may build it meanwhile.
-            let own = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-            let built = own.path().join("cases");
-            assert!(
-                Command::new("cc").args(["-pthread", link, "-o"]).args([&built, &source]).status().unwrap().success()
-            );
-            std::fs::rename(built, &program).unwrap();
-        }
-        program
-    };
-    BUILT.get_or_init(|| ["-pie", "-static"].map(build))
+    BUILT.get_or_init(|| ["-pie", "-static"].map(|link| build("cases", link)))
+}
+
+fn compare_with_real(sim: &Sim, program: &Path, name: &str, host: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    let real = Command::new(program).arg(name).current_dir(&folder).output().unwrap();
+    assert!(real.status.success() && !real.stdout.is_empty(), "{name}: {real:?}");
+
+    let own = case_of(program, name).run_on(sim, host);
+    assert_eq!((own.exit, own.stdout), (Exit::Code(0), String::from_utf8(real.stdout).unwrap()), "{name}");
 }
 
 fn case_of(program: &Path, name: &str) -> Executable {
@@ -52,11 +65,7 @@ fn programs_see_what_they_see_on_the_real_kernel() {
         for (number, program) in programs().iter().enumerate() {
             for name in ["masks", "interruptions", "faults", "children", "execs", "threads", "files", "proc", "network"]
             {
-                let folder = tempfile::tempdir().unwrap();
-                let real = Command::new(program).arg(name).current_dir(&folder).output().unwrap();
-                assert!(real.status.success() && !real.stdout.is_empty(), "{name}: {real:?}");
-                let own = case_of(program, name).run_on(sim, &format!("{name}-{number}"));
-                assert_eq!((own.exit, own.stdout), (Exit::Code(0), String::from_utf8(real.stdout).unwrap()), "{name}");
+                compare_with_real(sim, program, name, &format!("{name}-{number}"));
             }
         }
     });
@@ -160,13 +169,13 @@ fn an_endless_loop_fails_the_test() {
 
 #[test]
 fn an_unsupported_call_fails_by_name() {
-    fails_with(&["kcmp", "allow_unsupported"], |sim| drop(case("unsupported").run(sim)));
+    fails_with(&["clone", "allow_unsupported"], |sim| drop(case("unsupported").run(sim)));
 }
 
 #[test]
 fn an_allowed_call_gets_enosys() {
     seeds(0..1)
-        .run(|sim| assert!(case("unsupported").allow_unsupported("kcmp").run(sim).stdout.contains("not implemented")));
+        .run(|sim| assert!(case("unsupported").allow_unsupported("clone").run(sim).stdout.contains("not implemented")));
 }
 
 #[test]

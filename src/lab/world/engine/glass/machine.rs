@@ -93,6 +93,11 @@ impl World for Glass {
 
     fn set_clock(&self, host: HostId, clock: Clock) {
         self.hosts.borrow_mut().host_mut(host).set_clock(clock, self.now.get());
+
+        let watchers = self.clocks.borrow().watchers_of(host);
+        for watcher in watchers {
+            watcher.wake();
+        }
     }
 
     fn set_dns(&self, name: &str, addresses: &[IpAddr]) {
@@ -240,6 +245,8 @@ impl World for Glass {
 
     fn power_on(&self, host: HostId) {
         if !std::mem::replace(&mut self.hosts.borrow_mut().host_mut(host).powered, true) {
+            let booted = self.hosts.borrow().host(host).monotonic(self.now.get());
+            self.clocks.borrow_mut().boots.insert(host, booted);
             self.with_net(|net, _| net.boot(host));
         }
     }

@@ -4,6 +4,7 @@
 //! Rules: no borrow is held while foreign code runs (a poll, a destructor, a hook). No allocation per wake. Whatever a
 //! dead process's destructors ask for is refused. Time moves only when nothing is ready.
 
+pub(crate) mod clocks;
 mod engine;
 mod machine;
 pub mod net;
@@ -69,6 +70,7 @@ pub struct Glass {
     /// Room for the tasks that were woken; empty between two slices.
     woken: Cell<Vec<TaskId>>,
     hosts: RefCell<Hosts>,
+    clocks: RefCell<clocks::ClockState>,
     net: RefCell<Net>,
     trace: RefCell<Recorder>,
     streams: RefCell<BTreeMap<(ProcessId, String), u64>>,
@@ -116,6 +118,7 @@ impl Glass {
             tasks: RefCell::new(Tasks::new(schedule, seed.stream("sched", 0))),
             woken: Cell::default(),
             hosts: RefCell::default(),
+            clocks: RefCell::default(),
             net: RefCell::new(Net::new(seed, net)),
             trace: RefCell::new(trace),
             streams: RefCell::default(),

@@ -10,6 +10,7 @@ use std::task::Waker;
 use super::address::{covers, is_wildcard, overlap, route, shown, v4};
 use super::hosts::EPHEMERAL;
 use super::link::Cause;
+use super::sharing::{Reuse, spread};
 use super::slab::{Slab, SlabKey};
 use super::{Ctx, Kind, Net, NetEvent, NetTrace, NetWhat, Owner, errno};
 use crate::base::HostId;
@@ -44,6 +45,7 @@ struct Socket {
     owner: Owner,
     serial: u64,
     addr: SocketAddrV4,
+    reuse: Reuse,
     peer: Option<SocketAddrV4>,
     queue: VecDeque<(SocketAddrV4, Vec<u8>)>,
     queued: usize,
@@ -91,8 +93,21 @@ impl Udp {
         self.sockets.get_mut(socket.0).ok_or_else(|| errno(libc::EBADF))
     }
 
-    fn is_free(&self, host: HostId, addr: SocketAddrV4) -> bool {
-        self.sockets.keys_where(|socket| socket.owner.host == host && overlap(socket.addr, addr)).is_empty()
+    /// As in Linux: a connected socket comes first, then one with its own address, and then the newest. `SO_REUSEPORT` spreads senders.
+    fn receiver(&self, mut keys: Vec<SlabKey>, sender: u64) -> Option<SlabKey> {
+        let rank = |key: &SlabKey| self.sockets.get(*key).map(|own| (own.peer.is_some(), !is_wildcard(*own.addr.ip())));
+        let best = keys.iter().map(rank).max()?;
+        keys.retain(|key| rank(key) == best);
+
+        let newest = *keys.iter().max_by_key(|key| self.sockets.get(**key).map(|own| own.serial))?;
+        if self.sockets.get(newest)?.reuse.port { spread(&keys, sender) } else { Some(newest) }
+    }
+
+    fn is_free(&self, host: HostId, addr: SocketAddrV4, reuse: Reuse) -> bool {
+        let conflicts = |other: &Socket| {
+            other.owner.host == host && overlap(other.addr, addr) && !reuse.shares_with(other.reuse, false)
+        };
+        self.sockets.keys_where(conflicts).is_empty()
     }
 }
 
@@ -100,19 +115,25 @@ impl Udp {
 impl Net {
     /// Port 0 picks a free one. Errors: `AddrInUse`, `AddrNotAvailable`.
     pub fn udp_bind(&mut self, owner: Owner, addr: SocketAddr) -> io::Result<UdpKey> {
+        self.udp_bind_reusing(owner, addr, Reuse::default())
+    }
+
+    pub(super) fn udp_bind_reusing(&mut self, owner: Owner, addr: SocketAddr, reuse: Reuse) -> io::Result<UdpKey> {
         let mut addr = v4(addr)?;
         self.hosts.get(owner.host).ok_or_else(|| errno(libc::ENETDOWN))?.has(*addr.ip())?;
         if addr.port() == 0 {
             self.udp.ports += 1;
             let mut ports = EPHEMERAL.cycle().skip(self.udp.ports % EPHEMERAL.len()).take(EPHEMERAL.len());
-            let free = ports.find(|port| self.udp.is_free(owner.host, SocketAddrV4::new(*addr.ip(), *port)));
+            let free =
+                ports.find(|port| self.udp.is_free(owner.host, SocketAddrV4::new(*addr.ip(), *port), Reuse::default()));
             addr.set_port(free.ok_or_else(|| errno(libc::EADDRINUSE))?);
-        } else if !self.udp.is_free(owner.host, addr) {
+        } else if !self.udp.is_free(owner.host, addr, reuse) {
             return Err(errno(libc::EADDRINUSE));
         }
         self.serial += 1;
         let (serial, queue, buffer) = (self.serial, VecDeque::new(), RECEIVE_BUFFER);
-        let socket = Socket { owner, serial, addr, peer: None, queue, queued: 0, buffer, refused: false, waker: None };
+        let socket =
+            Socket { owner, serial, addr, reuse, peer: None, queue, queued: 0, buffer, refused: false, waker: None };
         Ok(UdpKey(self.udp.sockets.insert(socket)))
     }
 
@@ -232,7 +253,7 @@ impl Net {
                 && covers(*socket.addr.ip(), *packet.to.ip())
                 && socket.peer.is_none_or(|peer| peer == packet.from)
         };
-        let found = self.udp.sockets.keys_where(takes).pop();
+        let found = self.udp.receiver(self.udp.sockets.keys_where(takes), packet.serial);
         match found.and_then(|key| self.udp.sockets.get_mut(key)) {
             None => self.launch(cx, Packet { hosts: (target, source), payload: None, ..packet }),
             Some(socket) if socket.queued >= socket.buffer => cx.note(packet.line(NetWhat::BacklogFull)),

@@ -11,6 +11,7 @@ use std::task::{Context, Poll, Waker};
 
 use super::address::{is_wildcard, route, shown, v4};
 use super::conn::{Conn, End, Holder, Phase, Side};
+use super::sharing::Reuse;
 use super::slab::SlabKey;
 use super::{Ctx, Kind, Net, NetEvent, NetTrace, NetWhat, Owner, Target, errno};
 use crate::base::SimTime;
@@ -27,6 +28,8 @@ pub struct Listener {
     pub owner: Owner,
     /// Where it listens.
     pub addr: SocketAddrV4,
+    /// With whom it shares that address.
+    pub reuse: Reuse,
     /// Established and not yet accepted, oldest first.
     pub queue: VecDeque<SlabKey>,
     /// How many may wait in the queue; none while the socket is only bound.
@@ -36,6 +39,11 @@ pub struct Listener {
 }
 
 impl Listener {
+    /// Otherwise it is only bound.
+    pub const fn listens(&self) -> bool {
+        self.backlog.is_some()
+    }
+
     /// Wakes `waker` at the next connection.
     pub fn wake_later(&mut self, waker: &Waker) {
         if !self.wakers.iter().any(|known| known.will_wake(waker)) {
@@ -55,13 +63,22 @@ impl Net {
     /// Takes an address, for [`Net::set_backlog`] or [`Net::connect_from`]. Until then its port refuses connections.
     #[doc(hidden)]
     pub fn bind(&mut self, owner: Owner, addr: SocketAddr) -> io::Result<SocketKey> {
+        self.bind_reusing(owner, addr, Reuse::default())
+    }
+
+    pub(super) fn bind_reusing(&mut self, owner: Owner, addr: SocketAddr, reuse: Reuse) -> io::Result<SocketKey> {
         let mut addr = v4(addr)?;
+        let is_taken = self.is_taken(owner.host, addr, reuse, None);
         let host = self.hosts.get_mut(owner.host).ok_or_else(|| errno(libc::ENETDOWN))?;
         if addr.port() == 0 {
             addr.set_port(host.free_port()?);
         }
-        host.may_bind(addr)?;
-        let listener = Listener { owner, addr, queue: VecDeque::new(), backlog: None, wakers: Vec::new() };
+        host.has(*addr.ip())?;
+        if is_taken || !reuse.port && host.has_borrowed(addr.port()) {
+            return Err(errno(libc::EADDRINUSE));
+        }
+
+        let listener = Listener { owner, addr, reuse, queue: VecDeque::new(), backlog: None, wakers: Vec::new() };
         let key = self.listeners.insert(listener);
         host.listening.push((addr, key));
         Ok(Target::Listener(key).key())
@@ -274,7 +291,8 @@ impl Net {
             Phase::Idle => {}
             _ => return self.send_reset(cx, key, SERVER),
         }
-        let found = host.listener(addr).and_then(|l| Some((l, self.listeners.get_mut(l)?)));
+        let found =
+            host.listener(&self.listeners, addr, conn.serial).and_then(|l| Some((l, self.listeners.get_mut(l)?)));
         let found = found.and_then(|(slot, listener)| Some((slot, listener.queue.len(), listener.backlog?)));
         let Some((slot, queued, backlog)) = found else { return self.send_reset(cx, key, SERVER) };
         if queued as u32 >= backlog {

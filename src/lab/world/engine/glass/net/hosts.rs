@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
-use super::address::{covers, is_wildcard, overlap};
+use super::address::is_wildcard;
 use super::slab::SlabKey;
 use super::{Ctx, Net, errno};
 use crate::base::HostId;
@@ -32,24 +32,14 @@ pub struct Host {
 }
 
 impl Host {
-    /// The listener that takes a SYN to `addr`.
-    pub fn listener(&self, addr: SocketAddrV4) -> Option<SlabKey> {
-        let takes = |bound: &SocketAddrV4| bound.port() == addr.port() && covers(*bound.ip(), *addr.ip());
-        self.listening.iter().find(|(bound, _)| takes(bound)).map(|(_, key)| *key)
-    }
-
     /// Whether a socket of this host can have the address.
     pub fn has(&self, ip: Ipv4Addr) -> io::Result<()> {
         if is_wildcard(ip) || ip.is_loopback() || ip == self.ip { Ok(()) } else { Err(errno(libc::EADDRNOTAVAIL)) }
     }
 
-    /// Whether `addr` may be bound, as Linux judges with SO_REUSEADDR set.
-    pub fn may_bind(&self, addr: SocketAddrV4) -> io::Result<()> {
-        self.has(*addr.ip())?;
-        if self.listening.iter().any(|(other, _)| overlap(*other, addr)) || self.borrowed.contains(&addr.port()) {
-            return Err(errno(libc::EADDRINUSE));
-        }
-        Ok(())
+    /// Whether a connection that this host began has the port.
+    pub fn has_borrowed(&self, port: u16) -> bool {
+        self.borrowed.contains(&port)
     }
 
     /// The next free port of the ephemeral range. Differs: Linux derives the first try from a hash of the addresses.

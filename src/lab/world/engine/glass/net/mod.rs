@@ -21,6 +21,7 @@ mod handshake;
 mod hosts;
 mod link;
 mod options;
+pub(crate) mod sharing;
 mod slab;
 mod socket;
 mod transmit;

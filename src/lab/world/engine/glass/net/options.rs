@@ -133,7 +133,9 @@ impl Net {
     pub(super) fn on_user_timeout(&mut self, cx: &mut Ctx<'_>, key: SlabKey, side: Side, acked: u32) {
         let Some(conn) = self.conns.get(key) else { return };
         let (phase, flow) = (conn.end[side].phase, &conn.flow[side]);
-        if phase == Phase::SynSent || phase == Phase::Up && flow.attempts > 0 && flow.acked as u32 == acked {
+        if phase == Phase::SynSent
+            || phase == Phase::Up && (flow.attempts > 0 || flow.is_shut()) && flow.acked as u32 == acked
+        {
             self.time_out(cx, key, side);
         }
     }

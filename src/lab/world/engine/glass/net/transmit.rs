@@ -68,7 +68,14 @@ impl Net {
             let (next, last_limit) =
                 (flow.next_segment(limit(flow.inflight.is_empty())), limit(flow.inflight.len() == 1));
             let Some(end) = next else {
+                let was_stalled = flow.stalled;
                 flow.stalled = flow.is_shut();
+
+                // `TCP_USER_TIMEOUT` also ends a wait for a window that stays shut.
+                let timeout = conn.end[side].tuning.as_ref().and_then(|tuning| tuning.options.user_timeout);
+                if let Some(timeout) = timeout.filter(|_| flow.stalled && !was_stalled) {
+                    cx.at(cx.now + timeout, NetEvent::new(Kind::UserTimeout, key, side, flow.sent as u32));
+                }
                 break;
             };
             // What is written in one instant leaves as one segment.

@@ -1,13 +1,16 @@
-//! One file system: a tree of names over files, what is visible, and which changes of names are not durable yet.
+//! One file system: a tree of names over files, and the space that they take. Paths here are relative to the root.
 //!
-//! Rule: a change of names (create, remove, rename) is one [`NameChange`], durable whole or not at all. What concerns the
-//! same file becomes durable in order, so that no crash leaves a renamed file under two names; a moved directory waits for
-//! everything before it, so that no crash leaves a directory inside itself. Paths here are relative to the root.
+//! `durability.rs` decides which of its changes are on the platter.
 
-use std::collections::BTreeMap;
+mod durability;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 
-use super::crash::{CrashModel, Survival};
+use self::durability::{Binding, Change, NameChange, Pending};
+pub(super) use self::durability::{Scope, Subject};
+use super::crash::FileSystemKind;
 use super::file::FileData;
 use super::status::Attributes;
 use crate::rt::backend::{FileKind, Metadata};
@@ -17,32 +20,8 @@ pub(super) type Inode = usize;
 
 pub(super) const ROOT: Inode = 0;
 
-/// One binding that a change replaces.
-#[derive(Debug, Clone)]
-struct Binding {
-    dir: Inode,
-    name: String,
-    before: Option<Inode>,
-    after: Option<Inode>,
-}
-
-#[derive(Debug, Clone)]
-struct NameChange {
-    seq: u64,
-    bindings: Vec<Binding>,
-    /// Needs everything before it.
-    ordered: bool,
-}
-
-impl NameChange {
-    fn inodes(&self) -> impl Iterator<Item = Inode> + '_ {
-        self.bindings.iter().flat_map(|b| [b.before, b.after]).flatten()
-    }
-
-    fn needs(&self, earlier: &Self) -> bool {
-        self.ordered || self.inodes().any(|inode| earlier.inodes().any(|other| other == inode))
-    }
-}
+/// The longest file of ext4.
+const LARGEST_FILE: u64 = (16 << 40) - 4096;
 
 #[derive(Debug, Clone, Default)]
 struct Directory {
@@ -65,15 +44,17 @@ struct Node {
     opens: u32,
     /// Durable names and unsynced changes that mention it: a crash may bring it back.
     memory: u32,
-    /// Whether its length counts as used space: until the last name and the last handle are gone.
+    /// Whether its blocks count as used space: until the last name and the last handle are gone.
     charged: bool,
+    /// It was truncated to nothing, so ext4 writes it back at its next close.
+    is_rewritten: bool,
     /// Only guests set them.
     attributes: Option<Box<Attributes>>,
 }
 
 impl Node {
     const fn new(kind: Kind, names: u32) -> Self {
-        Self { kind, links: names, opens: 0, memory: names, charged: true, attributes: None }
+        Self { kind, links: names, opens: 0, memory: names, charged: true, is_rewritten: false, attributes: None }
     }
 }
 
@@ -81,7 +62,11 @@ impl Node {
 #[derive(Debug, Clone)]
 pub struct FileSystem {
     nodes: Vec<Option<Box<Node>>>,
-    changes: Vec<NameChange>,
+    pub(super) kind: FileSystemKind,
+    /// The changes of metadata that are not durable, in order.
+    pending: Vec<Pending>,
+    /// The files that may have unsynced changes.
+    dirty: BTreeSet<Inode>,
     seq: u64,
     used: u64,
     capacity: u64,
@@ -89,6 +74,12 @@ pub struct FileSystem {
 
 pub(super) fn errno(code: i32) -> io::Error {
     io::Error::from_raw_os_error(code)
+}
+
+/// `EFBIG` if no file can have these bytes.
+pub(super) fn byte_range(offset: u64, len: u64) -> io::Result<Range<usize>> {
+    let end = offset.checked_add(len).filter(|end| *end <= LARGEST_FILE).ok_or_else(|| errno(libc::EFBIG))?;
+    Ok(offset as usize..end as usize)
 }
 
 fn parts(path: &str) -> impl DoubleEndedIterator<Item = &str> {
@@ -99,10 +90,18 @@ impl FileSystem {
     /// An empty file system of `capacity` bytes.
     pub fn new(capacity: u64) -> Self {
         let root = Node::new(Kind::Dir(Directory::default()), 1);
-        Self { nodes: vec![Some(Box::new(root))], changes: Vec::new(), seq: 0, used: 0, capacity }
+        Self {
+            nodes: vec![Some(Box::new(root))],
+            kind: FileSystemKind::Posix,
+            pending: Vec::new(),
+            dirty: BTreeSet::new(),
+            seq: 0,
+            used: 0,
+            capacity,
+        }
     }
 
-    /// Bytes taken by file contents, deleted but open files included.
+    /// Bytes taken by file contents, deleted but open files included. Holes take none.
     pub fn used(&self) -> u64 {
         self.used
     }
@@ -221,7 +220,7 @@ impl FileSystem {
     fn make(&mut self, dir: Inode, name: &str, kind: Kind) -> Inode {
         let inode = self.nodes.len();
         self.nodes.push(Some(Box::new(Node::new(kind, 0))));
-        self.change(vec![Binding { dir, name: name.into(), before: None, after: Some(inode) }], false);
+        self.change(vec![Binding { dir, name: name.into(), before: None, after: Some(inode) }], Vec::new());
         inode
     }
 
@@ -232,7 +231,7 @@ impl FileSystem {
         }
         self.file(inode).map_err(|_| errno(libc::EPERM))?;
         let (dir, name) = self.parent(to)?;
-        self.change(vec![Binding { dir, name: name.into(), before: None, after: Some(inode) }], false);
+        self.change(vec![Binding { dir, name: name.into(), before: None, after: Some(inode) }], self.ancestors(to));
         Ok(())
     }
 
@@ -263,7 +262,7 @@ impl FileSystem {
 
     fn unbind(&mut self, path: &str, inode: Inode) -> io::Result<()> {
         let (dir, name) = self.parent(path)?;
-        self.change(vec![Binding { dir, name: name.into(), before: Some(inode), after: None }], false);
+        self.change(vec![Binding { dir, name: name.into(), before: Some(inode), after: None }], Vec::new());
         Ok(())
     }
 
@@ -288,12 +287,40 @@ impl FileSystem {
         }
         let unbind = Binding { dir: from_dir, name: from_name.into(), before: Some(moved), after: None };
         let bind = Binding { dir: to_dir, name: to_name.into(), before: replaced, after: Some(moved) };
-        self.change(vec![unbind, bind], is_dir);
+        if replaced.is_some() {
+            self.flush_delayed(moved);
+        }
+        self.change(vec![unbind, bind], self.ancestors(to));
         Ok(())
     }
 
+    /// The directories on the way to a path, from the root on.
+    fn ancestors(&self, path: &str) -> Vec<Inode> {
+        let ends = path.trim_end_matches('/').match_indices('/').map(|(end, _)| end);
+        ends.filter_map(|end| self.lookup(&path[..end]).ok()).collect()
+    }
+
+    /// A name of a file in a directory.
+    pub(super) fn name_in(&self, dir: Inode, inode: Inode) -> Option<&str> {
+        self.dir(dir).ok()?.entries.iter().find(|(_, own)| **own == inode).map(|(name, _)| name.as_str())
+    }
+
+    /// A path of a file or directory. This searches the whole tree.
+    pub(super) fn path_of(&self, inode: Inode) -> Option<String> {
+        let mut left = vec![(String::new(), ROOT)];
+        while let Some((path, found)) = left.pop() {
+            if found == inode {
+                return Some(path);
+            }
+            if let Ok(dir) = self.dir(found) {
+                left.extend(dir.entries.iter().map(|(name, inner)| (format!("{path}/{name}"), *inner)));
+            }
+        }
+        None
+    }
+
     /// Makes a change of names visible and remembers it until it is synced.
-    fn change(&mut self, bindings: Vec<Binding>, ordered: bool) {
+    fn change(&mut self, bindings: Vec<Binding>, ancestors: Vec<Inode>) {
         for Binding { dir, name, before, after } in &bindings {
             if let Some(dir) = self.dir_mut(*dir) {
                 match after {
@@ -306,7 +333,8 @@ impl FileSystem {
         }
         let seq = self.next_seq();
         let gone: Vec<Inode> = bindings.iter().filter_map(|b| b.before).collect();
-        self.changes.push(NameChange { seq, bindings, ordered });
+        let moves_directory = bindings.len() > 1 && self.dir(gone[0]).is_ok();
+        self.pending.push(Pending { seq, change: Change::Names(NameChange { bindings, ancestors, moves_directory }) });
         gone.into_iter().for_each(|inode| self.release(inode));
     }
 
@@ -325,7 +353,7 @@ impl FileSystem {
         if let Kind::File(file) = &node.kind
             && std::mem::take(&mut node.charged)
         {
-            self.used = self.used.saturating_sub(file.len() as u64);
+            self.used = self.used.saturating_sub(file.used());
         }
         if node.memory == 0 {
             self.nodes[inode] = None;
@@ -337,39 +365,67 @@ impl FileSystem {
     }
 
     pub(super) fn closed(&mut self, inode: Inode) {
+        if self.node_mut(inode).is_some_and(|node| std::mem::take(&mut node.is_rewritten)) {
+            self.flush_delayed(inode);
+        }
         self.count(Some(inode), |node| node.opens = node.opens.saturating_sub(1));
         self.release(inode);
     }
 
-    /// Writes what fits; gives how many bytes. `ENOSPC` if not one fits.
-    pub(super) fn write_at(&mut self, inode: Inode, offset: u64, bytes: &[u8], free: u64) -> io::Result<usize> {
-        let len = self.file(inode)?.len() as u64;
-        let free = free.min(self.capacity.saturating_sub(self.used));
-        let limit = len.checked_add(free).ok_or_else(|| errno(libc::EFBIG))?;
-        let n = bytes.len().min(usize::try_from(limit.saturating_sub(offset)).unwrap_or(usize::MAX));
-        if n == 0 && !bytes.is_empty() {
-            return Err(errno(libc::ENOSPC));
+    /// Changes a file, and counts the space that it takes then. `change` gets the number of the change.
+    pub(super) fn edit(&mut self, inode: Inode, change: impl FnOnce(&mut FileData, u64)) -> io::Result<()> {
+        let seq = self.next_seq();
+        let file = self.file_mut(inode)?;
+        let before = file.used();
+        change(file, seq);
+
+        let after = file.used();
+        if self.node(inode).is_some_and(|node| node.charged) {
+            self.used = self.used - before + after;
         }
-        if n > 0 {
-            let seq = self.next_seq();
-            let start = usize::try_from(offset).map_err(|_| errno(libc::EFBIG))?;
-            let file = self.file_mut(inode)?;
-            file.write_at(seq, start, &bytes[..n]);
-            self.used += file.len() as u64 - len;
-        }
-        Ok(n)
+        self.dirty.insert(inode);
+        Ok(())
     }
 
-    /// `ftruncate`. `ENOSPC` if the growth does not fit.
-    pub(super) fn set_len(&mut self, inode: Inode, new: u64, free: u64) -> io::Result<()> {
-        let len = self.file(inode)?.len() as u64;
-        if new.saturating_sub(len) > free.min(self.capacity.saturating_sub(self.used)) {
+    /// The free bytes, if faults leave `free` bytes.
+    fn room(&self, free: u64) -> usize {
+        free.min(self.capacity.saturating_sub(self.used)) as usize
+    }
+
+    /// Writes what fits; gives how many bytes. `ENOSPC` if not one fits.
+    pub(super) fn write_at(&mut self, inode: Inode, offset: u64, bytes: &[u8], free: u64) -> io::Result<usize> {
+        let range = byte_range(offset, bytes.len() as u64)?;
+        let count = self.file(inode)?.fitting(range.clone(), self.room(free));
+
+        if count > 0 {
+            self.edit(inode, |file, seq| file.write_at(seq, range.start, &bytes[..count]))?;
+        } else if !bytes.is_empty() {
             return Err(errno(libc::ENOSPC));
         }
-        let seq = self.next_seq();
-        let size = usize::try_from(new).map_err(|_| errno(libc::EFBIG))?;
-        self.file_mut(inode)?.set_len(seq, size);
-        self.used = self.used - len + new;
+        Ok(count)
+    }
+
+    /// `ftruncate`. A file grows by a hole, which needs no space.
+    pub(super) fn set_len(&mut self, inode: Inode, len: u64) -> io::Result<()> {
+        let len = byte_range(0, len)?.end;
+        self.edit(inode, |file, seq| file.set_len(seq, len))?;
+
+        self.count(Some(inode), |node| node.is_rewritten |= len == 0);
+        self.journal(Change::Resize(inode));
+        Ok(())
+    }
+
+    /// Reserves space, and leaves the length as it is.
+    pub(super) fn allocate(&mut self, inode: Inode, range: Range<usize>, free: u64) -> io::Result<()> {
+        if self.file(inode)?.allocated().fitting_end(range.clone(), self.room(free)) < range.end {
+            return Err(errno(libc::ENOSPC));
+        }
+        self.edit(inode, |file, _| file.allocate(range))
+    }
+
+    pub(super) fn punch_hole(&mut self, inode: Inode, range: Range<usize>) -> io::Result<()> {
+        self.edit(inode, |file, seq| file.punch_hole(seq, range))?;
+        self.journal(Change::Resize(inode));
         Ok(())
     }
 
@@ -422,129 +478,13 @@ impl FileSystem {
         found
     }
 
-    /// The directory's entries as of `seq` are durable, and what they need with them.
-    pub(super) fn persist_dir(&mut self, dir: Inode, seq: u64) {
-        let mut chosen: Vec<bool> =
-            self.changes.iter().map(|c| c.seq <= seq && c.bindings.iter().any(|b| b.dir == dir)).collect();
-        // An ordered change needs all earlier ones, and any other needs those of its inodes.
-        let (mut ordered, mut inodes) = (false, std::collections::BTreeSet::new());
-        for (change, chosen) in self.changes.iter().zip(&mut chosen).rev() {
-            *chosen = *chosen || ordered || change.inodes().any(|inode| inodes.contains(&inode));
-            if *chosen {
-                ordered |= change.ordered;
-                inodes.extend(change.inodes());
-            }
-        }
-        let mut keep = Vec::new();
-        for (change, chosen) in std::mem::take(&mut self.changes).into_iter().zip(chosen) {
-            if chosen {
-                self.make_durable(change);
-            } else {
-                keep.push(change);
-            }
-        }
-        self.changes = keep;
-    }
-
-    fn make_durable(&mut self, change: NameChange) {
-        for Binding { dir, name, before, after } in change.bindings {
-            let replaced = self.dir_mut(dir).and_then(|dir| match after {
-                Some(inode) => dir.durable.insert(name, inode),
-                None => dir.durable.remove(&name),
-            });
-            self.count(after, |node| node.memory += 1);
-            for inode in [before, after, replaced].into_iter().flatten() {
-                self.count(Some(inode), |node| node.memory = node.memory.saturating_sub(1));
-                self.release(inode);
-            }
-        }
-    }
-
-    /// Everything is on the platter: what a clean unmount leaves.
-    pub fn sync_all(&mut self) {
-        self.write_back(self.seq);
-    }
-
-    /// Everything up to `seq` is on the platter.
-    pub(super) fn write_back(&mut self, seq: u64) {
-        let n = self.changes.partition_point(|change| change.seq <= seq);
-        for change in self.changes.drain(..n).collect::<Vec<_>>() {
-            self.make_durable(change);
-        }
-        for node in self.nodes.iter_mut().flatten() {
-            if let Kind::File(file) = &mut node.kind {
-                file.persist(seq);
-            }
-        }
-    }
-
-    /// See [`FileData::evict_lost`].
-    pub(super) fn evict_lost(&mut self) {
-        for node in self.nodes.iter_mut().flatten() {
-            if let Kind::File(file) = &mut node.kind {
-                let before = file.len() as u64;
-                file.evict_lost();
-                if node.charged {
-                    self.used = self.used - before + file.len() as u64;
-                }
-            }
-        }
-    }
-
-    /// The power goes. All handles must be forgotten by the caller.
-    pub fn crash(&mut self, survival: &mut dyn Survival) {
-        self.crash_as(survival, CrashModel::Posix);
-    }
-
-    pub(super) fn crash_as(&mut self, survival: &mut dyn Survival, model: CrashModel) {
-        let changes = std::mem::take(&mut self.changes);
-        let mut chosen = vec![false; changes.len()];
-        for at in 0..changes.len() {
-            let possible = (0..at).all(|earlier| chosen[earlier] || !changes[at].needs(&changes[earlier]));
-            chosen[at] = possible && survival.pick(&[0, changes[at].seq]) > 0;
-        }
-        for (change, chosen) in changes.into_iter().zip(chosen) {
-            if chosen {
-                self.make_durable(change);
-            }
-        }
-        self.forget_cache(survival, model);
-    }
-
-    /// What is durable becomes what is visible; what no name reaches is gone.
-    fn forget_cache(&mut self, survival: &mut dyn Survival, model: CrashModel) {
-        let mut old = std::mem::take(&mut self.nodes);
-        self.nodes.resize_with(old.len(), || None);
-        self.used = 0;
-        let mut todo = vec![ROOT];
-        while let Some(inode) = todo.pop() {
-            let Some(mut node) = old.get_mut(inode).and_then(Option::take) else {
-                // A hard link.
-                self.count(Some(inode), |node| (node.links, node.memory) = (node.links + 1, node.memory + 1));
-                continue;
-            };
-            (node.links, node.opens, node.memory, node.charged) = (1, 0, 1, true);
-            match &mut node.kind {
-                Kind::Dir(dir) => {
-                    dir.entries = dir.durable.clone();
-                    todo.extend(dir.durable.values().rev());
-                }
-                Kind::File(file) => {
-                    file.crash(survival, model);
-                    self.used += file.len() as u64;
-                }
-            }
-            self.nodes[inode] = Some(node);
-        }
-    }
-
     /// Removes a name behind everybody's back, from the platter too: file system damage.
     pub(super) fn lose_entry(&mut self, path: &str) -> io::Result<()> {
         let inode = self.lookup(path)?;
         let (dir, name) = self.parent(path)?;
         self.unbind(path, inode)?;
         let (seq, name) = (self.seq, name.to_owned());
-        self.persist_dir(dir, seq);
+        self.sync(dir, &Scope::All, seq);
         assert!(self.dir(dir).is_ok_and(|dir| !dir.durable.contains_key(&name)));
         Ok(())
     }

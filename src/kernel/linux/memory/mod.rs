@@ -1,17 +1,19 @@
 //! The address space of a process. For an executable the simulator chooses every address; a linked guest maps into the simulator's own.
 
+mod calls;
+
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::rc::Rc;
 
 use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED};
 
 use super::descriptor::Description;
-use super::fs::{File, FixedFile, Mirror};
-use super::process::Process;
-use super::{Errno, INVALID, Result, Unsupported, require};
+use super::fs::{File, Mirror};
+use super::{Errno, INVALID, Result, require};
 use crate::image::Opened;
-use crate::real::{Arg, LIMIT, Mapping, Space};
+use crate::real::{LIMIT, Mapping, Space};
 
 pub const PAGE: usize = 4096;
 /// `vm.mmap_min_addr`.
@@ -36,9 +38,9 @@ impl Backing {
         self.description.as_ref()?.object_as()
     }
 
-    /// A disk fault loses the stores, as a failed writeback does.
-    fn collect(&self) {
-        self.file().inspect(|file| _ = file.collect_mapped(0..u64::MAX));
+    /// The offsets that are mapped at these addresses.
+    const fn offsets(&self, range: Mapping) -> Range<usize> {
+        range.start.wrapping_sub(self.base)..range.end.wrapping_sub(self.base)
     }
 
     fn allow_stores(&self, protection: i32) -> Result<()> {
@@ -59,6 +61,21 @@ pub struct Region {
     backing: Option<Backing>,
 }
 
+impl Region {
+    /// The file that stores into it change, and the offsets that it maps.
+    fn shared_file(&self) -> Option<(&File, Range<usize>)> {
+        let backing = self.backing.as_ref().filter(|backing| backing.shared)?;
+        Some((backing.file()?, backing.offsets(self.range)))
+    }
+
+    /// Passes its stores on to the page cache.
+    fn collect(&self, is_overdue: bool) {
+        if let Some((file, offsets)) = self.shared_file() {
+            let _disk_may_be_gone = file.collect_mapped(offsets, is_overdue);
+        }
+    }
+}
+
 #[derive(Default)]
 pub struct Memory {
     /// None for a linked guest.
@@ -66,12 +83,14 @@ pub struct Memory {
     /// By their start.
     regions: RefCell<BTreeMap<usize, Region>>,
     pub heap_end: Cell<usize>,
+    /// Whether it has ever had a writable, shared mapping of a file on a disk.
+    stores_to_disk: Cell<bool>,
 }
 
 impl Drop for Memory {
     fn drop(&mut self) {
         for region in self.regions.take().into_values() {
-            region.backing.inspect(Backing::collect);
+            region.collect(false);
             let _ = self.space.is_none().then(|| region.range.change(libc::SYS_munmap, 0));
         }
     }
@@ -79,12 +98,22 @@ impl Drop for Memory {
 
 impl Memory {
     pub fn new(space: Space) -> Self {
-        Self { space: Some(space), regions: RefCell::default(), heap_end: Cell::new(0) }
+        Self {
+            space: Some(space),
+            regions: RefCell::default(),
+            heap_end: Cell::new(0),
+            stores_to_disk: Cell::new(false),
+        }
     }
 
     pub fn fork(&self) -> std::io::Result<Self> {
         let space = self.space.as_ref().map(Space::fork).transpose()?;
-        Ok(Self { space, regions: self.regions.clone(), heap_end: self.heap_end.clone() })
+        Ok(Self {
+            space,
+            regions: self.regions.clone(),
+            heap_end: self.heap_end.clone(),
+            stores_to_disk: self.stores_to_disk.clone(),
+        })
     }
 
     /// In a copy of the simulator: parts from the original's stub and shared memory. `copied` lists the mirrors that have parted.
@@ -93,10 +122,7 @@ impl Memory {
         space.branch()?;
         for Region { range, protection, backing, .. } in self.regions() {
             let Some(Backing { mirror, base, .. }) = backing else { continue };
-            if !copied.iter().any(|known| Rc::ptr_eq(known, &mirror)) {
-                mirror.branch()?;
-                copied.push(mirror.clone());
-            }
+            mirror.branch(copied)?;
             let (flags, offset) = ((MAP_SHARED | MAP_FIXED) as usize, range.start.wrapping_sub(base));
             space.map([range.start, range.len(), protection as usize, flags, 0, offset], &mirror.memory.borrow())?;
         }
@@ -162,11 +188,18 @@ impl Memory {
 
     /// Forgets a range that is no longer mapped.
     fn remove(&self, range: Mapping) {
-        self.take(range).iter().filter_map(|part| part.backing.as_ref()).for_each(Backing::collect);
+        for part in self.take(range) {
+            part.collect(false);
+        }
     }
 
     fn insert(&self, region: Region) {
         self.remove(region.range);
+        if region.protection & libc::PROT_WRITE != 0
+            && region.shared_file().is_some_and(|(file, _)| !file.is_in_memory())
+        {
+            self.stores_to_disk.set(true);
+        }
         let mut regions = self.regions.borrow_mut();
         // Heaps grow in small steps.
         let plain = |own: &Region| own.label.is_none() && own.backing.is_none() && own.protection == region.protection;
@@ -232,6 +265,26 @@ impl Memory {
         Ok(())
     }
 
+    /// Maps real shared memory into an executable.
+    fn map_backed(&self, range: Mapping, protection: i32, backing: Backing, label: Option<&str>) -> Result {
+        let space = self.space.as_ref().ok_or(INVALID)?;
+        backing.allow_stores(protection)?;
+
+        let flags = (MAP_SHARED | MAP_FIXED) as usize;
+        let args = [range.start, range.len(), protection as usize, flags, 0, backing.offsets(range).start];
+        space.map(args, &backing.mirror.memory.borrow())?;
+
+        let label = label.map(|label| (label.into(), backing.base));
+        self.insert(Region { range, protection, label, backing: Some(backing) });
+        Ok(range.start)
+    }
+
+    /// Maps shared memory that has no file. Returns its address.
+    pub fn attach(&self, mirror: Rc<Mirror>, wanted: Mapping, protection: i32, flags: i32) -> Result {
+        let range = self.place(wanted, flags)?;
+        self.map_backed(range, protection, Backing { mirror, description: None, shared: true, base: range.start }, None)
+    }
+
     /// `mprotect`, `madvise` or `munmap`, on the machine.
     fn change(&self, number: i64, range: Mapping, how: i32) -> Result {
         let Some(space) = &self.space else { return range.change(number, how) };
@@ -255,133 +308,5 @@ impl Memory {
         };
         let flags = if new.start == old.start { 0 } else { libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED };
         space.call(libc::SYS_mremap, [old.start, old.len(), new.len(), flags as usize, new.start, 0]).map(|_| new)
-    }
-}
-
-impl Process {
-    pub(super) fn memory(&self) -> Rc<Memory> {
-        self.memory.borrow().clone()
-    }
-
-    pub(super) fn mmap(&self, args: [Arg; 6]) -> Result {
-        let ([at, len, protection, flags, fd, offset], memory) = (args, self.memory());
-        let (protection, flags, offset) = (protection.int(), flags.int(), offset.size());
-        let (shared, mut backing, mut path) = (flags & MAP_SHARED != 0, None, None);
-        require(
-            len.size() > 0 && offset.is_multiple_of(PAGE) && flags & (MAP_SHARED | MAP_PRIVATE) != 0,
-            libc::EINVAL,
-        )?;
-        let offset = if flags & MAP_ANONYMOUS == 0 { offset } else { 0 };
-        require(offset < 1 << 62, libc::EOVERFLOW)?;
-        require(len.size() < LIMIT && flags & libc::MAP_HUGETLB == 0, libc::ENOMEM)?;
-        let placed = memory.space.is_some().then(|| memory.place(Mapping::named(at, len), flags)).transpose()?;
-        if flags & MAP_ANONYMOUS == 0 {
-            let description = self.files.get(fd)?;
-            require(description.allows(false), libc::EACCES)?;
-            path.clone_from(&description.path);
-            if let Some((fixed, range)) = description.object_as::<FixedFile>().zip(placed) {
-                require(!shared || protection & libc::PROT_WRITE == 0, libc::EACCES)?;
-                return memory
-                    .map_private(range, protection, Some((&fixed.data, offset as u64)), path.as_deref())
-                    .map(|()| range.start);
-            }
-            let file: &File = description.object_as().ok_or(Errno(libc::ENODEV))?;
-            if let Some(range) = placed.filter(|_| !shared) {
-                // A copy, so that a branch of the simulation need not share it.
-                let copy = file.copy(offset, range.len())?;
-                return memory.map_private(range, protection, Some((&copy, 0)), path.as_deref()).map(|()| range.start);
-            }
-            backing = Some(Backing { mirror: file.mirror_to_map()?, description: Some(description), shared, base: 0 });
-        } else if let Some(range) = placed {
-            if !shared {
-                return memory.map_private(range, protection, None, None).map(|()| range.start);
-            }
-            let mirror = Mirror::anonymous(self.kernel.next_id(), offset + range.len())?;
-            backing = Some(Backing { mirror, description: None, shared, base: 0 });
-        }
-        backing.iter().try_for_each(|backing| backing.allow_stores(protection))?;
-        let range = {
-            let file = backing.as_ref().map(|backing| backing.mirror.memory.borrow());
-            match (&memory.space, placed, file.as_deref()) {
-                (Some(space), Some(range), Some(file)) => {
-                    let flags = (MAP_SHARED | MAP_FIXED) as usize;
-                    space.map([range.start, range.len(), protection as usize, flags, 0, offset], file).map(|_| range)?
-                }
-                (.., file) => Mapping::map(args, file)?,
-            }
-        };
-        let base = range.start.wrapping_sub(offset);
-        let (label, backing) =
-            (path.map(|path| (path.into(), base)), backing.map(|backing| Backing { base, ..backing }));
-        memory.insert(Region { range, protection, label, backing });
-        Ok(range.start)
-    }
-
-    pub(super) fn mremap(&self, args: [Arg; 6]) -> Result {
-        let (old, memory) = (Mapping::named(args[0], args[1]), self.memory());
-        let region = memory.region_at(old.start);
-        let new = match &memory.space {
-            None => Mapping::remap(args)?,
-            Some(space) => {
-                let at = if args[3].int() & libc::MREMAP_FIXED == 0 { Arg::ZERO } else { args[4] };
-                memory.remap(space, old, Mapping::named(at, args[2]), args[3].int())?
-            }
-        };
-        memory.remove(old);
-        let mut region = region.unwrap_or(Region { range: new, protection: 0, label: None, backing: None });
-        let bases =
-            region.backing.iter_mut().map(|own| &mut own.base).chain(region.label.iter_mut().map(|(_, base)| base));
-        bases.for_each(|base| *base = base.wrapping_add(new.start).wrapping_sub(old.start));
-        memory.insert(Region { range: new, ..region });
-        Ok(new.start)
-    }
-
-    pub(super) fn mprotect(&self, range: Mapping, protection: i32) -> Result {
-        let memory = self.memory();
-        require(memory.space.is_none() || memory.is_mapped(range), libc::ENOMEM)?;
-        let parts = memory.overlapping(range);
-        parts
-            .iter()
-            .filter_map(|part| part.backing.as_ref())
-            .try_for_each(|backing| backing.allow_stores(protection))?;
-        memory.change(libc::SYS_mprotect, range, protection)?;
-        memory.take(range).into_iter().for_each(|part| memory.insert(Region { protection, ..part }));
-        Ok(0)
-    }
-
-    pub(super) fn madvise(&self, range: Mapping, advice: i32) -> Result {
-        let memory = self.memory();
-        match advice {
-            libc::MADV_DONTNEED => memory.change(libc::SYS_madvise, range, advice),
-            // The machine must not decide what is kept.
-            libc::MADV_FREE if memory.space.is_some() => memory.change(libc::SYS_madvise, range, libc::MADV_DONTNEED),
-            libc::MADV_REMOVE => Err(Unsupported("MADV_REMOVE")),
-            // As on an older kernel.
-            libc::MADV_WIPEONFORK if memory.space.is_some() => Err(INVALID),
-            // The others are hints.
-            _ => Ok(0),
-        }
-    }
-
-    /// Every page counts as resident.
-    pub(super) fn mincore(&self, range: Mapping, into: crate::real::Ptr) -> Result {
-        require(range.start.is_multiple_of(PAGE), libc::EINVAL)?;
-        require(self.memory().is_mapped(range), libc::ENOMEM)?;
-        let pages = range.len() / PAGE;
-        (0..pages)
-            .step_by(PAGE)
-            .try_for_each(|done| into.add(done).write_bytes(&[1; PAGE][..PAGE.min(pages - done)]))
-            .map(|()| 0)
-    }
-
-    /// Differs: it syncs the whole file, not only the range.
-    pub(super) async fn msync(&self, range: Mapping, flags: i32) -> Result {
-        require(range.start.is_multiple_of(PAGE), libc::EINVAL)?;
-        let parts = self.memory().overlapping(range);
-        let synced = |backing: &&Backing| backing.shared && flags & libc::MS_SYNC != 0;
-        for file in parts.iter().filter_map(|part| part.backing.as_ref().filter(synced)?.file()) {
-            file.sync().await?;
-        }
-        Ok(0)
     }
 }

@@ -1,0 +1,140 @@
+//! What the simulated kernel needs of the disks for holes, mappings, partial syncs, and files whose names have changed.
+
+use std::io;
+use std::ops::Range;
+
+use super::PAGE;
+use super::disks::{DiskId, Disks};
+use super::fs::{FileSystem, Scope, Subject, byte_range, errno};
+use super::ranges::{Ranges, units};
+use super::status::FileId;
+use crate::base::HostId;
+use crate::rt::backend::{FileKey, OpenFlags, SyncKey, Timed};
+
+/// The disks as the kernel sees them. A call that returns no [`Timed`] takes no time, and no fault makes it fail.
+pub struct PageCache<'a>(pub &'a Disks);
+
+impl PageCache<'_> {
+    fn on<T>(&self, disk: DiskId, call: impl FnOnce(&mut FileSystem) -> io::Result<T>) -> io::Result<T> {
+        self.0.with(disk, |disk| call(&mut disk.fs)).map_err(|_| errno(libc::ENODEV))?
+    }
+
+    /// Whether the disk is memory.
+    pub fn is_volatile(&self, disk: DiskId) -> bool {
+        self.0.with(disk, |disk| disk.config.volatile).unwrap_or_default()
+    }
+
+    /// Opens a file for reading and writing, even if it has no name.
+    pub fn reopen(&self, host: HostId, file: FileId, shown_as: &str) -> io::Result<FileKey> {
+        self.0.add_handle(host, file, OpenFlags { read: true, write: true, ..OpenFlags::default() }, shown_as)
+    }
+
+    /// Lets a handle outlive the process that has opened it. The caller closes it.
+    pub fn disown(&self, file: FileKey) {
+        self.0.state.borrow_mut().tables.disown(file);
+    }
+
+    /// The paths of a file on a host: one for each mount of its disk.
+    pub fn paths_of(&self, host: HostId, file: FileId) -> Vec<String> {
+        let Ok(Some(within)) = self.on(file.disk, |fs| Ok(fs.path_of(file.inode))) else { return Vec::new() };
+
+        let mounts = self.0.mounts(host).into_iter().filter(|(_, disk)| *disk == file.disk);
+        mounts.map(|(at, _)| format!("{}{within}", at.trim_end_matches('/'))).collect()
+    }
+
+    /// A name that a directory has for a file.
+    pub fn name_in(&self, directory: FileId, file: FileId) -> Option<String> {
+        if directory.disk != file.disk {
+            return None;
+        }
+        self.on(file.disk, |fs| Ok(fs.name_in(directory.inode, file.inode).map(String::from))).ok()?
+    }
+
+    /// The ranges of a file that have blocks, in whole pages.
+    pub fn extents(&self, file: FileId) -> Vec<Range<usize>> {
+        let mut pages = Ranges::default();
+        let _is_a_file = self.on(file.disk, |fs| {
+            for range in fs.file(file.inode)?.allocated().within(0..usize::MAX) {
+                pages.insert(units(&range, PAGE));
+            }
+            Ok(())
+        });
+        pages.within(0..usize::MAX).map(|pages| pages.start * PAGE..pages.end * PAGE).collect()
+    }
+
+    /// Calls `look` with the offset and the bytes of each piece of a range that is no hole. `look` must not call back.
+    pub fn visit(
+        &self,
+        file: FileId,
+        range: Range<usize>,
+        look: &mut dyn FnMut(usize, &[u8]) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.on(file.disk, |fs| {
+            fs.file(file.inode)?.content().pieces(range).try_for_each(|(at, bytes)| look(at, bytes))
+        })
+    }
+
+    /// Takes the bytes that a program has stored into a mapping. With `is_overdue`, the flusher has written them by now.
+    pub fn store(&self, file: FileKey, offset: usize, bytes: &[u8], is_overdue: bool) -> io::Result<()> {
+        let (disk, inode) = self.0.inode_of(file)?;
+        let has_failed = self.0.mapped_write_fails(file)?;
+
+        self.on(disk, |fs| {
+            fs.edit(inode, |data, seq| data.write_at(seq, offset, bytes))?;
+            if is_overdue && !has_failed {
+                fs.sync(inode, &Scope::Bytes(offset..offset + bytes.len()), fs.seq());
+            }
+            Ok(())
+        })
+    }
+
+    /// Makes the name of a new file or directory durable, and no change of another one: it stands for a part of the image.
+    pub fn make_name_durable(&self, file: FileId) -> io::Result<()> {
+        self.on(file.disk, |fs| {
+            fs.persist_names(Subject::NamesOf(file.inode), fs.seq());
+            Ok(())
+        })
+    }
+
+    /// Begins a sync of these bytes alone.
+    pub fn sync_range_begin(&self, file: FileKey, range: Range<usize>) -> Timed<SyncKey> {
+        self.0.begin_on_file(file, Scope::Bytes(range), true)
+    }
+
+    /// Begins a writeback whose error the next sync of the file reports.
+    pub fn flush_begin(&self, file: FileKey) -> Timed<SyncKey> {
+        self.0.begin_on_file(file, Scope::All, false)
+    }
+
+    /// `fallocate`, with any of the flags `FALLOC_FL_KEEP_SIZE`, `FALLOC_FL_PUNCH_HOLE` and `FALLOC_FL_ZERO_RANGE`.
+    pub fn allocate(&self, file: FileKey, offset: u64, len: u64, how: Allocation) -> Timed<()> {
+        self.0.reshape(file, |fs, inode, free| {
+            let range = byte_range(offset, len)?;
+            if how.reserves {
+                fs.allocate(inode, range.clone(), free)?;
+            }
+            if how.zeroes {
+                fs.punch_hole(inode, range.clone())?;
+            }
+            if how.zeroes && how.reserves {
+                fs.edit(inode, |data, _| data.allocate(range.clone()))?;
+            }
+
+            if how.grows && range.end > fs.file(inode)?.len() {
+                fs.set_len(inode, range.end as u64)?;
+            }
+            Ok(())
+        })
+    }
+}
+
+/// What a `fallocate` does with its range.
+#[derive(Debug, Clone, Copy)]
+pub struct Allocation {
+    /// It has blocks afterwards.
+    pub reserves: bool,
+    /// It reads as zeros afterwards.
+    pub zeroes: bool,
+    /// The file's length covers it afterwards.
+    pub grows: bool,
+}
