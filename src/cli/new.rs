@@ -15,6 +15,9 @@ Examples:
 
 /// The scenario that is copied: it is there to be read.
 const MODEL: &str = "a-first-scenario";
+/// Added to that scenario, which keeps the default of older files.
+const FILESYSTEM: &str =
+    "\n# A power loss undoes what it can on ext4. With `posix`, it undoes all that POSIX allows.\nfilesystem: ext4\n";
 
 /// Create a commented starter scenario: of the cache with its manifests, or of executables.
 #[derive(Debug, clap::Args)]
@@ -62,7 +65,11 @@ fn of_the_cache(name: &str) -> Result<Vec<(String, String)>, String> {
     {
         let path = format!("{FOLDER}/{file}");
         let text = source::builtin(&path).ok_or_else(|| format!("this program was built without {path}"))?;
-        starter.push((path.replace(MODEL, name), String::from_utf8_lossy(text).replace(MODEL, name)));
+        let mut text = String::from_utf8_lossy(text).replace(MODEL, name);
+        if !file.starts_with("manifests/") {
+            text += FILESYSTEM;
+        }
+        starter.push((path.replace(MODEL, name), text));
     }
     Ok(starter)
 }

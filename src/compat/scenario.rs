@@ -27,6 +27,8 @@ const BUGS: &str = "\0planted";
 const AS_WRITTEN: &str = "\0written";
 /// The name of its profile.
 const PROFILE: &str = "\0profile";
+/// The name of its file system.
+const FILESYSTEM: &str = "\0filesystem";
 
 /// A scenario file as written.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,6 +127,7 @@ impl From<Spec> for own::Spec {
             verdict: spec.verdict,
             planted: spec.planted.map(|planted| PlantedBugs(planted.0.into())),
             profile: None,
+            filesystem: None,
         }
     }
 }
@@ -145,6 +148,9 @@ impl<'de> Deserialize<'de> for Spec {
         let spec: own::Spec = crate::erased::deserialize(deserializer)?;
         if spec.profile.is_some() {
             return Err(Error::custom("a `Spec` cannot hold `profile`; read the file with `load`"));
+        }
+        if spec.filesystem.is_some() {
+            return Err(Error::custom("a `Spec` cannot hold `filesystem`; read the file with `load`"));
         }
         Ok(spec.into())
     }
@@ -184,6 +190,7 @@ impl Scenario {
 
         let mut spec = self.spec.own();
         spec.profile = take(PROFILE).and_then(|name| serde_json::from_value(name.into()).ok());
+        spec.filesystem = take(FILESYSTEM).and_then(|name| serde_json::from_value(name.into()).ok());
         spec.planted = spec.planted.or(take(BUGS).and_then(|names| names.parse().ok()).map(PlantedBugs));
         let is_as_written = take(AS_WRITTEN).is_some();
 
@@ -221,6 +228,10 @@ impl From<own::Scenario> for Scenario {
         if let Some(profile) = scenario.spec.profile {
             let name = serde_json::json!(profile);
             files.insert(PROFILE.into(), format!("#{}", name.as_str().unwrap_or_default()));
+        }
+        if let Some(filesystem) = scenario.spec.filesystem {
+            let name = serde_json::json!(filesystem);
+            files.insert(FILESYSTEM.into(), format!("#{}", name.as_str().unwrap_or_default()));
         }
         if let Some(PlantedBugs(bugs)) = scenario.spec.planted
             && single_bug(bugs).is_none()

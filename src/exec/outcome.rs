@@ -4,6 +4,7 @@ use std::fmt::{self, Write};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use stormglass_lab::__private::driver::OnExt4;
 use stormglass_lab::__private::{FailureKind, Findings};
 use stormglass_lab::base::visible;
 use stormglass_lab::session::Answer;
@@ -76,12 +77,14 @@ pub struct Outcome {
     pub(crate) log: Vec<String>,
     pub(crate) booted: bool,
     pub(crate) answer: Answer,
+    /// Of a failure under `posix`, once it has been run again.
+    pub(crate) on_ext4: Option<OnExt4>,
 }
 
 impl Outcome {
     /// Of a run that has no result of its own.
     pub(crate) fn without_run(seed: u64, verdict: Verdict, message: String) -> Self {
-        Self { seed, verdict, message, log: Vec::new(), booted: false, answer: Answer::default() }
+        Self { seed, verdict, message, log: Vec::new(), booted: false, answer: Answer::default(), on_ext4: None }
     }
 
     /// Empty if the run was killed, or never began.
@@ -137,6 +140,9 @@ impl Outcome {
         for line in self.message.lines().skip(1) {
             let _ = writeln!(text, "{line}");
         }
+        if let Some(on_ext4) = &self.on_ext4 {
+            let _ = writeln!(text, "{on_ext4}");
+        }
         if has_trace {
             let _ = writeln!(text, "trace {}", self.trace_hash());
         }
@@ -155,6 +161,9 @@ impl Outcome {
 
         if let Some(summary) = answer.storms.summary() {
             let _ = writeln!(text, "{summary}");
+        }
+        for line in answer.gaps().lines() {
+            let _ = writeln!(text, "{line}");
         }
         for marker in answer.declared.iter().filter(|marker| !answer.reached.contains_key(*marker)) {
             let _ = writeln!(text, "not reached: {marker}");
@@ -178,6 +187,8 @@ impl Outcome {
             "reached": answer.reached,
             "known": answer.known(),
             "warnings": answer.warnings,
+            "calls": answer.gaps(),
+            "on_ext4": self.on_ext4,
             "machine": answer.machine,
             "cuts": answer.cuts,
             "reproduce": reproduce,

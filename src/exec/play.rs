@@ -1,7 +1,7 @@
 //! The phases of a run: boot and setup; clients and faults; recovery and checks.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
@@ -17,7 +17,7 @@ use stormglass_lab::harness::value::Span;
 use stormglass_lab::session::{Answer, MISTAKE, Panic, Session, read_step};
 use stormglass_lab::sim::{Client, mistake};
 
-use crate::scenario::{Program, Scenario, Storm};
+use crate::scenario::{Program, Scenario, Storm, User};
 use crate::worker::{Boot, Order};
 use crate::{Outcome, Verdict};
 
@@ -101,6 +101,7 @@ impl<'s> Play<'s> {
 
         let has_report = boot.alone.as_ref().is_some_and(|outputs| outputs.report.is_some());
         let session = Session::start(Seed(boot_of(boot.seed)), trace, has_report, boot.gives_feedback, show);
+        session.sim.filesystem(boot.scenario.filesystem);
         Self { scenario: &boot.scenario, image, session, log, booted: false }
     }
 
@@ -131,6 +132,10 @@ impl<'s> Play<'s> {
     /// Runs the clients under the faults, and then the checks.
     pub fn run(&mut self, order: &Order) -> Result<(), Panic> {
         catch_unwind(AssertUnwindSafe(|| {
+            if let Some(attempt) = order.ext4_attempt {
+                self.session.attempt_on_ext4(attempt);
+            }
+
             let fixed_steps = order.steps.as_deref().filter(|_| !order.has_storm);
             self.session.reseed(Seed(order.seed), fixed_steps);
             self.kernel().reseed(Seed(order.seed));
@@ -162,6 +167,11 @@ impl<'s> Play<'s> {
                 if program.may_crash {
                     sim.may_crash(host);
                 }
+
+                // A disk comes before those that are mounted within it.
+                for path in BTreeSet::from_iter(program.disks.iter().map(|path| self.image.resolve(path))) {
+                    sim.add_disk(host, &path);
+                }
             }
         }
     }
@@ -179,6 +189,7 @@ impl<'s> Play<'s> {
             Some(storm) if order.has_storm => {
                 self.session.open_with(steps, storm.lasting.map(Span::get));
                 self.session.vary(order.variation.clone().unwrap_or_default());
+                self.session.limit_storm(storm.faults_per_minute, storm.spare_majority);
                 self.start_storm(storm);
             }
             _ if order.steps.is_some() => sim.storm_named(&[], self.scenario.lasting.0),
@@ -218,6 +229,12 @@ impl<'s> Play<'s> {
         let expand = |text: &str| text.replace("$(HOSTNAME)", host).replace("$(NUMBER)", &(index + 1).to_string());
 
         let mut executable = Executable::new(&self.image, program.command.iter().map(|word| expand(word)));
+        match &program.user {
+            Some(User::Number(id)) => executable = executable.user(*id, *id),
+            Some(User::Name(name)) => executable = executable.user_named(name),
+            None => {}
+        }
+
         executable = executable.env("STORMGLASS_SECONDS", scenario.lasting.0.as_secs_f64().to_string());
         for (name, value) in scenario.env.iter().chain(&program.env) {
             executable = executable.env(name, expand(value));
@@ -231,9 +248,6 @@ impl<'s> Play<'s> {
 
         if let Some(directory) = &program.directory {
             executable = executable.current_dir(directory);
-        }
-        if let Some(user) = program.user {
-            executable = executable.user(user, user);
         }
         if let Some(cpus) = program.cpus {
             executable = executable.cpus(cpus);
@@ -286,8 +300,10 @@ impl<'s> Play<'s> {
 
         loop {
             for Started { host, within, .. } in running.extract_if(.., |one| sim.now() - began >= one.within) {
-                let message =
-                    format!("`{host}` {role} does not end\n  it had {within:?} without a fault; see `within`");
+                let message = format!(
+                    "`{host}` {role} does not end\n  it had {within:?} without a fault; see `within`{}",
+                    self.last_lines(host)
+                );
                 self.session.fail_unless_known(FailureKind::Stuck, &message);
             }
 
@@ -296,6 +312,20 @@ impl<'s> Play<'s> {
             }
             self.advance(SLICE, &mut running);
         }
+    }
+
+    /// The last line of a stuck program, and those of the first servers. They tell a lost object from a server that never started.
+    fn last_lines(&self, stuck: &str) -> String {
+        const SERVERS: usize = 5;
+        let servers = self.scenario.servers.iter().flat_map(|program| &program.hosts).map(String::as_str);
+
+        let mut text = String::new();
+        for host in [stuck].into_iter().chain(servers.filter(|host| *host != stuck).take(SERVERS)) {
+            if let Some(line) = self.kernel().output(host).trim_end().lines().next_back() {
+                text += &format!("\n  last line of `{host}`: {}", &line[..line.floor_char_boundary(WIDTH)]);
+            }
+        }
+        text
     }
 
     /// Ends the run. `panic` is how it has failed.
@@ -319,7 +349,7 @@ impl<'s> Play<'s> {
         };
 
         let log = if verdict == Verdict::Pass { Vec::new() } else { self.log.borrow().lines() };
-        Outcome { seed, verdict, message, log, booted: self.booted, answer }
+        Outcome { seed, verdict, message, log, booted: self.booted, answer, on_ext4: None }
     }
 
     /// Written steps must act. A plan that was drawn stands for one seed of many.

@@ -122,6 +122,7 @@ impl Pool {
             steps: self.scenario.steps.clone(),
             has_storm: self.scenario.storm.is_some(),
             variation: None,
+            ext4_attempt: None,
             cuts: self.scenario.cuts.clone(),
         }
     }

@@ -1,16 +1,19 @@
 //! A scenario of executables as a system under test of the driver.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_lab::__private::Findings;
 use stormglass_lab::__private::driver::shell_word;
 use stormglass_lab::__private::driver::{
-    Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, Readme, Run, Start, SystemUnderTest,
+    Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, OnExt4, Readme, Run, Start, SystemUnderTest,
 };
-use stormglass_lab::base::Seed;
+use stormglass_lab::FileSystemKind;
+use stormglass_lab::base::{Seed, lock};
 use stormglass_lab::harness::search::child::Surroundings;
 use stormglass_lab::harness::search::files;
 use stormglass_lab::session::read_step;
@@ -19,17 +22,22 @@ use crate::pool::Pool;
 use crate::worker::Order;
 use crate::{Outcome, Outputs, Record, Scenario, Verdict};
 
+/// So many failures with one signature are run again on ext4.
+const RERUNS: u32 = 3;
+
 /// One scenario, and the workers that run it.
 pub struct Executables {
     pool: Pool,
     /// The name of this program, for commands.
     program: String,
+    /// By signature: how many more failures are run again on ext4.
+    reruns_left: Mutex<BTreeMap<String, u32>>,
 }
 
 impl Executables {
     /// `timeout` is the wall-clock limit of one run.
     pub const fn new(scenario: Scenario, timeout: Duration, program: String) -> Self {
-        Self { pool: Pool::new(scenario, timeout), program }
+        Self { pool: Pool::new(scenario, timeout), program, reruns_left: Mutex::new(BTreeMap::new()) }
     }
 
     pub const fn scenario(&self) -> &Scenario {
@@ -44,7 +52,37 @@ impl Executables {
 
     /// Runs a seed from its boot on, and writes these files.
     pub fn run_alone(&self, input: &Input, outputs: &Outputs) -> Run<Outcome> {
-        judged(self.pool.carry_out(self.order(input), Some(outputs), &Surroundings::default()))
+        let mut outcome = self.pool.carry_out(self.order(input), Some(outputs), &Surroundings::default());
+        outcome.on_ext4 = self.rerun_on_ext4(input, &outcome);
+        judged(outcome)
+    }
+
+    /// Whether a failure under `posix` shows on ext4. None for any other run, and once enough runs with its signature were tried.
+    fn rerun_on_ext4(&self, input: &Input, outcome: &Outcome) -> Option<OnExt4> {
+        let is_finding =
+            [Verdict::SafetyViolation, Verdict::LivenessViolation, Verdict::Crash].contains(&outcome.verdict);
+        if !is_finding || !outcome.booted || self.scenario().filesystem != FileSystemKind::Posix {
+            return None;
+        }
+        if !outcome.answer.has_used_posix() {
+            return Some(OnExt4::Unaffected);
+        }
+
+        let signature = outcome.signature()?;
+        {
+            let mut all = lock(&self.reruns_left);
+            let left = all.entry(signature.clone()).or_insert(RERUNS);
+            *left = left.checked_sub(1)?;
+        }
+
+        let mut scenario = self.scenario().clone();
+        scenario.filesystem = FileSystemKind::Ext4;
+        let pool = Pool::new(scenario, self.pool.timeout);
+
+        Some(OnExt4::find(&signature, |attempt| {
+            let order = Order { ext4_attempt: Some(attempt), ..self.order(input) };
+            judged(pool.carry_out(order, None, &Surroundings::default())).ending
+        }))
     }
 
     /// The plan of a run, as the driver shrinks it.
@@ -83,7 +121,13 @@ impl SystemUnderTest for Executables {
 
     fn run(&self, input: &Input, start: &Start) -> Run<Outcome> {
         let alone = start.is_fresh.then(|| Outputs { trace: start.trace.clone(), ..Outputs::default() });
-        judged(self.pool.carry_out(self.order(input), alone.as_ref(), &start.surroundings()))
+        let mut outcome = self.pool.carry_out(self.order(input), alone.as_ref(), &start.surroundings());
+
+        // A fresh run only repeats another one.
+        if !start.is_fresh {
+            outcome.on_ext4 = self.rerun_on_ext4(input, &outcome);
+        }
+        judged(outcome)
     }
 
     fn can_vary(&self, _: usize) -> bool {

@@ -9,9 +9,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use stormglass_kernel::reports::ALWAYS;
-use stormglass_lab::__private::Findings;
 use stormglass_lab::__private::driver::shell_word;
-use stormglass_lab::__private::driver::{self, Finished};
+use stormglass_lab::__private::driver::{self, Finished, OnExt4};
+use stormglass_lab::__private::{Findings, Gaps};
 use stormglass_lab::base::{Seed, visible};
 use stormglass_lab::harness::report::hunt::{Learning, Report, Section};
 use stormglass_lab::harness::search::failures;
@@ -46,6 +46,10 @@ pub struct Record {
     /// With a corpus: the behaviours that no run before it had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     new: Option<Novelty>,
+    #[serde(default, skip_serializing_if = "Gaps::is_empty")]
+    gaps: Gaps,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    on_ext4: Option<OnExt4>,
 }
 
 impl Record {
@@ -65,6 +69,8 @@ impl Record {
             known: answer.known().clone(),
             unrepeatable: finished.unrepeatable.as_ref().map(|plan| plan.display().to_string()),
             new: finished.new.clone(),
+            gaps: answer.gaps().clone(),
+            on_ext4: outcome.on_ext4.clone(),
         }
     }
 }
@@ -129,6 +135,9 @@ pub struct Totals {
     /// By signature: the runs that had it.
     known: BTreeMap<String, u64>,
     warnings: BTreeSet<String>,
+    gaps: Gaps,
+    /// By signature: the strongest result of any run.
+    on_ext4: BTreeMap<String, OnExt4>,
 }
 
 impl Totals {
@@ -136,6 +145,7 @@ impl Totals {
     pub fn add(&mut self, record: &Record, at: Duration) {
         self.runs += 1;
         self.storms += record.storms;
+        self.gaps.extend(&record.gaps);
         self.warnings.extend(record.warnings.iter().cloned());
         self.learning.runs.extend(record.new.clone().map(|new| (at, new)));
 
@@ -151,6 +161,10 @@ impl Totals {
 
         if let Some(signature) = &record.signature {
             self.failures.entry(signature.clone()).or_insert((record.verdict, 0)).1 += 1;
+        }
+        if let Some((signature, result)) = record.signature.clone().zip(record.on_ext4.clone()) {
+            let known = self.on_ext4.entry(signature).or_insert(OnExt4::Unknown);
+            *known = result.min(known.clone());
         }
         if let Some(plan) = &record.unrepeatable {
             self.problems.push((Verdict::Nondeterministic, format!("{plan} does not fail the same way again")));
@@ -205,6 +219,9 @@ impl Totals {
 
         for (signature, (verdict, runs)) in &self.failures {
             let _ = writeln!(text, "{verdict} in {runs} runs: {signature}");
+            if let Some(on_ext4) = self.on_ext4.get(signature) {
+                let _ = writeln!(text, "  {on_ext4}");
+            }
 
             if let Some(own) = folder.map(|folder| folder.join(signature)).filter(|own| failures::plan(own).exists()) {
                 let _ = writeln!(text, "  {program} run {}", shell_word(&failures::plan(&own).to_string_lossy()));
@@ -235,6 +252,9 @@ impl Totals {
         for (what, count) in &self.counts {
             let _ = writeln!(text, "{what}: {count}");
         }
+        for line in self.gaps.lines() {
+            let _ = writeln!(text, "{line}");
+        }
         for (marker, _) in self.markers.iter().filter(|(_, runs)| **runs == 0) {
             let _ = writeln!(text, "never reached: {marker}");
         }
@@ -258,6 +278,12 @@ impl Totals {
             sections: vec![
                 Section::new("Known bugs", &["SIGNATURE", "RUNS"], rows(&self.known)),
                 Section::new("Faults", &["ALL RUNS"], self.storms.summary().map(|summary| vec![summary])),
+                Section::new(
+                    "File system",
+                    &["SIGNATURE", "RESULT"],
+                    self.on_ext4.iter().map(|(signature, result)| vec![signature.clone(), result.to_string()]),
+                ),
+                Section::new("System calls", &["ALL RUNS"], self.gaps.lines().into_iter().map(|line| vec![line])),
                 Section::new("Counts", &["WHAT", "ALL RUNS"], rows(&self.counts)),
                 Section::new("Markers", &["MARKER", "RUNS THAT REACHED IT"], rows(&self.markers)),
             ],

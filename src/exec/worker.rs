@@ -42,6 +42,8 @@ pub struct Order {
     pub has_storm: bool,
     /// Changes that storm.
     pub variation: Option<Vec<Branch>>,
+    /// Its number, if it is an attempt to repeat a failure on ext4.
+    pub ext4_attempt: Option<u64>,
     pub cuts: Vec<u64>,
 }
 

@@ -12,6 +12,7 @@ use tempfile::TempDir;
 use crate::cli::{program, text};
 
 mod hunts;
+mod servers;
 mod steps;
 
 const LOG: &str = include_str!("executables/log.yaml");
@@ -148,6 +149,11 @@ fn bad_input_is_refused_with_its_place() {
         ("", "", " --known missing.yaml", "cannot read missing.yaml"),
         ("", "", " --timeout soon", "--timeout"),
         ("for: 30s", "for: 30s\nallow_unsupported: [inotify]", "", "no system call"),
+        ("for: 30s", "for: 30s\nfilesystem: zfs", "", "ext4"),
+        ("freeze]}", "freeze], spare_majority: true}", "", "three servers"),
+        ("freeze]}", "freeze], faults_per_minute: 0}", "", "1 to 6000"),
+        ("/server.sh]}", "/server.sh], disks: [/a, /a/]}", "", "already"),
+        ("/server.sh]}", "/server.sh], user: 'a:b'}", "", "no user name"),
         ("[sh, /server.sh]", "sh", "", "expected a list"),
         ("", "", " --trace s.yaml", "is a scenario"),
         ("", "", " --trace /dev/full", "cannot write the trace"),

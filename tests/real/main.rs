@@ -2,12 +2,14 @@
 //!
 //! ```sh
 //! cargo test --test real mount::              # needs FUSE; `.ci/run` runs it
+//! cargo test --test real ext4::               # needs root, loop devices and mkfs.ext4; `.ci/nightly ext4` runs it
 //! .ci/servers cargo test --test real stores:: # needs MinIO and Apache; `.ci/nightly real` runs it
 //! .ci/nightly upgrade                         # builds the last release, and runs `upgrade::` with it
 //! ```
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
+mod ext4;
 mod mount;
 mod stores;
 #[path = "../it/stores/table.rs"]

@@ -103,6 +103,10 @@ fn go(
         Err(why) => return unrun(scenario, seed, engine, why.to_string()),
     };
     let lab = Lab::of(seed, world);
+    if spec.filesystem == Some(crate::world::disk::FileSystemKind::Ext4) {
+        lab.disks.behave_as_ext4();
+    }
+
     let _log = WorldLog::install(LevelFilter::INFO);
     #[expect(clippy::needless_match, reason = "the match shortens the lifetime of the prompt")]
     let prompt: Option<&mut dyn Prompt> = match prompt {

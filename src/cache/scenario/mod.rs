@@ -90,6 +90,7 @@ use self::profile::Profile;
 use crate::base::Seed;
 use crate::cache::scenario::control::Component;
 use crate::kube::fluid::api::{DatasetSpec, Manifest};
+use crate::world::disk::FileSystemKind;
 
 /// A scenario file as written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -103,6 +104,9 @@ pub struct Spec {
     /// The upstream release that the cache behaves like. Default: our own cache.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<Profile>,
+    /// Decides what a power loss can undo. Default: `posix`, and `ext4` with `--upstream`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filesystem: Option<FileSystemKind>,
     /// The nodes of the Kubernetes cluster, by name. Each runs one fuse client, and at most one worker.
     pub nodes: Vec<String>,
     /// The Kubernetes objects that the cluster is formed from.

@@ -5,11 +5,12 @@ use serde_json::{Map, Value, json};
 use super::{Limits, Parameters, Spec, Workload};
 
 /// The keys in the order in which people write them.
-const ORDER: [&str; 17] = [
+const ORDER: [&str; 18] = [
     "name",
     "about",
     "profile",
     "nodes",
+    "filesystem",
     "kubernetes",
     "manifests",
     "tachyon",

@@ -13,6 +13,7 @@ use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
+use stormglass_lab::FileSystemKind;
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::session::{Answer, Machine, read_step};
 
@@ -37,13 +38,16 @@ pub struct Scenario {
     pub seed: Option<u64>,
     /// The files that every host starts with.
     image: Sources,
+    /// Decides what a power loss can undo. Default: posix.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) filesystem: FileSystemKind,
     /// Text files that are added to the image, by path.
     #[serde(default, skip_serializing_if = "is_default")]
     files: BTreeMap<String, Text>,
     /// The environment of every program.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) env: BTreeMap<String, String>,
-    /// Unsupported system calls that return an error and do not end the run.
+    /// System calls whose unsupported uses return an error, where they would end the run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) allow_unsupported: Vec<String>,
     /// The programs under test. Faults hit their hosts, and they restart after each.
@@ -90,6 +94,13 @@ pub(crate) enum Text {
     From { from: PathBuf },
 }
 
+#[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "`user` is a name or a number")]
+pub(crate) enum User {
+    Number(u32),
+    Name(String),
+}
+
 /// One command on some hosts.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -108,9 +119,12 @@ pub(crate) struct Program {
     /// The working directory.
     #[serde(default, skip_serializing_if = "is_default")]
     pub directory: Option<String>,
-    /// The number of its user and group.
+    /// The mount points of more disks of the server's host.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub user: Option<u32>,
+    pub disks: Vec<String>,
+    /// The name of its user, or the number of its user and group.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub user: Option<User>,
     /// The processors that it sees.
     #[serde(default, skip_serializing_if = "is_default")]
     pub cpus: Option<u32>,
@@ -144,6 +158,12 @@ pub(crate) struct Storm {
     /// The length of the period for which faults are drawn. Default: until the end of the scenario's `for`.
     #[serde(default, rename = "for", skip_serializing_if = "is_default")]
     pub lasting: Option<Span>,
+    /// How many faults are drawn for each minute. Default: the seed decides.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub faults_per_minute: Option<u32>,
+    /// Whether the faults hit only a minority of the servers, which the seed picks.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spare_majority: bool,
 }
 
 /// The key alone asks for a storm too.

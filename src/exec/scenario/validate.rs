@@ -13,6 +13,8 @@ use super::steps::{wait_of, waited};
 use super::{Program, Scenario};
 
 const MOST_HOSTS: usize = 100;
+const MOST_DISKS: usize = 32;
+const MOST_FAULTS: u64 = 100_000;
 const LONGEST: Duration = Duration::from_secs(24 * 3600);
 
 fn require(condition: bool, why: &str) -> Result<(), String> {
@@ -68,6 +70,14 @@ impl Scenario {
         let left = self.lasting.0.saturating_sub(opening);
         require(!left.is_zero(), "the waits of `steps` leave it no time; raise the scenario's `for`")?;
 
+        if let Some(rate) = storm.faults_per_minute {
+            require((1..=6000).contains(&rate), "`faults_per_minute` is 1 to 6000")?;
+            let faults = (storm.lasting.map_or(left, |own| own.0.min(left)) * rate).as_secs() / 60;
+            require(faults <= MOST_FAULTS, &format!("it has at most {MOST_FAULTS} faults; lower `faults_per_minute`"))?;
+        }
+        let servers: usize = self.servers.iter().map(|program| program.hosts.len()).sum();
+        require(!storm.spare_majority || servers >= 3, "`spare_majority` needs three servers or more")?;
+
         let fits = storm.lasting.is_none_or(|lasting| !lasting.0.is_zero() && lasting.0 <= left);
         require(fits, "its `for` must be positive, and end within the scenario's `for`")
     }
@@ -88,6 +98,13 @@ impl Scenario {
         require(program.within.is_none() || !is_server, "a server does not end, so it has no `within`")?;
         require(program.within.is_none_or(|time| time.0 <= LONGEST), "`within` is at most 24h")?;
 
+        require(program.disks.is_empty() || is_server, "only servers have `disks`")?;
+        require(program.disks.len() <= MOST_DISKS, &format!("a host has at most {MOST_DISKS} `disks`"))?;
+
+        let mut mounts = BTreeSet::from(["/".to_owned()]);
+        for path in &program.disks {
+            require(mounts.insert(absolute(path)?), &format!("`disks`: the host has a disk at {path:?} already"))?;
+        }
         for path in program.files.keys().chain(&program.directory) {
             absolute(path)?;
         }

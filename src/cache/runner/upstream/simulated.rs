@@ -80,9 +80,7 @@ impl Launcher {
     pub fn program(&self, role: Role, own: Properties) -> Executable {
         let program = Executable::new(&self.image, self.commands.of(role, "/tmp", own)).spin_limit(SPIN_LIMIT);
         // A Ratis leader can spin while a follower does not answer.
-        let program = program.throttle_busy_loops();
-        // Ratis syncs no directory. It relies on a file system such as ext4, where the sync of a file commits earlier renames too.
-        program.dirsync()
+        program.throttle_busy_loops()
     }
 
     /// Computing takes no simulated time, so a JVM would start and serve at once.
@@ -139,7 +137,8 @@ pub fn run(
     session.cut(cuts);
     let sim = &session.sim;
     // A lone master never syncs its journal, and relies on appends that stay in order.
-    sim.lab().disks.behave_as_ext4();
+    // Ratis syncs no directory. It relies on a file system such as ext4, where the sync of a file commits earlier renames too.
+    sim.filesystem(scenario.spec.filesystem.unwrap_or(crate::world::disk::FileSystemKind::Ext4));
     let clients = scenario.hosts().into_iter().find(|host| host.role == Role::Fuse).map(|host| host.name);
     let (clients, store) = (clients.unwrap_or_default(), store(sim, scenario)?);
     let (machines, pods) = match scenario.spec.kubernetes {
