@@ -15,13 +15,6 @@ files:
     ssl = no
     disable_plaintext_auth = no
     mail_location = maildir:~/Maildir
-    # The simulated Linux has no chroot.
-    service anvil {
-      chroot =
-    }
-    service imap-login {
-      chroot =
-    }
     passdb {
       driver = static
       args = password=example
