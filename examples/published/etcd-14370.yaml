@@ -8,6 +8,7 @@ image:
   copy: {/usr/bin/etcd: ../../target/etcd-3.4.16/bin/etcd}
   packages:
     python3: [/usr/bin/python3, /usr/lib/python3.*]
+filesystem: ext4
 files:
   /client/workload.py: {from: ../executables/workload.py}
   /client/main.py: {from: ../executables/etcd_client.py}

@@ -180,6 +180,7 @@ fn run_both(calls: &[(&'static str, Call)]) -> (State, FileSystem) {
 }
 
 #[test]
+#[expect(clippy::disallowed_macros, reason = "the manual quotes the count")]
 fn a_power_loss_leaves_what_it_leaves_on_real_ext4() {
     let mut wrong = Vec::new();
     let mut equal = 0;

@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::time::Duration;
 
-use stormglass_guest::{self as guest, Sim, seeds};
+use stormglass_guest::{self as guest, FileSystemKind, Sim, seeds};
 
 const SEC: Duration = Duration::from_secs(1);
 
@@ -21,6 +21,7 @@ fn kill_during_creation<S>(sim: &Sim, open: impl Fn() -> S + Send + Sync + 'stat
 
 /// Ends without a clean shutdown, loses power, and reads.
 fn across_a_power_loss<S: 'static>(sim: &Sim, write: fn() -> S, read: fn() -> S) {
+    sim.filesystem(FileSystemKind::Ext4);
     guest::host(sim, "db", std::thread::park);
     guest::run_on(sim, "db", move || std::mem::forget(write()));
     sim.power_loss("db").end();
@@ -87,6 +88,7 @@ fn jammdb_loses_an_earlier_commit() {
         change.commit().unwrap();
     }
     seeds(0..100).catch(|sim| {
+        sim.filesystem(FileSystemKind::Ext4);
         guest::host(sim, "db", || {
             if !std::fs::exists("/db").unwrap() {
                 let start = std::time::Instant::now();

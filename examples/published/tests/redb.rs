@@ -45,7 +45,10 @@ fn in_a_storm(sim: &Sim, main: fn() -> Result<(), Box<dyn std::error::Error>>) {
 
 #[test]
 fn redb_3_1_3_does_not_open() {
-    seeds(0..300).shrink_for(Duration::from_secs(10)).catch(|sim| in_a_storm(sim, writer!(redb_3)));
+    seeds(0..300).shrink_for(Duration::from_secs(10)).catch(|sim| {
+        sim.filesystem(guest::FileSystemKind::Ext4);
+        in_a_storm(sim, writer!(redb_3));
+    });
 }
 
 #[test]
