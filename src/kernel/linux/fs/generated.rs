@@ -158,7 +158,12 @@ impl Process {
     }
 
     pub(super) fn usual(&self, path: &str) -> Option<Node> {
-        self.in_table(USUAL, path).filter(|_| self.settings.image.is_some())
+        self.settings.image.as_ref()?;
+        let node = self.in_table(USUAL, path)?;
+
+        // A link would lead away from the mounts below it, such as the service account in `/var/run`.
+        let has_mounts = self.container.names_in(path).next().is_some();
+        Some(if has_mounts { self.node_of(path, &Entry::directory()) } else { node })
     }
 
     pub(super) fn generated(&self, path: &str) -> Option<Node> {
