@@ -62,3 +62,23 @@ fn a_mistyped_name_gets_a_suggestion() {
         assert!(text(&output.stderr).contains(meant), "{}", text(&output.stderr));
     }
 }
+
+#[cfg_attr(feature = "all-tests", test)]
+#[expect(clippy::disallowed_methods, reason = "a user's own file")]
+fn a_loss_under_posix_is_run_again_on_ext4() {
+    let folder = folder();
+    std::os::unix::fs::symlink(std::fs::canonicalize("scenarios/manifests").unwrap(), folder.path().join("manifests"))
+        .unwrap();
+
+    let planted = std::fs::read_to_string("scenarios/planted/planted-ack-before-durable.yaml").unwrap();
+    let undeclared: Vec<&str> = planted.lines().take_while(|line| !line.starts_with("verdict:")).collect();
+    std::fs::write(
+        folder.path().join("planted-ack-before-durable.yaml"),
+        undeclared.join("\n").replace("../manifests", "manifests"),
+    )
+    .unwrap();
+
+    let run =
+        stormglass(&folder, &["run", "./planted-ack-before-durable.yaml", "--plant", "ack-before-durable", "--quiet"]);
+    assert!(text(&run.stdout).contains("on ext4: it shows too"), "{run:?}");
+}

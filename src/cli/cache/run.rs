@@ -8,6 +8,7 @@ use crate::base::Seed;
 use crate::cache::oracle::Verdict;
 use crate::cache::outcome::Outcome;
 use crate::cache::outcome::progress::{self, Progress, Silent};
+use crate::cache::outcome::signature::signature;
 use crate::cache::outcome::totals::Totals;
 use crate::cache::report::brief::brief;
 use crate::cache::report::page::{self, Film};
@@ -24,11 +25,12 @@ use crate::command_line::progress::Lines;
 use crate::command_line::run::{Args, Format, TraceFormat, can_run, guarded, read_variation, trace_file};
 use crate::command_line::system::Ended;
 use crate::command_line::{BAD_INPUT, os, scenario, upstream};
-use crate::driver::{Folders, Input};
+use crate::driver::{Folders, Input, OnExt4};
 use crate::harness::search::files;
 use crate::harness::variation::Branch;
 use crate::trace::perfetto::perfetto;
 use crate::trace::written::Both;
+use crate::world::disk::FileSystemKind;
 use crate::world::engine::EngineKind;
 
 /// Runs; gives the exit code.
@@ -71,7 +73,7 @@ fn one(scenario: &Scenario, args: &Args) -> Ended {
     let film = args.report.is_some().then(Film::default);
     let Ok(trace) = open_trace(args, film.as_ref()) else { return Ok(BAD_INPUT) };
     let outcome = carry_out(scenario, Options { seed, engine: args.engine, trace }, film.clone(), args)?;
-    let outcome = FailOn::apply(args.fail_on, outcome);
+    let mut outcome = FailOn::apply(args.fail_on, outcome);
 
     if let (Some(path), Some(film)) = (&args.report, film)
         && let Err(error) = files::write(path, &page::page(film, &outcome, &os::program()))
@@ -87,8 +89,39 @@ fn one(scenario: &Scenario, args: &Args) -> Ended {
         }
     }
 
+    // The runs of a sweep, a hunt and a shrinker print JSON, and must not take twice as long.
+    if args.format == Format::Text
+        && let Some(on_ext4) = rerun_on_ext4(scenario, &outcome)
+    {
+        outcome.notes.push(on_ext4.to_string());
+    }
+
     print(&outcome, args);
     Ok(outcome.verdict.exit_code())
+}
+
+/// Whether a failure under `posix` shows on ext4. None if the run has not failed, or the file system had no part in it.
+fn rerun_on_ext4(scenario: &Scenario, outcome: &Outcome) -> Option<OnExt4> {
+    let is_simulated = scenario.upstream.is_none() && outcome.engine != EngineKind::Live;
+    let is_posix = scenario.spec.filesystem != Some(FileSystemKind::Ext4);
+    let can_lose_changes =
+        outcome.faults.iter().any(|own| ["power_loss", "snapshot_volumes"].iter().any(|kind| own.fault.contains(kind)));
+    if !is_simulated || !is_posix || !can_lose_changes || outcome.violations.is_empty() || outcome.as_declared() {
+        return None;
+    }
+    let wanted = signature(outcome)?;
+
+    let mut scenario = scenario.clone();
+    scenario.spec.filesystem = Some(FileSystemKind::Ext4);
+    let trial = Trial { scenario: &scenario, engine: outcome.engine, seed: outcome.seed };
+    let options = Options { seed: trial.seed, engine: trial.engine, trace: None };
+    let again = guarded(&trial, || runner::run(&scenario, options, &mut Silent));
+
+    Some(match signature(&again) {
+        Some(signature) if signature == wanted => OnExt4::Shows,
+        Some(signature) => OnExt4::FailsOtherwise { signature },
+        None => OnExt4::NotSeen { runs: 1 },
+    })
 }
 
 /// Where the trace goes: to its file, and to the film of the report. Prints why it cannot.
