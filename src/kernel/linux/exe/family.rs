@@ -35,6 +35,8 @@ pub struct Family {
     group: Cell<u32>,
     session: Cell<u32>,
     parent_death_signal: Cell<i32>,
+    /// What its parent gets at its end; 0 for no signal.
+    exit_signal: Cell<i32>,
     is_stopped: Cell<bool>,
     /// A stop or a continuation that no wait has told yet.
     change: Cell<Option<Info>>,
@@ -96,6 +98,7 @@ impl Process {
         }
         let init = root.filter(|root| root.pid == 1 && !root.has_ended());
         for child in own.children.take() {
+            child.family().exit_signal.set(libc::SIGCHLD);
             child.family().parent.replace(init.as_ref().map(Rc::downgrade).unwrap_or_default());
             init.iter().for_each(|init| init.family().children.borrow_mut().push(child.clone()));
             if child.has_ended() {
@@ -113,7 +116,7 @@ impl Process {
             parent.family().children.borrow_mut().retain(|child| child.id != self.id);
         }
         parent.exe().signals.changes.wake();
-        parent.raise(None, self.exit_info());
+        parent.raise(None, Info { signal: self.family().exit_signal.get(), ..self.exit_info() });
     }
 
     /// Stops the process, or lets it continue, because of this signal.
@@ -198,6 +201,7 @@ impl Process {
             new.id.set(self.next_pid());
             self.clone()
         } else {
+            require(flags.int() & libc::CSIGNAL <= 64, libc::EINVAL)?;
             if has(NAMESPACES) {
                 return Err(Absent("a namespace", libc::EPERM));
             }
@@ -209,6 +213,7 @@ impl Process {
                 if has(libc::CLONE_VM) { self.memory() } else { Rc::new(self.on_machine(self.memory().fork())?) };
             let child = self.kernel.new_process(self.settings.clone(), Some(self));
             child.memory.replace(memory);
+            child.family().exit_signal.set(flags.int() & libc::CSIGNAL);
             (new.stack, new.frames) = (thread.stack.clone(), thread.frames.clone());
             new.id.set(child.pid);
 
@@ -265,6 +270,7 @@ impl Process {
         others.values().filter(|other| !Rc::ptr_eq(other, thread)).for_each(|other| other.abort(self));
         thread.id.set(self.pid);
         drop((thread.stack.take(), thread.frames.take(), thread.clear_at_exit.take()));
+        exe.family.exit_signal.set(libc::SIGCHLD);
         exe.signals.reset_handlers();
         exe.timers.clear(self, |id| id >= 0);
         self.close_if(|_, on_exec| on_exec);
