@@ -1,5 +1,5 @@
 name: postgres
-about: PostgreSQL with a synchronous standby keeps every acknowledged insert. With `fsync = off` it does not.
+about: PostgreSQL with a synchronous standby keeps every acknowledged insert. With `fsync = off` it does not survive a power loss.
 
 image:
   packages: [postgresql-15, python3-psycopg2]
