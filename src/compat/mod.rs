@@ -8,6 +8,7 @@
 //! | `cli`, `hunt`, `oracle`, `report`, `sim` | the released paths, and their functions that take released types |
 //! | `fault`, `step`, `scenario`, `violation`, `judgement`, `outcome`, `progress`, `prompt`, `shell`, `story` | the released types |
 //! | `marked_findings` | how a later finding travels in a released violation, and in JSON |
+//! | `plan_keys` | how the later keys of a plan travel in a released spec |
 //! | `methods` | released methods of the cache's own types |
 //! | `check`, `fault_kind` | released code that the program has no use for |
 
@@ -26,6 +27,7 @@ mod judgement;
 mod marked_findings;
 mod methods;
 mod outcome;
+mod plan_keys;
 mod progress;
 mod prompt;
 mod scenario;

@@ -11,6 +11,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::convert_all;
+use super::plan_keys::PlanKeys;
 use super::step::Step;
 use crate::base::Seed;
 use crate::base::planted::{Bug, Bugs};
@@ -74,18 +75,24 @@ impl Spec {
 
     /// The files that it names, relative to its own.
     pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let inline_files = PlanKeys::find_in(&self.manifests).inline_files;
         let manifests = self.manifests.iter_mut().filter_map(|source| match source {
             ManifestSource::File(name) => Some(name),
             ManifestSource::Inline(_) => None,
         });
         let more = self.kubernetes.iter_mut().flat_map(|kubernetes| &mut kubernetes.files);
         let transcripts = self.workload.final_checks.iter_mut().flat_map(|check| &mut check.files);
-        manifests.chain(more).chain(transcripts).chain(self.tachyon.iter_mut().map(|tachyon| &mut tachyon.env))
+        let all =
+            manifests.chain(more).chain(transcripts).chain(self.tachyon.iter_mut().map(|tachyon| &mut tachyon.env));
+        all.filter(move |name| !inline_files.contains_key(*name))
     }
 }
 
 impl From<own::Spec> for Spec {
-    fn from(spec: own::Spec) -> Self {
+    fn from(mut spec: own::Spec) -> Self {
+        PlanKeys { inline_files: spec.inline_files, upgrade: spec.upgrade, usage: spec.usage }
+            .add_to(&mut spec.manifests);
+
         Self {
             name: spec.name,
             about: spec.about,
@@ -108,7 +115,9 @@ impl From<own::Spec> for Spec {
 }
 
 impl From<Spec> for own::Spec {
-    fn from(spec: Spec) -> Self {
+    fn from(mut spec: Spec) -> Self {
+        let PlanKeys { inline_files, upgrade, usage } = PlanKeys::take_from(&mut spec.manifests);
+
         Self {
             name: spec.name,
             about: spec.about,
@@ -126,6 +135,9 @@ impl From<Spec> for own::Spec {
             limits: spec.limits,
             verdict: spec.verdict,
             planted: spec.planted.map(|planted| PlantedBugs(planted.0.into())),
+            inline_files,
+            upgrade,
+            usage,
             profile: None,
             filesystem: None,
             // These act only with `--upstream`, which the library does not have.

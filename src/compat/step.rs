@@ -90,15 +90,24 @@ impl From<Step> for own::Step {
     }
 }
 
+/// The released `says` carries the later fields behind this character, which no line of a trace has.
+const LATER_FIELDS: char = '\0';
+
 impl From<own::Moment> for Moment {
-    fn from(own::Moment { says, on, within, then }: own::Moment) -> Self {
+    fn from(own::Moment { mut says, nth, after, on, within, then }: own::Moment) -> Self {
+        if nth.is_some() || after.is_some() {
+            says = format!("{says}{LATER_FIELDS}{}", serde_json::json!([nth, after]));
+        }
         Self { says, on, within, then: then.map(|fault| Box::new((*fault).into())) }
     }
 }
 
 impl From<Moment> for own::Moment {
     fn from(Moment { says, on, within, then }: Moment) -> Self {
-        Self { says, on, within, then: then.map(|fault| Box::new((*fault).into())) }
+        let (says, later) = says.rsplit_once(LATER_FIELDS).unwrap_or((&says, ""));
+        let (nth, after) = serde_json::from_str(later).unwrap_or_default();
+
+        Self { says: says.into(), nth, after, on, within, then: then.map(|fault| Box::new((*fault).into())) }
     }
 }
 

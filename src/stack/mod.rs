@@ -12,9 +12,12 @@ pub mod master;
 #[doc(hidden)]
 pub mod imitation;
 pub mod observe;
+#[doc(hidden)]
+pub mod old_release;
 mod path_locks;
 #[doc(hidden)]
 pub mod reserve;
+mod stages;
 pub mod ufs;
 pub mod wire;
 pub mod worker;

@@ -11,15 +11,16 @@ use std::time::Duration;
 use super::copies::store_differs;
 use super::deadlines::{AFTERMATH, IN_FLIGHT, REACTION, RESPONSE, SHORT};
 use super::evidence::{ImportKind, Run};
-use super::fault_ledger::{Effect, Entry, Layer, before};
+use super::fault_ledger::{Cause, Effect, Entry, Layer, before};
 use super::model::within;
 use super::tally::Tally;
-use super::{Call, Core, Operation, Outcome, Reason, Violation};
+use super::{Answer, Call, Core, Operation, Outcome, Reason, Violation};
 use crate::base::{HostId, SimTime};
+use crate::cache::outcome::outage::is_answer;
 use crate::stack::fuse::Errno;
 use crate::stack::wire::{BlockId, InodeId};
 
-/// A step of a workload that failed, other than with an answer of the namespace such as `ENOENT`.
+/// A step of a workload that failed.
 #[derive(Debug, Clone)]
 pub(crate) struct ClientError {
     pub client: u32,
@@ -27,6 +28,19 @@ pub(crate) struct ClientError {
     pub errno: Errno,
     pub from: SimTime,
     pub until: SimTime,
+    /// For how long of that time it only kept a file open.
+    pub idle: Duration,
+}
+
+impl ClientError {
+    fn waited(&self) -> Duration {
+        self.until.since(self.from).saturating_sub(self.idle)
+    }
+
+    /// Whether it says that something did not answer or could not be read. That is all that most faults can cause.
+    fn is_outage(&self) -> bool {
+        matches!(self.errno, Errno::EIO | Errno::EAGAIN)
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -40,8 +54,10 @@ pub(crate) struct ClientErrors {
     pub file_size: u64,
     /// The workers' heartbeat interval, at which they hear of blocks to free.
     pub heartbeat: Duration,
-    /// The hosts of the under-stores.
-    pub stores: Vec<HostId>,
+    /// The host of each mount's under-store, and the mount point.
+    pub stores: Vec<(HostId, String)>,
+    /// The faults that only delay a store's answers.
+    pub slow_stores: Vec<Cause>,
     /// When the storm made the cache slow without a fault: by its disk latency, or by a command that moves the leadership.
     pub slowed: Vec<RangeInclusive<SimTime>>,
     /// For each block that later versions of its file share, those versions.
@@ -58,10 +74,18 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         let before = &fewest[..fewest.partition_point(|(at, _)| *at <= error.until)];
         before.last().is_some_and(|(_, files)| errors.fill(*files)) || may_be_full(run, errors, error)
     };
+    let mut by_client = BTreeMap::<u32, Vec<&Operation>>::new();
+    for op in &run.record.history {
+        by_client.entry(op.client).or_default().push(op);
+    }
+
     for error in &errors.all {
         let during = |op: &&Operation| op.invoked <= error.until && op.returned().is_none_or(|at| at >= error.from);
-        let own: Vec<&Operation> =
-            run.record.history.iter().filter(during).filter(|op| op.client == error.client).collect();
+        let own: Vec<&Operation> = by_client.get(&error.client).into_iter().flatten().copied().filter(during).collect();
+        if follows_from_the_namespace(error, &own) {
+            continue;
+        }
+
         let concurrent = |op: &Operation| op.acked_change() && op.returned() >= Some(error.from);
         // A request that its client gave up on can still be on its way.
         let delayed = |op: &Operation| {
@@ -91,10 +115,46 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     tally
 }
 
+/// Whether the error passes on what the masters have answered, which S1 checks.
+fn follows_from_the_namespace(error: &ClientError, own: &[&Operation]) -> bool {
+    // It knows what each of its names is, and expects no refusal.
+    if !is_answer(error.errno) || error.program == "edits" {
+        return false;
+    }
+
+    // A mount derives these from attributes or from the paths themselves.
+    let is_derived = matches!(
+        error.errno,
+        Errno::EISDIR | Errno::ENOTDIR | Errno::EINVAL | Errno::EXDEV | Errno::EBUSY | Errno::EOPNOTSUPP
+    );
+    is_derived || own.iter().any(|op| matches!(op.answer(), Some(Answer::Refused(_))))
+}
+
+/// Whether a fault of a disk or a store can fail this step with this error, before the client's timeout.
+fn fails_at_once(run: Run<'_>, errors: &ClientErrors, entry: &Entry, error: &ClientError, own: &[&Operation]) -> bool {
+    let Effect::Blocked { layer, member, host } = &entry.effect else { return false };
+
+    let can_cause = match entry.cause.step.split(' ').next() {
+        Some("disk_stall") => false,
+        Some("disk_full") => error.is_outage() || error.errno == Errno::ENOSPC,
+        Some("disk_read_only") => error.is_outage() || error.errno == Errno::EROFS,
+        _ => error.is_outage() && !errors.slow_stores.contains(&entry.cause),
+    };
+    let uses = |(store, point): &(HostId, String)| store == host && own.iter().any(|op| within(op.call.path(), point));
+
+    can_cause
+        && match layer {
+            Layer::Service => errors.stores.iter().any(uses),
+            // Clients retry through a master's failure. On Kubernetes its disk is the node's, which workers use too.
+            Layer::Disk => run.cluster.is_some() || !run.evidence.masters.contains(member),
+            _ => false,
+        }
+}
+
 /// Whether the client timed out while the masters were late with a leader.
 fn follows_from(violation: &Violation, errors: &ClientErrors, error: &ClientError) -> bool {
     let &Violation::NoLeader { since, waited, .. } = violation else { return false };
-    error.until.since(error.from) >= errors.timeout && since <= error.until && error.from <= since + waited
+    error.waited() >= errors.timeout && since <= error.until && error.from <= since + waited
 }
 
 /// Whether such a delete or rename, by another step and until the error, took a file that the step used.
@@ -183,7 +243,7 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     let used = |file| {
         own.iter().any(|op| match (&op.call, op.answer()) {
             (Call::Read { file: own, .. } | Call::Complete { file: own, .. }, _) => *own == file,
-            (_, Some(super::Answer::Info(seen))) => seen.id == file,
+            (_, Some(Answer::Info(seen))) => seen.id == file,
             _ => false,
         })
     };
@@ -191,24 +251,21 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
         used(block.file()) || errors.shared.get(block).is_some_and(|versions| versions.iter().copied().any(used))
     };
     let lost = |entry: &Entry| matches!(&entry.effect, Effect::BlocksDestroyed(blocks) | Effect::BlocksStranded(blocks) if blocks.iter().any(needed));
-    if ledger.during(SimTime::ZERO, until).any(lost) {
+    let is_unreadable = error.is_outage() || error.errno == Errno::ESTALE;
+    if is_unreadable && ledger.during(SimTime::ZERO, until).any(lost) {
         return Some(Reason::CopiesDestroyed);
     }
     // A write-through `close` waits less long for its blocks, on a master's clock that may run 10 % fast.
     let undelivered = own.last().is_some_and(|op| {
         matches!(&op.outcome, Outcome::Unknown { returned, error, .. } if error.contains("no worker has a block") && returned.since(op.invoked) >= IN_FLIGHT * 9 / 10)
     });
-    let timed_out = (until.since(from) >= errors.timeout || undelivered)
+    let timed_out = error.is_outage()
+        && (error.waited() >= errors.timeout || undelivered)
         && (stalled(run, errors, from, until) || ledger.blocked(before(from, lingers(run)), until).is_some());
     let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
     let fails = |entry: &Entry| match &entry.effect {
-        Effect::Blocked { layer: Layer::Service, host, .. } => errors.stores.contains(host),
-        // Clients retry through a master's failure. On Kubernetes its disk is the node's, which workers use too.
-        Effect::Blocked { layer: Layer::Disk, member, .. } => {
-            run.cluster.is_some() || !run.evidence.masters.contains(member)
-        }
-        Effect::ObjectReplaced(url) => own.iter().any(|op| named(url, op)),
-        _ => false,
+        Effect::ObjectReplaced(url) => is_unreadable && own.iter().any(|op| named(url, op)),
+        _ => fails_at_once(run, errors, entry, error, own),
     };
     if timed_out || ledger.during(before(from, RESPONSE), until).any(fails) {
         return Some(Reason::Blocked);
@@ -217,10 +274,10 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     let outdated = |read: &Operation| {
         let Call::Read { file, .. } = read.call else { return false };
         let mut later = own.iter().filter(|op| op.invoked >= read.invoked && op.call.path() == read.call.path());
-        later.any(|op| matches!(op.answer(), Some(super::Answer::Info(seen)) if seen.id != file))
+        later.any(|op| matches!(op.answer(), Some(Answer::Info(seen)) if seen.id != file))
     };
     let replaced = |entry: &Entry| matches!(&entry.effect, Effect::ObjectReplaced(url) if own.iter().any(|op| named(url, op) && outdated(op)));
-    if ledger.during(SimTime::ZERO, until).any(replaced) {
+    if is_unreadable && ledger.during(SimTime::ZERO, until).any(replaced) {
         return Some(Reason::Blocked);
     }
     // The file is of an earlier cluster incarnation, whose workers may have freed it.
@@ -239,7 +296,9 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
         (Call::Rename { to, .. }, None) if error.errno == Errno::ENOTEMPTY => Some(to),
         _ => None,
     });
-    if occupied.is_some() && run.lives.iter().any(|life| *life <= until) {
+    // The model of `edits` does not survive a restore.
+    let has_old_model = error.program == "edits" && is_answer(error.errno);
+    if (occupied.is_some() || has_old_model) && run.lives.iter().any(|life| *life <= until) {
         return Some(Reason::OlderState);
     }
     own.iter()

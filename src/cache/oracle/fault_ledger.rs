@@ -121,6 +121,20 @@ impl FaultLedger {
         })
     }
 
+    /// Whether anything destroyed a copy of a block, rolled the journals back, or destroyed those of half of the `masters`.
+    pub fn excuses_a_loss(&self, masters: usize) -> bool {
+        let mut journals = BTreeSet::new();
+        for entry in &self.entries {
+            match &entry.effect {
+                Effect::BlocksDestroyed(blocks) | Effect::BlocksStranded(blocks) if !blocks.is_empty() => return true,
+                Effect::RolledBack(_) => return true,
+                Effect::JournalDestroyed(master) => journals.insert(master),
+                _ => continue,
+            };
+        }
+        journals.len() * 2 >= masters
+    }
+
     /// When the last controller back-off ends.
     pub fn backoff_end(&self) -> SimTime {
         let timers = self.entries.iter().filter(|entry| entry.effect == Effect::Backoff);

@@ -18,7 +18,7 @@
 //! | S13 secrets are not exposed | Fluid's `encryptOptions` | [`secrets`] |
 //! | S14 workload invariants hold | FoundationDB's Cycle workload | [`programs`] |
 //! | S15 under-store files are visible through the cache | Alluxio loads metadata once | [`stored`] |
-//! | S16 API objects keep their invariants | the Kubernetes API reference | `api_objects` |
+//! | S16 API objects keep their invariants | the Kubernetes API reference | `api_objects`, `reports` |
 //! | S17 the under-store keeps its objects, gets closed files in time, and holds no others | | `store_keeps` |
 //! | L1 a leader within the bound, L2 operations end, L4 no exit without a cause, L5 no deadlock | Alluxio issue 16725, PR 16042 | [`liveness`] |
 //! | L3 everything converges, L6 resources return to their baseline | Fluid issues 3283, 3399; Kubernetes issues 45191, 81097 | [`converge`] |
@@ -27,6 +27,7 @@
 #[doc(hidden)]
 pub mod agreement;
 mod api_objects;
+mod budgets;
 #[doc(hidden)]
 pub mod bytes;
 #[doc(hidden)]
@@ -44,6 +45,7 @@ pub(crate) mod fault_ledger;
 mod incarnations;
 mod journals;
 mod registry;
+pub(crate) mod reports;
 pub(crate) mod store_keeps;
 mod tally;
 #[doc(hidden)]

@@ -29,6 +29,11 @@ impl Registered {
         self.0.iter_mut().for_each(|(_, observer, finding)| observer.observe(store, now, finding));
     }
 
+    /// For checks of that oracle which need more than the API objects.
+    pub fn finding_of(&mut self, oracle: &str) -> Option<&mut Finding> {
+        self.0.iter_mut().find(|(id, ..)| *id == oracle).map(|(.., finding)| finding)
+    }
+
     pub fn take_findings(&mut self) -> Vec<(&'static str, Finding)> {
         self.0.iter_mut().map(|(id, _, finding)| (*id, std::mem::take(finding))).collect()
     }

@@ -6,6 +6,7 @@
 pub(crate) mod campaign;
 pub(crate) mod compare;
 pub(crate) mod outage;
+pub(crate) mod pairs;
 pub(crate) mod progress;
 pub(crate) mod redact;
 pub(crate) mod signature;

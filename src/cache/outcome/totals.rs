@@ -114,6 +114,7 @@ pub(crate) struct Totals {
     pub gaps: BTreeSet<String>,
     /// Runs whose data loss their hunt accepted, and `merge --fail-on data-loss` does not.
     pub refused_losses: usize,
+    pub pairs: super::pairs::Pairs,
 }
 
 impl Totals {

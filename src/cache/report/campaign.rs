@@ -55,6 +55,11 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
     for point in never_reached(campaign) {
         let _ = writeln!(out, "\nnever reached: {point}");
     }
+    if campaign.runs >= MANY {
+        for unmet in totals.pairs.unmet().iter().filter(|unmet| !unmet.in_one_scenario.is_empty()) {
+            let _ = writeln!(out, "\nnever met: {} with {}", unmet.feature, unmet.in_one_scenario.join(", "));
+        }
+    }
     out += &super::coverage::tables(totals);
     for why in problems(campaign, totals) {
         let _ = writeln!(out, "\n{}", paint.bad(&crate::base::visible_line(&why)));
@@ -79,8 +84,18 @@ pub(crate) fn page<'a>(campaign: &'a Campaign, totals: &Totals, learning: &'a Le
         .iter()
         .map(|(marker, (runs, times))| vec![marker.clone(), runs.to_string(), times.to_string()]);
     let verdicts = campaign.verdicts.iter().map(|(verdict, runs)| vec![verdict.to_string(), runs.to_string()]);
+    let unmet = totals
+        .pairs
+        .unmet()
+        .into_iter()
+        .map(|unmet| vec![unmet.feature.into(), unmet.in_one_scenario.join(", "), unmet.elsewhere.join(", ")]);
     let mut sections = vec![
         Section::new("Markers never reached", &["MARKER"], missed(campaign).into_iter().map(|marker| vec![marker])),
+        Section::new(
+            "Pairs that never met",
+            &["FEATURE", "IN OTHER RUNS OF ITS STORMS", "ONLY IN OTHER STORMS"],
+            unmet,
+        ),
         Section::new("Verdicts", &["VERDICT", "STORMS"], verdicts),
         Section::new("Faults that acted", &["FAULT", "INJECTED", "ACTED", "SHARE"], faults),
     ];

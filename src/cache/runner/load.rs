@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::base::{HostId, ProcessId, SimTime, lock};
 use crate::cache::deployment::cluster::{Cluster, Life, Store};
 use crate::cache::oracle::client_errors::ClientErrors;
+use crate::cache::oracle::fault_ledger::Cause;
 use crate::cache::oracle::history::SCANNER;
 use crate::cache::oracle::model::{split, within};
 use crate::cache::oracle::{FinalTree, Operation, UfsVersion};
@@ -17,6 +18,7 @@ use crate::cache::scenario::target::Role;
 use crate::cache::scenario::{Fault, Scenario, Step};
 use crate::cache::workload::keys::Keys;
 use crate::cache::workload::outside::Outside;
+use crate::cache::workload::pace::Pacer;
 use crate::cache::workload::probe::probe;
 use crate::cache::workload::redirects::misdirected;
 use crate::cache::workload::rereads::{Rereads, scan_cold_and_warm};
@@ -106,6 +108,9 @@ impl Workload {
             }
             outside.into_iter().for_each(|outside| _ = load.outside.set(outside));
         }
+        let usage = scenario.spec.usage.unwrap_or_default();
+        load.pacer.set(usage.pace);
+        load.shares_mounts.store(usage.shared_mounts, std::sync::atomic::Ordering::Relaxed);
         load.warm.store(scenario.profile().is_some(), std::sync::atomic::Ordering::Relaxed);
         Self {
             lives,
@@ -122,6 +127,10 @@ impl Workload {
     /// What the clients saw.
     pub fn recorder(&self) -> &Arc<Recorder> {
         self.load.recorder()
+    }
+
+    pub fn pacer(&self) -> &Pacer {
+        &self.load.pacer
     }
 
     fn fuse_hosts(cluster: &Cluster) -> Vec<usize> {
@@ -260,17 +269,38 @@ impl Workload {
     }
 
     /// The errors that clients saw.
-    pub fn errors(&self, scenario: &Scenario, cluster: &Cluster, slowed: Vec<RangeInclusive<SimTime>>) -> ClientErrors {
+    pub fn errors(
+        &self,
+        scenario: &Scenario,
+        cluster: &Cluster,
+        slowed: Vec<RangeInclusive<SimTime>>,
+        slow_stores: Vec<Cause>,
+    ) -> ClientErrors {
         let client = &scenario.spec.parameters.client;
         // A client does not begin a pause that would end after its deadline, and its clock may run up to 10 % fast.
         let timeout =
             client.retry_budget.0.min(DataTimes::default().patience).saturating_sub(client.retry_max.0) * 9 / 10;
         let file_size = scenario.spec.workload.file_size.max.get();
-        let stores = cluster.members[cluster.of(Role::UnderStore)].iter().map(|store| store.host).collect();
+        let host_of = |mount: &Mount| {
+            let store = scenario.spec.under_stores.iter().find(|store| store.serves(&mount.mount_point))?;
+            let member = cluster.members.iter().find(|member| member.plan.name == store.host())?;
+            Some((member.host, mount.path()))
+        };
+        let stores = self.mounts.iter().filter_map(host_of).collect();
         let all = lock(&self.load.errors).clone();
         let heartbeat = scenario.spec.parameters.worker.heartbeat.0;
         let shared = self.recorder().shared_blocks();
-        ClientErrors { all, timeout, room: smallest_quota(scenario), file_size, heartbeat, stores, slowed, shared }
+        ClientErrors {
+            all,
+            timeout,
+            room: smallest_quota(scenario),
+            file_size,
+            heartbeat,
+            stores,
+            slow_stores,
+            slowed,
+            shared,
+        }
     }
 
     /// Asks the clients to end.

@@ -20,6 +20,7 @@ mod kubernetes;
 mod load;
 mod missing;
 mod moments;
+mod obstacles;
 mod panics;
 mod pending;
 mod phases;
@@ -100,6 +101,8 @@ pub(crate) struct Runner<'a, S = Simulated<'a>> {
     goals: Vec<Goal>,
     /// The step of the scenario that is done now.
     at_step: Option<usize>,
+    /// Whether the last step was a `wait`.
+    has_waited: bool,
     final_tree: Option<FinalTree>,
     healed: Option<SimTime>,
     phase: Option<(Phase, SimTime)>,
@@ -124,6 +127,7 @@ impl<'a, S: System> Runner<'a, S> {
             due: Vec::new(),
             goals: Vec::new(),
             at_step: None,
+            has_waited: false,
             final_tree: None,
             healed: None,
             phase: None,

@@ -17,7 +17,7 @@ const RETRY: Duration = Duration::from_millis(250);
 pub(super) struct Moments {
     sought: Vec<Sought>,
     /// What the world was asked for last.
-    asked: Vec<Awaited>,
+    asked: Option<Vec<Awaited>>,
     /// Which of them has come.
     came: Option<usize>,
     /// How many did not, of a scenario that may miss.
@@ -34,12 +34,28 @@ struct Sought {
     until: SimTime,
     /// That of the step.
     chance: Stream,
+    /// The line of `after`, until it has come.
+    first: Option<String>,
+    /// How many more matching lines it lets pass.
+    skips: u32,
 }
 
 impl Moments {
-    /// The world stands still at one of them.
-    pub(super) const fn comes(&mut self, which: usize) {
-        self.came = Some(which);
+    /// The world stands still at a line that one of them looks out for. Returns whether that is its last line.
+    pub(super) fn comes(&mut self, which: usize) -> bool {
+        let sought = &mut self.sought[which];
+        if sought.first.is_some() {
+            sought.first = None;
+        } else if sought.skips > 0 {
+            sought.skips -= 1;
+        } else {
+            self.came = Some(which);
+            return true;
+        }
+
+        // The world goes on once it is asked again.
+        self.asked = None;
+        false
     }
 
     /// Whether the one has come that the scenario waits for.
@@ -51,7 +67,16 @@ impl Moments {
 impl Runner<'_, Simulated<'_>> {
     pub(super) fn await_moment(&mut self, moment: &Moment) -> Result<(), End> {
         let until = self.now() + moment.within.0;
-        self.system.moments.sought.push(Sought { moment: moment.clone(), until, chance: self.chance.clone() });
+        self.system.moments.sought.push(Sought {
+            moment: moment.clone(),
+            until,
+            chance: self.chance.clone(),
+            first: moment.after.clone(),
+            skips: moment.nth.unwrap_or(1).saturating_sub(1),
+        });
+        // Most events come only under load.
+        self.system.workload.pacer().burst();
+
         if moment.then.is_some() {
             return Ok(());
         }
@@ -66,6 +91,10 @@ impl Runner<'_, Simulated<'_>> {
     pub(super) fn look_out(&mut self) {
         let leader = self.watch.last_leader();
         let awaited = |sought: &Sought| {
+            if let Some(first) = &sought.first {
+                return Awaited { says: first.clone(), hosts: None };
+            }
+
             let mut chance = sought.chance.clone();
             let on = sought.moment.on.as_ref();
             let on = on.map(|on| self.cluster.resolve(on, leader, &self.faults.victim, &mut chance));
@@ -73,8 +102,8 @@ impl Runner<'_, Simulated<'_>> {
             Awaited { says: sought.moment.says.clone(), hosts }
         };
         let all: Vec<Awaited> = self.system.moments.sought.iter().map(awaited).collect();
-        if all != self.system.moments.asked {
-            self.system.moments.asked.clone_from(&all);
+        if self.system.moments.asked.as_ref() != Some(&all) {
+            self.system.moments.asked = Some(all.clone());
             self.system.lab.world.look_out(all);
         }
     }
@@ -133,7 +162,7 @@ impl Runner<'_, Simulated<'_>> {
     /// The one that has come, which is not looked out for any more.
     fn take_moment(&mut self) -> Option<Sought> {
         let at = self.system.moments.came.take()?;
-        self.system.moments.asked.clear();
+        self.system.moments.asked = None;
         self.system.lab.world.look_out(Vec::new());
         Some(self.system.moments.sought.remove(at))
     }
@@ -226,6 +255,25 @@ mod tests {
         assert!(runner.is_early(fault, &runner.chance));
         assert_eq!(runner.boot(), Ok(()));
         assert!(!runner.is_early(fault, &runner.chance));
+    }
+
+    #[test]
+    fn a_trigger_counts_lines_after_another_one() {
+        let struck = |keys: &str| {
+            let steps = format!("[{{moment: {{says: 'op * begins', {keys}, then: {{kill: fuse/1}}}}}}, {{wait: 9s}}]");
+            run(&steps, None).faults.first().map(|fault| fault.at)
+        };
+
+        assert!(struck("nth: 2") < struck("nth: 3"));
+        assert_eq!(struck("nth: 2, after: 'op * begins'"), struck("nth: 3"));
+        assert_eq!(struck("after: what nobody ever says"), None);
+    }
+
+    #[test]
+    fn a_trigger_sees_requests_and_stages() {
+        for says in ["request worker commit", "stage block proposed", "stage block journaled"] {
+            assert_eq!(told(says).faults.len(), 1, "{says}");
+        }
     }
 
     #[test]

@@ -129,10 +129,8 @@ impl Runner<'_, Simulated<'_>> {
         Some(Wait::new(to.to_string(), "a retransmission", format!("{from} has undelivered bytes for {to}")))
     }
 
-    fn unregistered(&self) -> Option<Wait> {
-        let leader = &self.cluster.members[self.watch.leader()?];
-        let (live, safe_mode) = leader.observer.look(|facts| (facts.live_workers, facts.safe_mode));
-        let (name, runtime) = (&leader.plan.name, &self.scenario.runtime);
+    pub(super) fn wanted_workers(&self) -> usize {
+        let runtime = &self.scenario.runtime;
         // The user may have scaled the runtime in.
         let object = self.object(
             &format!("{}runtimes", runtime.flavor().word()),
@@ -141,7 +139,15 @@ impl Runner<'_, Simulated<'_>> {
         );
         let wanted =
             object.and_then(|object| object.at("spec.replicas")?.as_u64()).map_or(usize::MAX, |count| count as usize);
-        let workers = self.cluster.of(Role::Worker).len().min(wanted);
+        self.cluster.of(Role::Worker).len().min(wanted)
+    }
+
+    fn unregistered(&self) -> Option<Wait> {
+        let leader = &self.cluster.members[self.watch.leader()?];
+        let (live, safe_mode) = leader.observer.look(|facts| (facts.live_workers, facts.safe_mode));
+        let name = &leader.plan.name;
+        let workers = self.wanted_workers();
+
         // A worker whose pod went to another node is counted until the masters miss it.
         let mut effects = self.faults.ledger.entries.iter().map(|entry| &entry.effect);
         if live < workers

@@ -15,6 +15,7 @@ use crate::cache::oracle::{Answer, Call, Due, Operation, Reason, Refusal};
 use crate::cache::outcome::Phase;
 use crate::cache::scenario::mounts::is_writable;
 use crate::cache::scenario::target::Role;
+use crate::cache::scenario::usage::Pace;
 use crate::cache::scenario::{ExpectedVerdict, Fault, Target};
 use crate::cache::workload::Program;
 use crate::kube::fluid::api::Mount;
@@ -82,6 +83,7 @@ impl Runner<'_, Simulated<'_>> {
         if self.scenario.is_storm() {
             let is_partitioned = self.faults.heal_all_but_partitions(&self.system.lab, &mut self.cluster);
             self.calm();
+            self.system.recovery.is_calm = true;
             if is_partitioned {
                 self.look();
                 self.recover(&[Check::Majority])?;
@@ -166,6 +168,7 @@ impl Runner<'_, Simulated<'_>> {
 
     pub(super) fn serve(&mut self) -> Result<(), End> {
         self.enter(Phase::Serve);
+        self.system.workload.pacer().set(Pace::Steady);
         let since = self.now();
         self.recover(&[Check::Service])?;
 

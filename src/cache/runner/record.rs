@@ -112,6 +112,9 @@ impl Runner<'_, Simulated<'_>> {
         self.outcome.reached.extend(crossed.map(|threshold| (crossing(*threshold), threshold.crossings())));
         if self.scenario.is_storm() {
             self.outcome.reached.extend(features::used(self.scenario).map(|marker| (marker, 1)));
+            if !self.faults.ledger.excuses_a_loss(self.cluster.of(Role::Master).len()) {
+                self.outcome.reached.insert("no fault excuses a loss".into(), 1);
+            }
         }
         let (mut left, destroyed) = match &self.final_tree {
             Some(tree) => self.system.workload.left(tree, &self.faults.rotten),

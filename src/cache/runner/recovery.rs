@@ -1,10 +1,12 @@
-//! Waits until nothing is [pending](Runner::pending). A storm has one limit for that; a written scenario has tighter ones.
+//! Waits until nothing is [pending](Runner::pending). A storm has one limit for that, and a shorter one on each [stall](super::obstacles).
+//! A written scenario has limits of its own.
 //!
 //! The ledger is asked for an excuse only when the waiting leads nowhere.
 
 use std::time::Duration;
 
 use super::Simulated;
+use super::obstacles::Obstacles;
 use super::pending::Check;
 use super::stuck::Wait;
 use super::{End, Runner, SLICE};
@@ -27,6 +29,9 @@ pub(super) struct Recovery {
     pub failed: Vec<Check>,
     /// The ledger has excused a quorum that did not come back.
     pub no_quorum: bool,
+    /// A storm's faults have ended.
+    pub is_calm: bool,
+    pub obstacles: Obstacles,
 }
 
 /// The check that is pending now.
@@ -57,18 +62,25 @@ impl Runner<'_, Simulated<'_>> {
             let asked = self.now();
             let Some((check, wait)) = self.pending(&open)? else { break };
             let (now, events) = (self.now(), self.system.lab.world.events());
-            let awaited = match last.take().filter(|last| last.check == check) {
+            let mut awaited = match last.take().filter(|last| last.check == check) {
                 Some(last) if !wait.has_moved_from(&last.wait) => Awaited { wait, ..last },
                 last => Awaited { check, wait, since: last.map_or(asked, |last| last.since), changed: (now, events) },
             };
             let (waited, (from, limit)) = (now.since(awaited.since), self.deadline(&awaited, start));
             let futile = storm && waited >= REACTION && events - awaited.changed.1 > FUTILE_EVENTS;
-            let late = futile || now.since(from.max(self.faults.ledger.backoff_end())) >= limit;
+            let stall = self.stall(&awaited, start);
+            if let Some(stall) = &stall {
+                awaited.wait.seen += stall;
+            }
+            let late = futile || stall.is_some() || now.since(from.max(self.faults.ledger.backoff_end())) >= limit;
             backed_off |= !late && now.since(from) >= limit;
             if (late || storm && waited >= RESPONSE && self.may_never_recover()) && self.excuse(check) {
                 open.retain(|other| *other != check);
             } else if late {
                 open.retain(|other| *other != check);
+                if let Some(limit) = self.stall_limit(check).filter(|_| check == Check::Objects && stall.is_some()) {
+                    self.system.observers.objects_stalled(limit);
+                }
                 self.give_up(awaited)?;
             } else {
                 // Load on a cluster that waits for a long timer shows nothing more. A follower must catch up under it.
@@ -94,6 +106,31 @@ impl Runner<'_, Simulated<'_>> {
         self.scenario.spec.workload.programs.iter().any(|program| matches!(program, Program::Reads | Program::Writes))
     }
 
+    /// Describes the wait, if it has lasted too long after a storm although nothing stood in its way.
+    fn stall(&self, awaited: &Awaited, start: SimTime) -> Option<String> {
+        let check = awaited.check;
+        // The ledger decides on a cluster without a quorum, at the limit of the whole recovery.
+        if !self.system.recovery.is_calm || self.core.is_out() && check != Check::Masters {
+            return None;
+        }
+
+        let mut limit = self.stall_limit(check)?;
+        if check == Check::Persisted {
+            limit += self.upload_back_off(start);
+        }
+        // What these two see changes without any progress.
+        let moved = if matches!(check, Check::Rest | Check::Service) { awaited.since } else { awaited.changed.0 };
+        let since = moved.max(self.clear_since(check));
+
+        (self.now().since(since) > limit)
+            .then(|| format!("; nothing has held it up since {since:.3} s, and its limit is {limit:?}"))
+    }
+
+    /// The retry interval of an upload doubles, so at `start` it waits at most as long as it has been failing.
+    fn upload_back_off(&self, start: SimTime) -> Duration {
+        start.since(self.faults.ledger.entries.first().map_or(start, |first| first.from))
+    }
+
     /// From when a check's limit counts, and the limit.
     fn deadline(&self, awaited: &Awaited, start: SimTime) -> (SimTime, Duration) {
         let from = start.max(self.core.last_end());
@@ -101,11 +138,8 @@ impl Runner<'_, Simulated<'_>> {
         match awaited.check {
             // Its reads are retried already.
             Check::Scan => (from, Duration::ZERO),
-            // These go file by file. The retry interval of an upload doubles, so it waits at most as long as it has been failing.
-            Check::Persisted => {
-                let failing = start.since(self.faults.ledger.entries.first().map_or(start, |first| first.from));
-                (awaited.changed.0, self.limit(WRITTEN_LIMIT) + failing)
-            }
+            // These go file by file.
+            Check::Persisted => (awaited.changed.0, self.limit(WRITTEN_LIMIT) + self.upload_back_off(start)),
             Check::Space => (awaited.changed.0, self.limit(WRITTEN_LIMIT)),
             _ if self.scenario.is_storm() => (from, RECOVERY),
             // Each object has a bound of its own.

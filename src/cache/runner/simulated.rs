@@ -115,6 +115,7 @@ impl System for Simulated<'_> {
     }
 
     fn command(runner: &mut Runner<'_, Self>, run: &Run) -> Result<(), End> {
+        runner.system.workload.pacer().burst();
         runner.type_command(run)
     }
 
@@ -129,6 +130,14 @@ impl System for Simulated<'_> {
 
     fn end_probe(&self, probe: ProcessId) {
         self.lab.world.kill(probe);
+    }
+
+    fn lead_up_to_fault(runner: &mut Runner<'_, Self>) -> Result<(), End> {
+        let pacer = runner.system.workload.pacer();
+        let Some(lead) = pacer.lead(&mut runner.chance.clone()) else { return Ok(()) };
+
+        pacer.burst();
+        runner.run_slices(runner.now() + lead)
     }
 
     fn while_typing(runner: &mut Runner<'_, Self>) {
@@ -220,7 +229,9 @@ impl Runner<'_, Simulated<'_>> {
         match self.system.lab.world.run_until(until) {
             Stop::Reached => self.pace(),
             Stop::Came(which) => {
-                self.system.moments.comes(which);
+                if !self.system.moments.comes(which) {
+                    self.look_out();
+                }
                 Ok(())
             }
             Stop::Idle if self.more_to_come() || self.system.workload.open() == 0 => Ok(()),
@@ -266,6 +277,9 @@ impl Runner<'_, Simulated<'_>> {
         }
         let expired = self.faults.expire(&self.system.lab, &mut self.cluster, now);
         self.note_ended(&expired);
+        if !expired.is_empty() {
+            self.system.workload.pacer().burst();
+        }
         for index in ended {
             let text = format!("{} ended by itself", self.cluster.members[index].plan.name);
             self.system.lab.world.record(None, Kind::Harness { what: "exit", text });
@@ -308,7 +322,11 @@ impl Runner<'_, Simulated<'_>> {
         self.keep_clients_up();
         self.observe();
         self.follow_blocks();
+        let takeovers = self.watch.takeovers.len();
         self.follow_leader(now, self.going_down());
+        if self.watch.takeovers.len() > takeovers {
+            self.system.workload.pacer().burst();
+        }
         self.follow_tolerance();
         if has_changed {
             self.follow_service(now);
@@ -317,6 +335,7 @@ impl Runner<'_, Simulated<'_>> {
         if now.since(self.system.told) >= SHORT {
             self.system.told = now;
             self.follow_leaderless();
+            self.follow_obstacles();
             let load = Load {
                 acked: self.system.workload.recorder().acked(),
                 open: self.system.workload.open(),
@@ -349,6 +368,7 @@ impl Runner<'_, Simulated<'_>> {
             self.system.workload.look_at_stores(&self.system.lab, &self.cluster, self.now());
         }
         self.note_injected(fault, &aim.members);
+        self.system.workload.pacer().burst();
     }
 
     fn leave_out(&mut self, fault: &Fault, why: String) {

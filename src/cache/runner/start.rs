@@ -101,6 +101,9 @@ fn go(
     let spec = &scenario.spec;
     let _lowered = thresholds::lower(spec.parameters.low_thresholds.iter().map(|low| low.0));
     let _imitation = scenario.profile().map(|_| imitation::begin(PROMOTION));
+    let _old_release = spec
+        .upgrade
+        .map(|upgrade| crate::stack::old_release::begin(upgrade.from_protocol, SimTime::ZERO + upgrade.at.0));
     let schedule = match spec.parameters.schedule {
         scenario::params::Schedule::Random => Schedule::Seeded,
         scenario::params::Schedule::Fifo => Schedule::Fifo,

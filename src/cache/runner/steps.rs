@@ -55,12 +55,18 @@ impl<S: System> Runner<'_, S> {
         let before = self.taken.entry(text.clone()).or_default();
         self.chance = self.seed.fork("story", 0).stream(&text, *before);
         *before += 1;
+
+        let follows_wait = std::mem::replace(&mut self.has_waited, matches!(step, Step::Wait(_)));
         match step {
             Step::Wait(span) => self.advance(self.now() + span.0),
             Step::Moment(moment) => S::await_moment(self, moment),
             Step::Run(run) => S::command(self, run),
             Step::Expect(expect) => self.expect(expect),
             Step::Fault(fault) => {
+                // Faults without a wait between them belong to one instant.
+                if follows_wait {
+                    S::lead_up_to_fault(self)?;
+                }
                 S::strike(self, fault);
                 Ok(())
             }

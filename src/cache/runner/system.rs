@@ -48,6 +48,10 @@ pub(crate) trait System: Sized {
     fn probe(runner: &Runner<'_, Self>) -> Option<Self::Probe>;
     fn end_probe(&self, probe: Self::Probe);
 
+    /// Called before a fault that follows a `wait`. It may take a short time.
+    fn lead_up_to_fault(_: &mut Runner<'_, Self>) -> Result<(), End> {
+        Ok(())
+    }
     /// Called between the slices of time in which a command runs.
     fn while_typing(_: &mut Runner<'_, Self>) {}
     /// A phase has ended.

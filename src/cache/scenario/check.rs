@@ -110,6 +110,16 @@ pub fn spec(path: &str, spec: &Spec) -> Vec<Problem> {
             format!("write {stem}"),
         );
     }
+    if let Some(upgrade) = spec.upgrade {
+        let known = super::upgrade::OLD_PROTOCOLS;
+        let help = format!("write {} to {}", known.start(), known.end());
+        found.unless(
+            known.contains(&upgrade.from_protocol),
+            "upgrade.from_protocol",
+            "this is not an older protocol version",
+            &help,
+        );
+    }
     found.unless(
         !spec.about.trim().is_empty(),
         "about",

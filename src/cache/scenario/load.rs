@@ -155,6 +155,14 @@ pub(crate) fn parse_for(
         let message = "a storm and Tachyon are judged by what our own cache promises".into();
         problems.push(Problem { place: profile::KEY.into(), message, help: "leave `profile` out".into() });
     }
+    for unused in scenario.spec.inline_files.keys().filter(|name| !scenario.files.contains_key(*name)) {
+        let message = format!("the scenario does not name the file {unused:?}");
+        let help = "list it under `manifests` or `kubernetes.files`".into();
+        problems.push(Problem { place: "inline_files".into(), message, help });
+    }
+    if upstream.is_some() {
+        scenario.notes.extend(scenario.spec.note_on_simulated_keys().map(String::from));
+    }
     problems.extend(check::planted(&scenario));
     problems.extend(check::names(&scenario));
     problems.extend(check::credentials(&scenario));
@@ -236,6 +244,11 @@ fn read_all(
     objects.by_hand = spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand);
     let mut files = BTreeMap::new();
     let mut file = |place: String, name: &String, what: &str| {
+        if let Some(text) = spec.inline_files.get(name) {
+            files.insert(name.clone(), text.clone());
+            return Ok(Document::whole(&format!("{path}, inline file {name}"), text.clone()));
+        }
+
         let file = beside(path, name);
         let bytes = read(&file).map_err(|why| {
             let (line, column) = document.locate(&place);

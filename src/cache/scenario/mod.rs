@@ -57,7 +57,9 @@ pub mod schema;
 
 pub mod text;
 mod threshold;
+pub(crate) mod upgrade;
 mod upstream;
+pub(crate) mod usage;
 pub(crate) mod transcript;
 
 #[cfg(test)]
@@ -88,6 +90,8 @@ pub use fault::{ConnectFailure, Direction, DiskCall, DnsFailure, Fault};
 
 use self::planted::PlantedBugs;
 use self::profile::Profile;
+use self::upgrade::Upgrade;
+use self::usage::Usage;
 use crate::base::Seed;
 use crate::cache::scenario::control::Component;
 use crate::kube::fluid::api::{DatasetSpec, Manifest};
@@ -113,6 +117,12 @@ pub struct Spec {
     /// The Kubernetes objects that the cluster is formed from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub manifests: Vec<ManifestSource>,
+    /// The text of files that the scenario names, by those names. Such a file is not read from disk.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub inline_files: BTreeMap<String, String>,
+    /// Begin with processes that speak an older protocol version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Upgrade>,
     /// In place of manifests: a Tachyon cluster, whose masters share a journal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tachyon: Option<TachyonSpec>,
@@ -134,6 +144,9 @@ pub struct Spec {
     /// The client workload.
     #[serde(default)]
     pub workload: Workload,
+    /// When the clients work, and whether they share their mounts. A storm draws it unless it is given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usage: Option<Usage>,
     /// Steps to run in order, starting once the cluster serves.
     #[serde(default)]
     pub steps: Vec<Step>,
@@ -175,7 +188,13 @@ impl Spec {
         self.verdict == ExpectedVerdict::ByBudget && self.seed.is_some()
     }
 
-    /// The files that it names, relative to its own.
+    /// For the report of a run on real servers, which cannot follow these keys.
+    pub(crate) fn note_on_simulated_keys(&self) -> Option<&'static str> {
+        let has_any = self.upgrade.is_some() || self.usage.unwrap_or_default() != Usage::default();
+        has_any.then_some("`usage` and `upgrade` act only on our own cache in the simulator")
+    }
+
+    /// The files on disk that it names, relative to its own.
     pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let manifests = self.manifests.iter_mut().filter_map(|source| match source {
             ManifestSource::File(name) => Some(name),
@@ -183,7 +202,9 @@ impl Spec {
         });
         let more = self.kubernetes.iter_mut().flat_map(|kubernetes| &mut kubernetes.files);
         let transcripts = self.workload.final_checks.iter_mut().flat_map(|check| &mut check.files);
-        manifests.chain(more).chain(transcripts).chain(self.tachyon.iter_mut().map(|tachyon| &mut tachyon.env))
+        let all =
+            manifests.chain(more).chain(transcripts).chain(self.tachyon.iter_mut().map(|tachyon| &mut tachyon.env));
+        all.filter(|name| !self.inline_files.contains_key(*name))
     }
 }
 

@@ -96,6 +96,12 @@ pub struct Moment {
     /// Text to match in a trace line, after its time and host; `*` is a wildcard. Examples: `disk write *.journal`,
     /// `primary master`.
     pub says: String,
+    /// Wait for so many matching lines. Default: 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nth: Option<u32>,
+    /// Count lines only after one that matches this text, on any host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
     /// Hosts to watch. Default: all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Targets>,
@@ -116,6 +122,12 @@ impl Moment {
 impl std::fmt::Display for Moment {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "`{}`", self.says)?;
+        if let Some(nth) = self.nth {
+            write!(f, " number {nth}")?;
+        }
+        if let Some(after) = &self.after {
+            write!(f, " after `{after}`")?;
+        }
         self.on.as_ref().map_or(Ok(()), |on| write!(f, " on {on}"))?;
         write!(f, " within {}", self.within)?;
         self.then.as_ref().map_or(Ok(()), |fault| write!(f, ": {fault}"))

@@ -131,6 +131,10 @@ pub struct Vary {
     pub stores: bool,
     /// Without Kubernetes, restore the journals, the workers' disks or both from a snapshot with pending uploads.
     pub restores: bool,
+    /// On Kubernetes, draw disruption budgets for the masters and workers, and DataLoads and DataBackups.
+    pub objects: bool,
+    /// In a quarter of the storms, begin with an older protocol version and upgrade under the faults.
+    pub versions: bool,
     /// JSON pointers of the values that the scenario and its manifests set.
     #[serde(skip)]
     pub(crate) written: Vec<String>,
@@ -139,8 +143,8 @@ pub struct Vary {
 /// Equal if they say the same, whichever files they came from.
 impl PartialEq for Vary {
     fn eq(&self, other: &Self) -> bool {
-        (self.sizes, self.length, self.stores, self.restores)
-            == (other.sizes, other.length, other.stores, other.restores)
+        (self.sizes, self.length, self.stores, self.restores, self.objects, self.versions)
+            == (other.sizes, other.length, other.stores, other.restores, other.objects, other.versions)
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{Limits, Parameters, Spec, Workload};
 
 /// The keys in the order in which people write them.
-const ORDER: [&str; 20] = [
+const ORDER: [&str; 23] = [
     "name",
     "about",
     "profile",
@@ -13,12 +13,15 @@ const ORDER: [&str; 20] = [
     "filesystem",
     "kubernetes",
     "manifests",
+    "inline_files",
+    "upgrade",
     "tachyon",
     "under_stores",
     "links",
     "parameters",
     "access",
     "workload",
+    "usage",
     "limits",
     "planted",
     "known",

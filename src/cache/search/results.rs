@@ -84,6 +84,7 @@ impl Results {
         self.campaign.add(&run.record);
         if let Some(coverage) = run.coverage.as_ref().filter(|_| !run.record.canary) {
             self.totals.add(&run.record.scenario, coverage);
+            self.totals.pairs.add(&run.record);
         }
     }
 

@@ -19,8 +19,10 @@ fn moments(best: &mut Value, attempt: Try<'_>) {
         for (at, step) in scenario["steps"].as_array().into_iter().flatten().enumerate() {
             let Some(fault) = step.pointer("/moment/then") else { continue };
             less.push(with(scenario, &format!("/steps/{at}"), fault.clone()));
-            if step.pointer("/moment/on").is_some() {
-                less.push(without(scenario, &format!("/steps/{at}/moment/on")));
+            for key in ["on", "nth", "after"] {
+                if step["moment"].get(key).is_some() {
+                    less.push(without(scenario, &format!("/steps/{at}/moment/{key}")));
+                }
             }
         }
         less
@@ -31,7 +33,7 @@ fn moments(best: &mut Value, attempt: Try<'_>) {
 fn settings(best: &mut Value, attempt: Try<'_>) {
     remove_any(best, attempt, &|scenario| {
         let mut found = Vec::new();
-        for section in ["links", "limits", "parameters", "workload"] {
+        for section in ["links", "limits", "parameters", "workload", "usage", "upgrade"] {
             let place = format!("/{section}");
             if let Some(value) = scenario.get(section) {
                 walk(value, place, &mut |place, _| found.push(place.to_owned()));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::tolerated::Minority;
-use super::{chance, triggers};
+use super::{chance, losses, repeats, triggers, windows};
 use crate::base::Stream;
 use crate::cache::scenario::fault::scene::Scene;
 use crate::cache::scenario::fault::{ResetConnections, Stop, Terminate};
@@ -19,15 +19,57 @@ pub(super) struct Drawing<'a> {
     pub scenario: &'a Scenario,
     pub scene: &'a Scene,
     pub minority: Option<&'a Minority>,
+    /// No fault may destroy data.
+    pub lossless: bool,
 }
 
 impl Drawing<'_> {
     fn fault(&self, kind: &str, rng: &mut Stream, lasting: Span) -> Option<Fault> {
-        let fault = Fault::draw(kind, self.scene, rng, lasting)?;
-        match self.minority {
-            Some(minority) => minority.confine(fault, self.scene),
-            None => Some(fault),
+        self.admit_fault(Fault::draw(kind, self.scene, rng, lasting)?)
+    }
+
+    /// The fault as this storm may have it, if it may.
+    fn admit_fault(&self, fault: Fault) -> Option<Fault> {
+        let fault = match self.minority {
+            Some(minority) => minority.confine(fault, self.scene)?,
+            None => fault,
+        };
+        self.is_harmless_enough(&Step::Fault(fault.clone())).then_some(fault)
+    }
+
+    pub fn is_harmless_enough(&self, step: &Step) -> bool {
+        !self.lossless || !losses::can_destroy(step, self.scenario, self.scene, self.minority.is_some())
+    }
+
+    /// A step with a fault as this storm may have it, if that is one of its `kinds`.
+    fn admit(&self, step: Step, kinds: &[&str]) -> Option<Step> {
+        let fault = step.fault().filter(|fault| kinds.contains(&fault.name()))?;
+        let fault = self.admit_fault(fault.clone())?;
+
+        Some(match step {
+            Step::Moment(moment) => Step::Moment(Moment { then: Some(Box::new(fault)), ..moment }),
+            _ => Step::Fault(fault),
+        })
+    }
+
+    /// Faults inside work of several steps.
+    fn in_windows(&self, generator: &Generator<'_>) -> Vec<(Duration, Step)> {
+        let drawn =
+            windows::draw(self.scenario, self.scene, generator.lasting, &mut chance(generator.seed, "windows", 0));
+        drawn.into_iter().filter_map(|(at, step)| Some((at, self.admit(step, generator.kinds)?))).collect()
+    }
+
+    /// Few storms may destroy data, so each of them gets more such faults.
+    pub fn destructive(&self, end: Duration, rng: &mut Stream) -> Vec<(Duration, Step)> {
+        let mut steps = Vec::new();
+        for kind in losses::DESTRUCTIVE {
+            for _ in 0..rng.below(4).saturating_sub(1) {
+                let lasting = Span::millis(1 << rng.range(8..=15));
+                let at = rng.duration(end / 8, end);
+                steps.extend(self.fault(kind, rng, lasting).map(|fault| (at, Step::Fault(fault))));
+            }
         }
+        steps
     }
 
     /// Whether the cluster soon is as before. Many faults that keep a host down or replace pods would leave nothing to check.
@@ -62,6 +104,9 @@ impl Faults<Step> for Drawing<'_> {
         let draw = |kind: &str, rng: &mut Stream, lasting| {
             self.fault(kind, rng, lasting).filter(|fault| !generator.brief || self.passes(fault))
         };
+        // A layer only adds density, and the trace of real Alluxio shows no windows.
+        let is_aimed = !generator.brief && self.scenario.upstream.is_none();
+
         let mut steps = Vec::new();
         for Drawn { at, fault, place } in generator.faults(draw) {
             let reset = reconnect(&fault).filter(|reset| generator.kinds.contains(&reset.name()));
@@ -71,7 +116,15 @@ impl Faults<Step> for Drawing<'_> {
                 }
                 None => Step::Fault(fault),
             };
+            if let Some((kind, number)) = place.filter(|_| is_aimed && reset.is_none()) {
+                let echo = repeats::echo(at, &step, &mut chance(generator.seed, &format!("echo {kind}"), number));
+                steps.extend(echo.filter(|(again, _)| *again < generator.lasting));
+            }
             steps.extend([step].into_iter().chain(reset.map(Step::Fault)).map(|step| (at, step)));
+        }
+
+        if is_aimed {
+            steps.extend(self.in_windows(generator));
         }
         steps
     }
@@ -85,7 +138,7 @@ impl Faults<Step> for Drawing<'_> {
 }
 
 fn at_event(says: &str, on: Option<Targets>, fault: Fault) -> Step {
-    Step::Moment(Moment { says: says.into(), on, within: WITHIN, then: Some(Box::new(fault)) })
+    Step::Moment(Moment { says: says.into(), nth: None, after: None, on, within: WITHIN, then: Some(Box::new(fault)) })
 }
 
 /// A fault on new connections hits nothing while the old ones hold.

@@ -20,19 +20,23 @@
 
 mod failovers;
 mod faults;
+mod features;
 mod fencing;
 
 mod knobs;
+mod losses;
 
 mod operations;
 mod postponed;
 
+mod repeats;
 mod restores;
 mod sizes;
 mod stores;
 mod tolerated;
 mod triggers;
 mod volumes;
+mod windows;
 
 mod timing;
 
@@ -113,6 +117,13 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
         spec.parameters.fault_wait.get_or_insert(FAULT_WAIT);
     }
     knobs::draw(&mut spec, seed);
+    let is_own_cache = scenario.upstream.is_none();
+    if is_own_cache {
+        features::draw_usage(&mut spec, &storm, seed);
+    }
+    if is_own_cache && storm.vary.objects {
+        features::draw_objects(&mut spec, &mut storm, scenario, seed);
+    }
     draw_scripts(&mut spec, scenario, seed)?;
     if long {
         // As much load as in a short one.
@@ -120,7 +131,11 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
         (think.min.0, think.max.0) = (think.min.0 * LONG.1, think.max.0 * LONG.1);
     }
     // Faults are aimed at hosts: those that the drawn sizes give.
-    let sized = read(scenario, &spec)?;
+    let mut sized = read(scenario, &spec)?;
+    if is_own_cache && storm.vary.versions && spec.upgrade.is_none() {
+        spec.upgrade = features::draw_upgrade(&sized, &storm, seed);
+        sized.spec.upgrade = spec.upgrade;
+    }
     spec.steps = timing::steps(&storm, &sized, long, seed, variation);
     if !limited {
         // While the masters are down, each command holds up the later steps, and the heal with them.
@@ -152,6 +167,14 @@ fn read(scenario: &Scenario, spec: &Spec) -> Result<Scenario, LoadError> {
     };
     let read = load::parse_for(&format!("{}.yaml", spec.name), text, &file, scenario.upstream.as_deref())?;
     Ok(Scenario { path: scenario.path.clone(), ..read })
+}
+
+/// The step that a scenario file writes like this.
+fn step_of(written: serde_json::Value) -> Step {
+    match crate::erased::from_value(&written) {
+        Ok(step) => step,
+        Err(error) => unreachable!("a storm wrote a step that does not parse: {error}"),
+    }
 }
 
 /// A spec as a scenario file has it.

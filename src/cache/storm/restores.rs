@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
+use super::step_of;
 use crate::base::Stream;
 use crate::cache::scenario::{Scenario, Span, Step};
-use crate::erased;
 
 /// How long before a snapshot the uploads begin to fail.
 const PENDING_FOR: Duration = Duration::from_secs(6);
@@ -31,9 +31,9 @@ pub(super) fn draw(scenario: &Scenario, end: Duration, rng: &mut Stream) -> Vec<
     let stopped: &[&str] = if restored.contains(&"masters") { &["masters", "workers", "fuses"] } else { &["workers"] };
 
     let mut steps = Vec::from_iter(hold_uploads(scenario, snapshot_at));
-    steps.push((snapshot_at, step(json!({"snapshot_volumes": {"target": restored, "name": "old"}}))));
-    steps.push((restore_at, step(json!({"power_loss": {"target": stopped, "restart_after": "5s"}}))));
-    steps.push((restore_at, step(json!({"restore_volumes": {"target": restored, "name": "old"}}))));
+    steps.push((snapshot_at, step_of(json!({"snapshot_volumes": {"target": restored, "name": "old"}}))));
+    steps.push((restore_at, step_of(json!({"power_loss": {"target": stopped, "restart_after": "5s"}}))));
+    steps.push((restore_at, step_of(json!({"restore_volumes": {"target": restored, "name": "old"}}))));
     steps
 }
 
@@ -48,12 +48,5 @@ pub(super) fn hold_uploads(scenario: &Scenario, snapshot_at: Duration) -> Option
     } else {
         json!({"store_fails": {"target": "under_stores", "answers": "error", "for": lasting}})
     };
-    Some((from, step(fault)))
-}
-
-fn step(fault: Value) -> Step {
-    match erased::from_value(&fault) {
-        Ok(step) => step,
-        Err(error) => unreachable!("a storm wrote a fault that does not parse: {error}"),
-    }
+    Some((from, step_of(fault)))
 }

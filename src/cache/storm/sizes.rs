@@ -48,14 +48,36 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
 
 /// Changes the first object of these kinds in each manifest, which then stands in the scenario itself.
 pub(super) fn edit_manifest(spec: &mut Spec, scenario: &Scenario, kinds: &[&str], edit: impl Fn(&mut Value)) {
+    let edited = |text: &str| {
+        let mut documents = objects_in(text);
+        edit(documents.iter_mut().find(|object| kinds.iter().any(|kind| object["kind"] == *kind))?);
+
+        let texts = documents.iter().map(|document| serde_saphyr::to_string(document).unwrap_or_default());
+        Some(texts.collect::<Vec<_>>().join("---\n"))
+    };
+
+    // Commands apply these by name, so they stay files.
+    let by_hand = spec.kubernetes.as_ref().filter(|kubernetes| kubernetes.by_hand);
+    let mut files = by_hand.map(|kubernetes| kubernetes.files.clone()).unwrap_or_default();
     for source in &mut spec.manifests {
-        let mut documents = objects_in(scenario.text_of(source));
-        let Some(object) = documents.iter_mut().find(|object| kinds.iter().any(|kind| object["kind"] == *kind)) else {
-            continue;
-        };
-        edit(object);
-        let texts: Vec<String> =
-            documents.iter().map(|document| serde_saphyr::to_string(document).unwrap_or_default()).collect();
-        *source = ManifestSource::Inline(texts.join("---\n"));
+        match source {
+            ManifestSource::File(name) if by_hand.is_some() || spec.inline_files.contains_key(name) => {
+                files.push(name.clone())
+            }
+            _ => {
+                if let Some(text) = edited(scenario.text_of(source)) {
+                    *source = ManifestSource::Inline(text);
+                }
+            }
+        }
+    }
+
+    files.sort();
+    files.dedup();
+    for name in files {
+        let text = spec.inline_files.get(&name).or(scenario.files.get(&name));
+        if let Some(text) = text.and_then(|text| edited(text)) {
+            spec.inline_files.insert(name, text);
+        }
     }
 }

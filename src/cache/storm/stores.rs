@@ -12,11 +12,12 @@ use crate::cache::scenario::{Scenario, Spec, UnderStore};
 const NAME: &str = "storm-output";
 const ENDPOINT: &str = "s3.storm.example";
 
-/// Manifests that commands apply by name stay as they are. A storm that `restores` always gets a store, and mostly uploads in the background.
+/// A storm that `restores` always gets a store, and mostly uploads in the background.
 pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, restores: bool, seed: Seed) {
     let (mut rng, mounts) = (chance(seed, "stores", 0), &scenario.dataset.spec.mounts);
     let writable = mounts.iter().position(is_writable);
-    let fixed = spec.tachyon.is_some() || spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand);
+    // Tachyon has neither mounts nor write types.
+    let fixed = spec.tachyon.is_some();
     if fixed || writable.is_none() && (mounts.iter().any(|mount| mount.path() == "/") || !(restores || rng.ratio(1, 2)))
     {
         return;
@@ -40,6 +41,10 @@ pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, restores: bool, seed: S
         let options = if directory { json!({}) } else { options };
         all.extend(writable.is_none().then(|| json!({"mountPoint": url, "name": NAME, "options": options})));
         let option = format!("{}user.file.writetype.default", scenario.runtime.flavor().prefix());
-        all[writable.unwrap_or(mounts.len())]["options"][option] = json!(write_type);
+        // A later version of the dataset may have other mounts.
+        let name = writable.map_or(NAME, |position| &mounts[position].name);
+        if let Some(mount) = all.iter_mut().find(|mount| mount["name"].as_str().unwrap_or_default() == name) {
+            mount["options"][option] = json!(write_type);
+        }
     });
 }

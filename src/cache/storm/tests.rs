@@ -171,6 +171,18 @@ fn added_faults_double_the_time_limit_unless_the_file_sets_it() {
 }
 
 #[test]
+fn half_of_the_storms_destroy_nothing_whatever_their_layers() {
+    let [_, scenario] = both();
+    let layers = [Branch { at: Span::secs(0), seed: Seed(1), layers: 6, adds: true, trigger: None }];
+    let destroys = |seed: &u64| {
+        let plan = varied(&scenario, Seed(*seed), &layers).unwrap().unwrap();
+        ["bit_rot", "drain", "restore_volumes"].iter().any(|kind| !strikes(&plan, kind).is_empty())
+    };
+
+    assert!((5..=20).contains(&(0..40).filter(destroys).count()));
+}
+
+#[test]
 fn storms_operate_on_the_quorum() {
     for scenario in both() {
         let plans: String = (0..40).map(|seed| text(&planned(&scenario, seed).spec)).collect();
@@ -237,6 +249,12 @@ fn storms_combine_write_types_and_wait_only_for_events_of_their_own_cache() {
         for name in crate::cache::scenario::features::WRITE_TYPES {
             assert!(plans.contains(&format!(": {name}")), "{name}");
         }
-        assert!(plans.contains("moment:") && !plans.contains("jindo") && !plans.contains("globalmount"));
+        for drawn in ["nth: ", "after: stage intent", "from_protocol", "around_faults", "shared_mounts: true"] {
+    assert!(plans.contains(drawn), "{drawn}");
+}
+for kind in ["PodDisruptionBudget", "DataLoad", "DataBackup"] {
+    assert_eq!(plans.contains(kind), scenario.spec.kubernetes.is_some(), "{kind}");
+}
+assert!(plans.contains("moment:") && !plans.contains("jindo") && !plans.contains("globalmount"));
     }
 }

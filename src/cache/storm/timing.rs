@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::faults::Drawing;
 use super::tolerated::Minority;
-use super::{chance, failovers, fencing, operations, postponed, restores, volumes};
-use crate::base::Seed;
+use super::{chance, failovers, features, fencing, losses, operations, postponed, repeats, restores, volumes};
+use crate::base::{Seed, Stream};
 use crate::cache::scenario::fault::scene::Scene;
 use crate::cache::scenario::storm::Storm;
 use crate::cache::scenario::{Fault, Run, Scenario, Span, Step};
@@ -27,15 +27,27 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     let scene = Scene::new(scenario);
     // A restore stops all masters.
     let minority = Minority::draw(&scene, &scenario.spec, seed).filter(|_| !storm.vary.restores);
-    let drawing = Drawing { scenario, scene: &scene, minority: minority.as_ref() };
+    let is_own_cache = scenario.upstream.is_none();
+    let lossless = is_own_cache && losses::is_lossless(storm, seed);
+    let drawing = Drawing { scenario, scene: &scene, minority: minority.as_ref(), lossless };
     let requested = Fault::on_request().filter(|_| !storm.faults.is_empty());
     let kinds: Vec<&str> = super::names().chain(requested).filter(|kind| allowed(storm, kind)).collect();
     let generator =
         Generator { stretch: if long { super::LONG.1 } else { 1 }, ..generator(seed, storm.lasting.0, &kinds) };
     let mut told = drawing.draw(&generator);
-    if let Some((at, faults)) = fencing::draw(&scene, storm.lasting.0, &mut chance(seed, "fencing", 0)) {
-        let faults = faults.into_iter().filter(|fault| allowed(storm, fault.name()) && minority.is_none());
-        told.extend(faults.map(|fault| (at, Step::Fault(fault))));
+    if is_own_cache && storm.faults.is_empty() && !lossless && !storm.vary.restores {
+        told.extend(drawing.destructive(storm.lasting.0, &mut chance(seed, "destructive", 0)));
+    }
+    if minority.is_none() {
+        let fenced = sequence(storm, scenario, chance(seed, "fencing", 0), |end, rng| {
+            let (at, faults) = fencing::draw(&scene, end, rng).unwrap_or_default();
+            faults
+                .into_iter()
+                .filter(|fault| allowed(storm, fault.name()))
+                .map(|fault| (at, Step::Fault(fault)))
+                .collect()
+        });
+        told.extend(fenced);
     }
     let calms = generator.calms();
     told.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));
@@ -60,27 +72,70 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     generator.vary(&mut told, &later.iter().map(within).collect::<Vec<_>>(), Duration::ZERO, &drawing);
     let masters = scenario.runtime.flavor().master(&scenario.runtime.metadata().name);
     let spares_masters = |step: &Step| minority.is_none() || !step.to_string().contains(&masters);
-    told.extend(typed(storm, generator.stretch, &struck, seed).into_iter().filter(|(_, step)| spares_masters(step)));
-    if storm.faults.is_empty() && minority.is_none() {
-        told.extend(volumes::draw(scenario, storm.lasting.0, &mut chance(seed, "volumes", 0)));
-    }
-    if storm.vary.restores {
-        told.extend(restores::draw(scenario, storm.lasting.0, &mut chance(seed, "restores", 0)));
-    }
-    if storm.faults.is_empty() {
-        told.extend(operations::draw(scenario, spare, storm.lasting.0, &mut chance(seed, "operations", 0)));
-    }
+    told.extend(
+        typed(storm, generator.stretch, &struck, seed)
+            .into_iter()
+            .filter(|(_, step)| spares_masters(step) && drawing.is_harmless_enough(step)),
+    );
+    told.extend(sequences(storm, &drawing, seed));
     told.sort_by_key(|(at, _)| *at);
 
     let early = early.into_iter().map(|(_, step)| step);
     early.chain(scenario.spec.steps.iter().cloned()).chain(with_waits(told, storm.lasting.0, Step::Wait)).collect()
 }
 
+/// What takes several steps in order: rollbacks, restores, operations on the masters and upgrades.
+fn sequences(storm: &Storm, drawing: &Drawing<'_>, seed: Seed) -> Vec<(Duration, Step)> {
+    let scenario = drawing.scenario;
+    let spare = drawing.minority.map(|minority| &minority.masters);
+    let has_all_kinds = storm.faults.is_empty();
+    let mut steps = Vec::new();
+
+    if has_all_kinds && spare.is_none() {
+        steps.extend(sequence(storm, scenario, chance(seed, "volumes", 0), |end, rng| {
+            volumes::draw(scenario, drawing.lossless, end, rng)
+        }));
+    }
+    if storm.vary.restores {
+        steps.extend(sequence(storm, scenario, chance(seed, "restores", 0), |end, rng| {
+            restores::draw(scenario, end, rng)
+        }));
+    }
+    if has_all_kinds {
+        steps.extend(sequence(storm, scenario, chance(seed, "operations", 0), |end, rng| {
+            operations::draw(scenario, spare, end, rng)
+        }));
+    }
+    if scenario.spec.upgrade.is_some() && allowed(storm, "terminate") {
+        steps.extend(features::rolling_restart(scenario, storm.lasting.0, &mut chance(seed, "rolling restart", 0)));
+    }
+
+    if has_all_kinds && spare.is_none() && drawing.scene.has_standbys() && scenario.upstream.is_none() {
+        // First among the steps of its time.
+        let failover = repeats::overlap(&steps, &mut chance(seed, "overlap", 0));
+        steps.splice(0..0, failover);
+    }
+    steps
+}
+
+/// Real Alluxio is too slow to get through a sequence twice.
+fn sequence(
+    storm: &Storm,
+    scenario: &Scenario,
+    mut rng: Stream,
+    draw: impl Fn(Duration, &mut Stream) -> Vec<(Duration, Step)>,
+) -> Vec<(Duration, Step)> {
+    if scenario.upstream.is_some() {
+        return draw(storm.lasting.0, &mut rng);
+    }
+    repeats::once_or_twice(storm.lasting.0, &mut rng, draw)
+}
+
 /// The steps of a scenario without a storm, with the faults of a variation added.
 pub fn overlaid(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> Vec<Step> {
     let (scene, kinds) = (Scene::new(scenario), super::names().collect::<Vec<_>>());
     let ((mut own, lasting), mut added) = (timed(&scenario.spec.steps), Vec::new());
-    let drawing = Drawing { scenario, scene: &scene, minority: None };
+    let drawing = Drawing { scenario, scene: &scene, minority: None, lossless: false };
     // Its own faults are often long and severe: layers would hit little.
     let variation: Vec<Branch> = variation.iter().map(|branch| Branch { layers: 0, ..branch.clone() }).collect();
     generator(seed, lasting, &kinds).vary(&mut added, &variation, Duration::ZERO, &drawing);

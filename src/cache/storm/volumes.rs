@@ -12,7 +12,8 @@ use crate::cache::scenario::{Direction, Fault, Role, Run, Scenario, Span, Step, 
 const DETACHED_AFTER: Span = Span::secs(450);
 
 /// The steps with their times before `end`; none unless a single master keeps its journal on a claim.
-pub(super) fn draw(scenario: &Scenario, end: Duration, dice: &mut Stream) -> Vec<(Duration, Step)> {
+/// A `lossless` storm gets no rollback.
+pub(super) fn draw(scenario: &Scenario, lossless: bool, end: Duration, dice: &mut Stream) -> Vec<(Duration, Step)> {
     if !scenario.runtime.has_claim() || scenario.runtime.masters() != 1 || scenario.spec.kubernetes.is_none() {
         return Vec::new();
     }
@@ -25,7 +26,7 @@ pub(super) fn draw(scenario: &Scenario, end: Duration, dice: &mut Stream) -> Vec
     let kill = || Fault::Kill(Stop { target: master.clone(), restart_after: None });
     let first = dice.duration(end / 8, end / 3);
     let second = first + dice.duration(end / 6, end / 3);
-    let faults = match dice.below(8) {
+    let faults = match if lossless { dice.range(4..=15) } else { dice.below(5) } {
         // Disaster recovery: everything restarts on the old state.
         0 | 1 => vec![
             (first, Fault::SnapshotVolumes(image("old"))),

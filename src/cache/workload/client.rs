@@ -5,18 +5,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use futures_util::future::join;
 
 use super::keys::Keys;
 use super::outside::Outside;
+use super::pace::{Pacer, Pauses};
 use super::plan::LoadSpec;
-use super::programs::{Program, edits};
+use super::programs::{Program, edits, neighbour};
 use super::record::Recorder;
 use super::user::User;
 use crate::base::{Stream, lock};
 use crate::cache::oracle::FinalTree;
 use crate::cache::oracle::client_errors::ClientError;
 use crate::cache::oracle::deadlines::SHORT;
-use crate::cache::outcome::outage::is_answer;
 use crate::rt::chance;
 use crate::rt::time::sleep;
 use crate::stack::client::{ClientOptions, FileSystemClient};
@@ -32,6 +35,9 @@ pub struct Load {
     pub(crate) paused: AtomicBool,
     /// Readers also read a file whose metadata they have cached.
     pub(crate) warm: AtomicBool,
+    /// Mounts have a second program.
+    pub(crate) shares_mounts: AtomicBool,
+    pub(crate) pacer: Pacer,
     pub(crate) errors: Mutex<Vec<ClientError>>,
     running: AtomicU32,
     begun: AtomicU64,
@@ -51,6 +57,8 @@ impl Load {
             stopped: AtomicBool::new(false),
             paused: AtomicBool::new(false),
             warm: AtomicBool::new(false),
+            shares_mounts: AtomicBool::new(false),
+            pacer: Pacer::default(),
             errors: Mutex::default(),
             running: AtomicU32::new(0),
             begun: AtomicU64::new(0),
@@ -80,6 +88,7 @@ impl Load {
     /// Asks all clients to end after the operation that is under way.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::Relaxed);
+        self.pacer.burst();
     }
 
     /// Client programs that have begun and neither ended nor died.
@@ -164,18 +173,31 @@ pub(crate) async fn run_with(
     if let Err(errno) = program.set_up(&user).await {
         tracing::debug!(client = number, %errno, "not set up");
     }
+
+    let first = work(&load, &user, Seat::First, stream);
     if program == Program::Reads && load.warm.load(Ordering::Relaxed) {
-        let warm = user.read_warm(chance::stream("warm reads"));
-        futures_util::future::join(work(&load, &user, program, stream), warm).await;
+        join(first, user.read_warm(chance::stream("warm reads"))).await;
+    } else if load.shares_mounts.load(Ordering::Relaxed) && neighbour::fits(program) {
+        join(first, work(&load, &user, Seat::Neighbour, chance::stream("neighbour"))).await;
     } else {
-        work(&load, &user, program, stream).await;
+        first.await;
     }
 }
 
-async fn work(load: &Load, user: &User<'_>, program: Program, mut stream: Stream) {
-    let number = user.number();
+/// Which of the programs on a mount.
+#[derive(Clone, Copy)]
+enum Seat {
+    First,
+    Neighbour,
+}
+
+async fn work(load: &Load, user: &User<'_>, seat: Seat, mut stream: Stream) {
+    let client = user.number();
+    let program = load.spec.program(client);
+    let mut pauses = Pauses::new(&load.pacer, load.spec.think);
+
     while !load.over() {
-        sleep(stream.duration(load.spec.think.0, load.spec.think.1)).await;
+        pauses.wait(&mut stream).await;
         if load.over() {
             return;
         }
@@ -183,13 +205,19 @@ async fn work(load: &Load, user: &User<'_>, program: Program, mut stream: Stream
             sleep(SHORT).await;
             continue;
         }
+
         load.begun.fetch_add(1, Ordering::Relaxed);
         let from = load.recorder.now();
-        if let Err(errno) = program.step(user, &mut stream).await {
+        let mut idle = Duration::ZERO;
+        let done = match seat {
+            Seat::First => program.step(user, &mut stream).await,
+            Seat::Neighbour => Box::pin(neighbour::step(program, user, &mut idle, &mut stream)).await,
+        };
+
+        if let Err(errno) = done {
             *lock(&load.failed).entry(errno).or_default() += 1;
-            let error =
-                ClientError { client: number, program: program.name(), errno, from, until: load.recorder.now() };
-            lock(&load.errors).extend((!is_answer(errno)).then_some(error));
+            let until = load.recorder.now();
+            lock(&load.errors).push(ClientError { client, program: program.name(), errno, from, until, idle });
         }
     }
 }

@@ -9,6 +9,7 @@
 //! | `client` | [`run`]: one client |
 //! | `operator` | [`Operator`]: who types the cache's commands |
 //! | `check` | reads, compared with what the bytes must be |
+//! | `pace` | when a client takes its next step |
 //! | `probe` | [`probe`](probe::probe): one client that asks whether a change goes through |
 //! | `scan` | [`scan`](scan::scan): the whole tree, after everything settled |
 //!
@@ -20,6 +21,7 @@ pub mod client;
 pub(crate) mod keys;
 mod operator;
 pub(crate) mod outside;
+pub(crate) mod pace;
 pub mod plan;
 pub mod probe;
 pub(crate) mod redirects;

@@ -187,10 +187,46 @@ impl<'a> User<'a> {
     /// `open(O_CREAT | O_EXCL)`, or with `truncate` `O_TRUNC` where there is a file; writes of random lengths; `close`.
     pub(super) async fn write(&self, path: &str, size: u64, truncate: bool, dice: &mut Stream) -> Result<(), Errno> {
         let own_directory = self.spec().program(self.number) == Program::Writes;
-        self.call(Write, own_directory, self.write_file(path, size, truncate, dice)).await
+        self.call(Write, own_directory, self.write_file(path, size, truncate, None, dice)).await
     }
 
-    async fn write_file(&self, path: &str, size: u64, truncate: bool, dice: &mut Stream) -> Result<(), Errno> {
+    /// Makes no call until something has happened to the cluster, and adds that time to `idle`.
+    pub(super) async fn linger(&self, idle: &mut Duration, rng: &mut Stream) {
+        let since = self.recorder().now();
+        self.load.pacer.linger(rng, || self.over()).await;
+        *idle += self.recorder().now().since(since);
+    }
+
+    /// Reads two pieces through one handle, and lingers between them.
+    pub(super) async fn read_twice(
+        &self,
+        path: &str,
+        size: u64,
+        idle: &mut Duration,
+        rng: &mut Stream,
+    ) -> Result<(), Errno> {
+        let file = CheckedFile::open(&self.fuse, self.recorder(), self.number, path).await?;
+        let length = file.file.info.length.max(1);
+
+        let mut read = file.read(rng.below(length), size).await;
+        if read.is_ok() {
+            self.linger(idle, rng).await;
+            read = file.read(rng.below(length), size).await;
+        }
+
+        file.close().await;
+        read.map(drop)
+    }
+
+    /// With `idle`, it lingers after its first write.
+    pub(super) async fn write_file(
+        &self,
+        path: &str,
+        size: u64,
+        truncate: bool,
+        mut idle: Option<&mut Duration>,
+        dice: &mut Stream,
+    ) -> Result<(), Errno> {
         let (parent, name) = self.split(path)?;
         let open = match self.fuse.create(parent, name).await {
             Ok((_, open)) => open,
@@ -209,6 +245,9 @@ impl<'a> User<'a> {
             let data = bytes.bytes(offset, length as usize);
             written = self.fuse.write(open.handle, offset, &data).await.map(drop);
             offset += length;
+            if let Some(idle) = idle.take().filter(|_| written.is_ok()) {
+                self.linger(idle, dice).await;
+            }
         }
         if written.is_ok() && dice.ratio(1, 8) {
             written = self.fuse.fsync(open.handle).await;

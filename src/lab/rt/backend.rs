@@ -309,6 +309,12 @@ pub fn world_now() -> SimTime {
     with_engine(|e| e.world_time()).unwrap_or_default()
 }
 
+/// The simulated process that calls; none outside of a world.
+#[doc(hidden)]
+pub fn calling_process() -> Option<ProcessId> {
+    with_engine(|engine| engine.process()).flatten()
+}
+
 /// Adds an event to the trace of this thread's world, at the calling host. Outside of a world nothing is made of it.
 pub fn tell(kind: impl FnOnce() -> Kind) {
     with_engine(|e| e.tell(kind()));

@@ -6,6 +6,7 @@ pub mod disk;
 pub mod engine;
 pub mod hdfs;
 pub mod lab;
+mod requests;
 pub mod s3;
 #[doc(hidden)]
 pub mod store_log;

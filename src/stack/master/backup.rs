@@ -101,12 +101,14 @@ pub(super) async fn begin(service: &Service) -> Result<(), BackupError> {
     let image = state.encode();
     drop(state);
     if image.len() <= PART_BYTES {
-        service.group.propose(Command::Restore { image: HiddenBytes(image) }).await?.result?;
+        let command = Command::Restore { image: HiddenBytes(image) };
+        crate::stack::stages::journaling(command.stage(), service.group.propose(command)).await?.result?;
     } else {
         for (offset, bytes) in (0..).step_by(PART_BYTES).zip(image.chunks(PART_BYTES)) {
             let last = offset + bytes.len() == image.len();
             let part = Part::Backup { offset: offset as u64, bytes: HiddenBytes(bytes.to_vec()), last };
-            service.group.propose(Command::Part(part)).await?.result?;
+            let command = Command::Part(part);
+            crate::stack::stages::journaling(command.stage(), service.group.propose(command)).await?.result?;
         }
     }
     if let Some(path) = path {

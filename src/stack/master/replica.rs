@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use super::state::{Command, Part, Reply, State};
 use crate::base::{always, lock};
 use crate::stack::observe::{Applied, CarriedOut, EntryId, MOUNTS_CHANGED, NamespaceChange, NamespaceEvent, Observer};
+use crate::stack::old_release;
 use crate::stack::wire::master::Change;
 use crate::stack::wire::{BlockId, FsError};
 
@@ -73,6 +74,11 @@ impl Replica {
         let mut carried_out = None;
         let reply = match entry {
             Entry::Command(command) => {
+                always!(
+                    command.version() <= old_release::version(),
+                    "a master cannot read entry {id:?}, which is of a later protocol version"
+                );
+
                 let changes = namespace_changes(&inner.state, command);
                 let reply = inner.state.apply(id.index, command);
                 let took_effect = reply.result.is_ok();

@@ -243,5 +243,5 @@ async fn prove(service: &Service, name: u64) -> FsResult<()> {
     // All journals may have been restored from a snapshot, and workers may hold blocks under the numbers that come next.
     let restarted = service.config.shared.is_none() && service.replica.read(|state, _| state.offices() > 0);
     let command = if restarted { Command::Renumber { name } } else { Command::Office { name } };
-    service.group.propose(command).await.map(drop)
+    crate::stack::stages::journaling(command.stage(), service.group.propose(command)).await.map(drop)
 }

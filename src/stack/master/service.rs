@@ -17,6 +17,7 @@ use crate::base::{lock, reachable, sometimes};
 use crate::rt::time::{self, Duration, Instant};
 use crate::stack::imitation;
 use crate::stack::observe::Observer;
+use crate::stack::stages;
 use crate::stack::ufs::UnderStore;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, PosixChange, is_staged};
 use crate::stack::wire::{BlockId, BlockInfo, FsError, FsResult, Mark, OpId, TierUsage, WorkerId};
@@ -281,7 +282,7 @@ impl Service {
 
     /// Journals a command of a term: ready when it is committed and applied here.
     pub(super) async fn journal(&self, term: &Term, command: Command) -> FsResult<Reply> {
-        term.writes.propose(&*self.group, command).await
+        stages::journaling(command.stage(), term.writes.propose(&*self.group, command)).await
     }
 
     async fn blocks(&self, term: &Term, path: &str) -> Result<(u64, MasterAnswer), Refusal> {

@@ -296,7 +296,8 @@ impl Service {
             }
         }
         // Not in the queue, where it would be given up with its request: it is done in the under-store.
-        self.group.propose(Command::Through { op, wall_ms: wall_ms(), change }).await
+        let command = Command::Through { op, wall_ms: wall_ms(), change };
+        crate::stack::stages::journaling(command.stage(), self.group.propose(command)).await
     }
 
     /// After a rename by copying, removes the old names. After one that has failed, removes the copies.

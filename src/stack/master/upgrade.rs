@@ -66,7 +66,7 @@ impl Service {
             return common >= version;
         }
 
-        let common = self.group.common_version().await;
+        let common = self.group.common_version().await.min(crate::stack::old_release::version());
         *lock(&term.versions_asked) = Some((Instant::now(), common));
         common >= version
     }

@@ -8,8 +8,16 @@ use crate::stack::fuse::Errno;
 fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     // A step on `/f` fails with `errno` after 200 s, and took `ms`.
     let failed = |errno, ms: u64| {
-        let error = ClientError { client: 1, program: "mix", errno, from: at(200_000), until: at(200_000 + ms) };
-        let (timeout, stores) = (Duration::from_secs(10), vec![HostId(1)]);
+        let error = ClientError {
+            client: 1,
+            program: "mix",
+            errno,
+            from: at(200_000),
+            until: at(200_000 + ms),
+            idle: Duration::ZERO,
+        };
+        let timeout = Duration::from_secs(10);
+        let stores = vec![(HostId(1), "/".into()), (HostId(2), "/other".into())];
         let errors = ClientErrors {
             all: vec![error],
             timeout,
@@ -18,6 +26,7 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
             heartbeat: Duration::from_secs(1),
             stores,
             slowed: Vec::new(),
+            slow_stores: Vec::new(),
             shared: Default::default(),
         };
         let stat = Answer::Info(file("/f", FILE.0, 5));
@@ -109,6 +118,19 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     blocked(read(FILE.0 - 1));
     read(FILE.0).caught("UnexplainedClientError");
     blocked(failed(Errno::EIO, 10_000).fault(199_000, cut()));
+
+    // A fault explains only the errors that it can cause.
+    for errno in [Errno::ENOENT, Errno::EBADF, Errno::ENOSPC, Errno::EROFS] {
+        failed(errno, 10_000).fault(199_000, cut()).caught("UnexplainedClientError");
+        failed(errno, 1).fault(199_000, service(1)).caught("UnexplainedClientError");
+    }
+    let by = |step: &'static str| move |case: &mut Case| case.evidence.ledger.entries[0].cause.step = step.into();
+    blocked(failed(Errno::ENOSPC, 1).fault(199_000, disk("worker")).with(by("disk_full worker")));
+    failed(Errno::EIO, 1).fault(199_000, disk("worker")).with(by("disk_stall worker")).caught("UnexplainedClientError");
+
+    let lingered = |case: &mut Case| case.evidence.client_errors.as_mut().unwrap().all[0].idle = Duration::from_secs(9);
+    failed(Errno::EIO, 10_000).fault(199_000, cut()).with(lingered).caught("UnexplainedClientError");
+
     failed(Errno::EIO, 1).fault(199_000, cut()).caught("UnexplainedClientError");
     let slow = |case: &mut Case| case.evidence.client_errors.as_mut().unwrap().slowed.push(at(0)..=at(200_000));
     blocked(failed(Errno::EIO, 10_000).with(slow));

@@ -168,7 +168,7 @@ impl Runner<'_, Simulated<'_>> {
             client_errors: self
                 .scenario
                 .is_storm()
-                .then(|| self.system.workload.errors(self.scenario, &self.cluster, self.slowed())),
+                .then(|| self.system.workload.errors(self.scenario, &self.cluster, self.slowed(), self.slow_stores())),
             ..std::mem::take(&mut self.system.auditor.evidence)
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::base::thresholds::Threshold;
 use crate::cache::oracle::Reason;
 use crate::cache::oracle::evidence::Window;
+use crate::cache::oracle::fault_ledger::Cause;
 use crate::cache::oracle::model::within;
 use crate::cache::oracle::store_keeps::StoreLog;
 use crate::cache::runner::Runner;
@@ -16,6 +17,15 @@ use crate::stack::wire::WriteType;
 use crate::world::store_log::{Author, StoreChange};
 
 impl Runner<'_, Simulated<'_>> {
+    /// The faults that only delayed a store's answers. Two faults that differ only in their answers have one cause.
+    pub(super) fn slow_stores(&self) -> Vec<Cause> {
+        let failures = &self.system.auditor.damage.failures;
+        let only_delays =
+            |cause: &&Cause| failures.iter().all(|(other, how)| other != *cause || *how == StoreFailure::Slow);
+
+        failures.iter().map(|(cause, _)| cause).filter(only_delays).cloned().collect()
+    }
+
     pub(super) fn store_logs(&mut self) -> Vec<StoreLog> {
         let (changes, scenario, mut logs) =
             (self.cluster.take_store_changes(&self.system.lab, self.scenario), self.scenario, Vec::new());

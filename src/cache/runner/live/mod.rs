@@ -150,7 +150,8 @@ pub fn run(scenario: &Scenario, seed: Seed, progress: &mut dyn Progress) -> Resu
     let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
     let scenario = plan.as_ref().unwrap_or(scenario);
     let mut progress = crate::cache::outcome::redact::Redacted::new(scenario, progress);
-    let outcome = Runtime::enter(|runtime| Ok(Runner::live(runtime, scenario, seed, &mut progress)?.run()))
+    let mut outcome = Runtime::enter(|runtime| Ok(Runner::live(runtime, scenario, seed, &mut progress)?.run()))
         .map_err(|error| crate::cache::outcome::redact::redactor(scenario).text(&error.to_string()))?;
+    outcome.notes.extend(scenario.spec.note_on_simulated_keys().map(String::from));
     Ok(progress.outcome(outcome))
 }

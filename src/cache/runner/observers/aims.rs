@@ -31,6 +31,8 @@ pub(crate) struct Aims {
     /// Each object, with what is wrong with it.
     objects: Derived<Vec<(String, Option<String>)>>,
     looked: bool,
+    /// When an aim last changed its state, came or went.
+    pub moved: SimTime,
     /// Why aims were left out at the last look.
     pub excused: Vec<Reason>,
     /// A container that crashed again and again had to wait until it might start, and the dataset with it. A controller waits as
@@ -84,7 +86,19 @@ impl Aims {
             let within = if scenario.is_storm() { RECOVERY } else { within };
             next.insert(what.clone(), Aim { what, wanted, seen: is, since, within });
         }
+
+        let is_unchanged = |aim: &Aim| self.aims.get(&aim.what).is_some_and(|before| before.seen == aim.seen);
+        if next.len() != self.aims.len() || !next.values().all(is_unchanged) {
+            self.moved = now;
+        }
         self.aims = next;
+    }
+
+    /// Gives every aim this bound.
+    pub fn limit_to(&mut self, limit: Duration) {
+        for aim in self.aims.values_mut() {
+            aim.within = limit;
+        }
     }
 
     /// Whether waiting shows nothing more: each is reached, or was due.

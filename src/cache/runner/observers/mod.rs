@@ -34,6 +34,7 @@ use crate::cache::oracle::cluster::SecretSearch;
 use crate::cache::oracle::converge::Occupation;
 use crate::cache::oracle::deadlines::{AFTERMATH, RESPONSE};
 use crate::cache::oracle::fault_ledger::before;
+use crate::cache::oracle::reports::Reports;
 use crate::cache::oracle::{ClusterRecord, Reason, Setup};
 use crate::cache::runner::Simulated;
 use crate::cache::scenario::Scenario;
@@ -48,6 +49,9 @@ const STATUS_FIELDS: usize = 11;
 #[derive(Default)]
 pub(super) struct Observers {
     gone: Gone,
+    reports: Reports,
+    /// The starts and ends of containers that `reports` has heard of.
+    turns: u64,
     disks: DiskUses,
     bindings: Bindings,
     rows: Rows,
@@ -83,6 +87,16 @@ impl Observers {
         self.aims.unmounted().then_some(Reason::Blocked)
     }
 
+    /// When an object last came closer to its aim, or left it.
+    pub const fn objects_moved(&self) -> SimTime {
+        self.aims.moved
+    }
+
+    /// The run ends at this limit, and the report is to name it.
+    pub fn objects_stalled(&mut self, limit: Duration) {
+        self.aims.limit_to(limit);
+    }
+
     /// A former cluster is back, by a rollback that the ledger has.
     pub fn returns(&mut self, name: u64) {
         self.clusters.returns(name);
@@ -101,7 +115,14 @@ impl Runner<'_, Simulated<'_>> {
         let seen = (kubernetes.decisive_revision(), self.cluster.changes());
         let changed = std::mem::replace(&mut observers.seen, seen) != seen;
         let due = observers.looked.is_none_or(|at| now.since(at) >= EVERY);
+        let turns = kubernetes.nodes.iter().map(|node| node.machine.turns()).sum();
+        if std::mem::replace(&mut observers.turns, turns) != turns {
+            processes::note_containers(kubernetes, &mut observers.reports);
+        }
         if changed {
+            if let Some(finding) = self.system.registered.finding_of("S16") {
+                kubernetes.server.look(|store| observers.reports.observe(store, now, finding));
+            }
             observers.gone.look(kubernetes, now);
             observers.bindings.look(&self.cluster, kubernetes, now);
             observers.clusters.look_at_wishes(kubernetes, self.scenario);

@@ -5,7 +5,25 @@ use std::collections::BTreeMap;
 use crate::base::SimTime;
 use crate::cache::deployment::kubernetes::{Kubernetes, Lived};
 use crate::cache::oracle::cluster::PodProcess;
+use crate::cache::oracle::reports::Reports;
 use crate::kube::store::Change;
+
+/// Tells the oracle which containers the machines have started, and how they ended.
+pub(super) fn note_containers(kubernetes: &Kubernetes, reports: &mut Reports) {
+    for node in &kubernetes.nodes {
+        node.machine.containers(|containers| {
+            for container in containers {
+                let record = &container.record;
+                reports.ran(
+                    &container.spec.pod.uid,
+                    &record.name,
+                    &record.id.0,
+                    record.exit.as_ref().map(|exit| exit.code),
+                );
+            }
+        });
+    }
+}
 
 /// When the objects of pods went.
 #[derive(Default)]

@@ -52,6 +52,13 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
             Step::Moment(moment) => {
                 let help = "write a part of a line of the trace, such as `disk sync /journal`";
                 found.unless(!moment.says.is_empty(), &format!("{place}.says"), "`says` is empty", help);
+                found.unless(moment.after.as_deref() != Some(""), &format!("{place}.after"), "`after` is empty", help);
+                found.unless(
+                    moment.nth != Some(0),
+                    &format!("{place}.nth"),
+                    "`nth` is 0",
+                    "write 1 for the first line",
+                );
                 if let Some(on) = &moment.on {
                     hosts.check(&mut found, &format!("{place}.on"), on);
                 }

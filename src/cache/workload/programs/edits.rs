@@ -3,6 +3,7 @@
 //! Only this client touches its directory. After a call that failed, a file may be in any state that the command went through, and is
 //! only read from then on. The model does not survive a restore of older metadata.
 
+pub(super) mod held;
 mod shared;
 
 use std::collections::BTreeMap;
@@ -41,6 +42,8 @@ pub(in crate::cache::workload) struct Model {
     settled: Vec<String>,
     /// The log that both mounts append to, and its content.
     log: Option<(String, Vec<u8>)>,
+    /// The file that the second program goes on with, and its content.
+    held: Option<(String, Vec<u8>)>,
     numbers: u64,
     pub wrong: Option<String>,
     pub wrong_at: Option<SimTime>,
@@ -244,7 +247,7 @@ impl Work for Program {
             shared::append_in_turn(&mut kernel, user, dice).await?;
             return if dice.ratio(1, 8) { change_key(user).await } else { Ok(()) };
         }
-        let names: Vec<String> = lock(model).may_be.keys().cloned().collect();
+        let names: Vec<String> = lock(model).may_be.keys().filter(|name| !held::owns(name)).cloned().collect();
         if let Some(name) = dice.pick(&names).filter(|_| dice.ratio(1, 2)) {
             let seen = kernel.look(name).await?;
             let mut model = lock(model);

@@ -8,6 +8,7 @@ mod crowd;
 pub(super) mod edits;
 mod jobs;
 mod mix;
+pub(super) mod neighbour;
 mod reads;
 mod rewrites;
 mod ring;

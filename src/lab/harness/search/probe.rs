@@ -223,6 +223,12 @@ fn pattern(kind: &Kind, out: &mut String) -> Option<()> {
         Kind::Boot(_, name) => {
             out.extend(["boot p*", name.rsplit(|c: char| !c.is_ascii_alphanumeric()).find(|part| is_word(part))?])
         }
+        Kind::Harness { what: what @ ("request" | "stage"), text } => {
+            out.push_str(what);
+            for word in text.split(' ').take(2) {
+                out.extend([" ", word]);
+            }
+        }
         Kind::Harness { what: "op", text } => {
             let (head, rest) = text.split_once(": ")?;
             let word = rest.split(|c: char| !c.is_ascii_alphabetic()).next().filter(|word| is_word(word));
@@ -259,6 +265,7 @@ mod tests {
             (op("client 3 operation 19 ends: done (index 76)"), Some("op * ends: done")),
             (op("client 3 operation 19 ends: 3 entries"), Some("op * ends:")),
             (Kind::Boot(ProcessId(4), "demo-fuse-xkcdq".into()), Some("boot p*fuse")),
+            (Kind::Harness { what: "request", text: "store PUT /a/7".into() }, Some("request store PUT")),
             (Kind::Harness { what: "step", text: "wait 1s".into() }, None),
         ] {
             let mut says = String::new();

@@ -149,6 +149,7 @@ impl HdfsServer {
         part: Part,
         chance: Arc<Mutex<Stream>>,
     ) -> io::Result<Response<WebBody>> {
+        crate::world::requests::trace(&request);
         let fault = self.arrived(&mut lock(&chance));
         let (parts, body) = request.into_parts();
         let host = parts.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();

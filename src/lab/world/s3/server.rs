@@ -200,6 +200,7 @@ impl S3Server {
         request: Request<Incoming>,
         chance: Arc<Mutex<Stream>>,
     ) -> io::Result<Response<WebBody>> {
+        crate::world::requests::trace(&request);
         let delay = self.arrived();
         let (parts, body) = request.into_parts();
         let body = collect(body).await?;

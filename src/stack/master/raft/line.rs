@@ -24,6 +24,26 @@ impl Protocol for Addressing {
     const SERVERS_ONLY: bool = RaftProtocol::SERVERS_ONLY;
     type Request = Addressed;
     type Response = RaftReply;
+
+    fn spoken() -> u16 {
+        crate::stack::old_release::version()
+    }
+
+    fn version_of(request: &Addressed) -> u16 {
+        if request.to.is_some() { 2 } else { 1 }
+    }
+
+    fn traced_as(request: &Addressed) -> Option<&'static str> {
+        match request.request {
+            RaftRequest::Vote(_) => Some("peer vote"),
+            RaftRequest::SnapshotBegin { .. } => Some("peer snapshot-begin"),
+            RaftRequest::SnapshotChunk { .. } => Some("peer snapshot-chunk"),
+            RaftRequest::SnapshotEnd { .. } => Some("peer snapshot-end"),
+            RaftRequest::Transfer { .. } => Some("peer transfer"),
+            RaftRequest::Join(..) => Some("peer join"),
+            RaftRequest::Append(_) | RaftRequest::PreVote(_) | RaftRequest::Status => None,
+        }
+    }
 }
 
 pub(super) struct Addressed {

@@ -8,7 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Intent, Replaceable};
-use crate::stack::wire::master::{Change, MasterAnswer, MasterReply};
+use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, PosixChange};
 use crate::stack::wire::{BlockId, FileInfo, FsResult, HiddenBytes, InodeId, MountOptions, OpId, UfsRef};
 
 /// One entry of the journal.
@@ -139,6 +139,38 @@ pub enum Part {
 }
 
 impl Command {
+    /// The protocol version that added it.
+    pub(crate) const fn version(&self) -> u16 {
+        match self {
+            Self::Part(Part::Listing(_) | Part::Copies(_) | Part::Backup { .. }) => 1,
+            Self::Part(Part::Upgrade | Part::Begin(_) | Part::End(_) | Part::Shadow(_)) => 2,
+            Self::Change { change: Change::Posix(PosixChange::Share { .. }), .. } => 3,
+            Self::Part(_) => 4,
+            _ => 1,
+        }
+    }
+
+    /// What a trace calls it, if it is one stage of work that has several.
+    pub(crate) const fn stage(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Change { change: Change::Posix(PosixChange::Share { .. }), .. } => "share",
+            Self::Change { .. } => return None,
+            Self::CommitBlock { .. } => "block",
+            Self::LoadUfs(_) | Self::Part(Part::Listing(_) | Part::Adopt(_)) => "listing",
+            Self::Part(Part::Begin(_)) => "intent",
+            Self::Part(Part::Copies(_)) => "copies",
+            Self::Through { .. } => "through",
+            Self::Part(Part::End(_)) => "end",
+            Self::Want { .. } | Self::Part(Part::Shadow(_) | Part::MayReplace { .. }) => "upload",
+            Self::Persisted { .. } => "persisted",
+            Self::Part(Part::Supersede { .. }) => "conflict",
+            Self::Office { .. } | Self::Renumber { .. } => "term",
+            Self::Restore { .. } | Self::Part(Part::Backup { .. }) => "restore",
+            Self::UpdateMount { .. } | Self::Part(Part::MoveStore { .. }) => "mount",
+            Self::Part(Part::Upgrade | Part::GuardUploads) => "upgrade",
+        })
+    }
+
     /// The client's operation that it is, if it is one.
     pub fn op(&self) -> Option<OpId> {
         match self {

@@ -88,7 +88,7 @@ impl<P: Protocol> Channel<P> {
         let Halves(mut reader, writer) = self.dial(deadline).await?;
         let answer = async {
             let (link, mut received, mut cutter) = (Link::new(writer), BytesMut::with_capacity(64), Cutter::new());
-            link.append(|out| frame::append_version::<P>(out, P::NEWEST));
+            link.append(|out| frame::append_version::<P>(out, P::spoken()));
             poll_fn(|cx| link.poll_flush(cx)).await?;
             loop {
                 if let Some(frame) = cutter.next(&mut received).map_err(RpcError::Malformed)? {

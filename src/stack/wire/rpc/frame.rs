@@ -150,7 +150,7 @@ pub(super) fn append_version<P: Protocol>(out: &mut BytesMut, version: u16) {
 /// Answers a client's greeting with the nearest version that this side speaks.
 pub(super) fn answer_greeting<P: Protocol>(out: &mut BytesMut, frame: &[u8]) {
     let asked = take::<([u8; 4], String, u16)>("greeting", frame).map_or(P::VERSION, |(.., version)| version);
-    append_version::<P>(out, asked.clamp(P::VERSION, P::NEWEST));
+    append_version::<P>(out, asked.clamp(P::VERSION, P::spoken()));
 }
 
 /// Checks the other side's greeting, and returns its version.

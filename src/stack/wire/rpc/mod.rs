@@ -39,6 +39,7 @@ use serde::de::DeserializeOwned;
 use super::FsError;
 use super::master::{Admin, Change, MasterReply, MasterRequest, Query};
 use super::worker::{WorkerCall, WorkerReply, WorkerRequest};
+use crate::stack::old_release;
 
 /// Longest frame that either side accepts, in bytes, without its length field.
 pub const FRAME_MAX: usize = 8 << 20;
@@ -65,6 +66,24 @@ pub trait Protocol: Send + Sync + 'static {
         let _ = request;
         None
     }
+
+    /// The newest version that the calling process speaks.
+    #[doc(hidden)]
+    fn spoken() -> u16 {
+        Self::NEWEST
+    }
+
+    /// The version that added a request.
+    #[doc(hidden)]
+    fn version_of(_request: &Self::Request) -> u16 {
+        Self::VERSION
+    }
+
+    /// What a trace calls a request. Periodic requests have no name, and neither have those that a client's operation shows.
+    #[doc(hidden)]
+    fn traced_as(_request: &Self::Request) -> Option<&'static str> {
+        None
+    }
 }
 
 /// Clients, workers and operators to a master's rpc port.
@@ -77,6 +96,26 @@ impl Protocol for MasterProtocol {
     const NEWEST: u16 = 4;
     type Request = MasterRequest;
     type Response = MasterReply;
+
+    fn spoken() -> u16 {
+        old_release::version()
+    }
+
+    fn version_of(request: &MasterRequest) -> u16 {
+        request.version()
+    }
+
+    fn traced_as(request: &MasterRequest) -> Option<&'static str> {
+        match request {
+            MasterRequest::WorkerId { .. } => Some("master worker-id"),
+            MasterRequest::Register { .. } => Some("master register"),
+            MasterRequest::CommitBlock { .. } => Some("master commit-block"),
+            MasterRequest::Free { .. } => Some("master free"),
+            MasterRequest::Admin(_) => Some("master admin"),
+            MasterRequest::Backup | MasterRequest::Query(Query::Backup { .. }) => Some("master backup"),
+            _ => None,
+        }
+    }
 
     fn refuse_client(request: &MasterRequest) -> Option<MasterReply> {
         use MasterRequest as R;
@@ -129,6 +168,25 @@ impl Protocol for WorkerCalls {
     const NEWEST: u16 = 2;
     type Request = WorkerCall;
     type Response = WorkerReply;
+
+    /// Version 2 came with version 3 of the masters' protocol.
+    fn spoken() -> u16 {
+        if old_release::version() >= 3 { Self::NEWEST } else { Self::VERSION }
+    }
+
+    fn version_of(request: &WorkerCall) -> u16 {
+        if matches!(request, WorkerCall::Keep { .. }) { 2 } else { 1 }
+    }
+
+    fn traced_as(request: &WorkerCall) -> Option<&'static str> {
+        Some(match request {
+            WorkerCall::Read { .. } => "worker read",
+            WorkerCall::Write { .. } => "worker write",
+            WorkerCall::Commit { .. } => "worker commit",
+            WorkerCall::Discard { .. } => "worker discard",
+            WorkerCall::Keep { .. } => "worker keep",
+        })
+    }
 }
 
 /// Why a call has no reply.

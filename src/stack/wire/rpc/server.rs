@@ -222,6 +222,13 @@ impl<P: Protocol, H: Handler<P>> Serving<P, H> {
 
     /// Begins to answer a request of this id, by this deadline.
     fn answer(&mut self, (id, deadline): (u64, Instant), request: P::Request, cx: &mut Cx<'_>) -> Result<(), RpcError> {
+        if P::version_of(&request) > P::spoken() {
+            return Err(RpcError::Protocol(format!("a request of version {}", P::version_of(&request))));
+        }
+        if let Some(name) = P::traced_as(&request) {
+            crate::stack::stages::request(name);
+        }
+
         if self.role == Role::Client
             && let Some(refusal) = P::refuse_client(&request)
         {

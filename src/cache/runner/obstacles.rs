@@ -1,0 +1,157 @@
+//! What still holds a cluster up after a storm, and how long each step of its recovery may take once nothing does.
+//!
+//! An obstacle is a timer of TCP or Kubernetes that a fault has wound up, or an earlier step of the recovery. A stall without one is a bug,
+//! even if a periodic retry ends it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::pending::Check;
+use super::{Runner, Simulated};
+use crate::base::SimTime;
+use crate::cache::oracle::cluster::BACK_OFF_MAX;
+use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST, STATUS_LAG};
+use crate::cache::scenario::Role;
+use crate::kube::store::Object;
+
+/// When each kind of obstacle was last seen, or will end.
+#[derive(Default)]
+pub(super) struct Obstacles {
+    retransmission: SimTime,
+    /// A master or worker did not run, or a master had no DNS record.
+    absent_server: SimTime,
+    /// The masters had no leader. L1 bounds that.
+    no_leader: SimTime,
+    /// Since when the leader has counted a worker that is gone.
+    surplus_since: Option<SimTime>,
+    surplus_worker: SimTime,
+    /// The end of each back-off of a kubelet, by the pod's UID and the container's restarts.
+    back_offs: BTreeMap<(String, u64), SimTime>,
+}
+
+impl Runner<'_, Simulated<'_>> {
+    /// Called every second.
+    pub(super) fn follow_obstacles(&mut self) {
+        if !self.system.recovery.is_calm {
+            return;
+        }
+        let now = self.now();
+        let mut seen = std::mem::take(&mut self.system.recovery.obstacles);
+
+        // A connection across a partition that still stands is of no use to anybody.
+        if self.system.lab.world.retransmitting().is_some() && self.healed.is_some() {
+            seen.retransmission = now;
+        }
+        if !self.led() {
+            seen.no_leader = now;
+        }
+
+        let workers =
+            self.cluster.members[self.cluster.of(Role::Worker)].iter().filter(|worker| worker.running()).count();
+        if workers < self.wanted_workers() || self.absent_master().is_some() {
+            seen.absent_server = now;
+        }
+
+        let counted = self
+            .watch
+            .leader()
+            .map_or(0, |leader| self.cluster.members[leader].observer.look(|facts| facts.live_workers));
+        seen.surplus_since = (counted > workers).then(|| seen.surplus_since.unwrap_or(now));
+        if let Some(since) = seen.surplus_since {
+            let master = &self.scenario.spec.parameters.master;
+            seen.surplus_worker = now.min(since + master.worker_timeout.0 + master.lost_worker_detection.0);
+        }
+
+        for pod in self.objects("pods") {
+            for restarts in backed_off_containers(&pod) {
+                seen.back_offs.entry((pod.uid().to_owned(), restarts)).or_insert(now + back_off(restarts));
+            }
+        }
+        self.system.recovery.obstacles = seen;
+    }
+
+    /// When the last obstacle to a check went.
+    pub(super) fn clear_since(&self, check: Check) -> SimTime {
+        let seen = &self.system.recovery.obstacles;
+        let of_all = seen.retransmission.max(self.core.last_end());
+        let of_cache = seen.absent_server.max(seen.no_leader).max(seen.surplus_worker);
+
+        let back_off = seen.back_offs.values().copied().max().unwrap_or_default();
+        let of_objects = back_off.max(self.faults.ledger.backoff_end()).max(self.system.observers.objects_moved());
+
+        of_all.max(match check {
+            Check::Masters | Check::Objects => of_objects,
+            Check::Status | Check::Rest => of_objects.max(of_cache),
+            _ => of_cache,
+        })
+    }
+
+    /// How long a check may stay pending without an obstacle and without progress. None if it does not depend on the cluster.
+    pub(super) fn stall_limit(&self, check: Check) -> Option<Duration> {
+        let parameters = &self.scenario.spec.parameters;
+        let of_workers = RESPONSE + parameters.worker.heartbeat.0 + parameters.master.safe_mode.0;
+
+        Some(match check {
+            Check::Delivered | Check::Scan => return None,
+            // Retransmissions cannot be told apart while a partition stands.
+            Check::Majority => REACTION + self.bounds().leader,
+            Check::Together | Check::Equal | Check::Redirects | Check::Space => {
+                of_workers + parameters.raft.election_timeout.max.0
+            }
+            Check::Service => REACTION / 2 + of_workers,
+            Check::Persisted => REACTION,
+            Check::Status => STATUS_LAG + RESPONSE,
+            Check::Masters | Check::Objects | Check::Rest => REACTION + RESPONSE,
+        })
+    }
+}
+
+/// The restart counts of the containers that wait in `CrashLoopBackOff`.
+fn backed_off_containers(pod: &Object) -> impl Iterator<Item = u64> {
+    let lists = ["status.initContainerStatuses", "status.containerStatuses"];
+    let containers = lists.into_iter().filter_map(|list| pod.at(list).and_then(Value::as_array)).flatten();
+
+    let waiting = containers.filter(|container| container["state"]["waiting"]["reason"] == "CrashLoopBackOff");
+    waiting.map(|container| container["restartCount"].as_u64().unwrap_or(0))
+}
+
+/// A kubelet waits 10 s at first, and twice as long after each restart.
+fn back_off(restarts: u64) -> Duration {
+    BACK_OFF_MAX.min(REST * (1 << restarts.min(8)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Seed;
+    use crate::cache::outcome::progress::Silent;
+    use crate::cache::runner::record::tests::scenario;
+    use crate::cache::scenario::ExpectedVerdict;
+    use crate::world::engine::glass::Glass;
+    use crate::world::lab::Lab;
+
+    #[test]
+    fn a_follower_that_hangs_without_a_fault_ends_the_recovery_within_a_minute() {
+        let seed = Seed(1);
+        let mut plan = scenario("{clients: 1}", "[{wait: 1s}]");
+        plan.spec.verdict = ExpectedVerdict::ByBudget;
+        plan.spec.seed = Some(seed);
+
+        let mut progress = Silent;
+        let mut runner = Runner::new(&plan, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+        runner.boot().unwrap();
+        runner.system.recovery.is_calm = true;
+        assert_eq!(runner.recover(&[Check::Equal]), Ok(()));
+
+        let follower = runner.cluster.of(Role::Master).find(|master| Some(*master) != runner.watch.leader()).unwrap();
+        runner.system.lab.world.freeze(runner.cluster.members[follower].process.unwrap());
+        runner.system.workload.start();
+        runner.advance(runner.now() + REST).unwrap();
+
+        let since = runner.now();
+        assert!(runner.recover(&[Check::Equal]).is_err());
+        assert!((RESPONSE..RESPONSE * 2).contains(&runner.now().since(since)), "{}", runner.now());
+    }
+}

@@ -1,0 +1,33 @@
+//! The second program on a client's mount. It works at the same time as the first one, and keeps files open while faults come.
+
+use std::time::Duration;
+
+use super::{Program, User, edits};
+use crate::base::Stream;
+use crate::cache::workload::plan::{self, Step};
+use crate::stack::fuse::Errno;
+
+/// The other programs check or measure something that needs one step at a time.
+pub(in crate::cache::workload) const fn fits(program: Program) -> bool {
+    matches!(program, Program::Mix | Program::Rewrites | Program::Edits)
+}
+
+/// One step beside `program`. It adds the time in which it made no call to `idle`.
+pub(in crate::cache::workload) async fn step(
+    program: Program,
+    user: &User<'_>,
+    idle: &mut Duration,
+    rng: &mut Stream,
+) -> Result<(), Errno> {
+    if program == Program::Edits {
+        return edits::held::step(user, idle, rng).await;
+    }
+
+    match plan::next(user.spec(), rng, &user.recent(), user.outside()) {
+        Some(Step::Read { path, size, .. }) => user.read_twice(&path, size, idle, rng).await,
+        Some(Step::Write { path, size }) if program == Program::Mix => {
+            user.write_file(&path, size, true, Some(idle), rng).await
+        }
+        _ => program.step(user, rng).await,
+    }
+}

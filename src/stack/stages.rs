@@ -1,0 +1,24 @@
+//! Tells a simulation's trace of the steps within an operation, so that a trigger can put a fault between two of them.
+
+use crate::rt::backend::tell;
+use crate::stack::wire::FsResult;
+use crate::trace::Kind;
+
+/// A server has received a request, such as `worker commit`.
+pub(super) fn request(name: &str) {
+    tell(|| Kind::Harness { what: "request", text: name.into() });
+}
+
+/// Awaits the `proposal` of a journal entry. If the entry is a `stage` of longer work, the trace gets a line before and after.
+pub(super) async fn journaling<T>(stage: Option<&str>, proposal: impl Future<Output = FsResult<T>>) -> FsResult<T> {
+    let reached = |state: &str| {
+        if let Some(stage) = stage {
+            tell(|| Kind::Harness { what: "stage", text: format!("{stage} {state}") });
+        }
+    };
+
+    reached("proposed");
+    let reply = proposal.await?;
+    reached("journaled");
+    Ok(reply)
+}
