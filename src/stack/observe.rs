@@ -192,6 +192,16 @@ pub enum NamespaceChange {
     Unmounted(String),
     /// The file at this path got a new inode, for another version in the under-store.
     Revalidated(String),
+    /// A directory of a writable mount was listed.
+    #[doc(hidden)]
+    Listed {
+        /// Its path.
+        dir: String,
+        /// Whether it had been listed before.
+        again: bool,
+        /// The paths that are new, each with its length unless it is a directory.
+        added: Vec<(String, Option<u64>)>,
+    },
 }
 
 impl Observer {

@@ -111,7 +111,11 @@ mod tests {
         let now = Timestamp::UNIX_EPOCH;
         let mut store = Store::new(kinds.clone(), StoreConfig::default(), Seed(1).stream("store", 0), now);
         let pods = kinds.by_word("pods").unwrap();
-        let condition = |kind, reason| Patch::Strategic(json!({"status": {"phase": "Running", "conditions": [{"type": kind, "status": "True", "reason": reason}]}}));
+        let condition = |kind, reason| {
+            Patch::Strategic(
+                json!({"status": {"phase": "Running", "conditions": [{"type": kind, "status": "True", "reason": reason}]}}),
+            )
+        };
 
         let mut keys = Vec::new();
         for name in ["a", "b"] {

@@ -18,12 +18,14 @@ use super::{Answer, Call, Core, Operation, Outcome, Reason, Violation};
 use crate::base::{HostId, SimTime};
 use crate::cache::outcome::outage::is_answer;
 use crate::stack::fuse::Errno;
-use crate::stack::wire::{BlockId, InodeId};
+use crate::stack::wire::{BlockId, InodeId, OpId};
 
 /// A step of a workload that failed.
 #[derive(Debug, Clone)]
 pub(crate) struct ClientError {
     pub client: u32,
+    /// Whether it is of the second program on that client's mount.
+    pub is_neighbour: bool,
     pub program: &'static str,
     pub errno: Errno,
     pub from: SimTime,
@@ -62,6 +64,8 @@ pub(crate) struct ClientErrors {
     pub slowed: Vec<RangeInclusive<SimTime>>,
     /// For each block that later versions of its file share, those versions.
     pub shared: BTreeMap<BlockId, BTreeSet<InodeId>>,
+    /// The operations of the second programs.
+    pub of_neighbours: BTreeSet<OpId>,
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
@@ -74,14 +78,15 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         let before = &fewest[..fewest.partition_point(|(at, _)| *at <= error.until)];
         before.last().is_some_and(|(_, files)| errors.fill(*files)) || may_be_full(run, errors, error)
     };
-    let mut by_client = BTreeMap::<u32, Vec<&Operation>>::new();
+    let mut by_program = BTreeMap::<(u32, bool), Vec<&Operation>>::new();
     for op in &run.record.history {
-        by_client.entry(op.client).or_default().push(op);
+        by_program.entry((op.client, errors.of_neighbours.contains(&op.op))).or_default().push(op);
     }
 
     for error in &errors.all {
         let during = |op: &&Operation| op.invoked <= error.until && op.returned().is_none_or(|at| at >= error.from);
-        let own: Vec<&Operation> = by_client.get(&error.client).into_iter().flatten().copied().filter(during).collect();
+        let own: Vec<&Operation> =
+            by_program.get(&(error.client, error.is_neighbour)).into_iter().flatten().copied().filter(during).collect();
         if follows_from_the_namespace(error, &own) {
             continue;
         }
@@ -163,7 +168,7 @@ fn removed(run: Run<'_>, error: &ClientError, own: &[&Operation], such: impl Fn(
     run.record.history.iter().any(|op| {
         op.invoked <= error.until
             && such(op)
-            && (op.client != error.client || op.invoked < error.from)
+            && (op.invoked < error.from || !own.iter().any(|made| std::ptr::eq(*made, op)))
             && match &op.call {
                 Call::Delete { path, .. } => takes(path),
                 Call::Rename { from, to } => takes(from) || takes(to),

@@ -275,7 +275,7 @@ fn lost(write: &Operation, path: &str, error: String) -> Violation {
 }
 
 /// Whether the operation can remove or replace the object of `path`.
-fn removes(op: &Operation, path: &str) -> bool {
+pub(super) fn removes(op: &Operation, path: &str) -> bool {
     match &op.call {
         Call::Delete { path: removed, .. } => within(path, removed),
         Call::Rename { from, to } => within(path, from) || within(path, to),

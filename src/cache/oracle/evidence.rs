@@ -148,6 +148,10 @@ pub(crate) enum ImportKind {
         entries: Vec<Imported>,
     },
     Unmount,
+    /// A later listing has found this name in the under-store. The entries are the name and all below it.
+    Discover {
+        entries: Vec<Imported>,
+    },
     /// The file stands for another version of the object at `url`, of this length if the object is still there.
     Revalidate {
         url: String,

@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 
 use super::copies::store_differs;
 use super::coverage::Reason;
+use super::deadlines::REACTION;
 use super::evidence::{Copies, ImportKind, Run};
-use super::fault_ledger::Effect;
+use super::fault_ledger::{Effect, Layer, before};
 use super::history::Call;
 use super::judge::Finding;
 use super::model::within;
@@ -48,6 +49,11 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                     })),
                 }
             }
+            ImportKind::Discover { entries } => {
+                for file in entries.iter().filter(|entry| !entry.dir) {
+                    discovered(run, &file.path, import.at, &mut tally);
+                }
+            }
             _ if !current => {}
             ImportKind::Mount { .. } => mounts.push(import.path.clone()),
             ImportKind::Restore { mounts: all, .. } => mounts.extend(all.iter().map(|(path, _)| path.clone())),
@@ -55,6 +61,31 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         }
     }
     tally.and(seen(run.record, &mounts))
+}
+
+/// A listing must not bring back a file that a client has written and removed.
+fn discovered(run: Run<'_>, path: &str, at: SimTime, tally: &mut Tally) {
+    let earlier = || run.record.history.iter().filter(|op| op.invoked <= at);
+    let is_of_a_client = earlier()
+        .any(|op| matches!(&op.call, Call::Create { path: made } | Call::Rename { to: made, .. } if made == path));
+    let removal = earlier().rfind(|op| op.acked_change() && super::copies::removes(op, path));
+    let Some(removal) = removal.filter(|_| is_of_a_client) else { return tally.check(None) };
+
+    // A request to the store can be held up until after the removal.
+    let mut faults = run.ledger().during(before(removal.invoked, REACTION), removal.returned().unwrap_or(at));
+    let is_delayed = faults.any(|entry| {
+        matches!(entry.effect.layer(), Some(Layer::Network | Layer::Scheduling | Layer::Disk | Layer::Service))
+    });
+
+    if run.lives.iter().any(|life| *life <= at) {
+        tally.skip(Reason::OlderState);
+    } else if let Some(reason) = store_differs(run, path, at).or(is_delayed.then_some(Reason::Blocked)) {
+        tally.skip(reason);
+    } else {
+        let seen =
+            format!("{path} was removed at {:.3} s, and a listing brought it back at {at:.3} s", removal.invoked);
+        tally.check(Some(Violation::ObjectLeftBehind { seen }));
+    }
 }
 
 fn seen(record: &RunRecord, mounts: &[String]) -> Tally {

@@ -291,6 +291,7 @@ impl Workload {
         let heartbeat = scenario.spec.parameters.worker.heartbeat.0;
         let shared = self.recorder().shared_blocks();
         ClientErrors {
+            of_neighbours: lock(&self.load.of_neighbours).clone(),
             all,
             timeout,
             room: smallest_quota(scenario),

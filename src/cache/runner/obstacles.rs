@@ -15,6 +15,7 @@ use crate::cache::oracle::cluster::BACK_OFF_MAX;
 use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST, STATUS_LAG};
 use crate::cache::scenario::Role;
 use crate::kube::store::Object;
+use crate::stack::worker::config::Tuning;
 
 /// When each kind of obstacle was last seen, or will end.
 #[derive(Default)]
@@ -27,6 +28,8 @@ pub(super) struct Obstacles {
     /// Since when the leader has counted a worker that is gone.
     surplus_since: Option<SimTime>,
     surplus_worker: SimTime,
+    /// A worker kept room for a block whose writer a fault had stopped.
+    abandoned_write: SimTime,
     /// The end of each back-off of a kubelet, by the pod's UID and the container's restarts.
     back_offs: BTreeMap<(String, u64), SimTime>,
 }
@@ -64,6 +67,16 @@ impl Runner<'_, Simulated<'_>> {
             seen.surplus_worker = now.min(since + master.worker_timeout.0 + master.lost_worker_detection.0);
         }
 
+        // A worker looks for idle writes four times within their limit.
+        let expired = self.healed.unwrap_or(now) + Tuning::default().write_idle_max * 5 / 4;
+        if now <= expired
+            && self.system.workload.over()
+            && !self.faults.ledger.entries.is_empty()
+            && self.has_unfinished_block()
+        {
+            seen.abandoned_write = now;
+        }
+
         for pod in self.objects("pods") {
             for restarts in backed_off_containers(&pod) {
                 seen.back_offs.entry((pod.uid().to_owned(), restarts)).or_insert(now + back_off(restarts));
@@ -83,7 +96,8 @@ impl Runner<'_, Simulated<'_>> {
 
         of_all.max(match check {
             Check::Masters | Check::Objects => of_objects,
-            Check::Status | Check::Rest => of_objects.max(of_cache),
+            Check::Status => of_objects.max(of_cache).max(seen.abandoned_write),
+            Check::Rest => of_objects.max(of_cache),
             _ => of_cache,
         })
     }

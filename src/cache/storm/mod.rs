@@ -1,6 +1,6 @@
 //! Storms: from a seed to a plain scenario, with every step, target and knob written out.
 //!
-//! Each draw depends only on the seed and its own key, so removing a step changes no other. A plan is serialized before it runs, so a
+//! Each draw depends only on the seed, the storm's name and its own key, so removing a step changes no other. A plan is serialized before it runs, so a
 //! saved plan gives the same run.
 //!
 //! - Many faults wait up to 30 s for a trigger. A storm leaves out the triggers of another runtime, and of volumes, pods or operations
@@ -92,8 +92,14 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
     };
     let written = |pointer: &str| storm.vary.written.iter().any(|own| own.starts_with(pointer));
     let fixed = !storm.vary.length && ["/storm/for", "/limits/time", "/workload/think_time"].into_iter().any(written);
-    let (long, limited) = (!fixed && chance(seed, "long", 0).ratio(1, LONG.0), written("/limits/time"));
     let mut spec = Spec { seed: Some(seed), ..scenario.spec.clone() };
+
+    // A hunt gives each seed to all of its storms. With the same draws, they would all have the same knobs and kinds of fault.
+    let is_own_cache = scenario.upstream.is_none();
+    let seed = if is_own_cache { seed.fork(&scenario.spec.name, 0) } else { seed };
+
+    let long = !fixed && chance(seed, "long", 0).ratio(1, LONG.0);
+    let limited = written("/limits/time");
     if long {
         storm.lasting.0 *= LONG.1;
         // People wait for minutes at a mount that does not answer, again and again.
@@ -117,7 +123,6 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
         spec.parameters.fault_wait.get_or_insert(FAULT_WAIT);
     }
     knobs::draw(&mut spec, seed);
-    let is_own_cache = scenario.upstream.is_none();
     if is_own_cache {
         features::draw_usage(&mut spec, &storm, seed);
     }

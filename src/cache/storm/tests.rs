@@ -250,11 +250,11 @@ fn storms_combine_write_types_and_wait_only_for_events_of_their_own_cache() {
             assert!(plans.contains(&format!(": {name}")), "{name}");
         }
         for drawn in ["nth: ", "after: stage intent", "from_protocol", "around_faults", "shared_mounts: true"] {
-    assert!(plans.contains(drawn), "{drawn}");
-}
-for kind in ["PodDisruptionBudget", "DataLoad", "DataBackup"] {
-    assert_eq!(plans.contains(kind), scenario.spec.kubernetes.is_some(), "{kind}");
-}
-assert!(plans.contains("moment:") && !plans.contains("jindo") && !plans.contains("globalmount"));
+            assert!(plans.contains(drawn), "{drawn}");
+        }
+        for kind in ["PodDisruptionBudget", "DataLoad", "DataBackup"] {
+            assert_eq!(plans.contains(kind), scenario.spec.kubernetes.is_some(), "{kind}");
+        }
+        assert!(plans.contains("moment:") && !plans.contains("jindo") && !plans.contains("globalmount"));
     }
 }

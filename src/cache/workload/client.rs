@@ -3,6 +3,7 @@
 //! Errors are part of life and end nothing. A client that is started again is a new one to the masters, with new operation ids.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -25,6 +26,7 @@ use crate::rt::time::sleep;
 use crate::stack::client::{ClientOptions, FileSystemClient};
 use crate::stack::fuse::{Errno, Fuse, FuseOptions};
 use crate::stack::ufs::UnderStore;
+use crate::stack::wire::OpId;
 
 /// The load of one run, shared by all clients.
 pub struct Load {
@@ -37,6 +39,8 @@ pub struct Load {
     pub(crate) warm: AtomicBool,
     /// Mounts have a second program.
     pub(crate) shares_mounts: AtomicBool,
+    /// The operations of those programs.
+    pub(crate) of_neighbours: Mutex<BTreeSet<OpId>>,
     pub(crate) pacer: Pacer,
     pub(crate) errors: Mutex<Vec<ClientError>>,
     running: AtomicU32,
@@ -58,6 +62,7 @@ impl Load {
             paused: AtomicBool::new(false),
             warm: AtomicBool::new(false),
             shares_mounts: AtomicBool::new(false),
+            of_neighbours: Mutex::default(),
             pacer: Pacer::default(),
             errors: Mutex::default(),
             running: AtomicU32::new(0),
@@ -73,6 +78,23 @@ impl Load {
     /// What the scenario says of all clients.
     pub const fn spec(&self) -> &LoadSpec {
         &self.spec
+    }
+
+    fn has_neighbour(&self, program: Program) -> bool {
+        self.shares_mounts.load(Ordering::Relaxed) && neighbour::fits(program)
+    }
+
+    /// Runs a step of a mount's second program, and notes its operations. They enter the history while the step is polled.
+    async fn as_neighbour<T>(&self, step: impl Future<Output = T>) -> T {
+        let mut step = Box::pin(step);
+        let noting = poll_fn(|context| {
+            let known = self.recorder.len();
+            let polled = step.as_mut().poll(context);
+
+            self.recorder.look(|all| lock(&self.of_neighbours).extend(all.iter().skip(known).map(|made| made.op)));
+            polled
+        });
+        noting.await
     }
 
     /// Whether nobody asked this of `what` before.
@@ -177,7 +199,7 @@ pub(crate) async fn run_with(
     let first = work(&load, &user, Seat::First, stream);
     if program == Program::Reads && load.warm.load(Ordering::Relaxed) {
         join(first, user.read_warm(chance::stream("warm reads"))).await;
-    } else if load.shares_mounts.load(Ordering::Relaxed) && neighbour::fits(program) {
+    } else if load.has_neighbour(program) {
         join(first, work(&load, &user, Seat::Neighbour, chance::stream("neighbour"))).await;
     } else {
         first.await;
@@ -194,7 +216,8 @@ enum Seat {
 async fn work(load: &Load, user: &User<'_>, seat: Seat, mut stream: Stream) {
     let client = user.number();
     let program = load.spec.program(client);
-    let mut pauses = Pauses::new(&load.pacer, load.spec.think);
+    let neighbours = load.spec.programs.iter().filter(|program| load.has_neighbour(**program)).count();
+    let mut pauses = Pauses::new(&load.pacer, load.spec.think, (load.spec.programs.len() + neighbours) as u32);
 
     while !load.over() {
         pauses.wait(&mut stream).await;
@@ -211,13 +234,21 @@ async fn work(load: &Load, user: &User<'_>, seat: Seat, mut stream: Stream) {
         let mut idle = Duration::ZERO;
         let done = match seat {
             Seat::First => program.step(user, &mut stream).await,
-            Seat::Neighbour => Box::pin(neighbour::step(program, user, &mut idle, &mut stream)).await,
+            Seat::Neighbour => load.as_neighbour(neighbour::step(program, user, &mut idle, &mut stream)).await,
         };
 
         if let Err(errno) = done {
             *lock(&load.failed).entry(errno).or_default() += 1;
             let until = load.recorder.now();
-            lock(&load.errors).push(ClientError { client, program: program.name(), errno, from, until, idle });
+            lock(&load.errors).push(ClientError {
+                client,
+                is_neighbour: matches!(seat, Seat::Neighbour),
+                program: program.name(),
+                errno,
+                from,
+                until,
+                idle,
+            });
         }
     }
 }

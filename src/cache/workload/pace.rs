@@ -12,7 +12,7 @@ use crate::cache::scenario::usage::Pace;
 use crate::rt::chan::Notify;
 use crate::rt::time::{Instant, sleep, timeout, timeout_at};
 
-/// Between bursts, a client thinks so many times as long.
+/// Between bursts, a client thinks at least so many times as long.
 const TRICKLE: u32 = 8;
 /// The steps of a client in one burst.
 const BURST: u32 = 3;
@@ -65,6 +65,8 @@ impl Pacer {
 pub(super) struct Pauses<'a> {
     pacer: &'a Pacer,
     think: (Duration, Duration),
+    /// What the pauses between bursts are multiples of.
+    unit: Duration,
     /// Of the current burst.
     steps_left: u32,
     /// When it has rested from all its bursts.
@@ -73,8 +75,10 @@ pub(super) struct Pauses<'a> {
 
 impl<'a> Pauses<'a> {
     /// It begins with a long burst, so that the first fault finds files.
-    pub fn new(pacer: &'a Pacer, think: (Duration, Duration)) -> Self {
-        Self { pacer, think, steps_left: BURST * SAVED_BURSTS, rested_at: Instant::now() }
+    pub fn new(pacer: &'a Pacer, think: (Duration, Duration), programs: u32) -> Self {
+        // Quick or many clients make the bursts denser, and not the whole load.
+        let unit = ((think.0 + think.1) / 2).max(SHORT * programs.max(3) / 5);
+        Self { pacer, think, unit, steps_left: BURST * SAVED_BURSTS, rested_at: Instant::now() }
     }
 
     /// Waits until the next step is due.
@@ -88,7 +92,7 @@ impl<'a> Pauses<'a> {
             return sleep(think / HASTE).await;
         }
 
-        let due = Instant::now() + think * TRICKLE;
+        let due = Instant::now() + rng.duration(self.unit / 4, self.unit * 7 / 4) * TRICKLE;
         while timeout_at(due, self.pacer.bursts.notified()).await.is_ok() {
             if self.pacer.is_steady() || self.join_burst() {
                 return;
@@ -97,7 +101,7 @@ impl<'a> Pauses<'a> {
     }
 
     fn join_burst(&mut self) -> bool {
-        let rest = (self.think.0 + self.think.1) / 2 * BURST_EVERY;
+        let rest = self.unit * BURST_EVERY;
         let now = Instant::now();
         if self.rested_at >= now + rest * SAVED_BURSTS {
             return false;

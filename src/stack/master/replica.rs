@@ -150,7 +150,16 @@ fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
         }
         Command::Change { change: Change::Unmount { path }, .. } => vec![NamespaceChange::Unmounted(path.clone())],
         Command::LoadUfs(listing) | Command::Part(Part::Listing(listing)) => {
-            state.replaced_by(listing).map(NamespaceChange::Revalidated).collect()
+            let mut changes: Vec<_> = state.replaced_by(listing).map(NamespaceChange::Revalidated).collect();
+            if state.goes_through(&listing.dir) {
+                let again = matches!(state.unloaded(&listing.dir, true), Ok(None));
+                changes.push(NamespaceChange::Listed {
+                    dir: listing.dir.clone(),
+                    again,
+                    added: state.added_by(listing),
+                });
+            }
+            changes
         }
         Command::Part(Part::Supersede { file, .. }) => {
             state.locate(*file).map(NamespaceChange::Revalidated).into_iter().collect()

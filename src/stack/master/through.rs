@@ -66,7 +66,8 @@ impl Service {
         if let Some((path, url)) = self.replica.read(|state, _| state.local_place(plain)) {
             self.ufs.admit(&url).await.map_err(|error| {
                 tracing::warn!(path, %error, "the under-store cannot take it");
-                FsError::ReadOnly(path.into())
+                // An error of the device passes, and the client tries again.
+                if error.retryable() { error.into() } else { FsError::ReadOnly(path.into()) }
             })?;
         }
         if let Some(url) = self.replica.read(|state, _| state.directory_to_store(plain)) {

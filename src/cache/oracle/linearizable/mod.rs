@@ -113,18 +113,21 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
 fn place_of(import: &Import, seq: u64) -> Operation {
     let path = import.path.clone();
     let call = match import.kind {
-        ImportKind::Mount { .. } | ImportKind::Restore { .. } => Call::Mkdir { path, recursive: false },
+        ImportKind::Mount { .. } | ImportKind::Restore { .. } | ImportKind::Discover { .. } => {
+            Call::Mkdir { path, recursive: false }
+        }
         ImportKind::Unmount | ImportKind::Revalidate { .. } => Call::Delete { path, recursive: true },
     };
     let outcome = Outcome::Acked { returned: import.at, index: import.index, term: 0, answer: Answer::Done };
     Operation { client: IMPORT, op: OpId { client: MADE_UP, seq }, call, invoked: SimTime::ZERO, attempts: 1, outcome }
 }
 
-/// Whether both operations stand for revalidations of different files in one directory, at one index.
+/// Whether both operations stand for revalidations or discoveries of different files in one directory, at one index.
 fn are_of_one_listing(first: &Operation, second: &Operation, imports: &[&Import]) -> bool {
     let revalidation = |op: &Operation| {
         let import = imports.get(op.op.seq as usize)?;
-        (op.client == IMPORT && matches!(import.kind, ImportKind::Revalidate { .. })).then_some(*import)
+        (op.client == IMPORT && matches!(import.kind, ImportKind::Revalidate { .. } | ImportKind::Discover { .. }))
+            .then_some(*import)
     };
     let (Some(first), Some(second)) = (revalidation(first), revalidation(second)) else { return false };
 

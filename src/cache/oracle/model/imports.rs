@@ -18,6 +18,11 @@ impl Model {
                 mounts.iter().for_each(|(path, read_only)| self.mount(path, *read_only));
                 entries.iter().for_each(|entry| self.add(entry, import.index));
             }
+            ImportKind::Discover { entries } => {
+                for entry in entries {
+                    self.add(entry, import.index);
+                }
+            }
             ImportKind::Unmount => {
                 self.protected.retain(|mount| mount != path);
                 self.read_only.retain(|mount| mount != path);

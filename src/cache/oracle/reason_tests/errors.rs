@@ -10,6 +10,7 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     let failed = |errno, ms: u64| {
         let error = ClientError {
             client: 1,
+            is_neighbour: false,
             program: "mix",
             errno,
             from: at(200_000),
@@ -27,6 +28,7 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
             stores,
             slowed: Vec::new(),
             slow_stores: Vec::new(),
+            of_neighbours: Default::default(),
             shared: Default::default(),
         };
         let stat = Answer::Info(file("/f", FILE.0, 5));

@@ -106,6 +106,15 @@ impl Runner<'_, Simulated<'_>> {
         Ok(Some(Wait::new("the cluster", what, seen)))
     }
 
+    /// Whether a running worker has begun a block that is not committed.
+    pub(in crate::cache::runner) fn has_unfinished_block(&self) -> bool {
+        let lab = &self.system.lab;
+        self.system.auditor.storage.stores.iter().filter(|place| place.attended(lab)).any(|place| {
+            let Some(root) = place.dir.as_deref().and_then(|dir| dir.strip_suffix("/blocks")) else { return false };
+            lab.disks.look(place.disk, |disk| disk.files_of(&format!("{root}/tmp")).next().is_some()).unwrap_or(false)
+        })
+    }
+
     /// A block of no file, or more bytes than the quota, on a running worker.
     pub(in crate::cache::runner) fn wasted_space(&self) -> Option<Wait> {
         let tree = self.final_tree.as_ref()?;

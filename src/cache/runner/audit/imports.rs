@@ -63,9 +63,38 @@ impl Runner<'_, Simulated<'_>> {
                 let length = self.system.auditor.logs.replaced_length(&path, &url).or(now);
                 (path, ImportKind::Revalidate { url, length, directory })
             }
+            NamespaceChange::Listed { dir, again, added } => {
+                // Until a directory is listed again, the model has all objects from their mount.
+                self.system.auditor.has_relisted |= again;
+                if self.system.auditor.has_relisted {
+                    self.import_discovered(&dir, added, index);
+                }
+                return;
+            }
             _ => return,
         };
         self.add_import(Import { at: self.now(), index, path, kind });
+    }
+
+    /// The names that a listing has added to `dir`. The model gets what the store has below them at once.
+    fn import_discovered(&mut self, dir: &str, added: Vec<(String, Option<u64>)>, index: u64) {
+        let mount = self.system.auditor.mounts.iter().rfind(|(point, _)| within(dir, point));
+        let Some((point, url)) = mount.filter(|_| !added.is_empty()) else { return };
+        let stored = self.store_tree(point, url);
+
+        for (path, length) in added {
+            let top = Imported {
+                path: path.clone(),
+                dir: length.is_none(),
+                length: length.unwrap_or(0),
+                completed: true,
+                id: None,
+            };
+            let below = stored.iter().filter(|entry| entry.path != path && within(&entry.path, &path));
+
+            let entries = [top].into_iter().chain(below.cloned()).collect();
+            self.add_import(Import { at: self.now(), index, path, kind: ImportKind::Discover { entries } });
+        }
     }
 
     fn add_import(&mut self, import: Import) {

@@ -87,6 +87,8 @@ pub(super) struct Auditor {
     mounts: BTreeMap<String, String>,
     /// The mount points and URLs of all incarnations.
     ever_mounted: BTreeSet<(String, String)>,
+    /// Whether a directory of a writable mount was listed a second time.
+    has_relisted: bool,
     /// A delete or rename that was still under way in the under-store at the last audit.
     unfinished: Option<String>,
     /// The blocks that files shared with their older versions then.

@@ -13,10 +13,8 @@ impl Work for Program {
 
     async fn step(user: &User<'_>, dice: &mut Stream) -> Result<(), Errno> {
         // Where nothing is mounted there is what others wrote.
-        let path = match dice.pick(user.outside()) {
-            Some(path) => path.clone(),
-            None => dice.pick(&user.recent()).cloned().ok_or(Errno::ENOENT)?,
-        };
+        let recent = user.recent();
+        let Some(path) = dice.pick(user.outside()).or_else(|| dice.pick(&recent)).cloned() else { return Ok(()) };
         user.read_all(&path).await?;
         user.read_all(&path).await
     }

@@ -67,6 +67,18 @@ impl State {
         })
     }
 
+    /// The paths that a listing would add, each with its length unless it is a directory.
+    pub(crate) fn added_by(&self, listing: &UfsListing) -> Vec<(String, Option<u64>)> {
+        let mut added = Vec::new();
+        for entry in listing.entries.iter().filter(|entry| valid_name(&entry.name)) {
+            let path = format!("{}/{}", listing.dir.trim_end_matches('/'), entry.name);
+            if FsPath::parse(&path).is_ok_and(|path| self.tree.walk(path).is_err()) {
+                added.push((path, (!entry.dir).then_some(entry.length)));
+            }
+        }
+        added
+    }
+
     /// Whether anything changed.
     fn load_entry(
         &mut self,
