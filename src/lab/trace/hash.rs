@@ -64,14 +64,14 @@ impl Rolling {
 
     /// Adds bytes and their number.
     pub fn bytes(&mut self, bytes: &[u8]) {
-        let mut chunks = bytes.chunks_exact(8);
-        for chunk in &mut chunks {
-            let mut word = [0; 8];
-            word.copy_from_slice(chunk);
-            self.word(u64::from_le_bytes(word));
+        // Whole images pass through here. Unlike `chunks_exact`, a pattern needs no calls in the dev profile.
+        let mut rest = bytes;
+        while let [a, b, c, d, e, f, g, h, later @ ..] = rest {
+            self.word(u64::from_le_bytes([*a, *b, *c, *d, *e, *f, *g, *h]));
+            rest = later;
         }
+
         let mut word = [0; 8];
-        let rest = chunks.remainder();
         word[..rest.len()].copy_from_slice(rest);
         self.word(u64::from_le_bytes(word));
         self.word(bytes.len() as u64);
