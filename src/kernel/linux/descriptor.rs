@@ -37,6 +37,11 @@ pub trait Object: Any {
         Err(INVALID)
     }
 
+    /// True only if any read of one byte or more would fail with `EAGAIN`. Asking changes nothing.
+    fn is_drained(&self) -> bool {
+        false
+    }
+
     /// `lseek`.
     fn seek(&self, _offset: i64, _whence: i32) -> Result {
         Err(Errno(libc::ESPIPE))

@@ -160,6 +160,12 @@ impl Process {
         Ok(0)
     }
 
+    /// Whether it is an epoll instance, and a wait would have nothing to look at.
+    pub(super) fn is_empty_epoll(&self, fd: i32) -> bool {
+        let Ok(description) = self.files.by_number(fd) else { return false };
+        description.object_as().is_some_and(|epoll: &Epoll| lock(&epoll.changed.keys).is_empty())
+    }
+
     pub async fn epoll_wait(&self, epoll: Arg, into: Ptr, most: i32, limit: Option<Duration>) -> Result {
         let description = self.files.get(epoll)?;
         let epoll: &Epoll = description.object_as().filter(|_| most > 0).ok_or(INVALID)?;

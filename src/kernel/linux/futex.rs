@@ -1,12 +1,11 @@
 //! Futexes. Linked guests share the heap, so a lock that the test gave to two guests works between them.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use super::memory::Memory;
 use super::process::Process;
 use super::time::read_span;
 use super::{Absent, Errno, Result, require};
@@ -19,8 +18,8 @@ const LONGEST_ROBUST_LIST: usize = 2048;
 enum Key {
     Address(usize),
     /// An address in one address space. The child of a `vfork` shares that, and its locks, with the threads of its parent.
-    Private(*const Memory, usize),
-    /// An offset in the shared memory of this ID.
+    Private(*const PrivateWaiters, usize),
+    /// An offset in the shared memory of this ID. These keys sort last.
     Mapped(u32, usize),
 }
 
@@ -28,16 +27,46 @@ struct Waiter {
     bits: u32,
     waker: Waker,
     woken: Cell<bool>,
+    /// The list that it is on, and its address there.
+    listed: Cell<Option<(Rc<PrivateWaiters>, usize)>>,
+}
+
+impl Waiter {
+    fn unlist(&self) {
+        let Some((list, address)) = self.listed.take() else { return };
+        let mut addresses = list.0.borrow_mut();
+        if let Some(index) = addresses.iter().rposition(|other| *other == address) {
+            addresses.swap_remove(index);
+        }
+    }
+}
+
+/// The address of each waiter in one address space's own memory, until it is woken. A stub answers wakes from it.
+#[derive(Default)]
+pub struct PrivateWaiters(RefCell<Vec<usize>>);
+
+impl PrivateWaiters {
+    pub fn addresses(&self) -> Ref<'_, Vec<usize>> {
+        self.0.borrow()
+    }
 }
 
 #[derive(Default)]
 pub struct Futexes(RefCell<BTreeMap<Key, Vec<Rc<Waiter>>>>);
+
+impl Futexes {
+    pub fn any_in_shared_memory(&self) -> bool {
+        matches!(self.0.borrow().last_key_value(), Some((Key::Mapped(..), _)))
+    }
+}
 
 /// Leaves the queue when dropped.
 struct Waiting<'a>(&'a Futexes, Key, Rc<Waiter>);
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
+        self.2.unlist();
+
         let mut queues = self.0.0.borrow_mut();
         let Some(queue) = queues.get_mut(&self.1) else { return };
         queue.retain(|waiter| !Rc::ptr_eq(waiter, &self.2));
@@ -49,9 +78,13 @@ impl Drop for Waiting<'_> {
 
 impl Process {
     fn futex_key(&self, address: usize) -> Key {
-        match self.memory.borrow().shared_at(address) {
+        let memory = self.memory.borrow();
+        let waiters = &memory.futex_waiters;
+
+        // A waiter stays within reach if shared memory is mapped over its address.
+        match memory.shared_at(address).filter(|_| !waiters.addresses().contains(&address)) {
             Some((memory, offset)) => Key::Mapped(memory, offset),
-            None if self.body.is_private(address) => Key::Private(Rc::as_ptr(&self.memory.borrow()), address),
+            None if self.body.is_private(address) => Key::Private(Rc::as_ptr(waiters), address),
             None => Key::Address(address),
         }
     }
@@ -63,6 +96,7 @@ impl Process {
         let chosen = waiters.filter(|waiter| !waiter.woken.get() && waiter.bits & bits != 0).take(most);
         chosen.fold(0, |count, waiter| {
             waiter.woken.set(true);
+            waiter.unlist();
             waiter.waker.wake_by_ref();
             count + 1
         })
@@ -136,6 +170,8 @@ impl Process {
             _ => return Err(Absent("priority inheritance", libc::ENOSYS)),
         };
 
+        require(bits != 0, libc::EINVAL)?;
+
         let mut wall_deadline = None;
         if command == libc::FUTEX_WAIT_BITSET {
             wall_deadline = limit.filter(|_| operation.int() & libc::FUTEX_CLOCK_REALTIME != 0);
@@ -146,9 +182,15 @@ impl Process {
             return Ok(0);
         }
         let waker = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
-        let waiter = Rc::new(Waiter { bits, waker, woken: Cell::new(false) });
+        let waiter = Rc::new(Waiter { bits, waker, woken: Cell::new(false), listed: Cell::new(None) });
         let waiting = Waiting(&self.kernel.futexes, self.futex_key(word.size()), waiter.clone());
         waiting.0.0.borrow_mut().entry(waiting.1).or_default().push(waiter.clone());
+        if let Key::Private(_, address) = waiting.1 {
+            let list = self.memory.borrow().futex_waiters.clone();
+            list.0.borrow_mut().push(address);
+            waiter.listed.set(Some((list, address)));
+        }
+
         let woken = poll_fn(|_| {
             self.kernel.world.waiting_for("a lock or another thread");
             if waiter.woken.get() { Poll::Ready(0) } else { Poll::Pending }

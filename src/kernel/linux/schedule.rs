@@ -8,7 +8,7 @@ use stormglass_lab::rt::time::sleep;
 
 use super::temper::Temper;
 
-/// The simulated time that a call takes, and an allocation or a reading of the clock.
+/// The simulated time that a call takes, and an allocation or a reading of the clock. `stub/shortcuts.h` counts the same way.
 const CALL: Duration = Duration::from_micros(1);
 const STEP: Duration = Duration::from_nanos(50);
 /// A process waits once it has used so much time without waiting.
@@ -45,6 +45,21 @@ impl Scheduler {
         self.chance.borrow_mut().below(self.calm) == 0
     }
 
+    /// How many of the next turns, up to `most`, will not be cut short. It draws nothing.
+    pub(super) fn calm_turns(&self, most: usize) -> usize {
+        let mut chance = self.chance.borrow().clone();
+        let mut turns = 0;
+        while turns < most && chance.below(self.calm) != 0 {
+            turns += 1;
+        }
+        turns
+    }
+
+    /// The time that the process has used without waiting.
+    pub(super) fn owed(&self, now: SimTime) -> Duration {
+        self.busy_until.get().since(now)
+    }
+
     /// Lets the other threads run for 16 ns to 65 µs.
     pub async fn give_way(&self) {
         let pause = 16 << self.chance.borrow_mut().below(13);
@@ -62,7 +77,7 @@ impl Scheduler {
     /// Counts the time of a call and of the steps before it. Without it, a loop of calls would stop the clock.
     pub async fn charge(&self, now: SimTime, steps: u32) {
         self.busy_until.update(|until| until.max(now) + CALL + STEP * steps);
-        let owed = self.busy_until.get().since(now);
+        let owed = self.owed(now);
         if owed > SLICE {
             sleep(owed).await;
         }

@@ -93,7 +93,7 @@ impl Process {
         Duration::from_nanos(self.scheduler.reading.get()).saturating_sub(self.uptime())
     }
 
-    fn uptime(&self) -> Duration {
+    pub(super) fn uptime(&self) -> Duration {
         UPTIME + self.kernel.world.now().since(self.booted)
     }
 
@@ -144,6 +144,10 @@ impl Process {
         into.write(timespec(self.clock(is_wall(clock)?))).map(|()| 0)
     }
 
+    pub(super) async fn sleep_for(&self, time: Duration) -> Result<()> {
+        self.interruptible(sleep(time.saturating_add(self.lead() + self.scheduler.slack))).await
+    }
+
     /// With a `clock`, the time is a deadline on it.
     pub async fn clock_nanosleep(&self, clock: Option<Arg>, time: Ptr, left: Ptr) -> Result {
         if clock.map(is_wall).transpose()? == Some(true) {
@@ -153,7 +157,7 @@ impl Process {
 
         let from = if clock.is_some() { self.clock(false) } else { Duration::ZERO };
         let (time, began) = (read_span(time)?.ok_or(INVALID)?.saturating_sub(from), self.clock(false));
-        let slept = self.interruptible(sleep(time.saturating_add(self.lead() + self.scheduler.slack))).await;
+        let slept = self.sleep_for(time).await;
         if slept.is_err() && clock.is_none() {
             left.give(timespec(time.saturating_sub(self.clock(false) - began)))?;
         }

@@ -1,5 +1,5 @@
 //! Stubs trap `cpuid`. Linux sets that up anew at each switch to or from a process that does not, which in a virtual machine costs as much
-//! as a whole call. So the simulator's thread traps it too, until it runs that instruction itself.
+//! as a whole call. So the simulator's thread traps it too. If it runs that instruction itself, the trap is off until the next turn.
 
 use std::cell::Cell;
 use std::sync::OnceLock;
@@ -13,6 +13,7 @@ static PREVIOUS: OnceLock<libc::sigaction> = OnceLock::new();
 
 thread_local! {
     static FORBIDDEN: Cell<bool> = const { Cell::new(false) };
+    static HAS_LAPSED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// False if the processor cannot trap it.
@@ -33,7 +34,9 @@ unsafe extern "C" fn on_fault(_: i32, info: *mut libc::siginfo_t, context: *mut 
         let at = (*context).uc_mcontext.gregs[libc::REG_RIP as usize] as *const [u8; 2];
         (*info).si_code == libc::SI_KERNEL && *at == [0x0f, 0xa2]
     };
-    if !(is_cpuid && allow(true)) {
+    if is_cpuid && allow(true) {
+        HAS_LAPSED.set(true);
+    } else {
         restore_handler();
     }
 }
@@ -50,6 +53,13 @@ pub(super) fn trap() {
         old
     });
     allow(false);
+}
+
+/// Libraries ask for the processor's features at their first use, which can be in the middle of a run.
+pub(super) fn trap_again() {
+    if HAS_LAPSED.replace(false) {
+        trap();
+    }
 }
 
 /// For linked guests, which run on this thread and need SIGSEGV themselves.

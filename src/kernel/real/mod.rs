@@ -8,6 +8,7 @@
 mod branch;
 mod cpuid;
 mod memory;
+mod shortcuts;
 mod space;
 
 use std::pin::Pin;
@@ -19,6 +20,8 @@ use stormglass_lab::rt::backend::Engine;
 pub use self::branch::{cpu_model, fork_simulator};
 pub use self::cpuid::never_trap_cpuid;
 pub use self::memory::{Arg, Mapping, Plain, Ptr, next_data, suggest};
+pub(crate) use self::shortcuts::{Answered, Offer};
+pub(crate) use self::space::Start;
 pub use self::space::{Context, LIMIT, Space, Turn, VDSO, register};
 use crate::linux::{Errno, Result};
 

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
 use stormglass_lab::rt::escape::unwatched;
 
+use super::shortcuts::Shortcuts;
 use super::{checked, raw};
 use crate::image::memory_file;
 use crate::linux::{Errno, Result};
@@ -65,7 +66,30 @@ struct Channel {
     fs: Cell<u64>,
     registers: Cell<[u64; 18]>,
     path: Cell<[u8; 64]>,
+    shortcuts: Shortcuts,
+    inputs: [Input; 2],
     floats: Floats,
+}
+
+/// Memory that the latest call reads, as the stub has copied it.
+#[repr(C)]
+struct Input {
+    address: Cell<usize>,
+    len: Cell<usize>,
+    bytes: Cell<[u8; 4096]>,
+}
+
+impl Input {
+    /// False if it has other bytes.
+    fn read(&self, at: usize, into: &mut [u8]) -> bool {
+        // SAFETY: by invariant 2 nothing writes to it now.
+        let bytes = unsafe { &*self.bytes.as_ptr() };
+        let has_them = at == self.address.get() && into.len() <= self.len.get() && into.len() <= bytes.len();
+        if has_them {
+            into.copy_from_slice(&bytes[..into.len()]);
+        }
+        has_them
+    }
 }
 
 #[repr(C, align(64))]
@@ -86,6 +110,18 @@ pub struct Turn {
     pub ticks: u64,
     pub stop_at: u64,
     pub thread: u64,
+    pub(crate) start: Start,
+}
+
+/// Where a turn began. A call that the stub answers begins the next.
+#[repr(C)]
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Start {
+    /// Among all turns of the simulation.
+    pub number: u64,
+    pub instruction: u64,
+    pub stack: u64,
+    pub clock: u64,
 }
 
 /// All that the processor knows of a thread.
@@ -102,6 +138,8 @@ pub struct Space {
     /// 0 once the stub has died.
     process: Cell<i32>,
     channel: Cell<*const Channel>,
+    /// Whether the channel's inputs are what the memory holds.
+    has_inputs: Cell<bool>,
 }
 
 thread_local! {
@@ -162,7 +200,8 @@ impl Space {
         // SAFETY: a new mapping, of zeros, which are a `Channel`.
         let address =
             checked(unsafe { raw(libc::SYS_mmap, [0, len, protection, flags, file.as_raw_fd() as usize, 0]) })?;
-        let space = Self { process: Cell::new(0), channel: Cell::new(address as *const Channel) };
+        let space =
+            Self { process: Cell::new(0), channel: Cell::new(address as *const Channel), has_inputs: Cell::new(false) };
         space.channel().simulator.set(std::process::id().into());
         space.channel().turn.store(Side::Stub as u32, SeqCst);
         space.process.set(start(&file)?);
@@ -184,7 +223,20 @@ impl Space {
             }
         }
         let _back = Back(ENTERED.replace(self));
-        work()
+        let result = work();
+
+        // Another process may now write to memory that they share.
+        self.has_inputs.set(false);
+        result
+    }
+
+    pub(crate) fn shortcuts(&self) -> &Shortcuts {
+        &self.channel().shortcuts
+    }
+
+    /// For the call at which the stub has just stopped: reads use the stub's copies, until the memory may have changed.
+    pub(crate) fn use_inputs(&self) {
+        self.has_inputs.set(true);
     }
 
     /// Fails if the stub has died.
@@ -214,6 +266,7 @@ impl Space {
         if self.process.get() == 0 {
             return Err(Errno(libc::ESRCH));
         }
+        self.has_inputs.set(false);
         channel.order.set(order as u32);
         channel.turn.store(Side::Stub as u32, SeqCst);
         if channel.sleeps[Side::Stub as usize].load(SeqCst) != 0 {
@@ -273,6 +326,8 @@ impl Space {
 
     /// Runs a thread until it stops. Fails if the stub has died.
     pub fn resume(&self, context: &mut Context, turn: &mut Turn) -> Result<()> {
+        super::cpuid::trap_again();
+
         let channel = self.channel();
         channel.registers.set(context.registers);
         channel.fs.set(context.fs);
@@ -295,11 +350,18 @@ impl Space {
     }
 
     pub fn peek(&self, at: usize, into: &mut [u8]) -> Result<()> {
+        let [first, second] = &self.channel().inputs;
+        if self.has_inputs.get() && (first.read(at, into) || second.read(at, into)) {
+            return Ok(());
+        }
+
         // SAFETY: the slice is writable.
         unsafe { self.copy(libc::SYS_process_vm_readv, into.as_mut_ptr() as usize, at, into.len()) }
     }
 
     pub fn poke(&self, at: usize, bytes: &[u8]) -> Result<()> {
+        self.has_inputs.set(false);
+
         // SAFETY: the slice is only read.
         unsafe { self.copy(libc::SYS_process_vm_writev, bytes.as_ptr() as usize, at, bytes.len()) }
     }

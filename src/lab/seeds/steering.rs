@@ -156,6 +156,9 @@ pub trait Reporting {
     /// Whether a fault waits for a line of the trace. A process then yields after each line of its output.
     fn is_watching(&self) -> bool;
 
+    /// Whether this run cuts any spin loop.
+    fn has_cuts(&self) -> bool;
+
     /// Lists a call in the result.
     fn note_gap(&self, gap: Gap, call: String);
 }
@@ -167,6 +170,10 @@ impl Reporting for Reporter {
 
     fn is_watching(&self) -> bool {
         self.has_moments()
+    }
+
+    fn has_cuts(&self) -> bool {
+        self.any_cut()
     }
 
     fn note_gap(&self, gap: Gap, call: String) {

@@ -119,6 +119,10 @@ impl Reporter {
         cuts
     }
 
+    pub(crate) fn any_cut(&self) -> bool {
+        !self.0.borrow().cuts.is_empty()
+    }
+
     pub(crate) fn add_cuts(&self, cuts: &[u64]) {
         self.0.borrow_mut().cuts.extend(cuts);
     }

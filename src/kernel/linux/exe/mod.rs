@@ -6,6 +6,7 @@ mod family;
 mod frame;
 mod load;
 mod pidfd;
+mod shortcuts;
 mod signal;
 mod spin;
 mod thread;
@@ -39,8 +40,10 @@ pub struct Executables {
     chance: RefCell<Stream>,
     /// Those that have not ended, by ID.
     all: RefCell<BTreeMap<u32, Weak<Process>>>,
-    /// How often any thread was resumed.
+    /// How often any thread was resumed, by the simulator or by its stub.
     turns: Cell<u64>,
+    /// The turn at which the real memory of a process was last looked at.
+    memory_checked: Cell<u64>,
     /// The one that is being served.
     current: RefCell<Weak<Process>>,
     remains: core_file::Remains,
@@ -52,6 +55,7 @@ impl Executables {
             chance: chance.into(),
             all: RefCell::default(),
             turns: Cell::new(0),
+            memory_checked: Cell::new(0),
             current: RefCell::default(),
             remains: core_file::Remains::default(),
         }

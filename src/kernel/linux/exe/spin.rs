@@ -14,7 +14,7 @@ use crate::linux::Result;
 use crate::linux::memory::{Memory, PAGE};
 use crate::linux::process::Process;
 use crate::real::register::{FLAGS, RIP, RSP};
-use crate::real::{Context, Space, Turn};
+use crate::real::{Answered, Context, Space, Start, Turn};
 
 const TRAP_FLAG: u64 = 1 << 8;
 const TICKS_PER_SECOND: u64 = 50;
@@ -48,6 +48,13 @@ pub struct Spins {
     pauses: u32,
     /// Rounds of a cut; none without one.
     rounds: Option<u32>,
+}
+
+impl Spins {
+    /// Whether the thread was paused in a loop, and has made no call since.
+    pub const fn is_in_loop(&self) -> bool {
+        self.pauses > 0 || self.rounds.is_some()
+    }
 }
 
 /// A token bucket for the turns of one thread that end because it has read the clock too often.
@@ -197,27 +204,45 @@ impl Cpu<'_> {
 }
 
 impl Process {
-    /// Runs a thread until it needs its kernel, or must let others run.
-    pub(super) fn take_turn(&self, context: &mut Context, turn: &mut Turn, spins: &mut Spins) -> Stop {
-        let (memory, turns) = (self.memory(), &self.kernel.executables.turns);
-        turns.update(|count| count + 1);
+    /// Runs a thread until it needs its kernel, or must let others run. Adds the calls that its stub has answered to `answered`.
+    pub(super) fn take_turn(
+        &self,
+        context: &mut Context,
+        turn: &mut Turn,
+        spins: &mut Spins,
+        answered: &mut Vec<Answered>,
+    ) -> Stop {
+        let memory = self.memory();
         let Some(space) = &memory.space else { return Stop::Fault };
-        let mut cpu = Cpu { memory: &memory, space, context, turn };
-        self.run_turn(&mut cpu, turns.get(), spins)
-            .unwrap_or_else(|_| Stop::Broken("lost its real process; is the machine out of memory?".into()))
+
+        let turns = &self.kernel.executables.turns;
+        turn.start = Start {
+            number: turns.get() + 1,
+            instruction: context.registers[RIP],
+            stack: context.registers[RSP],
+            clock: turn.clocks[0],
+        };
+        let stop = self.run_turn(&mut Cpu { memory: &memory, space, context, turn }, spins);
+
+        turns.set(turn.start.number);
+        space.shortcuts().withdraw();
+        space.shortcuts().take_answered(answered);
+        stop.unwrap_or_else(|_| Stop::Broken("lost its real process; is the machine out of memory?".into()))
     }
 
-    fn run_turn(&self, cpu: &mut Cpu<'_>, number: u64, spins: &mut Spins) -> Result<Stop> {
-        let (reporter, registers) = (&self.kernel.reporter, &cpu.context.registers);
-        // Under another plan the same number is another turn.
-        let cut = mix(number ^ mix(registers[RIP] ^ mix(registers[RSP] ^ mix(cpu.turn.clocks[0])))) >> 16;
-        if spins.rounds.is_none() && reporter.has_cut(cut) {
+    fn run_turn(&self, cpu: &mut Cpu<'_>, spins: &mut Spins) -> Result<Stop> {
+        let reporter = &self.kernel.reporter;
+        if spins.rounds.is_none() && reporter.has_cut(cut_of(cpu.turn.start)) {
             reporter.count("spin loops cut", 1);
             spins.rounds = Some(0);
         }
         let too_large = || Stop::Broken(format!("uses more than {} GiB of real memory", MOST_MEMORY >> 30));
-        if number.is_multiple_of(MEMORY_EVERY) && cpu.space.resident() > MOST_MEMORY {
-            return Ok(too_large());
+        let checked = &self.kernel.executables.memory_checked;
+        if cpu.turn.start.number >= checked.get() + MEMORY_EVERY {
+            checked.set(cpu.turn.start.number);
+            if cpu.space.resident() > MOST_MEMORY {
+                return Ok(too_large());
+            }
         }
         if let Some(round) = spins.rounds.filter(|round| *round < ROUNDS) {
             spins.rounds = Some(round + 1);
@@ -231,9 +256,11 @@ impl Process {
         let limit = u64::from(self.settings.spin_limit) * TICKS_PER_SECOND;
         let mut until = FIRST_PROBE;
         while cpu.run(until)? {
+            // A probe must end at the next call.
+            cpu.space.shortcuts().withdraw();
+
             // Only another thread, process or timer can end a loop.
-            let has_company =
-                self.exe().threads.borrow().len() > 1 || self.neighbours().len() > 1 || self.exe().timers.any();
+            let has_company = self.has_rivals() || self.neighbours().len() > 1 || self.exe().timers.any();
             let may_cut = has_company && spins.rounds.is_none();
             let last = if may_cut { CUT_AFTER.max(limit / 5).min(limit) } else { limit };
             match cpu.probe()? {
@@ -245,7 +272,7 @@ impl Process {
                 Probe::Works if cpu.space.resident() > MOST_MEMORY => return Ok(too_large()),
                 Probe::Works if until < last => until = (2 * until).min(last),
                 Probe::Works => {
-                    may_cut.then(|| reporter.needs_cut(cut));
+                    may_cut.then(|| reporter.needs_cut(cut_of(cpu.turn.start)));
                     let seconds = last / TICKS_PER_SECOND;
                     return Ok(Stop::Broken(format!(
                         "ran for {seconds} s of CPU time without a system call; if that is real work, raise `spin_limit`"
@@ -255,6 +282,11 @@ impl Process {
         }
         Ok(stopped(cpu.turn, spins))
     }
+}
+
+/// Names a turn. Under another plan the same number is another turn.
+const fn cut_of(start: Start) -> u64 {
+    mix(start.number ^ mix(start.instruction ^ mix(start.stack ^ mix(start.clock)))) >> 16
 }
 
 fn stopped(turn: &Turn, spins: &mut Spins) -> Stop {

@@ -9,6 +9,7 @@ use stormglass_lab::base::TaskId;
 use stormglass_lab::rt::time::sleep;
 
 use super::core_file::Registers;
+use super::shortcuts::Habits;
 use super::signal::{Info, Pending};
 use super::spin::{Spins, Stop, Throttle};
 use crate::Exit;
@@ -71,21 +72,37 @@ impl Process {
         let (scheduler, world, mut spins) = (&self.scheduler, &self.kernel.world, Spins::default());
         let mut throttle = self.settings.throttled.then(Throttle::default);
         let _alive = self.kernel.names.alive(self.thread_key(&thread));
+        let mut habits = Habits::default();
+        let mut answered = Vec::new();
+
         loop {
             self.handle_signals(&thread, &mut context);
             if self.has_ended() {
                 return;
             }
             self.while_stopped().await;
+
+            if !spins.is_in_loop() {
+                self.offer_shortcuts(&thread, &mut habits);
+            }
             let mut turn = Turn { clocks: self.clocks(), thread: thread.id.get().into(), ..Turn::default() };
-            let stop = self.take_turn(&mut context, &mut turn, &mut spins);
+            let mut stop = self.take_turn(&mut context, &mut turn, &mut spins, &mut answered);
             thread.registers.set(Registers::of(&context));
+
+            for call in &answered {
+                if let Err(why) = self.catch_up(&thread, call, &mut habits).await {
+                    stop = Stop::Broken(why);
+                    break;
+                }
+            }
+            answered.clear();
+
             scheduler.reading.update(|reading| reading.max(turn.clocks[0]));
             match stop {
                 Stop::Call if context.registers[RAX] as i64 == libc::SYS_exit => {
                     return self.end_thread(&thread, &context);
                 }
-                Stop::Call => self.serve(&thread, &mut context).await,
+                Stop::Call => self.serve(&thread, &mut context, &mut habits).await,
                 Stop::Fault => self.fault(&thread, &mut context, &turn),
                 Stop::Pause(time) => sleep(time).await,
                 Stop::Broken(why) => {
@@ -100,10 +117,14 @@ impl Process {
             if let Some(pause) = throttle.as_mut().and_then(|throttle| throttle.pause(&turn, world.now())) {
                 sleep(pause).await;
             }
-            if self.exe().threads.borrow().len() > 1 && scheduler.preempts() {
+            if self.has_rivals() && scheduler.preempts() {
                 scheduler.preempt(world.now(), true).await;
             }
         }
+    }
+
+    pub(super) fn has_rivals(&self) -> bool {
+        self.exe().threads.borrow().len() > 1
     }
 
     /// Names a thread in the whole simulation, above the IDs of linked guests.
@@ -111,7 +132,11 @@ impl Process {
         1 << 31 | self.id << 14 | thread.id.get() & 0x3fff
     }
 
-    async fn serve(self: &Rc<Self>, thread: &Rc<Thread>, context: &mut Context) {
+    async fn serve(self: &Rc<Self>, thread: &Rc<Thread>, context: &mut Context, habits: &mut Habits) {
+        if let Some(space) = &self.memory.borrow().space {
+            space.use_inputs();
+        }
+
         let (number, args) =
             (context.registers[RAX] as i64, ARGUMENTS.map(|register| Arg::of(context.registers[register])));
         self.kernel.names.calls(self.thread_key(thread), number);
@@ -134,6 +159,7 @@ impl Process {
             thread.usual_mask.take().inspect(|mask| thread.mask.set(*mask));
         }
         context.registers[RAX] = self.conclude(thread.id.get(), number, args, result) as u64;
+        habits.note(number, args, context.registers[RAX] as i64);
     }
 
     /// Whether an interrupted call begins again, as signal(7) lists them.

@@ -11,6 +11,7 @@ use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED};
 
 use super::descriptor::Description;
 use super::fs::{File, Mirror};
+use super::futex::PrivateWaiters;
 use super::{Errno, INVALID, Result, require};
 use crate::image::Opened;
 use crate::real::{LIMIT, Mapping, Space};
@@ -87,6 +88,7 @@ pub struct Memory {
     pub auxiliary: RefCell<Vec<u8>>,
     /// Whether it has ever had a writable, shared mapping of a file on a disk.
     stores_to_disk: Cell<bool>,
+    pub(super) futex_waiters: Rc<PrivateWaiters>,
 }
 
 impl Drop for Memory {
@@ -106,6 +108,7 @@ impl Memory {
             heap_end: Cell::new(0),
             auxiliary: RefCell::default(),
             stores_to_disk: Cell::new(false),
+            futex_waiters: Rc::default(),
         }
     }
 
@@ -117,6 +120,7 @@ impl Memory {
             heap_end: self.heap_end.clone(),
             auxiliary: self.auxiliary.clone(),
             stores_to_disk: self.stores_to_disk.clone(),
+            futex_waiters: Rc::default(),
         })
     }
 

@@ -86,6 +86,10 @@ trait Protocol {
         self.send(process, bytes, to)
     }
     fn receive(&self, into: &mut [u8], peek: bool) -> Result<Received>;
+    /// As [`Object::is_drained`].
+    fn is_drained(&self) -> bool {
+        false
+    }
     /// The bytes that the peer has not taken yet.
     fn unsent(&self) -> usize {
         0
@@ -129,6 +133,10 @@ impl Object for Socket {
             return Ok(0);
         }
         self.protocol.receive(into, false).map(|received| received.len.min(into.len()))
+    }
+
+    fn is_drained(&self) -> bool {
+        self.protocol.is_drained()
     }
 
     fn unsent(&self) -> Result {

@@ -253,6 +253,11 @@ impl Protocol for Tcp {
         }
     }
 
+    fn is_drained(&self) -> bool {
+        let State::Stream(key) = self.state.get() else { return false };
+        !self.read_shut.get() && self.kernel.net(|net, _| Ok(SocketDetails(net).is_drained(key))) == Ok(true)
+    }
+
     fn available(&self) -> usize {
         self.stream(0).map_or(0, |key| self.readiness(key).waiting as usize)
     }

@@ -4,13 +4,41 @@ typedef unsigned long word;
 enum { SIMULATOR, STUB };
 enum { RUN, CALL, MAP, FORK };
 enum { MOST_READINGS = 200, READING_NS = 50, NS = 1000000000 };
+enum { MOST_CALLS = 16, MOST_WAITERS = 512 };
+
+// ../shortcuts.rs explains these two.
+struct offer {
+    word calls, now, busy_until, quiet_until, slack;
+    int empty_epoll, drained_socket;
+};
+
+struct answered {
+    word number, args[6];
+    long result;
+    word readings, clock, sleep;
+};
+
+struct start {
+    word number, instruction, stack, clock;
+};
+
+struct input {
+    word address, len;
+    char bytes[4096];
+};
 
 struct channel {
     unsigned turn, sleeps[2], order;
     word args[7], result, simulator, parent;
     word signal, code, address, clocks[2], readings, ticks, stop_at, thread;
+    struct start start;
     word float_len, fs, registers[18];
     char path[64];
+    struct offer offer;
+    word waiters_len, answered_len;
+    struct answered answered[MOST_CALLS];
+    word waiters[MOST_WAITERS];
+    struct input inputs[2];
     _Alignas(64) char floats[16384];
 };
 

@@ -1,20 +1,27 @@
 // The real process behind the address space of an executable. It has one thread and no policy: it runs the registers that the
-// simulator gives it until the next system call or fault, and hands them back. ../space.rs is the other side.
+// simulator gives it until a fault or a system call that it cannot answer, and hands them back. ../space.rs is the other side.
 #define _GNU_SOURCE
+#include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <ucontext.h>
 
 #include "channel.h"
 
 #pragma GCC visibility push(hidden)
-extern char stub_begin[], stub_text_end[], stub_end[], sigreturn_now[];
+extern char stub_begin[], stub_text_end[], stub_end[], sigreturn_now[], copy_may_fault[], copy_ended[];
 _Noreturn void load_registers(const word *registers);
+// Reads the guest's memory. Returns 0 if that faults.
+int try_copy(void *to, word from, word len);
 #pragma GCC visibility pop
+
+#include "inputs.h"
+#include "shortcuts.h"
 
 enum { TRAP_FLAG = 1 << 8, RESUME_FLAG = 1 << 16, TICK_US = 20000 };
 enum { SET_DISPATCH = 59, SET_CPUID = 0x1012, HAS_RESTORER = 0x04000000 };
@@ -116,6 +123,7 @@ static int answer(int signal, const siginfo_t *info, word *r) {
         r[REG_RAX] = CHANNEL->thread, CHANNEL->readings++;
         return 1;
     }
+    if (signal == SIGSYS) return take_shortcut(r);
     if (signal != SIGSEGV || info->si_code != SI_KERNEL || code[0] != 0x0f) return 0;
     if (code[1] == 0xa2) return answer_cpuid(r), 1;
     int rdtscp = code[1] == 1 && code[2] == 0xf9;
@@ -133,6 +141,10 @@ static void on_signal(int signal, siginfo_t *info, ucontext_t *context) {
     if (signal == SIGVTALRM) {
         if ((at >= stub_begin && at < stub_text_end) || r[REG_EFL] & TRAP_FLAG || ++CHANNEL->ticks < CHANNEL->stop_at) return;
     }
+    if (at == copy_may_fault) {
+        r[REG_RIP] = (word)copy_ended;
+        return;
+    }
     // These flags depend on real interrupts and on single steps. `syscall` copies them to r11.
     r[REG_EFL] &= ~(word)RESUME_FLAG;
     if (signal == SIGSYS) r[REG_R11] &= ~(word)(TRAP_FLAG | RESUME_FLAG);
@@ -140,6 +152,7 @@ static void on_signal(int signal, siginfo_t *info, ucontext_t *context) {
     features = *(const word *)(floats + FEATURES);
     int answered = answer(signal, info, r);
     if (answered > 0) resume(r, floats);
+    if (signal == SIGSYS) copy_inputs(r);
     CHANNEL->signal = answered ? 0 : signal, CHANNEL->code = info->si_code, CHANNEL->address = (word)info->si_addr;
     CHANNEL->float_len = *(const unsigned *)(floats + FLOAT_LEN);
     if (CHANNEL->float_len == 0 || CHANNEL->float_len > sizeof CHANNEL->floats) must(-95);
@@ -177,6 +190,9 @@ __asm__(".text\n"
         ".globl _start\n"
         "_start: lea first_stack+4096(%rip), %rsp; call start\n"
         "sigreturn_now: mov $15, %eax; syscall; ud2\n"
+        "try_copy: mov %rdx, %rcx; xor %eax, %eax\n"
+        "copy_may_fault: rep movsb; inc %eax\n"
+        "copy_ended: ret\n"
         "load_registers:\n"
         "mov %ss, %eax; push %rax; push 120(%rdi); push 136(%rdi); mov %cs, %eax; push %rax; push 128(%rdi)\n"
         "mov 0(%rdi), %r8; mov 8(%rdi), %r9; mov 16(%rdi), %r10; mov 24(%rdi), %r11\n"

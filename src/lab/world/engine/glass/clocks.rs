@@ -1,9 +1,11 @@
-//! What the simulated kernel needs of a host's clocks: when the host booted, and when its wall clock steps.
+//! What the simulated kernel needs of a host's clocks: when the host booted, when its wall clock steps, and how long it is quiet.
 
 use std::collections::BTreeMap;
 use std::task::Waker;
+use std::time::Duration;
 
 use super::Glass;
+use super::waker::any_woken;
 use crate::base::{HostId, SimTime};
 
 #[derive(Default)]
@@ -32,6 +34,17 @@ impl HostClocks<'_> {
     /// False from the start of a power loss.
     pub fn has_power(&self) -> bool {
         self.0.hosts.borrow().host(self.1).powered
+    }
+
+    /// For at least so long, nothing happens in the world that the running task does not cause. Zero if its clock has ever drifted.
+    pub fn quiet_for(&self) -> Duration {
+        let glass = self.0;
+        let is_on_time = glass.current.get().is_some_and(|running| running.on_time);
+        if !is_on_time || any_woken() || glass.tasks.borrow().any_ready() || glass.trace.borrow().came().is_some() {
+            return Duration::ZERO;
+        }
+
+        glass.queue.borrow().earliest().min(glass.slice_end.get()).since(glass.now.get())
     }
 
     /// Wakes `waker` at each step of the wall clock. Returns the key for [`Self::unwatch`].

@@ -62,6 +62,8 @@ pub struct Glass {
     seed: Seed,
     budget: Budget,
     now: Cell<SimTime>,
+    /// When the harness looks again.
+    slice_end: Cell<SimTime>,
     steps: Cell<u64>,
     current: Cell<Option<Running>>,
     waits_for: Cell<&'static str>,
@@ -111,6 +113,7 @@ impl Glass {
             seed,
             budget,
             now: Cell::new(SimTime::ZERO),
+            slice_end: Cell::new(SimTime::ZERO),
             steps: Cell::new(0),
             current: Cell::new(None),
             waits_for: Cell::new(""),

@@ -128,6 +128,17 @@ impl<E> Queue<E> {
         None
     }
 
+    /// No event is due before this time. It may be that of a cancelled one.
+    pub(super) fn earliest(&self) -> SimTime {
+        if self.occupied == 0 {
+            return SimTime::NEVER;
+        }
+
+        let level = &self.levels[self.occupied.trailing_zeros() as usize];
+        let slot = &level.slots[level.occupied.trailing_zeros() as usize];
+        SimTime(slot.iter().map(|node| node.at).min().unwrap_or(self.last))
+    }
+
     /// How many events are pending.
     pub fn len(&self) -> usize {
         self.live

@@ -11,6 +11,8 @@ use crate::world::engine::{Exit, Stop};
 
 impl Glass {
     pub(super) fn run(&self, until: SimTime) -> Stop {
+        self.slice_end.set(until);
+
         // A harness looks fifty times a simulated second: the list outlives its slice.
         let mut woken = self.woken.take();
         let stop = self.run_with(&mut woken, until);

@@ -75,6 +75,10 @@ impl Tasks {
         }
     }
 
+    pub fn any_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
     /// Takes the next task to run out of the ready ones.
     pub fn pick(&mut self) -> Option<u32> {
         match self.schedule {

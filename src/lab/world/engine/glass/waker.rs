@@ -41,6 +41,10 @@ pub(super) fn waker(task: TaskId) -> Waker {
     unsafe { Waker::from_raw(raw(task)) }
 }
 
+pub(super) fn any_woken() -> bool {
+    WOKEN.with_borrow(|woken| !woken.is_empty())
+}
+
 /// Hands over the tasks woken since the last call, in order, by swapping the lists.
 pub(super) fn drain(into: &mut Vec<TaskId>) {
     assert!(into.is_empty());

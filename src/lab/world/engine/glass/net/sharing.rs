@@ -5,6 +5,7 @@ use std::net::{SocketAddr, SocketAddrV4};
 use std::time::Duration;
 
 use super::address::{covers, is_wildcard, overlap};
+use super::conn::Phase;
 use super::handshake::Listener;
 use super::hosts::Host;
 use super::slab::{Slab, SlabKey};
@@ -81,6 +82,13 @@ impl SocketDetails<'_> {
     pub fn may_listen(&self, socket: SocketKey) -> bool {
         let Target::Listener(key) = Target::of(socket) else { return false };
         self.0.listeners.get(key).is_some_and(|own| !self.0.is_taken(own.owner.host, own.addr, own.reuse, Some(key)))
+    }
+
+    /// Whether the connection is up, and a read would wait. It registers no waker.
+    pub fn is_drained(&mut self, stream: SocketKey) -> bool {
+        let Some((conn, side)) = self.0.held(stream) else { return false };
+        let input = &conn.flow[1 - side];
+        conn.end[side].phase == Phase::Up && input.readable() == 0 && !input.fin_delivered()
     }
 
     /// The bytes that were written and not acknowledged.
