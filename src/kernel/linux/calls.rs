@@ -39,6 +39,10 @@ impl Process {
             SYS_futex => self.futex(args).await,
             SYS_epoll_wait | SYS_epoll_pwait => self.epoll_wait(a, b.ptr(), c.int(), millis(d)).await,
             SYS_epoll_pwait2 => self.epoll_wait(a, b.ptr(), c.int(), read_span(d.ptr())?).await,
+            SYS_epoll_ctl => self.epoll_ctl(a, b.int(), c, d.ptr()),
+            SYS_poll => self.poll(a.ptr(), b.size(), millis(c)).await,
+            SYS_nanosleep => self.clock_nanosleep(None, a.ptr(), b.ptr()).await,
+            SYS_lseek => self.files.get(a)?.object.seek(b.long(), c.int()),
             SYS_gettid => Ok(thread as usize),
             SYS_prctl if a.int() == PR_SET_NAME => {
                 self.kernel.names.set(thread, &self.host_name(), &b.ptr().c_string()?);
@@ -80,8 +84,6 @@ impl Process {
             SYS_timerfd_settime => self.timerfd_settime(a, b.int(), c.ptr(), d.ptr()),
             SYS_epoll_create => self.epoll_create(0),
             SYS_epoll_create1 => self.epoll_create(a.int()),
-            SYS_epoll_ctl => self.epoll_ctl(a, b.int(), c, d.ptr()),
-            SYS_poll => self.poll(a.ptr(), b.size(), millis(c)).await,
             SYS_ppoll => self.poll(a.ptr(), b.size(), read_span(c.ptr())?).await,
             SYS_select => self.select(a.int(), [b, c, d], e.ptr(), 1000).await,
             SYS_pselect6 => self.select(a.int(), [b, c, d], e.ptr(), 1).await,
@@ -112,7 +114,6 @@ impl Process {
             SYS_open => self.open(path(a), b.int(), c).await,
             SYS_creat => self.open(path(a), O_CREAT | O_WRONLY | O_TRUNC, b).await,
             SYS_openat => self.open(at(a, b), c.int(), d).await,
-            SYS_lseek => self.files.get(a)?.object.seek(b.long(), c.int()),
             SYS_sendfile => self.sendfile(a, b, c.ptr(), d.size()).await,
             SYS_fsync | SYS_fdatasync => self.fsync(a, number == SYS_fdatasync).await,
             SYS_sync => self.sync_all(None).await.or(Ok(0)),
@@ -193,7 +194,6 @@ impl Process {
             SYS_time => {
                 a.ptr().given().map_or(Ok(()), |into| into.write(wall().as_secs())).map(|()| wall().as_secs() as usize)
             }
-            SYS_nanosleep => self.clock_nanosleep(None, a.ptr(), b.ptr()).await,
             SYS_clock_nanosleep => {
                 self.clock_nanosleep((b.int() & TIMER_ABSTIME != 0).then_some(a), c.ptr(), d.ptr()).await
             }

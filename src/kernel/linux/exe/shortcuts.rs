@@ -18,6 +18,8 @@ use crate::real::{Answered, Arg, Offer};
 
 /// How far a thread may sleep ahead of the world. It is less than the wait of the writeback that any call can start.
 const LONGEST_LEAD: Duration = Duration::from_secs(1);
+/// Each offered call costs a draw, and only sleeps come in long rows.
+const USUAL_CALLS: usize = 4;
 
 /// What a thread is likely to call next. An offer covers only that, so that it is cheap to make.
 #[derive(Default)]
@@ -56,14 +58,15 @@ impl Process {
             return;
         }
 
-        let calls = if self.has_rivals() { self.scheduler.calm_turns(Offer::MOST_CALLS) } else { Offer::MOST_CALLS };
+        let quiet = if habits.has_just_slept { self.quiet_for() } else { Duration::ZERO };
+        let most = if quiet > self.scheduler.slack { Offer::MOST_CALLS } else { USUAL_CALLS };
+        let calls = if self.has_rivals() { self.scheduler.calm_turns(most) } else { Offer::MOST_CALLS };
         if calls == 0 {
             return;
         }
 
         habits.reads = habits.reads.filter(|fd| self.is_drained(*fd));
         let now = self.uptime().as_nanos() as u64;
-        let quiet = if habits.has_just_slept { self.quiet_for() } else { Duration::ZERO };
         let offer = Offer {
             calls,
             now,
