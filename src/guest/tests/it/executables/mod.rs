@@ -2,6 +2,7 @@
 
 mod images;
 mod servers;
+mod shortcuts;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
