@@ -301,6 +301,7 @@ mod tests {
                     }
                 }
                 prop_assert_eq!(q.len(), model.len());
+                prop_assert!(model.first_key_value().is_none_or(|((at, _), _)| q.earliest().0 <= *at));
             }
         }
     }
