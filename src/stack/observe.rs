@@ -160,6 +160,8 @@ pub struct Voters {
 
 /// Events kept for a reader; older ones are dropped.
 const EVENTS_KEPT: usize = 1024;
+/// The paths in them.
+const PATHS_KEPT: usize = 50_000;
 
 /// A journal entry that changed the namespace and is no file operation of a client.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -202,6 +204,12 @@ pub enum NamespaceChange {
         /// The paths that are new, each with its length unless it is a directory.
         added: Vec<(String, Option<u64>)>,
     },
+}
+
+impl NamespaceChange {
+    const fn paths(&self) -> usize {
+        if let Self::Listed { added, .. } = self { added.len() } else { 1 }
+    }
 }
 
 impl Observer {
@@ -254,6 +262,10 @@ impl Observer {
         let mut events = lock(&self.events);
         if events.len() == EVENTS_KEPT {
             events.pop_front();
+        }
+        // Nobody takes the events of a real master, and a listing can be large.
+        if event.change.paths() > 1 && events.iter().map(|kept| kept.change.paths()).sum::<usize>() > PATHS_KEPT {
+            events.retain(|kept| kept.change.paths() <= 1);
         }
         events.push_back(event);
     }

@@ -36,6 +36,10 @@ pub(crate) struct StoreLog {
     pub timed: bool,
     /// Whether the leader uploads one file at a time.
     pub one_upload: bool,
+    /// Until when the scenario's `upgrade` kept the masters below protocol version 4.
+    pub unguarded_until: SimTime,
+    /// The hosts of all under-stores.
+    pub hosts: Vec<String>,
     /// When listings were stale.
     pub stale: Vec<Window>,
     /// The ledger entries that only delay the store's answers.
@@ -421,9 +425,17 @@ impl<'a> Store<'a> {
             };
         }
         let no_quorum = matches!(&run.core, Core::Beyond(outages) if outages.iter().any(|outage| outage.from <= due && outage.until.is_none_or(|end| end >= from)));
-        let lingers = super::client_errors::lingers(run);
+        let holds_up = |entry: &Entry| {
+            let lingers = match &entry.effect {
+                Effect::Refused | Effect::ObjectReplaced(_) => return false,
+                // A store that fails restarts no pod.
+                Effect::Blocked { layer: Layer::Service, member, .. } if self.log.hosts.contains(member) => REACTION,
+                _ => super::client_errors::lingers(run),
+            };
+            entry.from <= due && entry.until >= before(from, lingers)
+        };
         let busy = run.record.history.iter().filter(|op| (before(from, REACTION)..=due).contains(&op.invoked));
-        if no_quorum || others().any(|entry| entry.from <= due && entry.until >= before(from, lingers)) {
+        if no_quorum || others().any(holds_up) {
             Ok(Reason::Blocked)
         } else if due > run.ended
             || busy.filter_map(|op| self.closed(op)).collect::<BTreeSet<_>>().len()

@@ -45,8 +45,9 @@ pub(super) fn draw_upgrade(sized: &Scenario, storm: &Storm, seed: Seed) -> Optio
         return None;
     }
 
-    // Version 1 does not finish a delete or rename in the store.
-    let oldest = OLD_PROTOCOLS.start() + u16::from(writes_to_a_store);
+    // Version 1 does not finish a delete or rename in the store, and does not follow an open file that another mount renames.
+    let needs_version_2 = writes_to_a_store || sized.spec.workload.programs.contains(&Program::Edits);
+    let oldest = OLD_PROTOCOLS.start() + u16::from(needs_version_2);
     let from_protocol = rng.range(oldest.into()..=(*OLD_PROTOCOLS.end()).into()) as u16;
 
     let boot = if sized.spec.kubernetes.is_some() { BOOT_ON_KUBERNETES } else { BOOT_ON_HOSTS };

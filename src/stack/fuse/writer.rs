@@ -158,7 +158,7 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
     let (mut unknown_rounds, mut full_rounds, mut uploads) = (0, 0, UploadWatch::default());
     loop {
         let workers = data.workers.for_block(&data.client, block, deadline).await?;
-        let mut last = FsError::NoSpace("there is no worker".into());
+        let mut last = FsError::Unavailable("there is no worker".into());
         let mut again = workers.is_empty();
         let (mut unknown, mut full) = (false, false);
         for worker in &workers {

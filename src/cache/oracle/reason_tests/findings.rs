@@ -31,6 +31,32 @@ fn a_final_check_that_does_not_match_is_caught() {
 }
 
 #[test]
+fn a_listing_brings_back_a_removed_file_only_after_a_fault() {
+    let violations = |case: Case, path: &str| {
+        let file = crate::cache::oracle::evidence::Imported {
+            path: path.into(),
+            dir: false,
+            length: 1,
+            completed: true,
+            id: None,
+        };
+        let import =
+            Import { at: at(9_000), index: 9, path: path.into(), kind: ImportKind::Discover { entries: vec![file] } };
+        let case = case.with(|case| case.evidence.imports = Some(vec![import])).asked(|history| {
+            history.create("/g").span(5_000, 5_001).acked(3);
+            history.delete("/g").span(6_000, 6_001).acked(4);
+        });
+
+        crate::cache::oracle::stored::tally(Run::new(&case.record, &case.evidence)).violations.len()
+    };
+
+    assert_eq!(violations(healthy(), "/g"), 1);
+    assert_eq!(violations(healthy(), "/theirs"), 0);
+    assert_eq!(violations(healthy().fault(5_500, cut()), "/g"), 0);
+    assert_eq!(violations(healthy().fault(8_000, cut()), "/g"), 1);
+}
+
+#[test]
 fn a_new_inode_needs_a_replaced_object() {
     let violations = |case: Case| {
         let kind = ImportKind::Revalidate { url: "s3://b/g".into(), length: Some(1), directory: Vec::new() };

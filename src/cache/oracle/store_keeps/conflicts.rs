@@ -28,6 +28,8 @@ impl Store<'_> {
         let reason = match self.objects.get(path).copied() {
             Some(other) if other.theirs => return self.tally.check(None),
             Some(other) if self.was_hidden(other, at) => Some(Reason::OlderState),
+            // Such masters did not note which version they had stored.
+            Some(other) if other.since < self.log.unguarded_until => Some(Reason::NoReference),
             Some(other) => self.why_left(path, other).or_else(|| store_differs(self.run, path, at)),
             // A directory has the name.
             None => self.last_restore(at).map(|_| Reason::OlderState),

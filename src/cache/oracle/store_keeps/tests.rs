@@ -352,8 +352,14 @@ fn a_conflict_copy_needs_a_cause() {
             .put(90, "/m/e/f.conflict-0000beef", 1)
             .put(91, "/m/e/f", 2)
     };
+    let upgraded_at = |ms| {
+        let case = store(&["/m/f"]).put(10, "/m/f", 1).put(30, COPY, 1).put(31, "/m/f", 2);
+        case.with(|case| case.evidence.stores[0].unguarded_until = at(ms))
+    };
     expect([
         (moved("/m/d/f"), "OlderState"),
+        (upgraded_at(20), "NoReference"),
+        (upgraded_at(5), "NeedlessConflict"),
         (moved("/m/d/g"), "NeedlessConflict"),
         (new_clusters("/m/f"), "OlderState"),
         (new_clusters("/m/g"), "NeedlessConflict"),

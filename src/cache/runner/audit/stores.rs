@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::base::SimTime;
 use crate::base::thresholds::Threshold;
 use crate::cache::oracle::Reason;
 use crate::cache::oracle::evidence::Window;
@@ -62,6 +63,11 @@ impl Runner<'_, Simulated<'_>> {
                 timed: scenario.options_of(mount).write_type() != WriteType::MustCache
                     && scenario.spec.links.is_empty(),
                 one_upload: scenario.spec.parameters.low_thresholds.iter().any(|low| low.0 == Threshold::PersistBatch),
+                unguarded_until: match scenario.spec.upgrade {
+                    Some(_) => self.system.auditor.logs.guarded_since.get().unwrap_or(SimTime::NEVER),
+                    None => SimTime::ZERO,
+                },
+                hosts: scenario.spec.under_stores.iter().map(|store| store.host().into()).collect(),
                 stale: entries(StoreFailure::Stale)
                     .map(|(_, entry)| Window { from: entry.from, until: entry.until })
                     .collect(),

@@ -193,7 +193,12 @@ impl State {
             Change::Rename { from, .. } => self.stat(from).is_ok_and(|source| source.dir),
             _ => matches!(change, Change::Mkdir { .. }),
         };
-        // What conflicts with a known directory is refused by the journal.
+        // The journal refuses what conflicts with a known file or directory, and gives the right error.
+        match self.tree.walk(parsed) {
+            Ok(known) if dir && !known.is_dir() => return None,
+            Err(FsError::NotADirectory(_)) => return None,
+            _ => {}
+        }
         let dir = dir || self.tree.walk(parsed).is_ok_and(Inode::is_dir);
         Some((path.as_str(), self.target_of(parsed, dir).filter(|_| stored && point != path)?))
     }
