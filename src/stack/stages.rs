@@ -9,11 +9,16 @@ pub(super) fn request(name: &str) {
     tell(|| Kind::Harness { what: "request", text: name.into() });
 }
 
+/// Longer work has come to a stage, such as `intent`, and to a state of that, such as `journaled`.
+pub(super) fn stage(name: &str, state: &str) {
+    tell(|| Kind::Harness { what: "stage", text: format!("{name} {state}") });
+}
+
 /// Awaits the `proposal` of a journal entry. If the entry is a `stage` of longer work, the trace gets a line before and after.
 pub(super) async fn journaling<T>(stage: Option<&str>, proposal: impl Future<Output = FsResult<T>>) -> FsResult<T> {
     let reached = |state: &str| {
-        if let Some(stage) = stage {
-            tell(|| Kind::Harness { what: "stage", text: format!("{stage} {state}") });
+        if let Some(name) = stage {
+            self::stage(name, state);
         }
     };
 

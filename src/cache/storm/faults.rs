@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::tolerated::Minority;
-use super::{chance, losses, repeats, triggers, windows};
+use super::{chance, lingering, losses, repeats, triggers, windows};
 use crate::base::Stream;
 use crate::cache::scenario::fault::scene::Scene;
 use crate::cache::scenario::fault::{ResetConnections, Stop, Terminate};
@@ -21,6 +21,8 @@ pub(super) struct Drawing<'a> {
     pub minority: Option<&'a Minority>,
     /// No fault may destroy data.
     pub lossless: bool,
+    /// No fault may be aimed at the masters.
+    pub spares_masters: bool,
 }
 
 impl Drawing<'_> {
@@ -38,6 +40,9 @@ impl Drawing<'_> {
     }
 
     pub fn is_harmless_enough(&self, step: &Step) -> bool {
+        if self.spares_masters && step.fault().is_some_and(|fault| lingering::hits_masters(fault, self.scene)) {
+            return false;
+        }
         !self.lossless || !losses::can_destroy(step, self.scenario, self.scene, self.minority.is_some())
     }
 
@@ -52,10 +57,16 @@ impl Drawing<'_> {
         })
     }
 
-    /// Faults inside work of several steps.
+    /// Faults inside work of several steps, and the last outage.
     fn in_windows(&self, generator: &Generator<'_>) -> Vec<(Duration, Step)> {
-        let drawn =
+        let mut drawn =
             windows::draw(self.scenario, self.scene, generator.lasting, &mut chance(generator.seed, "windows", 0));
+        drawn.extend(lingering::last_outage(
+            self.scene,
+            generator.lasting,
+            &mut chance(generator.seed, "last outage", 0),
+        ));
+
         drawn.into_iter().filter_map(|(at, step)| Some((at, self.admit(step, generator.kinds)?))).collect()
     }
 

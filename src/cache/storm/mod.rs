@@ -24,6 +24,7 @@ mod features;
 mod fencing;
 
 mod knobs;
+mod lingering;
 mod losses;
 
 mod operations;
@@ -94,7 +95,7 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
     let fixed = !storm.vary.length && ["/storm/for", "/limits/time", "/workload/think_time"].into_iter().any(written);
     let mut spec = Spec { seed: Some(seed), ..scenario.spec.clone() };
 
-    // A hunt gives each seed to all of its storms. With the same draws, they would all have the same knobs and kinds of fault.
+    // A hunt with `--seeds` gives each seed to all of its storms. With the same draws, they would all have the same knobs and kinds of fault.
     let is_own_cache = scenario.upstream.is_none();
     let seed = if is_own_cache { seed.fork(&scenario.spec.name, 0) } else { seed };
 

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::faults::Drawing;
 use super::tolerated::Minority;
-use super::{chance, failovers, features, fencing, losses, operations, postponed, repeats, restores, volumes};
+use super::{
+    chance, failovers, features, fencing, lingering, losses, operations, postponed, repeats, restores, volumes,
+};
 use crate::base::{Seed, Stream};
 use crate::cache::scenario::fault::scene::Scene;
 use crate::cache::scenario::storm::Storm;
@@ -25,11 +27,12 @@ const PROMPTED_AFTER: std::ops::RangeInclusive<u64> = 6..=13;
 /// and may last long too: what is given up after minutes needs minutes in which little else happens.
 pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variation: &[Branch]) -> Vec<Step> {
     let scene = Scene::new(scenario);
-    // A restore stops all masters.
-    let minority = Minority::draw(&scene, &scenario.spec, seed).filter(|_| !storm.vary.restores);
     let is_own_cache = scenario.upstream.is_none();
+    let spares_masters = is_own_cache && lingering::spares_masters(storm, seed);
+    // A restore stops all masters.
+    let minority = Minority::draw(&scene, &scenario.spec, seed).filter(|_| !storm.vary.restores && !spares_masters);
     let lossless = is_own_cache && losses::is_lossless(storm, seed);
-    let drawing = Drawing { scenario, scene: &scene, minority: minority.as_ref(), lossless };
+    let drawing = Drawing { scenario, scene: &scene, minority: minority.as_ref(), lossless, spares_masters };
     let requested = Fault::on_request().filter(|_| !storm.faults.is_empty());
     let kinds: Vec<&str> = super::names().chain(requested).filter(|kind| allowed(storm, kind)).collect();
     let generator =
@@ -54,6 +57,7 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     let spare = minority.as_ref().map(|minority| &minority.masters);
     let forced = failovers::draw(scenario, &scene, spare, storm.lasting.0, &mut chance(seed, "failovers", 0));
     told.extend(forced.into_iter().filter(|(_, step)| step.fault().is_some_and(|fault| allowed(storm, fault.name()))));
+    told.retain(|(_, step)| drawing.is_harmless_enough(step));
     let mut struck: Vec<Duration> = told.iter().map(|(at, _)| *at).collect();
     struck.sort_unstable();
     // Commands and operations stay as the seed has them: their order matters.
@@ -71,13 +75,17 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     let (early, mut told): (Vec<_>, Vec<_>) = told.into_iter().partition(is_early);
     generator.vary(&mut told, &later.iter().map(within).collect::<Vec<_>>(), Duration::ZERO, &drawing);
     let masters = scenario.runtime.flavor().master(&scenario.runtime.metadata().name);
-    let spares_masters = |step: &Step| minority.is_none() || !step.to_string().contains(&masters);
+    let keeps_quorum = |step: &Step| minority.is_none() || !step.to_string().contains(&masters);
     told.extend(
         typed(storm, generator.stretch, &struck, seed)
             .into_iter()
-            .filter(|(_, step)| spares_masters(step) && drawing.is_harmless_enough(step)),
+            .filter(|(_, step)| keeps_quorum(step) && drawing.is_harmless_enough(step)),
     );
     told.extend(sequences(storm, &drawing, seed));
+    if is_own_cache && scene.on_kubernetes() && allowed(storm, "api_fails") {
+        // Each comes first among the steps of its time.
+        told.splice(0..0, lingering::missed_changes(&told, seed));
+    }
     told.sort_by_key(|(at, _)| *at);
 
     let early = early.into_iter().map(|(_, step)| step);
@@ -88,10 +96,10 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
 fn sequences(storm: &Storm, drawing: &Drawing<'_>, seed: Seed) -> Vec<(Duration, Step)> {
     let scenario = drawing.scenario;
     let spare = drawing.minority.map(|minority| &minority.masters);
-    let has_all_kinds = storm.faults.is_empty();
+    let may_operate = storm.faults.is_empty() && !drawing.spares_masters;
     let mut steps = Vec::new();
 
-    if has_all_kinds && spare.is_none() {
+    if may_operate && spare.is_none() {
         steps.extend(sequence(storm, scenario, chance(seed, "volumes", 0), |end, rng| {
             volumes::draw(scenario, drawing.lossless, end, rng)
         }));
@@ -101,7 +109,7 @@ fn sequences(storm: &Storm, drawing: &Drawing<'_>, seed: Seed) -> Vec<(Duration,
             restores::draw(scenario, end, rng)
         }));
     }
-    if has_all_kinds {
+    if may_operate {
         steps.extend(sequence(storm, scenario, chance(seed, "operations", 0), |end, rng| {
             operations::draw(scenario, spare, end, rng)
         }));
@@ -110,7 +118,7 @@ fn sequences(storm: &Storm, drawing: &Drawing<'_>, seed: Seed) -> Vec<(Duration,
         steps.extend(features::rolling_restart(scenario, storm.lasting.0, &mut chance(seed, "rolling restart", 0)));
     }
 
-    if has_all_kinds && spare.is_none() && drawing.scene.has_standbys() && scenario.upstream.is_none() {
+    if may_operate && spare.is_none() && drawing.scene.has_standbys() && scenario.upstream.is_none() {
         // First among the steps of its time.
         let failover = repeats::overlap(&steps, &mut chance(seed, "overlap", 0));
         steps.splice(0..0, failover);
@@ -135,7 +143,7 @@ fn sequence(
 pub fn overlaid(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> Vec<Step> {
     let (scene, kinds) = (Scene::new(scenario), super::names().collect::<Vec<_>>());
     let ((mut own, lasting), mut added) = (timed(&scenario.spec.steps), Vec::new());
-    let drawing = Drawing { scenario, scene: &scene, minority: None, lossless: false };
+    let drawing = Drawing { scenario, scene: &scene, minority: None, lossless: false, spares_masters: false };
     // Its own faults are often long and severe: layers would hit little.
     let variation: Vec<Branch> = variation.iter().map(|branch| Branch { layers: 0, ..branch.clone() }).collect();
     generator(seed, lasting, &kinds).vary(&mut added, &variation, Duration::ZERO, &drawing);

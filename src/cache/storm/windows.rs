@@ -125,6 +125,26 @@ const WINDOWS: &[Window] = &[
         parties: &[Worker, Leader, UnderStore],
     },
     Window {
+        needs: Changes,
+        after: &[],
+        says: &[
+            "stage segment",
+            "stage segment",
+            "disk write *.snapshot",
+            "disk rename *.snapshot",
+            "disk remove *.journal",
+        ],
+        steps: 1,
+        parties: &[Follower, Masters],
+    },
+    Window {
+        needs: Reads,
+        after: &[],
+        says: &["op * begins: read", "op * begins: complete"],
+        steps: 2,
+        parties: &[Worker],
+    },
+    Window {
         needs: Election,
         after: &[],
         says: &["request peer vote", "stage term", "request master register"],
@@ -148,7 +168,7 @@ const WINDOWS: &[Window] = &[
     Window {
         needs: Restart(Masters),
         after: &["boot p*master"],
-        says: &["disk ", "op * ends"],
+        says: &["disk ", "op * ends", "stage segment"],
         steps: 6,
         parties: &[Follower, Masters],
     },
@@ -225,7 +245,7 @@ impl<'a> Cast<'a> {
 
     /// Masters that share a journal send requests to it, in place of disk calls and votes.
     fn line(&self, says: &'static str) -> &'static str {
-        let is_of_raft = says.starts_with("disk ") || says.starts_with("request peer");
+        let is_of_raft = says.starts_with("disk ") || says == "stage segment" || says.starts_with("request peer");
         if is_of_raft && self.scene.shares_journal() { "request store P" } else { says }
     }
 
@@ -262,13 +282,16 @@ impl<'a> Cast<'a> {
         let says = self.line(rng.pick(window.says)?);
         let after = rng.pick(window.after).map(|line| (*line).to_owned());
         // A snapshot has few requests, and many disk calls.
-        let most = if says.starts_with("request peer") { 2 } else { window.steps };
+        let most = if says.starts_with("request peer") || says == "stage segment" { 2 } else { window.steps };
         let nth = Some(rng.range(1..=most) as u32).filter(|nth| *nth > 1);
         let on = (says == "disk ").then(|| self.follower.clone());
 
         let hits_journal = window.needs == Changes && self.scene.shares_journal() && rng.ratio(1, 2);
         let fault = match *rng.pick(window.parties)? {
             party if party == UnderStore || hits_journal => self.store_fault(window.needs, rng)?,
+            Worker if window.needs == Reads && rng.ratio(1, 2) => {
+                json!({"disk_error": {"target": self.worker, "on": "read", "for": Span::secs(rng.range(1..=15))}})
+            }
             party => self.host_fault(party, rng),
         };
 

@@ -11,6 +11,7 @@ use super::plan::LoadSpec;
 use super::programs::{Program, edits};
 use super::record::Recorder;
 use crate::base::{self, Stream};
+use crate::cache::oracle::deadlines::NOTICE;
 use crate::cache::oracle::history::Content;
 use crate::cache::outcome::outage::Access::{Read, Write};
 use crate::cache::outcome::outage::{Access, is_answer};
@@ -24,6 +25,9 @@ use crate::stack::wire::master::Change;
 const WRITE_MAX: u64 = 128 << 10;
 /// Single read call of a whole file, in bytes: the page cache reads ahead so far.
 const READ: u64 = 512 << 10;
+
+/// Where a mount keeps the changes of a large file.
+pub(super) const SPOOL_DIR: &str = "/tmp";
 
 /// Between two looks for a mount that is not there.
 const MOUNTED_EVERY: Duration = Duration::from_secs(1);
@@ -40,7 +44,7 @@ pub struct User<'a> {
 impl<'a> User<'a> {
     pub(super) fn new(load: &'a Load, number: u32, fuse: Fuse) -> Self {
         let fuse = Arc::new(fuse);
-        let posix = [(); 2].map(|()| Posix::new(fuse.clone(), edits::OWNER, "/tmp".into()));
+        let posix = [(); 2].map(|()| Posix::new(fuse.clone(), edits::OWNER, SPOOL_DIR.into()));
         Self { load, number, fuse, posix, outside: load.recorder().under_store_paths() }
     }
 
@@ -197,7 +201,7 @@ impl<'a> User<'a> {
         *idle += self.recorder().now().since(since);
     }
 
-    /// Reads two pieces through one handle, and lingers between them.
+    /// Reads two pieces through one handle, and lingers between them. At times it frees the file's blocks meanwhile.
     pub(super) async fn read_twice(
         &self,
         path: &str,
@@ -211,6 +215,15 @@ impl<'a> User<'a> {
         let mut read = file.read(rng.below(length), size).await;
         if read.is_ok() {
             self.linger(idle, rng).await;
+            if rng.ratio(1, 2) {
+                // A refusal leaves the file cached. Either way it must stay readable.
+                let client = self.fuse.client();
+                let _may_be_refused = client.free(path, client.deadline()).await;
+
+                // Workers hear of it with their next heartbeat.
+                sleep(NOTICE).await;
+                *idle += NOTICE;
+            }
             read = file.read(rng.below(length), size).await;
         }
 

@@ -259,6 +259,7 @@ pub(super) async fn create_segment(
     batch: u64,
 ) -> Result<Active, JournalError> {
     let path = format!("{dir}/{}", segment_name(number, next));
+    crate::stack::stages::stage("segment", "begun");
     let options = OpenOptions::new().read(true).write(true).create_new(true);
     let file = Arc::new(options.open(&path).await.map_err(JournalError::io(&path, "create"))?);
     let mut frame = Vec::new();

@@ -25,6 +25,11 @@ pub(in crate::cache::workload) async fn step(
 
     match plan::next(user.spec(), rng, &user.recent(), user.outside()) {
         Some(Step::Read { path, size, .. }) => user.read_twice(&path, size, idle, rng).await,
+        // It is opened before its upload.
+        Some(Step::Write { path, size }) if rng.ratio(1, 2) => {
+            user.write(&path, size, true, rng).await?;
+            user.read_twice(&path, size, idle, rng).await
+        }
         Some(Step::Write { path, size }) if program == Program::Mix => {
             user.write_file(&path, size, true, Some(idle), rng).await
         }

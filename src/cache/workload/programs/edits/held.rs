@@ -7,11 +7,15 @@ use futures_util::future::join;
 use super::{DIR, Kernel, LENGTH_MAX, State, WRITE_MAX, written};
 use crate::base::{Content, Stream, lock};
 use crate::cache::oracle::deadlines::SHORT;
-use crate::cache::workload::user::User;
+use crate::cache::workload::user::{SPOOL_DIR, User};
+use crate::rt::fs;
 use crate::rt::time::sleep;
+use crate::stack::fuse::posix::SetAttr;
 use crate::stack::fuse::{Errno, NodeId};
 
 const PREFIX: &str = "held";
+/// More bytes than a spool keeps in memory.
+const SPILLS: u64 = 300_000;
 
 /// Whether a name is one of these files. They change at any time, so the first program leaves them alone.
 pub(super) fn owns(name: &str) -> bool {
@@ -84,15 +88,61 @@ impl Held<'_> {
 
     async fn change(&mut self, idle: &mut Duration, rng: &mut Stream) -> Result<(), Errno> {
         for _ in 0..rng.range(1..=4) {
-            self.write(rng).await?;
+            match rng.below(8) {
+                0 => self.truncate(rng.range(0..=self.bytes.len() as u64 + WRITE_MAX)).await?,
+                1 => self.open_and_empty().await?,
+                2 => self.spill().await?,
+                _ => self.write(rng).await?,
+            }
             if rng.ratio(1, 2) {
                 self.user.linger(idle, rng).await;
             }
 
-            let seen = self.kernel.content(self.node).await?;
-            self.judge(&[file(&self.bytes)], &file(&seen));
+            self.compare().await?;
         }
         Ok(())
+    }
+
+    /// Reads as much as a lookup says that there is, as the kernel does.
+    async fn compare(&mut self) -> Result<(), Errno> {
+        let found = self.kernel.posix.lookup(self.kernel.dir, &self.name).await?;
+        self.kernel.nodes.push(found.node);
+
+        let mut seen = self.kernel.content(self.node).await?;
+        self.judge(&[file(&self.bytes)], &file(&seen));
+        seen.resize(found.size as usize, 0);
+        self.judge(&[file(&self.bytes)], &file(&seen));
+        Ok(())
+    }
+
+    fn expect_length(&mut self, length: u64) {
+        self.bytes.resize(length as usize, 0);
+        lock(self.user.edits()).allow(&self.name, &[file(&self.bytes)]);
+    }
+
+    async fn truncate(&mut self, length: u64) -> Result<(), Errno> {
+        self.expect_length(length);
+        self.kernel.posix.setattr(self.node, SetAttr { size: Some(length), ..SetAttr::default() }).await.map(drop)
+    }
+
+    /// `: > name` by a third program.
+    async fn open_and_empty(&mut self) -> Result<(), Errno> {
+        self.expect_length(0);
+        self.kernel.posix.open(self.node, libc::O_WRONLY | libc::O_TRUNC).await?;
+        self.kernel.close(self.node, Ok(())).await
+    }
+
+    /// Makes the file large for a moment, so that the mount keeps its later changes on disk.
+    async fn spill(&mut self) -> Result<(), Errno> {
+        // The disk may be failing.
+        if fs::create_dir_all(SPOOL_DIR).await.is_err() {
+            return Ok(());
+        }
+
+        let length = self.bytes.len() as u64;
+        self.truncate(length + SPILLS).await?;
+        self.truncate(length / 2).await?;
+        self.truncate(length).await
     }
 
     /// Appends or overwrites, while the other program syncs or reads.
