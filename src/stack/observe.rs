@@ -194,6 +194,9 @@ pub enum NamespaceChange {
     Unmounted(String),
     /// The file at this path got a new inode, for another version in the under-store.
     Revalidated(String),
+    /// Uploads note the versions that they replace from now on.
+    #[doc(hidden)]
+    UploadsGuarded,
     /// A directory of a writable mount was listed.
     #[doc(hidden)]
     Listed {

@@ -104,6 +104,44 @@ fn the_reproducer_of_a_written_scenario_is_not_judged_as_a_storm() {
 }
 
 #[test]
+fn a_stale_listing_brings_back_no_old_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let steps = "workload: {clients: 2, root: /data/work, paths: 6, tail: 5s}
+steps:
+  - wait: 15s
+  - store_fails: {target: under_stores, answers: stale, for: 25s}
+  - wait: 20s
+  - run: goosefs fs loadMetadata -R /data";
+
+    let outcome = run(&[&plan(&dir, steps)]);
+    assert_eq!(outcome.violations, []);
+    assert!(outcome.faults[0].effects > 0);
+}
+
+#[test]
+fn a_plan_with_an_upgrade_moves_to_the_newest_protocol_with_its_last_master() {
+    let dir = tempfile::tempdir().unwrap();
+    let trace = dir.path().join("trace").display().to_string();
+    assert_eq!(run(&["tests/it/detection/plan-2.yaml", "--trace", &trace]).violations, []);
+
+    let trace = fs::read_to_string(trace).unwrap();
+    let last_restart = trace.find("step terminate master/2").unwrap();
+    assert!(trace.find("all masters speak protocol version 4") > Some(last_restart));
+}
+
+#[test]
+fn the_released_types_hold_a_whole_plan() {
+    let written = include_str!("detection/plan-2.yaml");
+    let spec: stormglass::sim::scenario::Spec = serde_saphyr::from_str(written).unwrap();
+    let again = serde_json::json!(spec);
+
+    let written: serde_json::Value = serde_saphyr::from_str(written).unwrap();
+    for key in ["/manifests", "/inline_files", "/upgrade", "/usage", "/steps/0/moment/nth", "/steps/0/moment/after"] {
+        assert_eq!(again.pointer(key), written.pointer(key), "{key}");
+    }
+}
+
+#[test]
 fn the_final_scan_waits_for_requests_that_tcp_still_sends() {
     let dir = tempfile::tempdir().unwrap();
     let steps = "parameters: {client: {retry_budget: 5s}}

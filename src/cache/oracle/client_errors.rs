@@ -14,7 +14,7 @@ use super::evidence::{ImportKind, Run};
 use super::fault_ledger::{Cause, Effect, Entry, Layer, before};
 use super::model::within;
 use super::tally::Tally;
-use super::{Answer, Call, Core, Operation, Outcome, Reason, Violation};
+use super::{Answer, Call, Core, Operation, Outcome, Reason, Refusal, Violation};
 use crate::base::{HostId, SimTime};
 use crate::cache::outcome::outage::is_answer;
 use crate::stack::fuse::Errno;
@@ -132,7 +132,14 @@ fn follows_from_the_namespace(error: &ClientError, own: &[&Operation]) -> bool {
         error.errno,
         Errno::EISDIR | Errno::ENOTDIR | Errno::EINVAL | Errno::EXDEV | Errno::EBUSY | Errno::EOPNOTSUPP
     );
-    is_derived || own.iter().any(|op| matches!(op.answer(), Some(Answer::Refused(_))))
+    let refusal = match error.errno {
+        Errno::ENOENT => Refusal::NotFound,
+        Errno::EEXIST => Refusal::AlreadyExists,
+        Errno::ENOTEMPTY => Refusal::NotEmpty,
+        Errno::EROFS => Refusal::ReadOnly,
+        _ => return is_derived,
+    };
+    own.iter().any(|op| op.answer() == Some(&Answer::Refused(refusal)))
 }
 
 /// Whether a fault of a disk or a store can fail this step with this error, before the client's timeout.

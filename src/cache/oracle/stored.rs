@@ -63,13 +63,14 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     tally.and(seen(run.record, &mounts))
 }
 
-/// A listing must not bring back a file that a client has written and removed.
+/// A listing must not bring back a file that a client has removed.
 fn discovered(run: Run<'_>, path: &str, at: SimTime, tally: &mut Tally) {
     let earlier = || run.record.history.iter().filter(|op| op.invoked <= at);
     let is_of_a_client = earlier()
         .any(|op| matches!(&op.call, Call::Create { path: made } | Call::Rename { to: made, .. } if made == path));
     let removal = earlier().rfind(|op| op.acked_change() && super::copies::removes(op, path));
-    let Some(removal) = removal.filter(|_| is_of_a_client) else { return tally.check(None) };
+    let is_seeded = run.record.under_store.iter().any(|version| version.path == path);
+    let Some(removal) = removal.filter(|_| is_of_a_client || is_seeded) else { return tally.check(None) };
 
     // A request to the store can be held up until after the removal.
     let mut faults = run.ledger().during(before(removal.invoked, REACTION), removal.returned().unwrap_or(at));

@@ -7,7 +7,7 @@ use super::{End, Runner};
 use crate::base::{SimTime, Stream};
 use crate::cache::oracle::{Goal, Reason};
 use crate::cache::scenario::{ExpectedVerdict, Fault, Moment};
-use crate::trace::Awaited;
+use crate::trace::{Awaited, Event};
 
 /// A waiting fault is tried whenever a process starts or stops, and this often.
 const RETRY: Duration = Duration::from_millis(250);
@@ -41,27 +41,44 @@ struct Sought {
 }
 
 impl Moments {
-    /// The world stands still at a line that one of them looks out for. Returns whether that is its last line.
-    pub(super) fn comes(&mut self, which: usize) -> bool {
-        let sought = &mut self.sought[which];
-        if sought.first.is_some() {
-            sought.first = None;
-        } else if sought.skips > 0 {
-            sought.skips -= 1;
-        } else {
+    /// The world stands still after a line that `which` of them looks out for. The line counts for all that match it, and ends the wait of
+    /// at most one. Returns whether it does.
+    pub(super) fn comes(&mut self, which: usize, recent: impl FnOnce() -> Vec<Event>) -> bool {
+        if !self.sought.iter().any(|sought| sought.first.is_some() || sought.skips > 0) {
             self.came = Some(which);
             return true;
         }
 
         // The world goes on once it is asked again.
-        self.asked = None;
-        false
+        let asked = self.asked.take().unwrap_or_default();
+        let line = asked.get(which).and_then(|awaited| recent().into_iter().rfind(|event| is_awaited(event, awaited)));
+
+        for (index, (sought, awaited)) in self.sought.iter_mut().zip(&asked).enumerate() {
+            if index != which && !line.as_ref().is_some_and(|event| is_awaited(event, awaited)) {
+                continue;
+            }
+            if sought.first.is_some() {
+                sought.first = None;
+            } else if sought.skips > 0 {
+                sought.skips -= 1;
+            } else {
+                self.came.get_or_insert(index);
+            }
+        }
+        self.came.is_some()
     }
 
     /// Whether the one has come that the scenario waits for.
     pub(super) fn came(&self) -> bool {
         self.came.and_then(|at| self.sought.get(at)).is_some_and(|sought| sought.moment.then.is_none())
     }
+}
+
+fn is_awaited(event: &Event, awaited: &Awaited) -> bool {
+    let is_there = awaited.hosts.as_ref().is_none_or(|hosts| event.host.is_some_and(|host| hosts.contains(&host)));
+    let line = event.kind.to_string();
+
+    is_there && awaited.says.split('*').try_fold(line.as_str(), |rest, part| Some(rest.split_once(part)?.1)).is_some()
 }
 
 impl Runner<'_, Simulated<'_>> {
@@ -267,6 +284,14 @@ mod tests {
         assert!(struck("nth: 2") < struck("nth: 3"));
         assert_eq!(struck("nth: 2, after: 'op * begins'"), struck("nth: 3"));
         assert_eq!(struck("after: what nobody ever says"), None);
+    }
+
+    #[test]
+    fn a_trigger_that_counts_takes_no_line_from_another() {
+        let counts = "{moment: {says: 'op ', nth: 100000, then: {kill: fuse/1}}}";
+        let steps =
+            format!("[{counts}, {{moment: {{says: 'op * ends', nth: 2, then: {{kill: fuse/2}}}}}}, {{wait: 9s}}]");
+        assert_eq!(run(&steps, None).faults.len(), 1);
     }
 
     #[test]

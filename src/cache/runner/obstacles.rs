@@ -30,6 +30,8 @@ pub(super) struct Obstacles {
     surplus_worker: SimTime,
     /// A worker kept room for a block whose writer a fault had stopped.
     abandoned_write: SimTime,
+    /// A pod or a workload took the time that its own spec asks for.
+    slow_by_spec: SimTime,
     /// The end of each back-off of a kubelet, by the pod's UID and the container's restarts.
     back_offs: BTreeMap<(String, u64), SimTime>,
 }
@@ -77,7 +79,17 @@ impl Runner<'_, Simulated<'_>> {
             seen.abandoned_write = now;
         }
 
+        let sets = ["deployments", "replicasets", "statefulsets", "daemonsets"]
+            .into_iter()
+            .flat_map(|kind| self.objects(kind));
+        if sets.chain(self.objects("jobs")).any(|workload| waits_by_its_spec(&workload)) {
+            seen.slow_by_spec = now;
+        }
+
         for pod in self.objects("pods") {
+            if is_slow_by_its_spec(&pod) {
+                seen.slow_by_spec = now;
+            }
             for restarts in backed_off_containers(&pod) {
                 seen.back_offs.entry((pod.uid().to_owned(), restarts)).or_insert(now + back_off(restarts));
             }
@@ -92,7 +104,10 @@ impl Runner<'_, Simulated<'_>> {
         let of_cache = seen.absent_server.max(seen.no_leader).max(seen.surplus_worker);
 
         let back_off = seen.back_offs.values().copied().max().unwrap_or_default();
-        let of_objects = back_off.max(self.faults.ledger.backoff_end()).max(self.system.observers.objects_moved());
+        let of_objects = back_off
+            .max(seen.slow_by_spec)
+            .max(self.faults.ledger.backoff_end())
+            .max(self.system.observers.objects_moved());
 
         of_all.max(match check {
             Check::Masters | Check::Objects => of_objects,
@@ -122,10 +137,37 @@ impl Runner<'_, Simulated<'_>> {
     }
 }
 
+fn items<'a>(object: &'a Object, path: &str) -> impl Iterator<Item = &'a Value> {
+    object.at(path).and_then(Value::as_array).into_iter().flatten()
+}
+
+/// Whether a workload has a long `minReadySeconds`, or is a Job between two attempts.
+fn waits_by_its_spec(workload: &Object) -> bool {
+    let number = |path| workload.at(path).and_then(Value::as_u64).unwrap_or(0);
+    let retries = number("status.failed") > 0 && !workload.is_true("Complete") && !workload.is_true("Failed");
+
+    retries || number("spec.minReadySeconds") > RESPONSE.as_secs()
+}
+
+/// Whether it waits for its own programs: an init container, a probe, work that will end, or a long grace period.
+fn is_slow_by_its_spec(pod: &Object) -> bool {
+    let runs = |container: &Value| container["state"]["running"].is_object();
+    let is_starting = |container: &Value| runs(container) && container["ready"] != true;
+    if items(pod, "status.initContainerStatuses").any(is_starting)
+        || items(pod, "status.containerStatuses").any(is_starting)
+    {
+        return true;
+    }
+
+    let will_end = pod.at("spec.restartPolicy").is_some_and(|policy| policy != "Always");
+    let has_long_grace = pod.meta.deletion_grace_period_seconds > Some(RESPONSE.as_secs().cast_signed());
+    (will_end || has_long_grace) && items(pod, "status.containerStatuses").any(runs)
+}
+
 /// The restart counts of the containers that wait in `CrashLoopBackOff`.
 fn backed_off_containers(pod: &Object) -> impl Iterator<Item = u64> {
     let lists = ["status.initContainerStatuses", "status.containerStatuses"];
-    let containers = lists.into_iter().filter_map(|list| pod.at(list).and_then(Value::as_array)).flatten();
+    let containers = lists.into_iter().flat_map(|list| items(pod, list));
 
     let waiting = containers.filter(|container| container["state"]["waiting"]["reason"] == "CrashLoopBackOff");
     waiting.map(|container| container["restartCount"].as_u64().unwrap_or(0))

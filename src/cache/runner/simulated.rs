@@ -229,7 +229,7 @@ impl Runner<'_, Simulated<'_>> {
         match self.system.lab.world.run_until(until) {
             Stop::Reached => self.pace(),
             Stop::Came(which) => {
-                if !self.system.moments.comes(which) {
+                if !self.system.moments.comes(which, || self.system.lab.world.recent()) {
                     self.look_out();
                 }
                 Ok(())

@@ -12,7 +12,7 @@ use crate::cache::scenario::mounts::is_writable;
 use crate::cache::scenario::program::Program;
 use crate::cache::scenario::upgrade::{OLD_PROTOCOLS, Upgrade};
 use crate::cache::scenario::usage::{Pace, Usage};
-use crate::cache::scenario::{CommandLine, Fault, Role, Run, Scenario, Span, Spec, Step, Storm, Target};
+use crate::cache::scenario::{CommandLine, Fault, Role, Run, Scenario, Span, Spec, Step, Storm, Target, Workload};
 use crate::kube::fluid::flavor::Flavor;
 
 /// About how long Fluid takes to bring a cache up, and a cluster on hosts to form.
@@ -29,8 +29,9 @@ pub(super) fn draw_usage(spec: &mut Spec, storm: &Storm, seed: Seed) {
     let measures_outages = spec.workload.all().any(|program| matches!(program, Program::Reads | Program::Writes));
     let keeps_its_pace = is_written("/workload/think_time") || measures_outages && is_written("/workload/programs");
 
-    // Some states take more operations than the bursts have.
-    let pace = if rng.ratio(1, 8) || keeps_its_pace { Pace::Steady } else { Pace::AroundFaults };
+    // Some states take more operations than the bursts have. Quick clients at a steady pace would cost as much as ten storms.
+    let is_light = spec.workload.think_time == Workload::default().think_time;
+    let pace = if rng.ratio(1, 6) && is_light || keeps_its_pace { Pace::Steady } else { Pace::AroundFaults };
     spec.usage = Some(Usage { pace, shared_mounts: rng.ratio(1, 2) });
 }
 

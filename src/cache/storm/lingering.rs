@@ -64,8 +64,17 @@ pub(super) fn missed_changes(steps: &[(Duration, Step)], seed: Seed) -> Vec<(Dur
         if changes_objects && rng.ratio(1, 3) {
             let answers = rng.pick(&["expired", "expired", "lost", "error"]);
             let lasting = Span::millis(1 << rng.range(8..=12));
-            faults.push((*at, step_of(json!({"api_fails": {"answers": answers, "for": lasting}}))));
+            let at_once = step_of(json!({"api_fails": {"answers": answers, "for": lasting}}));
+            faults.push((*at, if rng.ratio(1, 2) { at_once } else { interruption("request api", &mut rng) }));
         }
     }
     faults
+}
+
+/// A fault between two of the next requests that match `says`: a controller has done half of its work.
+pub(super) fn interruption(says: &str, rng: &mut Stream) -> Step {
+    let answers = rng.pick(&["error", "error", "lost", "conflict"]);
+    let fault = json!({"api_fails": {"answers": answers, "for": Span::millis(1 << rng.range(4..=11))}});
+
+    step_of(json!({"moment": {"says": says, "nth": rng.range(1..=12), "within": "1m", "then": fault}}))
 }

@@ -208,11 +208,13 @@ fn now_and_then_a_leader_is_cut_off_while_its_shared_journal_is_slow() {
 #[test]
 fn what_people_type_in_a_session_keeps_its_order() {
     let [_, mut scenario] = both();
-    let lines = ["kubectl get pod", "kubectl get dataset", "kubectl get event"].map(|line| line.parse().unwrap());
+    let lines = ["kubectl get pod", "kubectl get dataset", "kubectl scale goosefsruntime hbase --replicas=3"]
+        .map(|line| line.parse().unwrap());
     let sessions = vec![lines.to_vec()];
     scenario.spec.storm = Some(Storm { sessions, ..Storm::default() });
     let mut typed = 0;
-    for seed in 0..30 {
+    // Most seeds leave out a session that scales.
+    for seed in 0..70 {
         let plan = planned(&scenario, seed).spec.steps;
         let runs = plan.iter().filter_map(|step| if let Step::Run(run) = step { Some(&run.command) } else { None });
         for (line, wanted) in runs.filter(|line| line.uses_kubectl()).zip(lines.iter().cycle()) {

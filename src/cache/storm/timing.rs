@@ -72,19 +72,22 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     // Before the later branches, which must leave the beginning as it is.
     told.sort_by_key(|(at, _)| *at);
     let is_early = |(at, step): &(Duration, Step)| *at < EARLY && matches!(step, Step::Moment(_));
-    let (early, mut told): (Vec<_>, Vec<_>) = told.into_iter().partition(is_early);
+    let (mut early, mut told): (Vec<_>, Vec<_>) = told.into_iter().partition(is_early);
     generator.vary(&mut told, &later.iter().map(within).collect::<Vec<_>>(), Duration::ZERO, &drawing);
     let masters = scenario.runtime.flavor().master(&scenario.runtime.metadata().name);
     let keeps_quorum = |step: &Step| minority.is_none() || !step.to_string().contains(&masters);
-    told.extend(
-        typed(storm, generator.stretch, &struck, seed)
-            .into_iter()
-            .filter(|(_, step)| keeps_quorum(step) && drawing.is_harmless_enough(step)),
-    );
+    let is_admitted = |step: &Step| keeps_quorum(step) && drawing.is_harmless_enough(step);
+    told.extend(typed(storm, generator.stretch, &struck, seed, is_admitted));
     told.extend(sequences(storm, &drawing, seed));
     if is_own_cache && scene.on_kubernetes() && allowed(storm, "api_fails") {
         // Each comes first among the steps of its time.
         told.splice(0..0, lingering::missed_changes(&told, seed));
+
+        // What the file's own steps create is interrupted too.
+        let mut rng = chance(seed, "setup", 0);
+        if scenario.spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand) && rng.ratio(1, 2) {
+            early.push((Duration::ZERO, lingering::interruption("request api POST", &mut rng)));
+        }
     }
     told.sort_by_key(|(at, _)| *at);
 
@@ -176,13 +179,20 @@ fn timed(steps: &[Step]) -> (Vec<(Duration, Step)>, Duration) {
 
 /// Commands at their times. People go on in quiet times too, and do something when something `struck`.
 /// A long storm has no more of them: each may block for minutes, and holds up the heal.
-fn typed(storm: &Storm, stretch: u32, struck: &[Duration], seed: Seed) -> Vec<(Duration, Step)> {
+fn typed(
+    storm: &Storm,
+    stretch: u32,
+    struck: &[Duration],
+    seed: Seed,
+    is_admitted: impl Fn(&Step) -> bool,
+) -> Vec<(Duration, Step)> {
     let alone = storm.commands.iter().map(std::slice::from_ref).zip(0..).map(|(line, place)| ("command", place, line));
     let sessions = storm.sessions.iter().map(Vec::as_slice).zip(0..).map(|(lines, place)| ("session", place, lines));
     let mut told = Vec::new();
     for (name, place, lines) in alone.chain(sessions) {
         let mut dice = chance(seed, name, place);
-        if !dice.ratio(2, 3) {
+        // One command of a session may undo another, so it comes whole or not at all.
+        if !dice.ratio(2, 3) || !lines.iter().all(|line| is_admitted(&Step::Run(Run::new(line.clone())))) {
             continue;
         }
         let mut last = Duration::ZERO;

@@ -71,8 +71,8 @@ const WINDOWS: &[Window] = &[
     Window {
         needs: Blocks,
         after: &["op * begins: create"],
-        says: &["request "],
-        steps: 5,
+        says: &["request worker", "request worker", "request master commit"],
+        steps: 4,
         parties: &[Client, Worker, Leader],
     },
     Window {
@@ -92,7 +92,7 @@ const WINDOWS: &[Window] = &[
     Window {
         needs: Reads,
         after: &["op * begins: read"],
-        says: &["request "],
+        says: &["request worker", "request store"],
         steps: 3,
         parties: &[Client, Worker, UnderStore],
     },

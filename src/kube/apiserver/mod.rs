@@ -178,6 +178,7 @@ impl ApiServer {
         let (parts, body) = request.into_parts();
         let kinds = lock(&self.state).store.kinds().clone();
         let route = route::route(&kinds, &parts.method, parts.uri.path(), parts.uri.query().unwrap_or(""));
+        trace_change(&parts.method, parts.uri.path());
         let draw = |route| self.look(|store| self.troubles.draw(&peer, |how| how.fits(route, store)));
         let trouble = route.as_ref().ok().and_then(draw);
         match (trouble, &route) {
@@ -292,6 +293,21 @@ impl ApiServer {
             }
             state.counters.told += state.hub.publish(kind, &event, self.config.watch_lines_max, expires);
         }
+    }
+}
+
+/// Tells the trace of a request that changes an object, so that a trigger can put a fault between two steps of a controller.
+fn trace_change(method: &http::Method, path: &str) {
+    // `/api/v1/` or `/apis/GROUP/v1/`, and then perhaps `namespaces/NAME/`.
+    let mut parts = path.split('/').skip(if path.starts_with("/apis/") { 4 } else { 3 });
+    let first = parts.next().unwrap_or_default();
+    let resource = if first == "namespaces" { parts.nth(1).unwrap_or(first) } else { first };
+
+    if method != http::Method::GET && !matches!(resource, "events" | "leases") {
+        crate::rt::backend::tell(|| crate::trace::Kind::Harness {
+            what: "request",
+            text: format!("api {method} {resource}"),
+        });
     }
 }
 

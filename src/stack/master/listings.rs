@@ -1,4 +1,4 @@
-//! Corrects the listings of a bucket, which may be out of date, for deletes and renames of directories.
+//! Corrects the listings of a bucket, which may be out of date, for deletes, renames and reloads of directories.
 //!
 //! A bucket always answers for a single object with its current version. Only objects on which a listing contradicts what the leader
 //! knows are asked for. An object that neither the listing nor the journal has stays unknown.
@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::service::Service;
+use super::state::Unloaded;
 use super::term::Term;
 use super::transfer::Versions;
+use crate::base::lock;
 use crate::stack::ufs::bucket::BucketUrl;
-use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsError, UfsResult};
+use crate::stack::ufs::{Dated, REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsResult, child_url};
 
 /// The objects that should be below a directory, by the rest of their URLs, each with its fingerprint if that is known.
 pub(super) type Expected = BTreeMap<String, Option<String>>;
@@ -66,6 +68,72 @@ impl Service {
             };
         }
         Ok(listed)
+    }
+
+    /// Corrects the listing of a directory that clients may have changed. An old listing would bring back what they deleted or replaced.
+    pub(super) async fn confirmed(
+        &self,
+        term: &Term,
+        dir: &Unloaded,
+        again: bool,
+        found: Vec<Dated>,
+    ) -> UfsResult<Vec<Dated>> {
+        let may_have_changed = self.replica.read(|state, _| {
+            let has_entries = || state.describe_page(&dir.dir, "", 1).is_ok_and(|first| !first.is_empty());
+            let is_of_clients = || state.stat(&dir.dir).is_ok_and(|own| lock(&term.found_dirs).contains(&own.id));
+            state.goes_through(&dir.dir) && (again || has_entries() || is_of_clients())
+        });
+        if !may_have_changed || !is_in_bucket(&dir.url) {
+            return Ok(found);
+        }
+
+        let confirm = |listed: Dated| self.confirm_entry(term, dir, listed);
+        let entries: Vec<_> = stream::iter(found).map(confirm).buffered(REQUESTS_AT_ONCE).try_collect().await?;
+        Ok(entries.into_iter().flatten().collect())
+    }
+
+    /// An entry as it is now; none if it is gone.
+    async fn confirm_entry(&self, term: &Term, dir: &Unloaded, listed: Dated) -> UfsResult<Option<Dated>> {
+        let entry = &listed.0;
+        let path = format!("{}/{}", dir.dir.trim_end_matches('/'), entry.name);
+        let known = self.replica.read(|state, _| state.stat(&path)).ok().filter(|known| known.dir == entry.dir);
+
+        if let Some(known) = known {
+            if known.dir && known.ufs.is_none() {
+                lock(&term.found_dirs).insert(known.id);
+            }
+            // A listing replaces only a stored file of another version.
+            if known.dir || known.ufs.is_none_or(|stored| stored.fingerprint == entry.fingerprint) {
+                return Ok(Some(listed));
+            }
+        }
+
+        let Some(url) = child_url(&dir.url, &entry.name, entry.dir).ok().filter(|url| is_in_bucket(url)) else {
+            return Ok(Some(listed));
+        };
+        if entry.dir {
+            return Ok(self.has_objects(&url).await?.then_some(listed));
+        }
+
+        Ok(match self.version(&url).await? {
+            Some(now) if now.fingerprint == entry.fingerprint => Some(listed),
+            now => now.map(|now| (UfsEntry { name: entry.name.clone(), ..now }, None)),
+        })
+    }
+
+    /// False if all objects that are listed below the directory `top` are gone.
+    async fn has_objects(&self, top: &str) -> UfsResult<bool> {
+        let listed = match self.versions(top, true).await {
+            Err(UfsError::NotFound(_)) => return Ok(false),
+            listed => listed?,
+        };
+        for rest in listed.keys() {
+            let url = format!("{top}{rest}");
+            if !is_in_bucket(&url) || self.version(&url).await?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(listed.is_empty())
     }
 
     /// The objects below the directory `top`, without those that are still listed and gone.

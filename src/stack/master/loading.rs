@@ -142,6 +142,7 @@ impl Service {
             Ok(found) => found?,
             Err(_) => return Err(FsError::Unavailable(format!("{} does not answer", unloaded.url))),
         };
+        let found = Box::pin(self.confirmed(term, &unloaded, again, found)).await?;
         // The listing may be of the place that the directory has just left.
         if self.is_moving(&unloaded.dir) {
             return Err(FsError::Unavailable(format!("{} is being renamed", unloaded.dir)));
@@ -156,6 +157,7 @@ impl Service {
                 let reply = self.journal(term, Command::LoadUfs(listing)).await?;
                 if let Ok(dir) = self.replica.read(|state, _| state.stat(&unloaded.dir)) {
                     term.listed(dir.id, reply.index);
+                    crate::base::lock(&term.found_dirs).remove(&dir.id);
                 }
                 return Ok(reply);
             }

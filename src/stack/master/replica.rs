@@ -161,6 +161,7 @@ fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
             }
             changes
         }
+        Command::Part(Part::GuardUploads) => vec![NamespaceChange::UploadsGuarded],
         Command::Part(Part::Supersede { file, .. }) => {
             state.locate(*file).map(NamespaceChange::Revalidated).into_iter().collect()
         }

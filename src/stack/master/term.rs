@@ -58,6 +58,8 @@ pub(super) struct Term {
     pub(super) urgent: Mutex<BTreeSet<InodeId>>,
     /// When files were last compared with their under-store.
     synced: Mutex<BTreeMap<InodeId, Instant>>,
+    /// Directories that clients made, and that are to be listed because a listing of their parent has found them.
+    pub(super) found_dirs: Mutex<BTreeSet<InodeId>>,
     /// Another file can be made again.
     pub(super) derived: Notify,
     /// The journal index at which it began.
@@ -135,6 +137,7 @@ impl Term {
             wanted: Notify::new(),
             urgent: Mutex::default(),
             synced: Mutex::default(),
+            found_dirs: Mutex::default(),
             derived: Notify::new(),
             first_index,
             safe_until,

@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 
 use crate::base::SimTime;
 use crate::cache::deployment::cluster::StoredObject;
+use crate::cache::oracle::deadlines::REACTION;
 use crate::cache::oracle::evidence::{Checkpoint, Import, ImportKind, Imported};
+use crate::cache::oracle::fault_ledger::before;
 use crate::cache::oracle::model::within;
+use crate::cache::oracle::{Call, Operation};
 use crate::cache::oracle::{Due, Seen};
 use crate::cache::runner::Runner;
 use crate::cache::runner::Simulated;
+use crate::cache::scenario::fault::StoreFailure;
 use crate::stack::master::backup;
 use crate::stack::master::state::{PERSISTENCE_DIR, State};
 use crate::stack::observe::{NamespaceChange, NamespaceEvent};
@@ -63,6 +67,10 @@ impl Runner<'_, Simulated<'_>> {
                 let length = self.system.auditor.logs.replaced_length(&path, &url).or(now);
                 (path, ImportKind::Revalidate { url, length, directory })
             }
+            NamespaceChange::UploadsGuarded => {
+                self.system.auditor.guarded_since = Some(self.now());
+                return;
+            }
             NamespaceChange::Listed { dir, again, added } => {
                 // Until a directory is listed again, the model has all objects from their mount.
                 self.system.auditor.has_relisted |= again;
@@ -82,7 +90,26 @@ impl Runner<'_, Simulated<'_>> {
         let Some((point, url)) = mount.filter(|_| !added.is_empty()) else { return };
         let stored = self.store_tree(point, url);
 
+        let ledger = &self.faults.ledger;
+        let since = before(self.now(), REACTION);
+        let may_be_stale = ledger
+            .during(since, self.now())
+            .any(|entry| self.system.auditor.damage.failures.contains(&(entry.cause.clone(), StoreFailure::Stale)));
+
         for (path, length) in added {
+            // S1 reports an entry that the store does not have, unless that may have changed since the listing.
+            let is_stored =
+                stored.iter().any(|entry| entry.path == path && (!entry.dir).then_some(entry.length) == length);
+            let changes_it = |op: &Operation| {
+                let replaces = matches!(&op.call, Call::Rename { to, .. } if within(&path, to));
+                op.call.changes()
+                    && op.returned().is_none_or(|at| at >= since)
+                    && (replaces || within(&path, op.call.path()) || within(op.call.path(), &path))
+            };
+            if !is_stored && !may_be_stale && !self.system.workload.recorder().look(|all| all.iter().any(changes_it)) {
+                continue;
+            }
+
             let top = Imported {
                 path: path.clone(),
                 dir: length.is_none(),

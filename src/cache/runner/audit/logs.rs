@@ -1,6 +1,6 @@
 //! What the audit needs of the processes' logs.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -21,8 +21,6 @@ pub(in crate::cache::runner) struct Logs {
     pub(super) backoffs: Rc<RefCell<Vec<Duration>>>,
     /// The first line since it was taken last.
     pub(super) line: Rc<RefCell<Option<String>>>,
-    /// When the masters last moved to protocol version 4.
-    pub(super) guarded_since: Rc<Cell<Option<SimTime>>>,
     /// The last warning or error of each host.
     pub(super) warnings: Rc<RefCell<BTreeMap<HostId, (SimTime, String)>>>,
     /// The buckets and directories, by URL without the last slash.
@@ -65,9 +63,6 @@ impl Logs {
         }
         if let Some(Ok(seconds)) = message.strip_prefix(BACKS_OFF).map(str::parse) {
             self.backoffs.borrow_mut().push(Duration::from_secs(seconds));
-        }
-        if message == "all masters speak protocol version 4" {
-            self.guarded_since.set(Some(event.at));
         }
         if message == MOUNTS_CHANGED {
             for (url, server) in self.buckets.iter() {

@@ -89,6 +89,8 @@ pub(super) struct Auditor {
     ever_mounted: BTreeSet<(String, String)>,
     /// Whether a directory of a writable mount was listed a second time.
     has_relisted: bool,
+    /// When the masters last moved to protocol version 4.
+    guarded_since: Option<SimTime>,
     /// A delete or rename that was still under way in the under-store at the last audit.
     unfinished: Option<String>,
     /// The blocks that files shared with their older versions then.

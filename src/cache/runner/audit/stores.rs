@@ -64,7 +64,7 @@ impl Runner<'_, Simulated<'_>> {
                     && scenario.spec.links.is_empty(),
                 one_upload: scenario.spec.parameters.low_thresholds.iter().any(|low| low.0 == Threshold::PersistBatch),
                 unguarded_until: match scenario.spec.upgrade {
-                    Some(_) => self.system.auditor.logs.guarded_since.get().unwrap_or(SimTime::NEVER),
+                    Some(_) => self.system.auditor.guarded_since.unwrap_or(SimTime::NEVER),
                     None => SimTime::ZERO,
                 },
                 hosts: scenario.spec.under_stores.iter().map(|store| store.host().into()).collect(),
