@@ -51,9 +51,12 @@ fn a_branch_at_an_event_strikes_at_that_event_after_the_same_run() {
     let strikes = |run: &[Value]| {
         let outcome: Outcome = serde_json::from_value(run[0].clone()).expect("an outcome");
         let from = outcome.phases.iter().find(|phase| phase.phase == Phase::Safety).expect("a storm").from + at;
-        outcome.faults.iter().any(|fault| (from..from + Duration::from_millis(25)).contains(&fault.at))
+        let struck =
+            outcome.faults.into_iter().filter(|fault| (from..from + Duration::from_millis(25)).contains(&fault.at));
+        struck.map(|fault| fault.fault).collect::<Vec<_>>()
     };
-    assert!(strikes(&child) && !strikes(&parent), "{at:?}: {}", child[0]["faults"]);
+    // The load gathers around faults, so the parent may have one there too.
+    assert!(strikes(&child).iter().any(|fault| !strikes(&parent).contains(fault)), "{at:?}: {}", child[0]["faults"]);
     assert!(later.iter().any(|seen| seen["class"] == "pair"));
 }
 

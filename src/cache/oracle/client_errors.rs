@@ -16,7 +16,6 @@ use super::model::within;
 use super::tally::Tally;
 use super::{Answer, Call, Core, Operation, Outcome, Reason, Refusal, Violation};
 use crate::base::{HostId, SimTime};
-use crate::cache::outcome::outage::is_answer;
 use crate::stack::fuse::Errno;
 use crate::stack::wire::{BlockId, InodeId, OpId};
 
@@ -118,6 +117,13 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         }
     }
     tally
+}
+
+/// Whether an error is the namespace's answer to a call, not a failure to serve it.
+pub(crate) fn is_answer(errno: Errno) -> bool {
+    use libc::{EBUSY, EEXIST, EINVAL, EISDIR, ENAMETOOLONG, ENOENT, ENOTDIR, ENOTEMPTY, EOPNOTSUPP, EROFS, EXDEV};
+    [ENOENT, EEXIST, ENOTDIR, EISDIR, ENOTEMPTY, EINVAL, EBUSY, EXDEV, EROFS, EOPNOTSUPP, ENAMETOOLONG]
+        .contains(&errno.0)
 }
 
 /// Whether the error passes on what the masters have answered, which S1 checks.

@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use crate::base::{SimTime, lock};
 use crate::cache::oracle::FaultEffect;
+pub(crate) use crate::cache::oracle::client_errors::is_answer;
 use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::outcome::{Outcome, Table};
 use crate::rt::backend::tell;
@@ -54,13 +55,6 @@ impl Access {
     fn counter(self, what: &str) -> String {
         format!("clients.{}.{what}", self.name())
     }
-}
-
-/// Whether an error is the namespace's answer to a call, not a failure to serve it.
-pub(crate) fn is_answer(errno: Errno) -> bool {
-    use libc::{EBUSY, EEXIST, EINVAL, EISDIR, ENAMETOOLONG, ENOENT, ENOTDIR, ENOTEMPTY, EOPNOTSUPP, EROFS, EXDEV};
-    [ENOENT, EEXIST, ENOTDIR, EISDIR, ENOTEMPTY, EINVAL, EBUSY, EXDEV, EROFS, EOPNOTSUPP, ENAMETOOLONG]
-        .contains(&errno.0)
 }
 
 /// What the clients of one run saw of one kind of call.

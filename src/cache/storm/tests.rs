@@ -113,8 +113,9 @@ fn a_kind_that_is_left_out_changes_none_of_the_others() {
     whole.spec.storm.as_mut().unwrap().faults = possible;
     let mut fewer = whole.clone();
     fewer.spec.storm.as_mut().unwrap().faults = vec!["kill".into()];
-    // Up to two kills force a failover, also in a storm that did not draw this kind.
-    let seeds: Vec<u64> = (0..60).filter(|seed| strikes(&planned(&whole, *seed), "kill").len() > 2).collect();
+    // Failovers and windows bring kills also to a storm that did not draw this kind.
+    let draws_kills = |seed: &u64| chance(Seed(*seed).fork(&whole.spec.name, 0), "swarm kill", 0).ratio(1, 3);
+    let seeds: Vec<u64> = (0..60).filter(draws_kills).collect();
     assert!(seeds.len() > 5);
     for seed in seeds {
         let struck = |scenario| strikes(&planned(scenario, seed), "kill");
@@ -214,7 +215,7 @@ fn what_people_type_in_a_session_keeps_its_order() {
     scenario.spec.storm = Some(Storm { sessions, ..Storm::default() });
     let mut typed = 0;
     // Most seeds leave out a session that scales.
-    for seed in 0..70 {
+    for seed in 0..130 {
         let plan = planned(&scenario, seed).spec.steps;
         let runs = plan.iter().filter_map(|step| if let Step::Run(run) = step { Some(&run.command) } else { None });
         for (line, wanted) in runs.filter(|line| line.uses_kubectl()).zip(lines.iter().cycle()) {

@@ -38,7 +38,9 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
     let generator =
         Generator { stretch: if long { super::LONG.1 } else { 1 }, ..generator(seed, storm.lasting.0, &kinds) };
     let mut told = drawing.draw(&generator);
-    if is_own_cache && storm.faults.is_empty() && !lossless && !storm.vary.restores {
+    // A volume whose pod is on the move has nothing to roll back.
+    let restores = storm.vary.restores || scenario.runtime.has_claim();
+    if is_own_cache && storm.faults.is_empty() && !lossless && !restores {
         told.extend(drawing.destructive(storm.lasting.0, &mut chance(seed, "destructive", 0)));
     }
     if minority.is_none() {
@@ -104,7 +106,7 @@ fn sequences(storm: &Storm, drawing: &Drawing<'_>, seed: Seed) -> Vec<(Duration,
 
     if may_operate && spare.is_none() {
         steps.extend(sequence(storm, scenario, chance(seed, "volumes", 0), |end, rng| {
-            volumes::draw(scenario, drawing.lossless, end, rng)
+            volumes::draw(scenario, losses::is_lossless(storm, seed), end, rng)
         }));
     }
     if storm.vary.restores {

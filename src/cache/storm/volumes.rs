@@ -12,7 +12,7 @@ use crate::cache::scenario::{Direction, Fault, Role, Run, Scenario, Span, Step, 
 const DETACHED_AFTER: Span = Span::secs(450);
 
 /// The steps with their times before `end`; none unless a single master keeps its journal on a claim.
-/// A `lossless` storm gets no rollback.
+/// A `lossless` storm gets no rollback, and every other storm gets one.
 pub(super) fn draw(scenario: &Scenario, lossless: bool, end: Duration, dice: &mut Stream) -> Vec<(Duration, Step)> {
     if !scenario.runtime.has_claim() || scenario.runtime.masters() != 1 || scenario.spec.kubernetes.is_none() {
         return Vec::new();
@@ -26,7 +26,7 @@ pub(super) fn draw(scenario: &Scenario, lossless: bool, end: Duration, dice: &mu
     let kill = || Fault::Kill(Stop { target: master.clone(), restart_after: None });
     let first = dice.duration(end / 8, end / 3);
     let second = first + dice.duration(end / 6, end / 3);
-    let faults = match if lossless { dice.range(4..=15) } else { dice.below(5) } {
+    let faults = match if lossless { dice.range(4..=7) } else { dice.below(4) } {
         // Disaster recovery: everything restarts on the old state.
         0 | 1 => vec![
             (first, Fault::SnapshotVolumes(image("old"))),

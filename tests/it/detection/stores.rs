@@ -14,7 +14,7 @@ const CASES: [(&str, &str, &str, &str, &str); 16] = [
     ("rename-compares-names", "foreign-object-destroyed", BUCKET, EDITS, "[{wait: 8s}]"),
     ("published-by-path", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
     ("spool-not-revalidated", "program-broken-edits", BUCKET, EDITS, "[{wait: 8s}]"),
-    ("own-change-unseen", "program-broken", BUCKET, EDITS, "[{wait: 8s}]"),
+    ("own-change-unseen", "no-fault-explains-enoent", BUCKET, EDITS, "[{wait: 8s}]"),
     (
         "uploads-keep-old-key",
         "not-recovered",
