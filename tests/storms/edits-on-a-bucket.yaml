@@ -6,4 +6,6 @@ under_stores:
   - {url: "s3://data/", endpoint: store.example, files: [{path: a.txt, size: 70000}]}
 parameters: {master: {block_size: 4Ki}}
 workload: {clients: 1, root: /data/work, programs: [edits]}
+# Only a steady load keeps the cache full.
+usage: {}
 storm: {vary: {stores: true}}

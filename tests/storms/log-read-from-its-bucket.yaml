@@ -6,6 +6,8 @@ under_stores:
   - {url: "s3://data/", endpoint: store.example, files: [{path: a.txt, size: 70000}]}
 parameters: {master: {block_size: 1Ki}}
 workload: {clients: 0, root: /data/work, programs: [edits], paths: 2, think_time: {min: 8s, max: 12s}}
+# The steps name the log of a single program.
+usage: {}
 steps:
   - wait: 15s
   - run: goosefs fs free /data/work/edited/log1 || true
