@@ -19,8 +19,13 @@ pub(super) async fn scan(root: &str) -> io::Result<Vec<(BlockId, Meta)>> {
     for dir in [blocks_dir(root), temp_dir(root)] {
         fs::create_dir_all(&dir).await?;
     }
+    let names = fs::read_dir(&blocks_dir(root)).await?;
     if !planted(Bug::BlockNamesTrusted) {
         sync_names(root).await?;
+        // A worker that was killed between a rename and its sync has left a block that the masters are about to hear of.
+        if !names.is_empty() {
+            fs::sync_dir(&blocks_dir(root)).await?;
+        }
     }
     for (name, kind) in fs::read_dir(&temp_dir(root)).await? {
         if kind == FileKind::File {
@@ -28,7 +33,7 @@ pub(super) async fn scan(root: &str) -> io::Result<Vec<(BlockId, Meta)>> {
         }
     }
     let mut blocks = Vec::new();
-    for (name, kind) in fs::read_dir(&blocks_dir(root)).await? {
+    for (name, kind) in names {
         let path = format!("{}/{name}", blocks_dir(root));
         let Some(block) = block_named(&name).filter(|_| kind == FileKind::File) else {
             tracing::warn!(%path, "not a block, left alone");
