@@ -13,6 +13,7 @@ pub mod results;
 pub mod shrink;
 pub mod source;
 pub mod system;
+mod turns;
 mod undoing;
 
 /// How this program was called, for the commands that reports suggest.

@@ -154,6 +154,10 @@ impl SystemUnderTest for Cache {
         judged(FailOn::apply(self.fail_on, outcome), feedback)
     }
 
+    fn turns(&self, storms: usize) -> Vec<usize> {
+        super::turns::round(&self.scenarios[..storms])
+    }
+
     fn can_vary(&self, scenario: usize) -> bool {
         storm::can_vary(&self.scenarios[scenario])
     }

@@ -139,6 +139,10 @@ fn cast(on: &OnCache, args: &Args) -> Option<Cast> {
     let has_canaries = planted::POSSIBLE && args.plant.is_none() && upstream.is_none();
     let mut canaries: Vec<Scenario> =
         storms.iter().filter(|storm| has_canaries && canary::fits(storm)).cloned().collect();
+    // They cost half as much there.
+    if canaries.iter().any(|storm| storm.spec.kubernetes.is_none()) {
+        canaries.retain(|storm| storm.spec.kubernetes.is_none());
+    }
     if has_canaries && canaries.is_empty() {
         canaries.push(scenario::open(canary::HOME)?);
     }

@@ -18,6 +18,9 @@ use crate::harness::search::guide::{Choice, Guide, Past, Setting};
 use crate::harness::search::hunt::{self as budget, Limits, Log};
 use crate::trace::{Digest, Rolling};
 
+/// Canaries come after so many storms, or at the end of a shorter hunt, so that they do not delay its first failures.
+const STORMS_BEFORE_CANARIES: usize = 100;
+
 /// What to hunt.
 pub struct Hunt<'a> {
     /// The kind of system.
@@ -98,17 +101,25 @@ pub fn hunt<S: SystemUnderTest>(
     }
     let is_caught = AtomicBool::new(earlier.is_caught);
 
-    let numbers = budget.numbers().filter(|number| !earlier.done.contains(&(*number, false)));
-    let mut storms = numbers.map(|number| request.storm(number, earlier.base, guide.as_ref())).fuse();
-    let canaries = request.canaries(&earlier).take_while(|_| !is_caught.load(Ordering::Relaxed));
+    let has_failed = AtomicBool::new(earlier.failed > 0);
 
-    // Canaries come early, since a hunt may be stopped at any time. One storm comes first, so that the shortest hunt has one.
-    let due = storms.next().into_iter().chain(canaries).chain(storms);
+    // With a number of seeds, each storm gets each seed once.
+    let count = request.storms.len();
+    let turns = if request.seeds.is_some() { (0..count).collect() } else { system.turns(count) };
+
+    let numbers = budget.numbers().filter(|number| !earlier.done.contains(&(*number, false)));
+    let storms = numbers.map(|number| request.storm(number, &turns, earlier.base, guide.as_ref()));
+
+    // Canaries guard against a false pass, which a hunt with a failure cannot be.
+    let needs_canary = || !is_caught.load(Ordering::Relaxed) && !has_failed.load(Ordering::Relaxed);
+    let canaries = request.canaries(&earlier).take_while(|_| needs_canary());
+    let due = inserted(storms, STORMS_BEFORE_CANARIES.saturating_sub(earlier.done.len()), canaries);
 
     let learn = |due: &Due<Option<Choice>>, run: &mut Run<S::Outcome>| {
         // At once: writing the failure folder takes longer than many runs.
         if run.ending.signature().is_some() && !due.input.is_canary {
             budget.fail();
+            has_failed.store(true, Ordering::Relaxed);
         }
 
         let feedback = run.feedback.take().filter(|_| run.ending == Ending::Passed);
@@ -136,6 +147,24 @@ pub fn hunt<S: SystemUnderTest>(
         log.end();
     }
     Ok(Hunted { spent: budget.spent(), history, void })
+}
+
+/// The items of `outer`, with those of `inner` after the first `count`. Each item is taken only when it is asked for.
+fn inserted<T>(
+    outer: impl Iterator<Item = T>,
+    mut count: usize,
+    inner: impl Iterator<Item = T>,
+) -> impl Iterator<Item = T> {
+    let mut outer = outer.fuse();
+    let mut inner = inner.fuse();
+
+    std::iter::from_fn(move || {
+        if count == 0 {
+            return inner.next().or_else(|| outer.next());
+        }
+        count -= 1;
+        outer.next().or_else(|| inner.next())
+    })
 }
 
 impl Hunt<'_> {
@@ -202,9 +231,9 @@ impl Hunt<'_> {
     }
 
     /// The run with this number. With a corpus, the guide may choose another one in its place.
-    fn storm(&self, number: u64, base: Seed, guide: Option<&Guide<'_>>) -> Due<Option<Choice>> {
-        let count = self.storms.len() as u64;
-        let scenario = (number % count) as usize;
+    fn storm(&self, number: u64, turns: &[usize], base: Seed, guide: Option<&Guide<'_>>) -> Due<Option<Choice>> {
+        let count = turns.len() as u64;
+        let scenario = turns[(number % count) as usize];
         let seed = Seed(base.0.wrapping_add(if self.seeds.is_some() { number / count } else { number }));
 
         let Some(guide) = guide else { return Due { number, input: Input::new(scenario, seed), ticket: None } };
@@ -231,4 +260,19 @@ fn build_digest(header: &Header) -> Digest {
     let mut rolling = Rolling::default();
     rolling.bytes(serde_json::json!([header.digest, header.settings]).to_string().as_bytes());
     rolling.digest()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn canaries_come_after_the_first_storms_or_at_the_end() {
+        let order = |storms: &str, before| inserted(storms.chars(), before, "cc".chars()).collect::<String>();
+
+        assert_eq!(
+            [order("1234", 3), order("1", 3), order("12", 3), order("12", 0)],
+            ["123cc4", "1cc", "12cc", "cc12"]
+        );
+    }
 }

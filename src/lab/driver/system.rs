@@ -29,6 +29,11 @@ pub trait SystemUnderTest: Sync {
     /// Runs a seed.
     fn run(&self, input: &Input, start: &Start) -> Run<Self::Outcome>;
 
+    /// The order in which the first `storms` scenarios take turns in a hunt. A cheap one may come several times.
+    fn turns(&self, storms: usize) -> Vec<usize> {
+        (0..storms).collect()
+    }
+
     /// Whether a variation changes the runs of this scenario.
     fn can_vary(&self, _scenario: usize) -> bool {
         true

@@ -1,0 +1,47 @@
+//! The order of the storms in a hunt.
+//!
+//! A storm on Kubernetes costs about twice as much as one on hosts, and its cache gets less done. A restore excuses many losses. So both get fewer turns.
+
+use crate::cache::scenario::Scenario;
+
+/// The turns of any other storm for each turn of those.
+const TURNS: usize = 3;
+
+/// One round, as places in `storms`.
+pub(super) fn round(storms: &[Scenario]) -> Vec<usize> {
+    let is_rare = |place: &usize| {
+        let spec = &storms[*place].spec;
+        spec.kubernetes.is_some() || spec.storm.as_ref().is_some_and(|storm| storm.vary.restores)
+    };
+
+    let (rare, frequent): (Vec<_>, Vec<_>) = (0..storms.len()).partition(is_rare);
+    interleave(&frequent, &rare)
+}
+
+/// Spreads both kinds of storm evenly over a round.
+fn interleave(frequent: &[usize], rare: &[usize]) -> Vec<usize> {
+    let repeated = frequent.repeat(TURNS);
+    let mut round = Vec::new();
+    let mut taken = 0;
+
+    for (storm, count) in rare.iter().zip(1..) {
+        let due = (repeated.len() * count).div_ceil(rare.len());
+        round.extend(&repeated[taken..due]);
+        round.push(*storm);
+        taken = due;
+    }
+    round.extend(&repeated[taken..]);
+    round
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_storm_has_its_turns() {
+        assert_eq!(interleave(&[0, 1], &[7, 8, 9]), [0, 1, 7, 0, 1, 8, 0, 1, 9]);
+        assert_eq!(interleave(&[0, 1], &[]), [0, 1, 0, 1, 0, 1]);
+        assert_eq!(interleave(&[], &[7, 8]), [7, 8]);
+    }
+}
