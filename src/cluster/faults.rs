@@ -227,13 +227,14 @@ impl Cluster {
             .collect();
         let images: Vec<_> = claims.into_iter().filter_map(|disk| Some((disk, disks.snapshot(disk).ok()?))).collect();
         sim.fault("restore_volumes", &[pod], move |sim| {
+            let mut restored = 0;
             for (disk, image) in &images {
                 for pod in machines.borrow().pods.values().filter(|pod| pod.volumes.claims().contains(disk)) {
                     pod.kill(sim);
                 }
-                let _ = sim.lab().disks.restore(*disk, image);
+                restored += u64::from(sim.lab().disks.restore(*disk, image).is_ok());
             }
-            images.len() as u64
+            restored
         })
     }
 }
