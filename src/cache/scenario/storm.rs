@@ -128,6 +128,7 @@ pub struct Vary {
     /// Stretch one storm in twelve to five times its `for`, `think_time` and `limits.time`, even if they are written.
     pub length: bool,
     /// Draw the write type of the first writable mount. A dataset without one gets a bucket or a directory for its clients in half of the storms.
+    /// If the seed draws the block size, stored files are cut to 24 blocks.
     pub stores: bool,
     /// Without Kubernetes, restore the journals, the workers' disks or both from a snapshot with pending uploads.
     pub restores: bool,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::tolerated::Minority;
-use super::{chance, lingering, losses, repeats, triggers, windows};
+use super::{chance, crashes, lingering, losses, repeats, triggers, windows};
 use crate::base::Stream;
 use crate::cache::scenario::fault::scene::Scene;
 use crate::cache::scenario::fault::{ResetConnections, Stop, Terminate};
@@ -57,10 +57,17 @@ impl Drawing<'_> {
         })
     }
 
-    /// Faults inside work of several steps, and the last outage.
+    /// Faults inside work of several steps, and the first and the last outage.
     fn in_windows(&self, generator: &Generator<'_>) -> Vec<(Duration, Step)> {
         let mut drawn =
             windows::draw(self.scenario, self.scene, generator.lasting, &mut chance(generator.seed, "windows", 0));
+        drawn.extend(crashes::draw(
+            self.scenario,
+            self.scene,
+            generator.lasting,
+            &mut chance(generator.seed, "crashes", 0),
+        ));
+        drawn.extend(lingering::first_outage(self.scene, &mut chance(generator.seed, "first outage", 0)));
         drawn.extend(lingering::last_outage(
             self.scene,
             generator.lasting,
@@ -79,6 +86,12 @@ impl Drawing<'_> {
                 let at = rng.duration(end / 8, end);
                 steps.extend(self.fault(kind, rng, lasting).map(|fault| (at, Step::Fault(fault))));
             }
+        }
+
+        // The masters start over, beside workers and mounts that remember the old cluster.
+        if self.scene.on_kubernetes() && rng.ratio(1, 2) {
+            let all = self.admit_fault(Fault::DeletePod(Target::Masters.into()));
+            steps.extend(all.map(|fault| (rng.duration(end / 2, end), Step::Fault(fault))));
         }
         steps
     }

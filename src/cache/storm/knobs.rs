@@ -1,6 +1,6 @@
 //! Knobs of the stack and the world, within what is legal: above all those that make rare things common.
 //!
-//! What the file sets stays as it is. Each knob is turned in one of two storms, each by itself.
+//! What the file sets stays as it is. Most knobs are turned in one of two storms, each by itself.
 
 use serde_json::json;
 
@@ -13,7 +13,7 @@ use crate::cache::scenario::params::{
 };
 use crate::cache::scenario::program::Program;
 use crate::cache::scenario::workload::{Mix, SizeRange, Workload};
-use crate::cache::scenario::{LowThreshold, Span, SpanRange, Spec, check};
+use crate::cache::scenario::{LowThreshold, Span, SpanRange, Spec, Step, check};
 use crate::kube::quantity::Quantity;
 
 /// One knob: its place, and what turns it if the file has not.
@@ -24,7 +24,7 @@ const KNOBS: &[Knob] = &[
     ("raft.snapshots", snapshots),
     ("raft.segments", |spec, dice| {
         let own = &mut spec.parameters.raft.segment_size;
-        turn(own, RaftParameters::default().segment_size, dice, &[4, 16, 256].map(kibi));
+        turn(own, RaftParameters::default().segment_size, dice, &[4, 4, 16, 256].map(kibi));
     }),
     ("zookeeper.sessions", |spec, dice| {
         if spec.tachyon.is_some() {
@@ -114,14 +114,21 @@ const KNOBS: &[Knob] = &[
     }),
 ];
 
+/// These are turned in three of four storms. With their defaults, a storm has too few entries for much to happen to the journal.
+const OFTEN: [&str; 2] = ["raft.snapshots", "raft.segments"];
+
+/// A file of a varied store has so many blocks at most.
+const STORED_BLOCKS: u64 = 24;
+
 /// A file that clients write has so many blocks at most.
 const BLOCKS: u64 = 8;
 
 /// Turns the knobs of a storm.
 pub fn draw(spec: &mut Spec, seed: Seed) {
+    let written_block_size = spec.parameters.master.block_size.get();
     for (place, turn) in KNOBS {
         let mut dice = chance(seed, place, 0);
-        if dice.ratio(1, 2) {
+        if dice.ratio(1, 2) || OFTEN.contains(place) && dice.ratio(1, 2) {
             unless_written(spec, |spec| turn(spec, &mut dice));
         }
     }
@@ -141,6 +148,25 @@ pub fn draw(spec: &mut Spec, seed: Seed) {
     let sizes = &spec.workload.file_size;
     if sizes.max.get() > most && sizes.min.get() <= most {
         unless_written(spec, |spec| spec.workload.file_size.max = Quantity::bytes(most));
+    }
+    if spec.parameters.master.block_size.get() != written_block_size {
+        shorten_stored_files(spec);
+    }
+}
+
+/// Reading a megabyte in tiny blocks, cold and warm, would take most of a storm's time.
+fn shorten_stored_files(spec: &mut Spec) {
+    let most = spec.parameters.master.block_size.get() * STORED_BLOCKS;
+    let expects_sizes = spec.steps.iter().any(|step| matches!(step, Step::Expect(_)));
+    if expects_sizes || !spec.storm.as_ref().is_some_and(|storm| storm.vary.stores) {
+        return;
+    }
+
+    for file in spec.under_stores.iter_mut().flat_map(|store| &mut store.files) {
+        if file.size.get() > most {
+            // Its last block stays a partial one.
+            file.size = Quantity::bytes(most / 2 + file.size.get() % (most / 2));
+        }
     }
 }
 

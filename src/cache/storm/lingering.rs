@@ -24,6 +24,16 @@ pub(super) fn hits_masters(fault: &Fault, scene: &Scene) -> bool {
         || scene.on_kubernetes() && takes_the_node
 }
 
+/// In a third of the storms: a store fails from the beginning. The cache lists a directory only once, and remembers what it got.
+pub(super) fn first_outage(scene: &Scene, rng: &mut Stream) -> Option<(Duration, Step)> {
+    let (store, _) = scene.store(rng).filter(|_| rng.ratio(1, 3))?;
+    let fault = json!({"store_fails": {"target": store, "answers": "error", "for": Span::secs(rng.range(2..=15))}});
+
+    // The mount point itself may be listed before it.
+    let moment = json!({"says": "request store", "nth": rng.range(1..=4), "within": "2m", "then": fault});
+    Some((Duration::ZERO, step_of(json!({"moment": moment}))))
+}
+
 /// In half of the storms: an outage that lasts until about their `end`, and for longer than its peers wait.
 pub(super) fn last_outage(scene: &Scene, end: Duration, rng: &mut Stream) -> Option<(Duration, Step)> {
     // A node is missed after 50 s, an unreadable block after 20 s, and a store after 30 s.

@@ -18,6 +18,7 @@
 //! - A storm with writing clients and a minimum for `coverage.runs` gets a `rewrites` client, so that a file remains to be checked. If such
 //!   a run on Kubernetes loses its majority for good and has no file left, the harness deletes the master pods and checks the new cluster.
 
+mod crashes;
 mod failovers;
 mod faults;
 mod features;

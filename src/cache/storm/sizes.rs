@@ -22,7 +22,10 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
     let groups: Vec<u64> = [1, 3, 3, 3, 5].into_iter().filter(|masters| *masters <= nodes).collect();
     let spare = u64::from(super::tolerated::drawn(spec, seed));
     let groups: Vec<u64> = groups.into_iter().filter(|masters| *masters > spare).collect();
-    let masters = dice.pick(&groups).copied().unwrap_or(1);
+    // Followers take half of a storm's time, and show little if no fault is aimed at a master.
+    let is_spared = scenario.upstream.is_none()
+        && spec.storm.as_ref().is_some_and(|storm| super::lingering::spares_masters(storm, seed));
+    let masters = dice.pick(&groups).copied().filter(|_| !is_spared).unwrap_or(1);
     // On Kubernetes a mount needs a worker on its node, and clients need mounts.
     let fewest = if spec.kubernetes.is_some() { nodes } else { nodes.div_ceil(2) };
     let workers = dice.range(fewest..=nodes);

@@ -22,7 +22,9 @@ pub(super) fn draw(spec: &mut Spec, scenario: &Scenario, restores: bool, seed: S
     {
         return;
     }
-    let write_type = if restores && rng.ratio(2, 3) { Some(&"ASYNC_THROUGH") } else { rng.pick(&WRITE_TYPES) };
+    // Uploads in the background have the most states.
+    let is_favoured = rng.ratio(if restores { 2 } else { 1 }, 3);
+    let write_type = if is_favoured { Some(&"ASYNC_THROUGH") } else { rng.pick(&WRITE_TYPES) };
     let directory = rng.ratio(1, 2) && !spec.under_stores.iter().any(UnderStore::is_directory);
     let url = if directory { format!("file:///srv/{NAME}/") } else { format!("s3://{NAME}/") };
     if writable.is_none() {

@@ -7,6 +7,9 @@ use crate::base::Stream;
 use crate::cache::workload::plan::{self, Step};
 use crate::stack::fuse::Errno;
 
+/// How often it draws for a step that opens a file.
+const DRAWS: u32 = 3;
+
 /// The other programs check or measure something that needs one step at a time.
 pub(in crate::cache::workload) const fn fits(program: Program) -> bool {
     matches!(program, Program::Mix | Program::Rewrites | Program::Edits)
@@ -23,7 +26,12 @@ pub(in crate::cache::workload) async fn step(
         return edits::held::step(user, idle, rng).await;
     }
 
-    match plan::next(user.spec(), rng, &user.recent(), user.outside()) {
+    // The first program has enough steps that open no file.
+    let recent = user.recent();
+    let mut draws = (0..DRAWS).filter_map(|_| plan::next(user.spec(), rng, &recent, user.outside()));
+    let opens_a_file = draws.find(|step| matches!(step, Step::Read { .. } | Step::Write { .. }));
+
+    match opens_a_file {
         Some(Step::Read { path, size, .. }) => user.read_twice(&path, size, idle, rng).await,
         // It is opened before its upload.
         Some(Step::Write { path, size }) if rng.ratio(1, 2) => {
