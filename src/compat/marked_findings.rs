@@ -10,7 +10,8 @@ use crate::cache::oracle::Violation as Own;
 type Make = fn(String) -> Own;
 
 /// The findings that are a `ProgramBroken`, each with what stands in place of its workload.
-const PROGRAMS: [(&str, Make); 11] = [
+const PROGRAMS: [(&str, Make); 12] = [
+    ("durability", |seen| Own::NotDurable { seen }),
     ("clients", |seen| Own::UnexplainedClientError { seen }),
     ("operator", |seen| Own::SuccessWithoutEffect { seen }),
     ("revalidation", |seen| Own::InodeChanged { seen }),
@@ -51,6 +52,7 @@ pub(super) fn mark(found: Own) -> Violation {
         Own::UnexplainedClientError { seen }
         | Own::SuccessWithoutEffect { seen }
         | Own::InodeChanged { seen }
+        | Own::NotDurable { seen }
         | Own::ObjectDropped { seen }
         | Own::ForeignObjectDestroyed { seen }
         | Own::NewerObjectOverwritten { seen }

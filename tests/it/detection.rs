@@ -82,6 +82,34 @@ fn a_plan_passes_without_its_bug_and_names_the_cause_with_it() {
     }
 }
 
+#[test]
+fn a_missing_sync_is_found_without_a_power_loss() {
+    let dir = tempfile::tempdir().unwrap();
+    let steps = "workload: {clients: 2, tail: 1s}
+parameters: {raft: {snapshot_every: 20}, disk: {sync: {min: 20ms, max: 60ms}}}
+steps:
+  - wait: 10s
+  - moment: {says: 'disk rename */blocks/', then: {kill: {target: workers, restart_after: 100ms}}}
+  - kill: {target: leader, restart_after: 5s}
+  - wait: 30s";
+    let plan = plan(&dir, steps);
+    assert_eq!(run(&[&plan]).violations, []);
+
+    for (bug, promise) in [
+        ("vote-not-durable", "a vote"),
+        ("snapshot-name-unsynced", "a snapshot"),
+        ("ack-before-durable", "a commit"),
+        ("block-name-unsynced", "a written block"),
+        ("block-names-trusted", "a registered block"),
+    ] {
+        let found = run(&[&plan, "--plant", bug]).violations;
+        assert!(
+            found.iter().any(|one| one.to_string().starts_with(&format!("NotDurable: {promise}"))),
+            "{bug}: {found:?}"
+        );
+    }
+}
+
 #[cfg_attr(feature = "all-tests", test)]
 fn a_failure_folder_keeps_several_bugs_and_its_report_begins_with_the_wait() {
     let dir = tempfile::tempdir().unwrap();

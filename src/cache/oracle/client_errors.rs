@@ -277,9 +277,11 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     let undelivered = own.last().is_some_and(|op| {
         matches!(&op.outcome, Outcome::Unknown { returned, error, .. } if error.contains("no worker has a block") && returned.since(op.invoked) >= IN_FLIGHT * 9 / 10)
     });
+    let whole_since = run.evidence.whole_since.filter(|whole| *whole <= from);
+    let faults_since = whole_since.unwrap_or_else(|| before(from, lingers(run)));
     let timed_out = error.is_outage()
         && (error.waited() >= errors.timeout || undelivered)
-        && (stalled(run, errors, from, until) || ledger.blocked(before(from, lingers(run)), until).is_some());
+        && (stalled(run, errors, from, until) || ledger.blocked(faults_since, until).is_some());
     let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
     let fails = |entry: &Entry| match &entry.effect {
         Effect::ObjectReplaced(url) => is_unreadable && own.iter().any(|op| named(url, op)),

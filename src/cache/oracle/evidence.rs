@@ -46,6 +46,10 @@ pub(crate) struct Evidence {
     pub exits: Vec<Exit>,
     /// For each command that reported success: what is wrong with it, if anything is.
     pub claims: Vec<Option<String>>,
+    /// For each vote, snapshot, commit or block that was compared with the durable state of its disk: what is missing, if anything is.
+    pub promises: Vec<Option<String>>,
+    /// Since when nothing was left of a storm's faults, so that they excuse no later timeout.
+    pub whole_since: Option<SimTime>,
     pub final_checks: Vec<CheckedScript>,
     /// Whether the run waited for its objects as long as a storm does, so that any that has not settled is late.
     pub objects_awaited: bool,

@@ -139,7 +139,11 @@ fn workloads(of: &Context<'_>) -> Tally {
 }
 
 fn durable(of: &Context<'_>) -> Tally {
-    of.each(|run| durability::names(run.record).into()).and(copies::tally(of.run))
+    let mut tally = of.each(|run| durability::names(run.record).into()).and(copies::tally(of.run));
+    for broken in &of.run.evidence.promises {
+        tally.check(broken.clone().map(|seen| Violation::NotDurable { seen }));
+    }
+    tally
 }
 
 fn evictions(of: &Context<'_>) -> Tally {

@@ -74,9 +74,7 @@ fn discovered(run: Run<'_>, path: &str, at: SimTime, tally: &mut Tally) {
 
     // A request to the store can be held up until after the removal.
     let mut faults = run.ledger().during(before(removal.invoked, REACTION), removal.returned().unwrap_or(at));
-    let is_delayed = faults.any(|entry| {
-        matches!(entry.effect.layer(), Some(Layer::Network | Layer::Scheduling | Layer::Disk | Layer::Service))
-    });
+    let is_delayed = faults.any(|entry| can_delay_the_store(run, &entry.effect));
 
     if run.lives.iter().any(|life| *life <= at) {
         tally.skip(Reason::OlderState);
@@ -86,6 +84,24 @@ fn discovered(run: Run<'_>, path: &str, at: SimTime, tally: &mut Tally) {
         let seen =
             format!("{path} was removed at {:.3} s, and a listing brought it back at {at:.3} s", removal.invoked);
         tally.check(Some(Violation::ObjectLeftBehind { seen }));
+    }
+}
+
+/// Only masters write to a store, so a fault on the host of a worker or a mount alone delays nothing there.
+fn can_delay_the_store(run: Run<'_>, effect: &Effect) -> bool {
+    let Effect::Blocked { layer, member, host } = effect else { return false };
+
+    let mut stores = run.evidence.client_errors.iter().flat_map(|errors| &errors.stores);
+    let is_master = run.evidence.masters.contains(member);
+    let is_on_the_way = is_master || stores.any(|(store, _)| store == host);
+    // A node's links and disk are those of all its pods. Only a storm has the hosts of its stores.
+    let may_be_on_the_way = is_on_the_way || run.cluster.is_some() || run.evidence.client_errors.is_none();
+
+    match layer {
+        Layer::Service => true,
+        Layer::Scheduling => is_on_the_way,
+        Layer::Network | Layer::Disk => may_be_on_the_way,
+        _ => false,
     }
 }
 

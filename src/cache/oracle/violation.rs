@@ -128,6 +128,8 @@ pub enum Violation {
     SuccessWithoutEffect { seen: String },
     /// S15: a file of an under-store got a new inode, although its object is the same.
     InodeChanged { seen: String },
+    /// S2: a power loss would take what a master or a worker has promised.
+    NotDurable { seen: String },
     /// S17: the cache removed an object of its own unasked.
     ObjectDropped { seen: String },
     /// S17: the cache removed another program's object unasked.
@@ -158,7 +160,7 @@ pub enum Violation {
 
 impl Violation {
     /// The names of all variants, as scenarios declare them.
-    pub const NAMES: [&str; 65] = [
+    pub const NAMES: [&str; 66] = [
         "LostAckedWrite",
         "LostAckedBytes",
         "CompleteWithoutBytes",
@@ -211,6 +213,7 @@ impl Violation {
         "UnexplainedClientError",
         "SuccessWithoutEffect",
         "InodeChanged",
+        "NotDurable",
         "InvalidApiObject",
         "ObjectDropped",
         "ForeignObjectDestroyed",
@@ -281,6 +284,7 @@ impl Violation {
             Self::UnexplainedClientError { .. } => "UnexplainedClientError",
             Self::SuccessWithoutEffect { .. } => "SuccessWithoutEffect",
             Self::InodeChanged { .. } => "InodeChanged",
+            Self::NotDurable { .. } => "NotDurable",
             Self::InvalidApiObject { .. } => "InvalidApiObject",
             Self::ObjectDropped { .. } => "ObjectDropped",
             Self::ForeignObjectDestroyed { .. } => "ForeignObjectDestroyed",

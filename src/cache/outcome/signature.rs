@@ -109,6 +109,7 @@ fn detail(violation: &Violation) -> Option<String> {
             dashed(&format!("{error} after {call}"))
         }
         Violation::SuccessWithoutEffect { seen } | Violation::InodeChanged { seen } => role(seen),
+        Violation::NotDurable { seen } => dashed(seen.split_once(':')?.0),
         Violation::ProgramBroken { program, seen } => role(&format!("{program} {seen}")),
         Violation::LostAckedBytes { error, .. } | Violation::CompleteWithoutBytes { error, .. } => {
             role(error.split_once(" s ").map_or("unreadable", |(_, why)| why))

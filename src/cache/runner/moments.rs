@@ -51,10 +51,10 @@ impl Moments {
 
         // The world goes on once it is asked again.
         let asked = self.asked.take().unwrap_or_default();
-        let line = asked.get(which).and_then(|awaited| recent().into_iter().rfind(|event| is_awaited(event, awaited)));
+        let line = asked.get(which).and_then(|awaited| recent().into_iter().rfind(|event| awaited.matches(event)));
 
         for (index, (sought, awaited)) in self.sought.iter_mut().zip(&asked).enumerate() {
-            if index != which && !line.as_ref().is_some_and(|event| is_awaited(event, awaited)) {
+            if index != which && !line.as_ref().is_some_and(|event| awaited.matches(event)) {
                 continue;
             }
             if sought.first.is_some() {
@@ -72,13 +72,6 @@ impl Moments {
     pub(super) fn came(&self) -> bool {
         self.came.and_then(|at| self.sought.get(at)).is_some_and(|sought| sought.moment.then.is_none())
     }
-}
-
-fn is_awaited(event: &Event, awaited: &Awaited) -> bool {
-    let is_there = awaited.hosts.as_ref().is_none_or(|hosts| event.host.is_some_and(|host| hosts.contains(&host)));
-    let line = event.kind.to_string();
-
-    is_there && awaited.says.split('*').try_fold(line.as_str(), |rest, part| Some(rest.split_once(part)?.1)).is_some()
 }
 
 impl Runner<'_, Simulated<'_>> {

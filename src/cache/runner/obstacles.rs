@@ -153,8 +153,12 @@ fn waits_by_its_spec(workload: &Object) -> bool {
 fn is_slow_by_its_spec(pod: &Object) -> bool {
     let runs = |container: &Value| container["state"]["running"].is_object();
     let is_starting = |container: &Value| runs(container) && container["ready"] != true;
+    let has_probe = |status: &&Value| {
+        let mut specs = items(pod, "spec.containers").filter(|spec| spec["name"] == status["name"]);
+        specs.any(|spec| spec["readinessProbe"].is_object() || spec["startupProbe"].is_object())
+    };
     if items(pod, "status.initContainerStatuses").any(is_starting)
-        || items(pod, "status.containerStatuses").any(is_starting)
+        || items(pod, "status.containerStatuses").filter(has_probe).any(is_starting)
     {
         return true;
     }
@@ -180,6 +184,8 @@ fn back_off(restarts: u64) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::base::Seed;
     use crate::cache::outcome::progress::Silent;
@@ -187,6 +193,22 @@ mod tests {
     use crate::cache::scenario::ExpectedVerdict;
     use crate::world::engine::glass::Glass;
     use crate::world::lab::Lab;
+
+    #[test]
+    fn only_a_probe_lets_a_running_container_take_its_time() {
+        let is_slow = |container: Value, ready: bool| {
+            let status = json!({"containerStatuses": [{"name": "a", "ready": ready, "state": {"running": {}}}]});
+            let spec = json!({"containers": [container]});
+            let pod =
+                json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec, "status": status});
+            is_slow_by_its_spec(&serde_json::from_value(pod).unwrap())
+        };
+        let probed = || json!({"name": "a", "readinessProbe": {"initialDelaySeconds": 300}});
+
+        assert!(is_slow(probed(), false));
+        assert!(!is_slow(probed(), true));
+        assert!(!is_slow(json!({"name": "a"}), false));
+    }
 
     #[test]
     fn a_follower_that_hangs_without_a_fault_ends_the_recovery_within_a_minute() {

@@ -8,7 +8,7 @@ use super::stuck::Wait;
 use super::{End, Runner};
 use super::{Simulated, System};
 use crate::base::{ProcessId, SimTime};
-use crate::cache::oracle::deadlines::{REACTION, RESPONSE};
+use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST};
 use crate::cache::oracle::history::PROBE;
 use crate::cache::oracle::model::within;
 use crate::cache::oracle::{Answer, Call, Due, Operation, Reason, Refusal};
@@ -26,6 +26,8 @@ const FORMS_WITHIN: Duration = Duration::from_secs(120);
 const SERVES_WITHIN: Duration = Duration::from_secs(60);
 /// As many of the load's changes acknowledged after the heal show that the cluster serves.
 const SERVED: u64 = 5;
+/// Calls for each mount once the cluster is whole again.
+const LAST_CALLS: usize = 16;
 
 impl Runner<'_, Simulated<'_>> {
     pub(super) fn boot(&mut self) -> Result<(), End> {
@@ -73,6 +75,7 @@ impl Runner<'_, Simulated<'_>> {
 
         self.bootstrap_again()?;
         self.serve()?;
+        self.serve_without_excuses()?;
         self.settle()
     }
 
@@ -178,13 +181,50 @@ impl Runner<'_, Simulated<'_>> {
             self.wait_for(SERVES_WITHIN, |runner| !runner.system.recorder().stalls.stalled(since, is_client))?;
         }
 
+        self.leave_a_file(since)
+    }
+
+    /// Leaves the audit a file even if faults kept the clients away until now.
+    fn leave_a_file(&mut self, since: SimTime) -> Result<(), End> {
         if !self.core.is_out() && self.scenario.spec.workload.programs.contains(&Program::Rewrites) {
-            // Leaves the audit a file even if faults kept the clients away until now.
             self.wait_for(SERVES_WITHIN, |runner| {
                 runner.system.recorder().look(|history| leaves_a_file(history, since))
             })?;
         }
         Ok(())
+    }
+
+    /// Once nothing is left of a storm, each of its mounts works a little more. A mount, a connection or a worker that the faults have
+    /// left broken for good then fails without an excuse.
+    fn serve_without_excuses(&mut self) -> Result<(), End> {
+        if !self.scenario.is_storm() || self.system.workload.over() {
+            return Ok(());
+        }
+        if !self.wait_until_whole()? {
+            self.system.auditor.skip("S14", if self.core.is_out() { Reason::NoQuorum } else { Reason::Blocked });
+            return Ok(());
+        }
+
+        let since = self.now();
+        self.system.recovery.whole_since = Some(since);
+        let enough = self.system.recorder().len() + LAST_CALLS * self.system.workload.running() as usize;
+        self.wait_for(REST, |runner| runner.system.recorder().len() >= enough)?;
+
+        self.leave_a_file(since)
+    }
+
+    /// Pauses the load until no obstacle has been seen for a while and no call is open. Returns whether that came about.
+    fn wait_until_whole(&mut self) -> Result<bool, End> {
+        let is_whole = |runner: &Self| {
+            let calm_since = runner.clear_since(Check::Service).max(runner.healed.unwrap_or_default());
+            runner.now().since(calm_since) >= RESPONSE && runner.system.workload.open() == 0
+        };
+
+        self.system.workload.pause(!self.measures_stalls());
+        let has_ended = self.wait_for(REACTION, |runner| runner.core.is_out() || is_whole(runner))?;
+        self.system.workload.pause(false);
+
+        Ok(has_ended && !self.core.is_out())
     }
 
     /// What a client waits for, if the cluster does not serve.

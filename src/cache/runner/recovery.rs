@@ -32,6 +32,8 @@ pub(super) struct Recovery {
     /// A storm's faults have ended.
     pub is_calm: bool,
     pub obstacles: Obstacles,
+    /// Since when nothing is left of a storm's faults.
+    pub whole_since: Option<SimTime>,
 }
 
 /// The check that is pending now.

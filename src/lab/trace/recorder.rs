@@ -33,6 +33,12 @@ impl Awaited {
         self.says.split('*').try_fold(0, part_after).is_some()
     }
 
+    /// Whether this event is awaited.
+    #[doc(hidden)]
+    pub fn matches(&self, event: &Event) -> bool {
+        Self::first(std::slice::from_ref(self), event).is_some()
+    }
+
     /// The first of them that an event is.
     fn first(all: &[Self], event: &Event) -> Option<usize> {
         if all.is_empty() || matches!(event.kind, Kind::Poll(_) | Kind::Spawn(..) | Kind::End(_) | Kind::Net { .. }) {

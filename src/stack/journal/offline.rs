@@ -2,8 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{Entry, Record, entry, records};
+use super::record::{Entry, Record, Slot, entry, records};
 use super::scan::scan;
+
+/// The last value that `segments`, oldest first, give to a slot.
+pub(crate) fn slot<'a>(segments: impl Iterator<Item = &'a [u8]>, wanted: Slot) -> Option<&'a [u8]> {
+    let mut last = None;
+    for bytes in segments {
+        for frame in scan(bytes, None).0 {
+            let body = &bytes[frame.body];
+            for record in records(body).unwrap_or_default() {
+                if let Record::Put { slot, value } = record
+                    && slot == wanted
+                {
+                    last = Some(&body[value]);
+                }
+            }
+        }
+    }
+    last
+}
 
 /// The entries by index that `segments`, oldest first, leave. Each segment is read up to its first damaged frame.
 pub(crate) fn entries<'a>(segments: impl Iterator<Item = &'a [u8]>) -> BTreeMap<u64, Entry> {

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use openraft::EntryPayload;
 
 use super::raft::TypeConfig;
-use super::raft::types::SnapshotMeta;
+use super::raft::log_store::VOTE;
+use super::raft::types::{SnapshotMeta, Vote};
 use super::state::State;
 use crate::stack::journal::{self, decode_snapshot};
 use crate::stack::observe::EntryId;
@@ -37,6 +38,21 @@ impl StoredJournal {
         let mut all = journal::offline::entries(ending(&[".journal", ".log", ".open"]));
         let first = snapshot.as_ref().map_or(0, |(id, _)| id.index) + 1;
         Self { snapshot, entries: (first..).map_while(|index| all.remove(&index)).collect(), shared }
+    }
+
+    /// The term of the last vote in the files of a Raft journal; 0 if they have none.
+    #[doc(hidden)]
+    pub fn voted_term(files: &BTreeMap<&str, &[u8]>) -> u64 {
+        let segments = files.iter().filter(|(name, _)| name.ends_with(".journal")).map(|(_, bytes)| *bytes);
+        let vote = journal::offline::slot(segments, VOTE).and_then(|bytes| postcard::from_bytes::<Vote>(bytes).ok());
+
+        vote.map_or(0, |vote| vote.leader_id().term)
+    }
+
+    /// The last index that its snapshot covers; 0 without a snapshot.
+    #[doc(hidden)]
+    pub fn snapshot_index(&self) -> u64 {
+        self.snapshot.as_ref().map_or(0, |(id, _)| id.index)
     }
 
     /// The last entry that it holds.

@@ -44,6 +44,15 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     let blocked = |case: Case| case.excused("S14", Reason::Blocked, Verdict::Pass);
     blocked(failed(Errno::EIO, 1).fault(199_000, service(1)));
     failed(Errno::EIO, 1).fault(199_000, service(2)).caught("UnexplainedClientError");
+
+    // A cut explains a later timeout only until the cluster is whole again.
+    let timed_out = |whole_since| {
+        let link = Effect::Blocked { layer: Layer::Network, member: "worker".into(), host: HostId(3) };
+        failed(Errno::EIO, 10_000).fault(150_000, link).with(|case| case.evidence.whole_since = Some(at(whole_since)))
+    };
+    blocked(timed_out(201_000));
+    timed_out(199_000).caught("UnexplainedClientError");
+
     let unmounted = |path: &str, ms| {
         let mut case = failed(Errno::EIO, 1);
         let import = Import { at: at(ms), index: 3, path: path.into(), kind: ImportKind::Unmount };

@@ -86,6 +86,7 @@ impl Violation {
             Self::UnexplainedClientError { seen }
             | Self::SuccessWithoutEffect { seen }
             | Self::InodeChanged { seen }
+            | Self::NotDurable { seen }
             | Self::ObjectDropped { seen }
             | Self::ForeignObjectDestroyed { seen }
             | Self::NewerObjectOverwritten { seen }

@@ -1,7 +1,7 @@
 //! What the audit needs of the processes' logs.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -19,6 +19,8 @@ use crate::world::lab::Lab;
 pub(in crate::cache::runner) struct Logs {
     /// Long back-offs of controllers, until they are taken.
     pub(super) backoffs: Rc<RefCell<Vec<Duration>>>,
+    /// The hosts on which a worker has registered, until they are taken.
+    pub(super) registered: Rc<RefCell<BTreeSet<HostId>>>,
     /// The first line since it was taken last.
     pub(super) line: Rc<RefCell<Option<String>>>,
     /// The last warning or error of each host.
@@ -63,6 +65,9 @@ impl Logs {
         }
         if let Some(Ok(seconds)) = message.strip_prefix(BACKS_OFF).map(str::parse) {
             self.backoffs.borrow_mut().push(Duration::from_secs(seconds));
+        }
+        if message.starts_with("registered leader=") {
+            self.registered.borrow_mut().extend(event.host);
         }
         if message == MOUNTS_CHANGED {
             for (url, server) in self.buckets.iter() {

@@ -9,6 +9,7 @@
 //! | `causes` | why a pod was removed |
 //! | `exits` | why a process exited |
 //! | `claims` | whether a reported success took effect |
+//! | `promises` | whether what was acknowledged would survive a power loss |
 //! | `imports` | what mounts, backups and snapshots bring into the namespace |
 //! | `tails` | which entries of restored journals survive |
 //! | `quorum` | which masters vote |
@@ -22,6 +23,7 @@ mod end_state;
 mod exits;
 mod imports;
 mod logs;
+mod promises;
 mod quorum;
 mod storage;
 mod stores;
@@ -63,6 +65,7 @@ pub(super) struct Auditor {
     causes: causes::Causes,
     processes: exits::Processes,
     claims: claims::Claims,
+    promises: promises::Promises,
     damage: damage::Damage,
     logs: Logs,
     tolerance: tolerance::Tolerance,
@@ -157,6 +160,7 @@ impl Runner<'_, Simulated<'_>> {
     pub(super) fn follow_journals(&mut self) {
         self.follow_masters();
         self.follow_quorum();
+        self.follow_promises();
     }
 
     /// Audits once more and returns all evidence.
@@ -167,6 +171,7 @@ impl Runner<'_, Simulated<'_>> {
         Evidence {
             stores: self.store_logs(),
             ledger: self.faults.ledger.clone(),
+            whole_since: self.system.recovery.whole_since,
             observed: self.system.registered.take_findings(),
             occupied: self.system.workload.recorder().occupied(),
             client_errors: self

@@ -1,5 +1,7 @@
 //! Where journals and blocks lie, also after their process or pod is gone.
 
+use std::borrow::Cow;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{HostId, ProcessId};
@@ -10,6 +12,7 @@ use crate::kube::machine::Executor;
 use crate::stack::master::offline::StoredJournal;
 use crate::stack::wire::BlockId;
 use crate::stack::worker::store::block_named;
+use crate::stack::worker::store::format::{Origin, inspect};
 use crate::world::disk::DiskId;
 use crate::world::lab::Lab;
 
@@ -54,6 +57,37 @@ impl Place {
         let mut blocks = BTreeSet::new();
         self.each_block(lab, |block, _| blocks.extend([block]));
         blocks
+    }
+
+    /// Those of the `wanted` blocks that clients have written here, and that a power loss could take. Memory promises nothing.
+    pub fn unsynced_blocks(&self, lab: &Lab, wanted: impl Fn(BlockId) -> bool) -> BTreeSet<BlockId> {
+        let mut unsynced = BTreeSet::new();
+        let Some(dir) = self.dir.as_deref().filter(|_| !self.volatile) else { return unsynced };
+
+        let _no_disk = lab.disks.look(self.disk, |disk| {
+            let durable = LazyCell::new(|| BTreeMap::from_iter(disk.durable_files_of(dir)));
+            for (name, bytes) in disk.files_of(dir) {
+                let Some(block) = block_named(name).filter(|block| wanted(*block)) else { continue };
+
+                let is_durable =
+                    durable.get(name).is_some_and(|kept| matches!(kept, Cow::Borrowed(_)) || **kept == *bytes);
+                if !is_durable && inspect(block, bytes).is_ok_and(|(header, _)| header.origin == Origin::Written) {
+                    unsynced.insert(block);
+                }
+            }
+        });
+        unsynced
+    }
+
+    /// Reads the files of its journal as a power loss could leave them. None for memory, and for a volume that is the journal's alone.
+    pub fn durable_journal<T>(&self, lab: &Lab, read: impl FnOnce(&BTreeMap<&str, &[u8]>) -> T) -> Option<T> {
+        let dir = self.dir.as_deref().filter(|_| !self.volatile)?;
+
+        let result = lab.disks.look(self.disk, |disk| {
+            let files = ["log", "snapshots"].map(|name| disk.durable_files_of(&format!("{dir}/{name}")));
+            read(&files.iter().flatten().map(|(name, bytes)| (*name, &bytes[..])).collect())
+        });
+        result.ok()
     }
 
     /// Whether a power loss would leave its journal as it is.

@@ -27,31 +27,37 @@ impl Vanished<'_> {
                 |entry: &&Entry| matches!(&entry.effect, Effect::BlocksDestroyed(all) if all.contains(block));
             let Some(earlier) = ledger.entries.iter().rfind(destroys) else { continue };
 
-            if self.was_interrupted(block.file(), ledger, history) {
+            if was_interrupted((self.worker, self.host), block.file(), self.at, ledger, history) {
                 let cause = earlier.cause.clone();
                 ledger.add(&cause, Effect::BlocksDestroyed([*block].into()), self.at);
             }
         }
     }
+}
 
-    /// Whether a fault stopped the worker or its disk while a client wrote this file.
-    fn was_interrupted(&self, file: InodeId, ledger: &FaultLedger, history: &[Operation]) -> bool {
-        let creates = |op: &&Operation| match (&op.call, op.answer()) {
-            (Call::Create { .. }, Some(Answer::Info(made))) => made.id == file,
-            _ => false,
-        };
-        let Some(create) = history.iter().rfind(creates) else { return false };
+/// Whether a fault stopped a worker or its disk while a client wrote this file.
+pub(super) fn was_interrupted(
+    (worker, host): (&str, HostId),
+    file: InodeId,
+    now: SimTime,
+    ledger: &FaultLedger,
+    history: &[Operation],
+) -> bool {
+    let creates = |op: &&Operation| match (&op.call, op.answer()) {
+        (Call::Create { .. }, Some(Answer::Info(made))) => made.id == file,
+        _ => false,
+    };
+    let Some(create) = history.iter().rfind(creates) else { return false };
 
-        let completes = |op: &&Operation| {
-            op.invoked >= create.invoked && matches!(op.call, Call::Complete { file: own, .. } if own == file)
-        };
-        let written = history.iter().find(completes).map_or(self.at, |complete| complete.invoked);
+    let completes = |op: &&Operation| {
+        op.invoked >= create.invoked && matches!(op.call, Call::Complete { file: own, .. } if own == file)
+    };
+    let written = history.iter().find(completes).map_or(now, |complete| complete.invoked);
 
-        ledger.during(create.invoked, written).any(|entry| {
-            let stops = matches!(entry.effect.layer(), None | Some(Layer::Process | Layer::Scheduling | Layer::Disk));
-            stops && entry.effect.hits(self.worker, self.host)
-        })
-    }
+    ledger.during(create.invoked, written).any(|entry| {
+        let stops = matches!(entry.effect.layer(), None | Some(Layer::Process | Layer::Scheduling | Layer::Disk));
+        stops && entry.effect.hits(worker, host)
+    })
 }
 
 #[cfg(test)]

@@ -409,7 +409,13 @@ proptest! {
             state.crash(&mut Oldest);
             prop_assert_eq!(state.walk(), settled.walk(), "what a crash left is durable");
         }
-        let mut kept = fs.clone();
+        let mut oldest = fs.clone();
+        oldest.crash(&mut Oldest);
+        for dir in oldest.walk().keys().chain(fs.walk().keys()) {
+            let left: Vec<(&str, std::borrow::Cow<[u8]>)> = oldest.files_of(dir).map(|(name, bytes)| (name, bytes.into())).collect();
+            prop_assert_eq!(fs.durable_files_of(dir), left);
+        }
+let mut kept = fs.clone();
         kept.crash(&mut Newest);
         prop_assert_eq!(kept.walk(), fs.walk());
         fs.sync_all();

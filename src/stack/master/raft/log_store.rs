@@ -29,7 +29,7 @@ use crate::stack::master::state::Command;
 
 type Entry = openraft::alias::EntryOf<TypeConfig>;
 
-const VOTE: Slot = Slot(0);
+pub(in crate::stack::master) const VOTE: Slot = Slot(0);
 const COMMITTED: Slot = Slot(1);
 const PURGED: Slot = Slot(2);
 

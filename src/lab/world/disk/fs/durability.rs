@@ -7,11 +7,12 @@
 //! | `posix` | any set of changes that has the [dependencies](NameChange::requires) of its members |
 //! | `ext4` | a prefix of the changes, as a journal does |
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::{FileSystem, Inode, Kind, ROOT};
-use crate::world::disk::crash::{FileSystemKind, Survival};
+use crate::world::disk::crash::{FileSystemKind, Oldest, Survival};
 use crate::world::disk::file::Ordering;
 
 /// What a sync covers.
@@ -241,6 +242,28 @@ impl FileSystem {
                 let _is_a_file = self.edit(inode, |file, _| file.evict_lost());
             }
         }
+    }
+
+    /// The files that a directory would have if the power went now and nothing unsynced survived, by name.
+    #[doc(hidden)]
+    pub fn durable_files_of(&self, dir: &str) -> Vec<(&str, Cow<'_, [u8]>)> {
+        let inode = super::parts(dir).try_fold(ROOT, |at, part| self.dir(at).ok()?.durable.get(part).copied());
+        let Some(dir) = inode.and_then(|inode| self.dir(inode).ok()) else { return Vec::new() };
+
+        let mut files = Vec::new();
+        for (name, inode) in &dir.durable {
+            let Ok(file) = self.file(*inode) else { continue };
+
+            let bytes = if file.is_durable() {
+                Cow::Borrowed(file.bytes())
+            } else {
+                let mut crashed = file.clone();
+                crashed.crash(&mut Oldest, Ordering::None);
+                Cow::Owned(crashed.bytes().to_vec())
+            };
+            files.push((name.as_str(), bytes));
+        }
+        files
     }
 
     /// The power goes. All handles must be forgotten by the caller.
