@@ -109,6 +109,8 @@ pub fn controller_manager(informers: Informers, config: ControllerManagerConfig)
     let watched = |informers: &Informers, objects: Objects| {
         objects
             .with("Dataset", true, &informers.of::<Dataset>())
+            .with("DataLoad", true, &informers.of::<DataLoad>())
+            .with("DataBackup", true, &informers.of::<DataBackup>())
             .with("AlluxioRuntime", true, &informers.of::<AlluxioRuntime>())
             .with("GooseFSRuntime", true, &informers.of::<GooseFsRuntime>())
             .with("JindoRuntime", true, &informers.of::<JindoRuntime>())
