@@ -1,4 +1,4 @@
-//! Crashes and disk errors of one host at the disk calls that make, rename or remove a file, so that recovery meets every half-made state.
+//! Crashes and disk errors in the middle of work on a file or a mount, so that recovery meets every half-made state.
 
 use std::time::Duration;
 
@@ -19,11 +19,52 @@ const OF_A_MASTER: [&str; 6] = [
 const OF_A_WORKER: [&str; 4] =
     ["disk write */tmp/", "disk rename */blocks/", "disk rename */blocks/", "disk remove */blocks/"];
 
-/// The steps with their times before `end`. None on Kubernetes, where each crash would double a kubelet's back-off.
+/// The steps with their times before `end`.
 pub(super) fn draw(scenario: &Scenario, scene: &Scene, end: Duration, rng: &mut Stream) -> Vec<(Duration, Step)> {
+    match &scenario.spec.kubernetes {
+        // Each crash doubles a kubelet's back-off, so masters and workers would mostly be down.
+        Some(kubernetes) if kubernetes.fuse_recovery => of_mounts(end, rng),
+        None if scenario.spec.workload.writes() => [of_servers(scene, end, rng), of_transfers(end, rng)].concat(),
+        _ => Vec::new(),
+    }
+}
+
+/// In half of the storms: the mounts crash again after Fluid has recovered them.
+fn of_mounts(end: Duration, rng: &mut Stream) -> Vec<(Duration, Step)> {
+    if rng.ratio(1, 2) {
+        return Vec::new();
+    }
+
+    let kill = step_of(json!({"kill": {"target": "fuses", "restart_after": "1s"}}));
+    vec![(end * 3 / 4, kill.clone()), (end * 63 / 64, kill)]
+}
+
+/// Blocks that are half written: one write of a fetch fails, or the client dies.
+fn of_transfers(end: Duration, rng: &mut Stream) -> Vec<(Duration, Step)> {
     let mut steps = Vec::new();
-    if scene.on_kubernetes() || !scenario.spec.workload.writes() {
-        return steps;
+    for _ in 0..rng.below(4) {
+        let fault = json!({"disk_error": {"target": "workers", "on": "write", "for": "1ms"}});
+        let moment = json!({"says": "request store GET", "nth": rng.range(1..=4), "within": "40s", "then": fault});
+        steps.push((rng.duration(Duration::ZERO, end / 2), step_of(json!({"moment": moment}))));
+    }
+
+    // It comes late, since a restart of the worker would clean up.
+    if rng.ratio(1, 6) {
+        let fault = json!({"kill": {"target": "fuses", "restart_after": "100ms"}});
+        let moment = json!({"says": "request worker write", "within": "20s", "then": fault});
+        steps.push((end * 63 / 64, step_of(json!({"moment": moment}))));
+    }
+    steps
+}
+
+fn of_servers(scene: &Scene, end: Duration, rng: &mut Stream) -> Vec<(Duration, Step)> {
+    let mut steps = Vec::new();
+
+    // One call fails and the next one works. A longer fault would fail a wrong retry too.
+    if !scene.shares_journal() && rng.ratio(1, 2) {
+        let fault =
+            json!({"disk_error": {"target": "masters", "on": rng.pick(&["write", "sync", "sync"]), "for": "1ms"}});
+        steps.push((rng.duration(end / 6, end), step_of(fault)));
     }
 
     let master = scene.shuffled_masters(rng).pop().filter(|_| !scene.shares_journal()).map(Targets::from);

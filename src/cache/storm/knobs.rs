@@ -38,7 +38,7 @@ const KNOBS: &[Knob] = &[
     }),
     ("master.lost_workers", |spec, dice| {
         let own = &mut spec.parameters.master.worker_timeout;
-        turn(own, MasterParameters::default().worker_timeout, dice, &[10, 30, 60].map(Span::secs));
+        turn(own, MasterParameters::default().worker_timeout, dice, &[10, 10, 30, 60].map(Span::secs));
     }),
     ("worker.heartbeat", |spec, dice| {
         let own = &mut spec.parameters.worker.heartbeat;
@@ -114,8 +114,8 @@ const KNOBS: &[Knob] = &[
     }),
 ];
 
-/// These are turned in three of four storms. With their defaults, a storm has too few entries for much to happen to the journal.
-const OFTEN: [&str; 2] = ["raft.snapshots", "raft.segments"];
+/// These are turned in three of four storms. With their defaults, a storm is too short for much to happen to the journal, or to lose a worker.
+const OFTEN: [&str; 3] = ["raft.snapshots", "raft.segments", "master.lost_workers"];
 
 /// A file of a varied store has so many blocks at most.
 const STORED_BLOCKS: u64 = 24;

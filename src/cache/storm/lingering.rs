@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{Scene, chance, step_of};
 use crate::base::{Seed, Stream};
-use crate::cache::scenario::{Fault, Role, Span, Step, Storm};
+use crate::cache::scenario::{Fault, Odds, Role, Span, Step, Storm};
 
 /// Whether the seed's storm lets one leader lead throughout.
 pub(super) fn spares_masters(storm: &Storm, seed: Seed) -> bool {
@@ -34,11 +34,11 @@ pub(super) fn first_outage(scene: &Scene, rng: &mut Stream) -> Option<(Duration,
     Some((Duration::ZERO, step_of(json!({"moment": moment}))))
 }
 
-/// In half of the storms: an outage that lasts until about their `end`, and for longer than its peers wait.
+/// In two thirds of the storms: an outage that lasts until about their `end`, and for longer than its peers wait.
 pub(super) fn last_outage(scene: &Scene, end: Duration, rng: &mut Stream) -> Option<(Duration, Step)> {
     // A node is missed after 50 s, an unreadable block after 20 s, and a store after 30 s.
     let lasting = Span::secs(rng.range(if scene.on_kubernetes() { 55..=80 } else { 30..=70 }));
-    let at = end.checked_sub(lasting.0).filter(|_| rng.ratio(1, 2))?;
+    let at = end.checked_sub(lasting.0).filter(|_| rng.ratio(2, 3))?;
 
     if scene.on_kubernetes() && rng.ratio(1, 2) {
         return Some((
@@ -79,6 +79,17 @@ pub(super) fn missed_changes(steps: &[(Duration, Step)], seed: Seed) -> Vec<(Dur
         }
     }
     faults
+}
+
+/// In a third of the storms: the API server fails some requests for half of the time until `end`. Every kind of request then fails at
+/// times, while no controller loses its lease and starts afresh.
+pub(super) fn flaky_api(end: Duration, seed: Seed) -> Option<Step> {
+    let mut rng = chance(seed, "flaky API", 0);
+    let answers = rng.pick(&["error", "error", "lost"]).filter(|_| rng.ratio(1, 3))?;
+    let odds = Odds { num: 1, den: 4 << rng.below(2) };
+    let lasting = Span::secs(end.as_secs() / 2 + 1);
+
+    Some(step_of(json!({"api_fails": {"answers": answers, "odds": odds, "for": lasting}})))
 }
 
 /// A fault between two of the next requests that match `says`: a controller has done half of its work.

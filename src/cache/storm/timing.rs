@@ -90,6 +90,10 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
         if scenario.spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand) && rng.ratio(1, 2) {
             early.push((Duration::ZERO, lingering::interruption("request api POST", &mut rng)));
         }
+        // The steps of a restore have too little patience for this.
+        if !storm.vary.restores {
+            early.extend(lingering::flaky_api(storm.lasting.0, seed).map(|step| (Duration::ZERO, step)));
+        }
     }
     told.sort_by_key(|(at, _)| *at);
 
