@@ -132,6 +132,41 @@ fn the_reproducer_of_a_written_scenario_is_not_judged_as_a_storm() {
 }
 
 #[test]
+fn correct_code_passes_these_sequences_on_kubernetes() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("by-hand.yaml").display().to_string();
+
+    let a_load_goes_with_its_dataset = "
+  - run: kubectl create -f load.yaml
+  - wait: 120s
+  - run: kubectl delete dataset set
+  - wait: 60s
+  - run: kubectl get dataload,job
+  - expect: {output: {lacks: [warm]}}";
+    let a_new_cluster_reads_what_a_pod_has_stored = "
+  - run: kubectl create -f app.yaml
+  - wait: 120s
+  - run: kubectl exec app -- cp /data/set/b /data/set/new
+  - run: kubectl exec app -- mv /data/set/new /data/set/a
+  - wait: 30s
+  - delete_pod: leader
+  - wait: 200s";
+    let the_service_check_leaves_the_mount_point_empty = "
+  - expect: {leader: present, within: 60s}
+  - expect: {service: available, within: 60s}
+  - wait: 60s";
+
+    for steps in [
+        a_load_goes_with_its_dataset,
+        a_new_cluster_reads_what_a_pod_has_stored,
+        the_service_check_leaves_the_mount_point_empty,
+    ] {
+        fs::write(&path, fs::read_to_string("tests/it/detection/by-hand.yaml").unwrap() + steps).unwrap();
+        assert_eq!(run(&[&path]).violations, [], "{steps}");
+    }
+}
+
+#[test]
 fn a_stale_listing_brings_back_no_old_file() {
     let dir = tempfile::tempdir().unwrap();
     let steps = "workload: {clients: 2, root: /data/work, paths: 6, tail: 5s}

@@ -240,7 +240,14 @@ impl Workload {
     /// Starts a client on a host that asks whether a change goes through, until it is killed.
     pub fn probe(&self, lab: &Lab, cluster: &Cluster, host: HostId) -> Option<ProcessId> {
         let (recorder, client) = (self.recorder().clone(), cluster.programs().client_options());
-        let program = probe(recorder, client, self.load.spec().root().to_owned());
+
+        // Fluid could never mount where the probe has made a directory first.
+        let root = self.load.spec().root();
+        let leader = cluster.leader().and_then(|leader| cluster.facts(leader));
+        let is_missing = |point: &String| leader.as_ref().is_some_and(|facts| !facts.mounts.contains(point));
+        let awaits_its_mount = self.directories().iter().any(|point| within(root, point) && is_missing(point));
+
+        let program = probe(recorder, client, if awaits_its_mount { "/" } else { root }.to_owned());
         lab.world.start(host, "service-check", Box::pin(program)).ok()
     }
 

@@ -35,6 +35,7 @@ mod simulated;
 mod steps;
 mod stuck;
 mod system;
+mod timers;
 mod touched;
 mod unfinished;
 mod observers;

@@ -184,6 +184,9 @@ fn back_off(restarts: u64) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use k8s_openapi::jiff::Timestamp;
     use serde_json::json;
 
     use super::*;
@@ -191,23 +194,31 @@ mod tests {
     use crate::cache::outcome::progress::Silent;
     use crate::cache::runner::record::tests::scenario;
     use crate::cache::scenario::ExpectedVerdict;
+    use crate::kube::kind::Kinds;
+    use crate::kube::store::{Part, Patch, Store, StoreConfig, Validation};
     use crate::world::engine::glass::Glass;
     use crate::world::lab::Lab;
 
     #[test]
     fn only_a_probe_lets_a_running_container_take_its_time() {
         let is_slow = |container: Value, ready: bool| {
+            let kinds = Arc::new(Kinds::builtin());
+            let pods = kinds.by_word("pods").unwrap();
+            let now = Timestamp::UNIX_EPOCH;
+            let mut store = Store::new(kinds.clone(), StoreConfig::default(), Seed(1).stream("store", 0), now);
+
+            let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": [container]}});
+            let key = store.create(pods, "default", pod, Validation::Warn, now).unwrap().key.clone();
+
             let status = json!({"containerStatuses": [{"name": "a", "ready": ready, "state": {"running": {}}}]});
-            let spec = json!({"containers": [container]});
-            let pod =
-                json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec, "status": status});
-            is_slow_by_its_spec(&serde_json::from_value(pod).unwrap())
+            let patch = Patch::Merge(json!({"status": status}));
+            is_slow_by_its_spec(&store.patch(pods, &key, &patch, Part::Status, Validation::Warn).unwrap())
         };
-        let probed = || json!({"name": "a", "readinessProbe": {"initialDelaySeconds": 300}});
+        let probed = || json!({"name": "a", "image": "nginx", "readinessProbe": {"exec": {"command": ["true"]}}});
 
         assert!(is_slow(probed(), false));
         assert!(!is_slow(probed(), true));
-        assert!(!is_slow(json!({"name": "a"}), false));
+        assert!(!is_slow(json!({"name": "a", "image": "nginx"}), false));
     }
 
     #[test]

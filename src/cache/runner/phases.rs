@@ -287,6 +287,7 @@ impl Runner<'_, Simulated<'_>> {
         for check in [Check::Persisted, Check::Scan, Check::Space] {
             self.recover(&[check])?;
         }
+        self.outlast_timers()?;
         self.recover(&self.last_checks())?;
 
         self.leave();

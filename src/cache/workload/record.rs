@@ -52,6 +52,8 @@ struct State {
     unknown: BTreeSet<InodeId>,
     /// What the bucket objects that the cache wrote hold, by ETag.
     objects: BTreeMap<String, Content>,
+    /// The ETags of those that may have come from a file of unknown content.
+    unknown_objects: BTreeSet<String>,
     /// For each block that later versions of its file were seen to share, those versions.
     shared: BTreeMap<BlockId, BTreeSet<InodeId>>,
     versions: u64,

@@ -316,6 +316,14 @@ impl Runner<'_, Simulated<'_>> {
             let seconds = tolerations.filter_map(|toleration| toleration["tolerationSeconds"].as_u64()).min();
             // A pod without such a time tolerates a silent node for ever.
             let seconds = if by == Deleter::TaintEviction { seconds? } else { 0 };
+
+            // A node that is back keeps its pods. The controllers may hear of that late.
+            let mut recent = ledger.during(before(now, REACTION + RESPONSE), now);
+            let is_back = !recent.any(|entry| on(entry, &[host, Some(kubernetes.plane_host.0)]));
+            if is_back && node.is_some_and(|node| self.keeps_its_pods(node)) {
+                return None;
+            }
+
             let silent = before(now, Duration::from_secs(seconds));
             ledger
                 .during(before(silent, REACTION), silent)
@@ -346,6 +354,14 @@ impl Runner<'_, Simulated<'_>> {
             Deleter::Scheduler | Deleter::Other => None,
         };
         entry.map(|entry| entry.cause.clone())
+    }
+
+    /// Whether a node exists, and has no taint that evicts.
+    fn keeps_its_pods(&self, node: &str) -> bool {
+        self.objects("nodes").iter().filter(|object| object.key.name == node).any(|object| {
+            let mut taints = object.at("spec.taints").and_then(Value::as_array).into_iter().flatten();
+            taints.all(|taint| taint["effect"] != "NoExecute")
+        })
     }
 
     /// Upstream removes pods that have finished or were preempted, and after a fault surplus or unscheduled ones. A FUSE pod goes with the pods

@@ -34,10 +34,14 @@ impl Recorder {
     /// Finds the write that an object came from.
     pub(crate) fn identify_object(&self, etag: &str, bytes: &[u8]) {
         let mut state = lock(&self.state);
-        if !state.objects.contains_key(etag)
-            && let Some(content) = state.contents.values().find(|content| is(content, bytes)).cloned()
-        {
+        if state.objects.contains_key(etag) {
+            return;
+        }
+
+        if let Some(content) = state.contents.values().find(|content| is(content, bytes)).cloned() {
             state.objects.insert(etag.into(), content);
+        } else if !state.unknown.is_empty() {
+            state.unknown_objects.insert(etag.into());
         }
     }
 
@@ -45,6 +49,9 @@ impl Recorder {
     pub(in crate::cache::workload) fn candidates_of(&self, info: &FileInfo, path: &str) -> Vec<Content> {
         let ufs = info.ufs.as_ref().filter(|_| !self.is_written(info.id));
         let object = ufs.and_then(|ufs| lock(&self.state).objects.get(&ufs.fingerprint).cloned());
+        if object.is_none() && ufs.is_some_and(|ufs| lock(&self.state).unknown_objects.contains(&ufs.fingerprint)) {
+            return Vec::new();
+        }
         object.map_or_else(|| self.candidates(info.id, path), |content| vec![content])
     }
 
