@@ -89,7 +89,11 @@ fn a_missing_sync_is_found_without_a_power_loss() {
 parameters: {raft: {snapshot_every: 20}, disk: {sync: {min: 20ms, max: 60ms}}}
 steps:
   - wait: 10s
-  - moment: {says: 'disk rename */blocks/', then: {kill: {target: workers, restart_after: 100ms}}}
+  - moment: {after: request worker commit, says: 'disk rename */blocks/'}
+  - kill: {target: workers, restart_after: 100ms}
+  # The worker would otherwise free its uncommitted block before the check.
+  - moment: {says: request master register, then: {disk_read_only: {target: workers, for: 1s}}}
+  - wait: 5s
   - kill: {target: leader, restart_after: 5s}
   - wait: 30s";
     let plan = plan(&dir, steps);

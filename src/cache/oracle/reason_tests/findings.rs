@@ -70,3 +70,10 @@ fn a_new_inode_needs_a_replaced_object() {
     assert_eq!(violations(healthy()), ["InodeChanged"]);
     assert_eq!(violations(healthy().fault(5_000, Effect::ObjectReplaced("s3://b/g".into()))), [""; 0]);
 }
+
+#[test]
+fn a_broken_promise_fails_the_run() {
+    let promises = vec![None, Some("a vote: it is not on the disk".to_owned())];
+
+    healthy().with(|case| case.evidence.promises = promises).caught("NotDurable");
+}

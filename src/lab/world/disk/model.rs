@@ -415,7 +415,7 @@ proptest! {
             let left: Vec<(&str, std::borrow::Cow<[u8]>)> = oldest.files_of(dir).map(|(name, bytes)| (name, bytes.into())).collect();
             prop_assert_eq!(fs.durable_files_of(dir), left);
         }
-let mut kept = fs.clone();
+        let mut kept = fs.clone();
         kept.crash(&mut Newest);
         prop_assert_eq!(kept.walk(), fs.walk());
         fs.sync_all();
