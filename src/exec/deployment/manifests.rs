@@ -117,6 +117,10 @@ fn collect(deployment: &mut Deployment, node: &Node) -> Result<(), String> {
         }
     }
 
+    // Containers, probes and hooks have commands.
+    let words = node.items_at("command").iter().chain(node.items_at("args")).filter_map(|word| word.text().ok());
+    deployment.secrets.add_command(&Vec::from_iter(words.map(String::from)));
+
     match &node.content {
         Content::List(items) => items.iter().try_for_each(|item| collect(deployment, item)),
         Content::Map(entries) => entries.values().try_for_each(|value| collect(deployment, value)),

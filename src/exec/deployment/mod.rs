@@ -4,6 +4,7 @@
 
 pub mod compose;
 pub mod manifests;
+mod command_passwords;
 mod secrets;
 mod yaml;
 

@@ -6,6 +6,8 @@ use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
 use serde::{Deserialize, Serialize};
 use stormglass_lab::__private::{keep_secret, masked};
 
+use super::command_passwords;
+
 /// A shorter value, such as `1` or `on`, is masked only under the name of a credential.
 const SHORTEST: usize = 4;
 const CREDENTIALS: [&str; 9] = ["PASS", "_PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "COOKIE", "AUTH", "_PIN"];
@@ -27,13 +29,16 @@ fn percent_encoded(value: &str) -> String {
     value.bytes().map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") }).collect()
 }
 
-/// The passwords in `user:password@host`, and in settings such as `password: x` or `--requirepass x`.
+/// The passwords in `user:password@host`.
+pub fn passwords_in_addresses(text: &str) -> impl Iterator<Item = &str> {
+    text.split("://")
+        .flat_map(|part| part.split([' ', ',', '\n']))
+        .filter_map(|address| Some(address.rsplit_once('@')?.0.split_once(':')?.1))
+}
+
+/// The passwords in addresses, and in settings such as `password: x` or `--requirepass x`.
 fn credentials_within(text: &str) -> Vec<&str> {
-    let mut found = Vec::from_iter(
-        text.split("://")
-            .flat_map(|part| part.split([' ', ',', '\n']))
-            .filter_map(|address| Some(address.rsplit_once('@')?.0.split_once(':')?.1)),
-    );
+    let mut found = Vec::from_iter(passwords_in_addresses(text));
 
     for line in text.lines() {
         let words =
@@ -66,6 +71,13 @@ impl Secrets {
         }
         for part in credentials_within(value) {
             self.add_spellings(name, part);
+        }
+    }
+
+    /// The credentials that stand in the words of a command.
+    pub fn add_command(&mut self, command: &[String]) {
+        for password in command_passwords::find(command) {
+            self.add_spellings("PASSWORD", &password);
         }
     }
 

@@ -143,7 +143,7 @@ impl Project<'_> {
             absolute(node.text()?).map_err(|_| node.error("`working_dir` is an absolute path without `..`"))
         });
 
-        Ok(Container {
+        let container = Container {
             host: name.into(),
             service: name.into(),
             place: service.place(),
@@ -161,7 +161,13 @@ impl Project<'_> {
             stop_signal: stop_signal.transpose()?,
             has_init: service.flag_at("init")?.unwrap_or_default(),
             is_read_only: service.flag_at("read_only")?.unwrap_or_default(),
-        })
+        };
+
+        let secrets = &mut self.variables.deployment.secrets;
+        let words = container.entrypoint.iter().chain(&container.command).flatten();
+        secrets.add_command(&Vec::from_iter(words.cloned()));
+        secrets.add_command(container.healthcheck.test.as_deref().unwrap_or_default());
+        Ok(container)
     }
 
     fn image(&mut self, name: &str, service: &Node) -> Result<String, String> {
