@@ -155,7 +155,7 @@ impl SystemUnderTest for Cache {
     }
 
     fn turns(&self, storms: usize) -> Vec<usize> {
-        super::turns::round(&self.scenarios[..storms])
+        super::turns::order(&self.scenarios[..storms])
     }
 
     fn can_vary(&self, scenario: usize) -> bool {

@@ -7,15 +7,22 @@ use crate::cache::scenario::Scenario;
 /// The turns of any other storm for each turn of those.
 const TURNS: usize = 3;
 
-/// One round, as places in `storms`.
-pub(super) fn round(storms: &[Scenario]) -> Vec<usize> {
+/// A shard takes every n-th turn. The order repeats after a prime number of turns, so that each shard meets every storm.
+const PERIOD: usize = 1009;
+
+/// The order, as places in `storms`.
+pub(super) fn order(storms: &[Scenario]) -> Vec<usize> {
     let is_rare = |place: &usize| {
         let spec = &storms[*place].spec;
         spec.kubernetes.is_some() || spec.storm.as_ref().is_some_and(|storm| storm.vary.restores)
     };
 
     let (rare, frequent): (Vec<_>, Vec<_>) = (0..storms.len()).partition(is_rare);
-    interleave(&frequent, &rare)
+    fill_period(&interleave(&frequent, &rare))
+}
+
+fn fill_period(round: &[usize]) -> Vec<usize> {
+    round.iter().copied().cycle().take(PERIOD.max(round.len())).collect()
 }
 
 /// Spreads both kinds of storm evenly over a round.
@@ -37,6 +44,17 @@ fn interleave(frequent: &[usize], rare: &[usize]) -> Vec<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shard_meets_every_storm() {
+        let round = Vec::from_iter(0..16);
+        let order = fill_period(&round);
+
+        for shards in 1..=64 {
+            let own = Vec::from_iter(order.iter().cycle().step_by(shards).take(PERIOD));
+            assert!(round.iter().all(|storm| own.contains(&storm)), "{shards}");
+        }
+    }
 
     #[test]
     fn every_storm_has_its_turns() {

@@ -106,6 +106,10 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
     watcher.finish();
 
     let hunted = hunted?;
+    if !request.canaries.0.is_empty() && found.campaign.canaries.0 == 0 && found.campaign.failed() == 0 {
+        os::err("warning: the hunt ended before its self-test with a planted bug\n");
+    }
+
     found.learning.history = hunted.history;
     results::write_page(&found, hunted.spent, &folder);
     Ok(results::conclude(&found, args.format, hunted.spent, &folder.to_string_lossy(), on.upstream.as_deref()))
