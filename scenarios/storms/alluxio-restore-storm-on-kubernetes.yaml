@@ -52,7 +52,7 @@ steps:
   - run: kubectl get dataset hbase || kubectl get alluxioruntime hbase || kubectl create -f $dataset -f runtime-with-one-master.yaml
   - run: kubectl create -f nginx.yaml
 storm:
-  vary: {length: true, stores: true, restores: true, objects: true}
+  vary: {length: true, stores: true, stored_files: true, restores: true, objects: true}
   coverage: {runs: 95, files: 95, operations: 95, restores: 80}
   for: 120s
   sessions:

@@ -45,5 +45,5 @@ workload:
   file_size: {min: 0, max: 16Ki}
 
 storm:
-  vary: {sizes: true, length: true, stores: true, versions: true}
+  vary: {sizes: true, length: true, stores: true, stored_files: true, versions: true}
   coverage: {runs: 95, files: 95, operations: 95}

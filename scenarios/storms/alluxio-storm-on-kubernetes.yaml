@@ -32,7 +32,7 @@ steps:
   - run: kubectl create -f runtime-with-a-small-cache.yaml
   - run: kubectl create -f dataset.yaml
 storm:
-  vary: {length: true, stores: true, objects: true, versions: true}
+  vary: {length: true, stores: true, stored_files: true, objects: true, versions: true}
   coverage: {runs: 95, files: 95, operations: 95}
   for: 120s
   commands:

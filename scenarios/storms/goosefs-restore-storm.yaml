@@ -39,5 +39,5 @@ workload:
   file_size: {min: 1, max: 16Ki}
 
 storm:
-  vary: {sizes: true, stores: true, restores: true}
+  vary: {sizes: true, stores: true, stored_files: true, restores: true}
   coverage: {runs: 95, files: 95, operations: 95, restores: 50}

@@ -80,5 +80,5 @@ workload:
     - files: [../transcripts/take-down.txt]
 
 storm:
-  vary: {sizes: true, length: true, stores: true, objects: true, versions: true}
+  vary: {sizes: true, length: true, stores: true, stored_files: true, objects: true, versions: true}
   coverage: {runs: 95, files: 95, operations: 95}

@@ -29,7 +29,7 @@ workload:
     - files: [../transcripts/take-down.txt]
 
 storm:
-  vary: {sizes: true, length: true, stores: true, objects: true, versions: true}
+  vary: {sizes: true, length: true, stores: true, stored_files: true, objects: true, versions: true}
   coverage: {runs: 95, files: 95, operations: 95}
   sessions:
     - [kubectl apply -f web-1.yaml, kubectl apply -f web-2.yaml, kubectl rollout restart daemonset web-agent]

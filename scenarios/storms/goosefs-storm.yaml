@@ -22,7 +22,7 @@ under_stores:
       - {path: notes/april.txt, size: 3000}
 
 storm:
-  vary: {sizes: true, length: true, stores: true, versions: true}
+  vary: {sizes: true, length: true, stores: true, stored_files: true, versions: true}
   commands:
     - goosefs fsadmin journal checkpoint
     - goosefs fsadmin journal quorum elect -address hbase-master-0:26002

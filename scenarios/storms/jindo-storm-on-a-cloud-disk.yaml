@@ -34,7 +34,7 @@ steps:
   - run: kubectl create -f secret.yaml -f pvc.yaml -f dataset-with-a-small-cache.yaml -f pod.yaml
   - wait: 40s
 storm:
-  vary: {length: true, stores: true, objects: true, versions: true}
+  vary: {length: true, stores: true, stored_files: true, objects: true, versions: true}
   coverage: {runs: 95, files: 95, operations: 95, restores: 15}
   for: 120s
   sessions:

@@ -43,7 +43,7 @@ steps:
   - run: kubectl create -f pvc.yaml
   - run: kubectl create -f dataset-without-volume.yaml
 storm:
-  vary: {length: true, stores: true, objects: true, versions: true}
+  vary: {length: true, stores: true, stored_files: true, objects: true, versions: true}
   coverage: {runs: 95, files: 95, operations: 95}
   for: 120s
   sessions:

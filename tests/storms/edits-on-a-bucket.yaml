@@ -8,4 +8,4 @@ parameters: {master: {block_size: 4Ki}}
 workload: {clients: 1, root: /data/work, programs: [edits]}
 # Only a steady load keeps the cache full.
 usage: {}
-storm: {vary: {stores: true}}
+storm: {vary: {stores: true, stored_files: true}}

@@ -6,4 +6,4 @@ under_stores:
   - {url: "file:///srv/data/", files: [{path: a.txt, size: 70000}]}
 parameters: {master: {block_size: 4Ki}}
 workload: {clients: 1, root: /data/work, programs: [edits]}
-storm: {vary: {stores: true}}
+storm: {vary: {stores: true, stored_files: true}}

@@ -128,8 +128,9 @@ pub struct Vary {
     /// Stretch one storm in twelve to five times its `for`, `think_time` and `limits.time`, even if they are written.
     pub length: bool,
     /// Draw the write type of the first writable mount. A dataset without one gets a bucket or a directory for its clients in half of the storms.
-    /// If the seed draws the block size, stored files are cut to 24 blocks.
     pub stores: bool,
+    /// If the seed draws the block size, cut the under-stores' files to 24 blocks.
+    pub stored_files: bool,
     /// Without Kubernetes, restore the journals, the workers' disks or both from a snapshot with pending uploads.
     pub restores: bool,
     /// On Kubernetes, draw disruption budgets for the masters and workers, and DataLoads and DataBackups.
@@ -144,8 +145,10 @@ pub struct Vary {
 /// Equal if they say the same, whichever files they came from.
 impl PartialEq for Vary {
     fn eq(&self, other: &Self) -> bool {
-        (self.sizes, self.length, self.stores, self.restores, self.objects, self.versions)
-            == (other.sizes, other.length, other.stores, other.restores, other.objects, other.versions)
+        let keys = |vary: &Self| {
+            [vary.sizes, vary.length, vary.stores, vary.stored_files, vary.restores, vary.objects, vary.versions]
+        };
+        keys(self) == keys(other)
     }
 }
 

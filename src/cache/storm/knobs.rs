@@ -13,7 +13,7 @@ use crate::cache::scenario::params::{
 };
 use crate::cache::scenario::program::Program;
 use crate::cache::scenario::workload::{Mix, SizeRange, Workload};
-use crate::cache::scenario::{LowThreshold, Span, SpanRange, Spec, Step, check};
+use crate::cache::scenario::{LowThreshold, Span, SpanRange, Spec, check};
 use crate::kube::quantity::Quantity;
 
 /// One knob: its place, and what turns it if the file has not.
@@ -157,8 +157,7 @@ pub fn draw(spec: &mut Spec, seed: Seed) {
 /// Reading a megabyte in tiny blocks, cold and warm, would take most of a storm's time.
 fn shorten_stored_files(spec: &mut Spec) {
     let most = spec.parameters.master.block_size.get() * STORED_BLOCKS;
-    let expects_sizes = spec.steps.iter().any(|step| matches!(step, Step::Expect(_)));
-    if expects_sizes || !spec.storm.as_ref().is_some_and(|storm| storm.vary.stores) {
+    if !spec.storm.as_ref().is_some_and(|storm| storm.vary.stored_files) {
         return;
     }
 

@@ -85,14 +85,19 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
         // Each comes first among the steps of its time.
         told.splice(0..0, lingering::missed_changes(&told, seed));
 
-        // What the file's own steps create is interrupted too.
+        // What the file's own steps create is interrupted too, unless they expect something by a certain time.
+        let is_patient = !scenario.spec.steps.iter().any(|step| matches!(step, Step::Expect(_)));
         let mut rng = chance(seed, "setup", 0);
-        if scenario.spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand) && rng.ratio(1, 2) {
+        if is_patient
+            && scenario.spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand)
+            && rng.ratio(1, 2)
+        {
             early.push((Duration::ZERO, lingering::interruption("request api POST", &mut rng)));
         }
         // The steps of a restore have too little patience for this.
         if !storm.vary.restores {
-            early.extend(lingering::flaky_api(storm.lasting.0, seed).map(|step| (Duration::ZERO, step)));
+            let steps = if is_patient { &mut early } else { &mut told };
+            steps.extend(lingering::flaky_api(storm.lasting.0, seed).map(|step| (Duration::ZERO, step)));
         }
     }
     told.sort_by_key(|(at, _)| *at);
