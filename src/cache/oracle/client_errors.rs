@@ -45,6 +45,7 @@ impl ClientError {
 }
 
 #[derive(Debug, Clone)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct ClientErrors {
     pub all: Vec<ClientError>,
     /// The shortest time after which a client gives up.

@@ -93,12 +93,14 @@ fn can_delay_the_store(run: Run<'_>, effect: &Effect) -> bool {
 
     let mut stores = run.evidence.client_errors.iter().flat_map(|errors| &errors.stores);
     let is_master = run.evidence.masters.contains(member);
-    let is_on_the_way = is_master || stores.any(|(store, _)| store == host);
+    let is_store = stores.any(|(store, _)| store == host);
+    let is_on_the_way = is_master || is_store;
     // A node's links and disk are those of all its pods. Only a storm has the hosts of its stores.
     let may_be_on_the_way = is_on_the_way || run.cluster.is_some() || run.evidence.client_errors.is_none();
 
     match layer {
-        Layer::Service => true,
+        // The API server and the cloud's disks are services too.
+        Layer::Service => is_store || run.evidence.client_errors.is_none(),
         Layer::Scheduling => is_on_the_way,
         Layer::Network | Layer::Disk => may_be_on_the_way,
         _ => false,

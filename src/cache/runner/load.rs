@@ -243,8 +243,12 @@ impl Workload {
 
         // Fluid could never mount where the probe has made a directory first.
         let root = self.load.spec().root();
-        let leader = cluster.leader().and_then(|leader| cluster.facts(leader));
-        let is_missing = |point: &String| leader.as_ref().is_some_and(|facts| !facts.mounts.contains(point));
+        let has_mount =
+            |master: usize, point: &String| cluster.facts(master).is_some_and(|facts| facts.mounts.contains(point));
+        let is_missing = |point: &String| match cluster.leader() {
+            Some(leader) => !has_mount(leader, point),
+            None => cluster.kubernetes.is_some() && !cluster.of(Role::Master).any(|master| has_mount(master, point)),
+        };
         let awaits_its_mount = self.directories().iter().any(|point| within(root, point) && is_missing(point));
 
         let program = probe(recorder, client, if awaits_its_mount { "/" } else { root }.to_owned());
@@ -357,6 +361,10 @@ impl Workload {
     /// Client programs that still run.
     pub fn running(&self) -> u32 {
         self.load.running()
+    }
+
+    pub fn all_stepped_since(&self, since: SimTime) -> bool {
+        self.load.all_stepped_since(since)
     }
 
     /// Whether no more operations will begin.

@@ -9,13 +9,13 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::pending::Check;
+use super::timers::abandoned_write_lifetime;
 use super::{Runner, Simulated};
 use crate::base::SimTime;
 use crate::cache::oracle::cluster::BACK_OFF_MAX;
 use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST, STATUS_LAG};
 use crate::cache::scenario::Role;
 use crate::kube::store::Object;
-use crate::stack::worker::config::Tuning;
 
 /// When each kind of obstacle was last seen, or will end.
 #[derive(Default)]
@@ -69,8 +69,7 @@ impl Runner<'_, Simulated<'_>> {
             seen.surplus_worker = now.min(since + master.worker_timeout.0 + master.lost_worker_detection.0);
         }
 
-        // A worker looks for idle writes four times within their limit.
-        let expired = self.healed.unwrap_or(now) + Tuning::default().write_idle_max * 5 / 4;
+        let expired = self.healed.unwrap_or(now) + abandoned_write_lifetime();
         if now <= expired
             && self.system.workload.over()
             && !self.faults.ledger.entries.is_empty()

@@ -208,7 +208,11 @@ impl Runner<'_, Simulated<'_>> {
         let since = self.now();
         self.system.recovery.whole_since = Some(since);
         let enough = self.system.recorder().len() + LAST_CALLS * self.system.workload.running() as usize;
-        self.wait_for(REST, |runner| runner.system.recorder().len() >= enough)?;
+        let have_all_worked = |runner: &Self| runner.system.workload.all_stepped_since(since);
+        self.wait_for(REST, |runner| runner.system.recorder().len() >= enough && have_all_worked(runner))?;
+        if !have_all_worked(self) {
+            self.system.auditor.skip("S14", Reason::NotDue);
+        }
 
         self.leave_a_file(since)
     }

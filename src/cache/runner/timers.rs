@@ -8,6 +8,11 @@ use crate::cache::oracle::deadlines::{REACTION, RECOVERY, RESPONSE, REST};
 use crate::cache::oracle::fault_ledger::{Entry, Layer};
 use crate::stack::worker::config::Tuning;
 
+/// A worker looks for idle writes four times within their limit.
+pub(super) fn abandoned_write_lifetime() -> Duration {
+    Tuning::default().write_idle_max * 5 / 4
+}
+
 impl Runner<'_, Simulated<'_>> {
     /// Call after the load has ended.
     pub(super) fn outlast_timers(&mut self) -> Result<(), End> {
@@ -20,8 +25,7 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     fn outlast_abandoned_writes(&mut self) -> Result<(), End> {
-        // A worker looks for idle writes four times within their limit.
-        let limit = Tuning::default().write_idle_max * 5 / 4 + RESPONSE;
+        let limit = abandoned_write_lifetime() + RESPONSE;
         if !self.has_unfinished_block() || !self.has_time_for(limit) {
             return Ok(());
         }

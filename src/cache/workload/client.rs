@@ -17,7 +17,7 @@ use super::plan::LoadSpec;
 use super::programs::{Program, edits, neighbour};
 use super::record::Recorder;
 use super::user::User;
-use crate::base::{Stream, lock};
+use crate::base::{SimTime, Stream, lock};
 use crate::cache::oracle::FinalTree;
 use crate::cache::oracle::client_errors::ClientError;
 use crate::cache::oracle::deadlines::SHORT;
@@ -44,6 +44,8 @@ pub struct Load {
     pub(crate) pacer: Pacer,
     pub(crate) errors: Mutex<Vec<ClientError>>,
     running: AtomicU32,
+    /// When each client began its latest step.
+    last_steps: Mutex<BTreeMap<u32, SimTime>>,
     begun: AtomicU64,
     failed: Mutex<BTreeMap<Errno, u64>>,
     done_once: Mutex<BTreeSet<&'static str>>,
@@ -66,6 +68,7 @@ impl Load {
             pacer: Pacer::default(),
             errors: Mutex::default(),
             running: AtomicU32::new(0),
+            last_steps: Mutex::default(),
             begun: AtomicU64::new(0),
             failed: Mutex::default(),
             done_once: Mutex::default(),
@@ -118,6 +121,11 @@ impl Load {
         self.running.load(Ordering::Relaxed)
     }
 
+    /// Whether every client that runs has begun a step since then.
+    pub(crate) fn all_stepped_since(&self, since: SimTime) -> bool {
+        lock(&self.last_steps).values().filter(|at| **at >= since).count() >= self.running() as usize
+    }
+
     /// Whether no more operations will begin.
     pub fn over(&self) -> bool {
         let all = self.spec.operations.is_some_and(|most| self.begun() >= most);
@@ -145,7 +153,7 @@ impl Load {
     }
 
     /// Whether `edits` ran, and read nothing wrong before this time.
-    pub(crate) fn edits_held_until(&self, at: crate::base::SimTime) -> bool {
+    pub(crate) fn edits_held_until(&self, at: SimTime) -> bool {
         self.spec.programs.contains(&Program::Edits)
             && lock(&self.edits).wrong_at.is_none_or(|wrong| wrong + SHORT >= at)
     }
@@ -231,6 +239,7 @@ async fn work(load: &Load, user: &User<'_>, seat: Seat, mut stream: Stream) {
 
         load.begun.fetch_add(1, Ordering::Relaxed);
         let from = load.recorder.now();
+        lock(&load.last_steps).insert(client, from);
         let mut idle = Duration::ZERO;
         let done = match seat {
             Seat::First => program.step(user, &mut stream).await,

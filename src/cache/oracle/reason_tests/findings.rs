@@ -1,6 +1,7 @@
 //! The findings that come from the harness's evidence and not from the history.
 
 use super::*;
+use crate::cache::oracle::client_errors::ClientErrors;
 use crate::cache::oracle::evidence::{CheckedScript, Import, ImportKind};
 
 #[test]
@@ -54,6 +55,15 @@ fn a_listing_brings_back_a_removed_file_only_after_a_fault() {
     assert_eq!(violations(healthy(), "/theirs"), 0);
     assert_eq!(violations(healthy().fault(5_500, cut()), "/g"), 0);
     assert_eq!(violations(healthy().fault(8_000, cut()), "/g"), 1);
+
+    // The store is on host 1. A fault of another service, or of a worker's host, delays no request to it.
+    for (layer, host, expected) in [(Layer::Service, 1, 0), (Layer::Service, 2, 1), (Layer::Network, 2, 1)] {
+        let errors = ClientErrors { stores: vec![(HostId(1), "/".into())], ..ClientErrors::default() };
+        let storm = healthy().with(|case| case.evidence.client_errors = Some(errors));
+        let fault = Effect::Blocked { layer, member: "other".into(), host: HostId(host) };
+
+        assert_eq!(violations(storm.fault(5_500, fault), "/g"), expected, "{layer:?} on host {host}");
+    }
 }
 
 #[test]

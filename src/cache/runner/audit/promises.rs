@@ -120,19 +120,28 @@ impl Runner<'_, Simulated<'_>> {
 
         // Entries that were committed with the vote of a lost journal have fewer copies.
         if self.faults.ledger.journal_damage(SimTime::ZERO, lab.now()).is_some() {
-            return auditor.skip("S2", Reason::CopiesDestroyed);
+            return auditor.skip("S2", Reason::Blocked);
         }
 
-        // A journal that cannot be read here is left to the audits.
-        let journals = &self.system.auditor.storage.journals;
-        let holds = |master: &&String| {
-            let last = journals
-                .get(*master)
-                .and_then(|place| place.durable_journal(lab, |files| StoredJournal::read(files).last()));
-            last.is_none_or(|last| last >= committed.entry)
+        let mut holds = BTreeMap::new();
+        for (master, place) in &self.system.auditor.storage.journals {
+            if let Some(last) = place.durable_journal(lab, |files| StoredJournal::read(files).last()) {
+                holds.insert(master.clone(), last >= committed.entry);
+            }
+        }
+
+        let configurations = self.configurations();
+        let is_in_a_majority = |if_unreadable: bool| {
+            let is_holder = |master: &&String| holds.get(*master).copied().unwrap_or(if_unreadable);
+            let has_majority = |voters: &Vec<String>| voters.iter().filter(is_holder).count() * 2 > voters.len();
+            configurations.iter().any(|sets| sets.iter().all(has_majority))
         };
-        let has_majority = |voters: &Vec<String>| voters.iter().filter(holds).count() * 2 > voters.len();
-        let is_kept = self.configurations().iter().any(|sets| sets.iter().all(has_majority));
+
+        // A journal that cannot be read here is left to the audits.
+        let is_kept = is_in_a_majority(false);
+        if !is_kept && is_in_a_majority(true) {
+            return self.system.auditor.skip("S2", Reason::NoReference);
+        }
 
         self.check_promise(is_kept, "a commit", || {
             format!(
@@ -169,9 +178,15 @@ impl Runner<'_, Simulated<'_>> {
 
     fn check_file(&mut self, file: InodeId, path: &str) {
         let lab = &self.system.lab;
-        let stores = &self.system.auditor.storage.stores;
+        // A cache in memory promises nothing.
+        let stores = Vec::from_iter(self.system.auditor.storage.stores.iter().filter(|place| !place.volatile));
+        if stores.is_empty() {
+            return;
+        }
+
+        // Any other copy may be the acknowledged one, also a copy in memory.
         let is_safe = |block: &BlockId| {
-            stores.iter().any(|place| {
+            self.system.auditor.storage.stores.iter().any(|place| {
                 place.blocks(lab).contains(block) && place.unsynced_blocks(lab, |own| own == *block).is_empty()
             })
         };

@@ -2,14 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Recorder;
+use super::{Recorder, State};
 use crate::base::{self, lock};
-use crate::cache::oracle::Content;
+use crate::cache::oracle::{Call, Content};
 use crate::stack::wire::{FileInfo, InodeId};
 
 fn is(content: &Content, bytes: &[u8]) -> bool {
     let generator = base::Content::of(&content.key, content.version);
     [&bytes[..bytes.len().min(8)], bytes].iter().all(|part| generator.first_difference(0, part).is_none())
+}
+
+impl State {
+    /// Whether a file of unknown content may have this length.
+    fn has_unknown_file_of(&self, length: u64) -> bool {
+        self.operations.iter().any(|operation| match &operation.call {
+            Call::Complete { file, length: own, .. } => *own == length && self.unknown.contains(file),
+            _ => false,
+        })
+    }
 }
 
 impl Recorder {
@@ -40,7 +50,7 @@ impl Recorder {
 
         if let Some(content) = state.contents.values().find(|content| is(content, bytes)).cloned() {
             state.objects.insert(etag.into(), content);
-        } else if !state.unknown.is_empty() {
+        } else if state.has_unknown_file_of(bytes.len() as u64) {
             state.unknown_objects.insert(etag.into());
         }
     }
