@@ -12,7 +12,7 @@ under_stores:
     files: [{path: CHANGES.md, size: 1290000}, {path: RELEASENOTES.md, size: 640000}]
 
 parameters: {schedule: fifo, disk: {sync: {min: 2ms, max: 30ms}}}
-seed: 387976841
+seed: 31 # the first leader of the new cluster is deleted at once
 verdict: by_budget
 
 steps:

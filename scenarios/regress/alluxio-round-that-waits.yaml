@@ -12,7 +12,7 @@ under_stores:
     files: [{path: CHANGES.md, size: 1290000}, {path: RELEASENOTES.md, size: 640000}]
 
 workload: {clients: 0}
-seed: 1 # who of the masters leads
+seed: 3 # who of the masters leads
 
 steps:
   - wait: 84s

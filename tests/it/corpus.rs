@@ -99,7 +99,7 @@ fn a_merge_keeps_a_failure_whose_seed_passed_in_another_hunt() {
     let (dir, storm) = (tempfile::tempdir().expect("a folder"), short_storm("merged"));
     let [clean, planted] = ["clean", "planted"].map(|name| dir.path().join(name).to_string_lossy().into_owned());
     let hunt =
-        ["hunt", &storm, "--plant", "completed-early", "--until-failures", "1", "--seed-base", "0", "--jobs", "1"];
+        ["hunt", &storm, "--plant", "completed-early", "--until-failures", "1", "--seed-base", "1", "--jobs", "1"];
     assert_eq!(stormglass(&[&hunt[..], &["--failures", &planted]].concat()).status.code(), Some(10));
     // The same runs as a build without the bug would log them, in a hunt that was killed.
     let log = fs::read_to_string(format!("{planted}/hunt.jsonl")).expect("a log");

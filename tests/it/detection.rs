@@ -155,6 +155,9 @@ fn correct_code_passes_these_sequences_on_kubernetes() {
   - wait: 30s
   - delete_pod: leader
   - wait: 200s";
+    let the_service_check_begins_without_a_leader = "
+  - expect: {service: available, within: 120s}
+  - wait: 60s";
     let the_service_check_leaves_the_mount_point_empty = "
   - expect: {leader: present, within: 60s}
   - expect: {service: available, within: 60s}
@@ -163,6 +166,7 @@ fn correct_code_passes_these_sequences_on_kubernetes() {
     for steps in [
         a_load_goes_with_its_dataset,
         a_new_cluster_reads_what_a_pod_has_stored,
+        the_service_check_begins_without_a_leader,
         the_service_check_leaves_the_mount_point_empty,
     ] {
         fs::write(&path, fs::read_to_string("tests/it/detection/by-hand.yaml").unwrap() + steps).unwrap();
@@ -211,7 +215,9 @@ fn the_released_types_hold_a_whole_plan() {
 #[test]
 fn the_final_scan_waits_for_requests_that_tcp_still_sends() {
     let dir = tempfile::tempdir().unwrap();
-    let steps = "parameters: {client: {retry_budget: 5s}}
+    // The load ends within the partition, so nothing else delays the scan.
+    let steps = "workload: {operations: 30}
+parameters: {client: {retry_budget: 5s}}
 steps: [{wait: 5s}, {partition: {from: fuses, to: masters}}, {wait: 60s}]";
     let (plan, trace) = (plan(&dir, steps), dir.path().join("trace").display().to_string());
     assert_eq!(run(&[&plan, "--trace", &trace]).violations, []);
