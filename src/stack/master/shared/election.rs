@@ -114,7 +114,9 @@ impl Candidate {
             self.ballot.send_modify(|ballot| {
                 let leads = place == 0;
                 ballot.chosen += u64::from(leads && !ballot.leads);
-                (ballot.leads, ballot.leader) = (leads, first);
+                ballot.leads = leads;
+                // After a restart the first node can be that of this master's earlier session. Clients must not wait for that leader.
+                ballot.leader = first.filter(|address| leads || *address != self.address);
                 ballot.heard += 1;
             });
             // Each watches the one before it, so that an end wakes one master and not all.
