@@ -46,7 +46,7 @@ reasons! {
     NoReference = "no-reference", "the harness has no expected value to compare with";
     TooLarge = "too-large", "a search or a file exceeds the limit of its check";
     StepMissed = "step-missed", "a drawn fault hit nothing, or a drawn command failed";
-    ControllerBackoff = "controller-backoff", "a controller waits up to 1,000 s after repeated failures";
+    ControllerBackoff = "controller-backoff", "a controller waits up to 1,000 s after repeated failures, or 300 s for a pod that its watch has missed";
     RemountMissed = "remount-missed", "Fluid misses a master restart within a second of mounting";
     MountPointOccupied = "mount-point-occupied", "clients wrote below a mount point before Fluid remounted it";
     StoreChangedFirst = "store-changed-first", "an interrupted delete or rename changed only the under-store";

@@ -7,6 +7,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::Value;
 
+use super::unseen_pods::UnseenPods;
 use crate::base::{HostId, SimTime};
 use crate::cache::oracle::Reason;
 use crate::cache::oracle::deadlines::{REACTION, RECOVERY, RESPONSE, SHORT};
@@ -101,6 +102,7 @@ pub(super) struct Causes {
     removed: BTreeMap<String, Option<Cause>>,
     /// When the dataset and its runtime were last seen to stand.
     cache_stood: SimTime,
+    unseen: UnseenPods,
     revision: u64,
 }
 
@@ -199,11 +201,18 @@ impl Runner<'_, Simulated<'_>> {
         }
         let (now, causes) = (self.system.lab.now(), &mut self.system.auditor.causes);
         let mut removed = Vec::new();
+        // By owner: how many pods were created before its newest one.
+        let mut last_creations = BTreeMap::new();
         kubernetes.server.look(|store| {
             let since = std::mem::replace(&mut causes.revision, store.revision());
             let pods = (since != store.revision()).then(|| store.kinds().by_word("pods")).flatten();
             for event in pods.and_then(|pods| store.events_after(pods, since).ok()).into_iter().flatten() {
                 let uid = event.object.uid();
+                if let Some(owner) = owner_of(&event.object).filter(|_| !causes.created.contains_key(uid)) {
+                    causes.unseen.note_creation(owner);
+                    last_creations.insert(owner.to_owned(), causes.created.len());
+                }
+
                 let earlier = causes.created.len();
                 let new = Created { at: now, earlier, restarts: 0, starts: (now, now) };
                 causes.created.entry(uid.to_owned()).or_insert(new).follow_restarts(&event.object, now);
@@ -222,6 +231,16 @@ impl Runner<'_, Simulated<'_>> {
             if let Some(cause) = &cause {
                 self.faults.ledger.add(cause, Effect::PodRemoved(pod.key.name.clone()), now);
             }
+
+            let is_wanted = !matches!(by, Deleter::Owner | Deleter::GarbageCollector | Deleter::Fluid);
+            if let Some(owner) = owner_of(&pod).filter(|_| is_wanted)
+                && last_creations.get(owner).is_none_or(|earlier| *earlier < created)
+            {
+                let causes = &mut self.system.auditor.causes;
+                let since = causes.created[pod.uid()].at;
+                causes.unseen.note_removal(owner, since, now, kubernetes.plane_host.0, &self.faults.ledger);
+            }
+
             let explained = cause.is_some() || self.removed_by_rule(&pod, by, created);
             if !explained
                 && by == Deleter::Owner
@@ -441,6 +460,8 @@ impl Runner<'_, Simulated<'_>> {
     /// A back-off counts only if a fault was active when the controller failed, and only up to upstream's limit.
     pub(super) fn follow_backoffs(&mut self) {
         let now = self.now();
+        self.faults.ledger.entries.extend(self.system.auditor.causes.unseen.take_evident(now));
+
         for wait in self.system.auditor.logs.backoffs.take() {
             let plane = self.cluster.kubernetes.as_ref().map(|kubernetes| kubernetes.plane_host.0);
             let on_plane = |entry: &&Entry| matches!(entry.effect, Effect::Blocked { host, .. } if Some(host) == plane);
@@ -457,6 +478,11 @@ impl Runner<'_, Simulated<'_>> {
             });
         }
     }
+}
+
+/// The UID of a pod's owner.
+fn owner_of(pod: &Object) -> Option<&str> {
+    Some(&pod.meta.owner_references.as_ref()?.first()?.uid)
 }
 
 /// Whether an owner has all the pods that it wants in the `left` active ones that remain.

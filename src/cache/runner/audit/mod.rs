@@ -29,6 +29,7 @@ mod storage;
 mod stores;
 mod tails;
 mod tolerance;
+mod unseen_pods;
 mod unsynced;
 
 use std::collections::{BTreeMap, BTreeSet};

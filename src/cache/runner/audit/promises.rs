@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::storage::Place;
-use super::unsynced::was_interrupted;
+use super::unsynced::may_be_unacknowledged;
 use crate::base::SimTime;
 use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::oracle::{Call, Reason};
@@ -196,12 +196,11 @@ impl Runner<'_, Simulated<'_>> {
         });
         let Some((place, block)) = exposed else { return self.system.auditor.evidence.promises.push(None) };
 
-        // Another worker may have acknowledged the block, and lost it since.
         let recorder = self.system.workload.recorder();
         let worker = place.owner.clone();
-        if recorder
-            .look(|history| was_interrupted((&worker, place.host), file, lab.now(), &self.faults.ledger, history))
-        {
+        if recorder.look(|history| {
+            may_be_unacknowledged((&worker, place.host), block, lab.now(), &self.faults.ledger, history)
+        }) {
             return self.system.auditor.skip("S2", Reason::Blocked);
         }
         self.check_promise(false, "a written block", || {

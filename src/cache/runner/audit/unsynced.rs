@@ -23,9 +23,7 @@ impl Vanished<'_> {
     /// Enters each block whose acknowledged copy an earlier fault has destroyed, with that fault as its cause.
     pub fn blame_earlier_faults(&self, ledger: &mut FaultLedger, history: &[Operation]) {
         for block in &self.blocks {
-            let destroys =
-                |entry: &&Entry| matches!(&entry.effect, Effect::BlocksDestroyed(all) if all.contains(block));
-            let Some(earlier) = ledger.entries.iter().rfind(destroys) else { continue };
+            let Some(earlier) = destruction_of(*block, ledger) else { continue };
 
             if was_interrupted((self.worker, self.host), block.file(), self.at, ledger, history) {
                 let cause = earlier.cause.clone();
@@ -35,8 +33,25 @@ impl Vanished<'_> {
     }
 }
 
+/// The last fault that has destroyed a copy of this block.
+fn destruction_of(block: BlockId, ledger: &FaultLedger) -> Option<&Entry> {
+    ledger.entries.iter().rfind(|entry| matches!(&entry.effect, Effect::BlocksDestroyed(all) if all.contains(&block)))
+}
+
+/// Whether a fault explains that the only copy of an acknowledged block is an unsynced one on this worker.
+/// The client may have given that copy up, and another worker may have lost the acknowledged one since.
+pub(super) fn may_be_unacknowledged(
+    worker: (&str, HostId),
+    block: BlockId,
+    now: SimTime,
+    ledger: &FaultLedger,
+    history: &[Operation],
+) -> bool {
+    destruction_of(block, ledger).is_some() || was_interrupted(worker, block.file(), now, ledger, history)
+}
+
 /// Whether a fault stopped a worker or its disk while a client wrote this file.
-pub(super) fn was_interrupted(
+fn was_interrupted(
     (worker, host): (&str, HostId),
     file: InodeId,
     now: SimTime,
@@ -93,6 +108,16 @@ mod tests {
         let rotten = Effect::BlocksDestroyed([block(0)].into());
 
         assert_eq!(blamed(Layer::Process, "w", 1_500), [("bit_rot".to_owned(), rotten)]);
+    }
+
+    #[test]
+    fn a_destroyed_copy_excuses_no_other_unsynced_block() {
+        let mut ledger = FaultLedger::default();
+        ledger.add(&Cause::fault("bit_rot"), Effect::BlocksDestroyed([block(0)].into()), at(1_000));
+        let is_excused = |number| may_be_unacknowledged(("w", HostId(1)), block(number), at(2_000), &ledger, &[]);
+
+        assert!(is_excused(0));
+        assert!(!is_excused(1));
     }
 
     #[test]

@@ -1,0 +1,75 @@
+//! Pods that came and went while a fault had broken their controller's watch.
+//!
+//! A controller waits for the event of each pod that it has created. If no event comes, it goes on only after upstream's `ExpectationsTimeout`.
+
+use std::collections::BTreeMap;
+
+use crate::base::{HostId, SimTime};
+use crate::cache::oracle::deadlines::RESPONSE;
+use crate::cache::oracle::fault_ledger::{Effect, Entry, FaultLedger, before};
+use crate::kube::controllers::expectations::TIMEOUT;
+
+/// The wait that each owner may be in, by its UID.
+#[derive(Default)]
+pub(super) struct UnseenPods(BTreeMap<String, Entry>);
+
+impl UnseenPods {
+    /// An owner that creates a pod does not wait.
+    pub fn note_creation(&mut self, owner: &str) {
+        self.0.remove(owner);
+    }
+
+    /// Somebody else has removed a pod of this owner. The controllers run on the host `plane`.
+    pub fn note_removal(&mut self, owner: &str, created: SimTime, now: SimTime, plane: HostId, ledger: &FaultLedger) {
+        // A watch is back within an informer's longest pause after the fault.
+        let hides_the_pod = |entry: &&Entry| {
+            entry.from <= created && matches!(entry.effect, Effect::Blocked { host, .. } if host == plane)
+        };
+
+        if let Some(fault) = ledger.during(before(now, RESPONSE), now).find(hides_the_pod)
+            && now < created + TIMEOUT
+        {
+            let wait =
+                Entry { cause: fault.cause.clone(), effect: Effect::Backoff, from: now, until: created + TIMEOUT };
+            self.0.insert(owner.into(), wait);
+        }
+    }
+
+    /// The waits of the owners that have not replaced their pod in time.
+    pub fn take_evident(&mut self, now: SimTime) -> Vec<Entry> {
+        let evident = self.0.extract_if(.., |_, wait| now.since(wait.from) >= RESPONSE * 2);
+        evident.map(|(_, wait)| Entry { from: now.min(wait.until), ..wait }).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cache::oracle::fault_ledger::{Cause, Layer};
+    use crate::cache::oracle::testing::at;
+
+    /// A fault hits this host at 100 s. The controllers are on host 1.
+    fn after_removal(host: u32, created: u64, removed: u64) -> UnseenPods {
+        let mut ledger = FaultLedger::default();
+        let effect = Effect::Blocked { layer: Layer::Service, member: "any".into(), host: HostId(host) };
+        ledger.add(&Cause::fault("api_fails"), effect, at(100_000));
+
+        let mut pods = UnseenPods::default();
+        pods.note_removal("set", at(created), at(removed), HostId(1), &ledger);
+        pods
+    }
+
+    #[test]
+    fn only_a_pod_that_lived_within_a_broken_watch_excuses_a_wait() {
+        let ends = |mut pods: UnseenPods| Vec::from_iter(pods.take_evident(at(300_000)).iter().map(|wait| wait.until));
+        assert_eq!(ends(after_removal(1, 101_000, 104_000)), [at(401_000)]);
+
+        assert_eq!(ends(after_removal(2, 101_000, 104_000)), []);
+        assert_eq!(ends(after_removal(1, 99_000, 104_000)), []);
+        assert_eq!(ends(after_removal(1, 101_000, 140_000)), []);
+
+        let mut replaced = after_removal(1, 101_000, 104_000);
+        replaced.note_creation("set");
+        assert_eq!(ends(replaced), []);
+    }
+}
