@@ -428,9 +428,10 @@ pub(super) fn origin_of_restored<'a>(run: Run<'a>, restore: &Import, path: &str)
 pub(super) fn written_since<'a>(run: Run<'a>, restore: &Import, path: &str) -> impl Iterator<Item = &'a Operation> {
     let own_write = origin_of_restored(run, restore, path);
     let is_later = move |op: &&Operation| {
-        // The version may have been staged, and then came to its place by a rename.
+        // The version may have been staged, and then came to its place by a rename. A rename away from that place removes it.
         let is_own = own_write.is_some_and(|own| {
-            op.invoked <= own.invoked || matches!(&op.call, Call::Rename { from, .. } if from == own.call.path())
+            op.invoked <= own.invoked
+                || matches!(&op.call, Call::Rename { from, .. } if from == own.call.path() && from != path)
         });
         let writes = matches!(op.call, Call::Complete { .. }) && op.call.path() == path;
         op.invoked <= restore.at && !is_own && (writes || removes(op, path))

@@ -63,3 +63,19 @@ fn only_an_intent_carries_an_operation_into_a_restored_cluster() {
         assert_eq!(later.history.iter().map(|op| op.answer()).collect::<Vec<_>>(), vec![None; carried]);
     }
 }
+
+#[test]
+fn a_rename_after_the_backup_outdates_only_the_file_that_it_takes_away() {
+    // The file is written as `/f`, and renamed to `/g`. The backup has it at `path`.
+    let differs = |path: &str| {
+        let entries = vec![Imported { path: path.into(), dir: false, length: 5, completed: true, id: Some(FILE) }];
+        let kind = ImportKind::Restore { mounts: Vec::new(), entries };
+        let restore = Import { at: at(6_000), index: 1, path: "/".into(), kind };
+        let case = healthy().asked(|history| _ = history.rename("/f", "/g").span(2_000, 2_100).acked(3));
+
+        crate::cache::oracle::copies::written_since(Run::new(&case.record, &case.evidence), &restore, path).count() > 0
+    };
+
+    assert!(differs("/f"));
+    assert!(!differs("/g"));
+}
