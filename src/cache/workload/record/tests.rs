@@ -72,7 +72,9 @@ fn what_never_ends_stays_pending_and_what_ended_in_doubt_is_unknown() {
         let change = Change::Delete { path: "/f".into(), recursive: false };
         MasterRequest::Change { op: op(seq), change }
     };
-    (1..=3).for_each(|seq| audit.began(op(seq), &delete(seq)));
+    for seq in 1..=3 {
+        audit.began(op(seq), &delete(seq));
+    }
     let refused = Err(FsError::NotFound("/f".into()));
     audit.ended(op(2), &delete(2), 1, &Ok(MasterReply { index: 5, term: 1, result: refused }));
     audit.ended(op(3), &delete(3), 9, &Err(FsError::Unavailable("no master leads".into())));
