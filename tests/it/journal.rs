@@ -246,6 +246,56 @@ proptest! {
     }
 }
 
+/// The disk every 60 microseconds of a recovery from `state`.
+fn stops_of_recovery(bench: &Bench, state: &FileSystem) -> Vec<FileSystem> {
+    let world = &bench.lab.world;
+    bench.lab.disks.put_file_system(bench.disk, state.clone()).unwrap();
+    let recovery = async { drop(recover().await.unwrap()) };
+    let process = world.start(bench.host, "recovery", Box::pin(recovery)).unwrap();
+
+    let mut stops = Vec::new();
+    while world.running(process) {
+        world.run_until(world.world_now() + Duration::from_micros(60));
+        stops.push(bench.fs());
+    }
+
+    assert_eq!(world.panics(), []);
+    stops
+}
+
+#[test]
+fn a_power_loss_during_the_recovery_from_a_kill_loses_nothing() {
+    let ops = [entries(4), vec![Op::Snapshot(10), Op::Purge(4)], entries(3)].concat();
+    let stops = stops(ops);
+    let bench = Bench::new(1);
+
+    for (killed, progress) in &stops {
+        for recovering in stops_of_recovery(&bench, killed) {
+            for state in recovering.crash_states(24) {
+                let found = bench.recover_from(&state).unwrap();
+
+                assert!(found == progress.acked || progress.under_way.as_ref() == Some(&found), "{found:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_commit_after_a_kill_in_the_first_start_is_durable() {
+    let stops = stops(Vec::new());
+    let bench = Bench::new(1);
+
+    for (killed, _) in stops {
+        let progress = Shared::default();
+        bench.lab.disks.put_file_system(bench.disk, killed).unwrap();
+        bench.run(drive(entries(1), progress.clone()));
+
+        let mut state = bench.fs();
+        state.crash(&mut Oldest);
+        assert_eq!(bench.recover_from(&state).unwrap(), lock(&progress).acked);
+    }
+}
+
 fn entries(n: u64) -> Vec<Op> {
     (0..n).map(|_| Op::Append(vec![700])).collect()
 }

@@ -1,6 +1,6 @@
 //! Opening a journal: which segments count, what a crash may have left and is mended, what is refused.
 //!
-//! Rule: decide everything before anything is changed on disk; then cut, finish and remove; then sync. The last good frame
+//! Rule: decide everything before anything is changed on disk; then cut and remove; then sync; then seal. The last good frame
 //! is written again, with the bytes it has: after a failed sync Linux shows pages that it will never write, and a killed
 //! process leaves pages that were never synced. Either would be acknowledged now and be gone after a power loss.
 
@@ -58,13 +58,26 @@ pub(super) async fn make_dir(dir: &str) -> Result<(), JournalError> {
         missing.push(at);
         at = parent(at);
     }
+
+    // A killed process may have made the deepest directory that exists. It had synced the names above that one.
+    let above = parent_or_root(at);
+    match fs::sync_dir(above).await {
+        Err(error) if !missing.is_empty() && is_foreign(&error) => {}
+        synced => synced.map_err(JournalError::io(above, "sync the directory"))?,
+    }
+
     for path in missing.into_iter().rev() {
         fs::create_dir(path).await.map_err(JournalError::io(path, "create the directory"))?;
         fs::sync_dir(parent_or_root(path)).await.map_err(JournalError::io(path, "sync the directory above"))?;
     }
-    // Perhaps made by a process that was killed before it synced.
-    let above = parent_or_root(dir);
-    fs::sync_dir(above).await.map_err(JournalError::io(above, "sync the directory"))
+    Ok(())
+}
+
+/// Whether a sync has failed on a directory that no journal can use, such as the one above a container's volume.
+fn is_foreign(error: &io::Error) -> bool {
+    use io::ErrorKind::{InvalidInput, NotFound, PermissionDenied, ReadOnlyFilesystem, Unsupported};
+
+    matches!(error.kind(), NotFound | PermissionDenied | ReadOnlyFilesystem | InvalidInput | Unsupported)
 }
 
 fn parent(path: &str) -> &str {
@@ -251,12 +264,15 @@ async fn carry_out(dir: &str, config: JournalConfig, plan: Plan) -> Result<(Jour
     if !planted(Bug::TailTrusted) {
         append(&segment.file, &last.path, frame.start() as u64, &last.bytes[frame.start()..frame.body.end]).await?;
     }
+    remove(plan.unborn.into_iter().chain(plan.left_over), &mut recovered).await?;
+
+    // A seal says that the next segment is durable. A killed process may not have synced the name of that segment.
+    fs::sync_dir(dir).await.map_err(JournalError::io(dir, "sync the directory"))?;
     if let (Some((segment, before)), 1) = (chain.last(), last.frames.len()) {
         seal(segment, before, &last).await?;
     }
+
     shared.segments.extend(chain.into_iter().map(|(segment, loaded)| (loaded.number, segment)));
-    remove(plan.unborn.into_iter().chain(plan.left_over), &mut recovered).await?;
-    fs::sync_dir(dir).await.map_err(JournalError::io(dir, "sync the directory"))?;
     let start_len = last.frames[0].body.end as u64;
     let (number, len, batch) = (last.number, good_end(&last), frame.batch + 1);
     let active = Active { number, file: segment.file, path: last.path.clone(), len, start_len };
