@@ -29,9 +29,23 @@ pub struct DataDir {
     _lock: File,
 }
 
-/// Makes a directory that only its owner can enter.
+/// Makes a directory that only its owner can enter, and syncs the names on the way to it.
 pub fn create(dir: &Path) -> Result {
-    DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(Error::at(dir))
+    use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
+
+    DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(Error::at(dir))?;
+
+    // Also the names that were there: a killed process may have made them.
+    let whole = std::path::absolute(dir).map_err(Error::at(dir))?;
+    for above in whole.ancestors().skip(1) {
+        match File::open(above).and_then(|file| file.sync_all()) {
+            // This process may not read that directory, or its file system cannot sync one.
+            Err(error)
+                if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | InvalidInput | Unsupported) => {}
+            synced => synced.map_err(Error::at(above))?,
+        }
+    }
+    Ok(())
 }
 
 /// Whether it is a directory that is not empty.

@@ -224,6 +224,8 @@ impl Service {
 
     /// The object at `url` takes the place of a file that is not stored. The caller has locked the path.
     pub(super) async fn supersede(&self, term: &Term, file: InodeId, url: &str, found: &Dated) -> FsResult<()> {
+        self.make_durable(url).await?;
+
         let (ufs::UfsEntry { name, dir, length, fingerprint }, mtime_ms) = found.clone();
         let url = if dir { format!("{url}/") } else { url.to_owned() };
         let object = UfsEntry { name, dir, length, ufs: UfsRef { url, fingerprint }, mtime_ms };
@@ -235,6 +237,11 @@ impl Service {
         self.journal(term, Command::Part(part)).await?.result?;
         term.uploads.settled(file);
         Ok(())
+    }
+
+    /// Syncs the name of an object that the journal is about to rely on. Its upload may have been killed between the rename and the sync.
+    pub(super) async fn make_durable(&self, url: &str) -> FsResult<()> {
+        step(0, self.ufs.settle(url)).await
     }
 
     /// Renames a file that a local store has in place of a directory above `url`. Returns whether there was one.

@@ -145,6 +145,8 @@ impl Service {
     }
 
     async fn count_as_stored(&self, term: &Term, file: InodeId, url: &str, fingerprint: String) -> FsResult<bool> {
+        self.make_durable(url).await?;
+
         self.journal(term, Command::Persisted { file, url: url.into(), fingerprint }).await?.result?;
         term.uploads.settled(file);
         Ok(true)

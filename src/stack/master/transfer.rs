@@ -292,6 +292,17 @@ impl Service {
         match self.remove_those(top, true, objects, is_known).await {
             Err(UfsError::Changed(url)) => {
                 tracing::warn!(url, "stays in the under-store: it may be newer than the delete of its directory");
+
+                // A killed attempt may have removed known files without a sync. One file stands for all of its directory.
+                let by_directory: BTreeMap<_, _> =
+                    known.keys().map(|rest| (rest.rsplit_once('/').map(|(dir, _)| dir), rest)).collect();
+                for rest in by_directory.into_values() {
+                    match self.ufs.settle(&format!("{top}{rest}")).await {
+                        // Nothing was removed in a directory that the store refuses to change.
+                        Err(UfsError::Refused { .. }) => {}
+                        synced => synced?,
+                    }
+                }
                 Ok(())
             }
             removed => removed,
