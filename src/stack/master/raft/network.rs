@@ -4,6 +4,7 @@
 //! snapshot goes in chunks; one that was broken off goes on where it stopped. Nothing is retried here: openraft does.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Mutex;
@@ -26,7 +27,7 @@ use super::wire::{RaftReply, RaftRequest};
 use super::{NodeId, Peer};
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
-use crate::rt::time::Duration;
+use crate::rt::time::{Duration, sleep, timeout};
 use crate::rt::{Either, select2};
 use crate::stack::wire::rpc::{FRAME_MAX, RpcError};
 
@@ -38,6 +39,9 @@ const STALLS_MAX: u32 = 8;
 /// The shortest deadline for a follower to sync entries. openraft would give it one heartbeat interval, and send the same
 /// entries to a slower disk for ever.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The pause between the probes of a connection that waits for the answer to a part of a snapshot.
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Makes connections to the other masters, and keeps them.
 pub struct Network {
@@ -117,11 +121,32 @@ impl Connection {
         }
     }
 
+    /// Sends one part of a snapshot. Its deadline is long, since the follower may have much to write.
+    async fn send_part(&self, request: RaftRequest, within: Duration) -> Result<RaftReply, Failure> {
+        let answer = pin!(self.ask(request, RPCTypes::InstallSnapshot, within));
+        let probes = pin!(self.keep_probing(within));
+
+        match select2(answer, probes).await {
+            Either::Left(answer) => answer,
+            Either::Right(never) => match never {},
+        }
+    }
+
+    /// A host that has lost power resets its old connection only when more bytes arrive on it. The reset ends all calls on that connection.
+    async fn keep_probing(&self, within: Duration) -> Infallible {
+        loop {
+            sleep(PROBE_INTERVAL).await;
+
+            // A probe may queue behind a chunk on a slow link, so its own deadline must not close the connection early.
+            let _only_sent = timeout(PROBE_INTERVAL, self.line.call(RaftRequest::Status, within)).await;
+        }
+    }
+
     async fn send_snapshot(&self, vote: Vote, snapshot: Snapshot, option: &RPCOption) -> Result<Reply, Failure> {
         let Snapshot { meta, snapshot: data } = snapshot;
         let (length, crc) = (data.len() as u64, crc32c::crc32c(&data));
         let within = option.soft_ttl();
-        let ask = |request| self.ask(request, RPCTypes::InstallSnapshot, within);
+        let ask = |request| self.send_part(request, within);
         let mut reply = ask(RaftRequest::SnapshotBegin { vote, meta, length, crc }).await?;
         let mut furthest = 0;
         let mut stalls = 0;
