@@ -65,6 +65,23 @@ fn readers_of_one_block_share_one_fetch() {
 }
 
 #[test]
+fn a_chunk_that_is_sent_again_during_the_commit_finds_its_block_whole() {
+    let bench = Bench::new(1, 8 * BLOCK);
+
+    bench.client(|client| async move {
+        client.write(block(9), content(), 1000).await.unwrap();
+
+        let committer = client.clone();
+        let commit = spawn("commit", async move { committer.commit(block(9), 1000).await });
+        sleep(Duration::from_micros(1)).await;
+        let repeated = client.write(block(9), content(), 1000).await;
+
+        assert!(matches!(repeated, Err(FsError::AlreadyExists(_))), "{repeated:?}");
+        commit.await.unwrap().unwrap();
+    });
+}
+
+#[test]
 fn damage_is_repaired_from_the_under_store_or_is_an_error() {
     let rot = |bench: &Bench, id: BlockId| {
         let path = format!("/cache/blocks/{:016x}", id.0);

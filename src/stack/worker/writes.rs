@@ -67,6 +67,8 @@ impl Writes {
     async fn append(&self, block: BlockId, new: &mut Option<NewBlock>, offset: u64, data: &[u8]) -> FsResult<()> {
         let open = match new {
             Some(open) => open,
+            // This chunk was sent again, and has waited for the commit of its block.
+            None if self.store.length(block).is_some() => return Err(FsError::AlreadyExists(name(block))),
             None if offset != 0 => return Err(FsError::Unknown(name(block))),
             None => new.insert(self.store.create(block, data.len() as u64).await.map_err(|e| failed(block, e))?),
         };
@@ -174,7 +176,9 @@ fn name(block: BlockId) -> String {
 fn failed(block: BlockId, error: StoreError) -> FsError {
     match error {
         StoreError::NoPlace(NoPlace::Full) => FsError::NoSpace(name(block)),
-        StoreError::NoPlace(NoPlace::Exists) => FsError::Busy(name(block)),
+        StoreError::NoPlace(NoPlace::Exists) => {
+            FsError::Unavailable(format!("an earlier write of {} has not ended", name(block)))
+        }
         StoreError::Gone => FsError::Unknown(name(block)),
         StoreError::Disk(error) if error.kind() == std::io::ErrorKind::StorageFull => FsError::NoSpace(name(block)),
         StoreError::Disk(error) if error.kind() == std::io::ErrorKind::TimedOut => {
