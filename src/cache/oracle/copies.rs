@@ -190,11 +190,31 @@ impl<'a> Files<'a> {
         });
         let written =
             self.writes.get(&file).and_then(|writes| writes.first()).map_or(SimTime::ZERO, |write| write.invoked);
+        if !restored && !self.is_just_rolled_back(file, now) {
+            return false;
+        }
+
         let earlier =
             |audit: &&Audit| audit.incarnation < now.incarnation && audit.at > written && !audit.holders.is_empty();
         let same = |then: &Copies| then.path == copies.path && then.object == copies.object.map(|_| true);
-        restored
-            && self.run.evidence.audits.iter().filter(earlier).any(|audit| !audit.files.get(&file).is_some_and(same))
+        let audits = self.run.evidence.audits.iter().filter(earlier);
+        let was_same: Vec<bool> = audits.map(|audit| audit.files.get(&file).is_some_and(same)).collect();
+
+        // What led up to the restored state is no change of that state.
+        let reached = was_same.iter().position(|is_same| *is_same).unwrap_or(0);
+        was_same[reached..].contains(&false)
+    }
+
+    /// Whether the audit is that of a rollback to a snapshot with this file.
+    ///
+    /// That audit reads only the committed entries. The import has the journal's tail too, which may replace the file.
+    fn is_just_rolled_back(&self, file: InodeId, now: &Audit) -> bool {
+        let Some(write) = self.write(file, now.at) else { return false };
+
+        self.run.ledger().entries[..now.entries].iter().any(|entry| {
+            let Effect::RolledBack(snapshot) = entry.effect else { return false };
+            write.invoked <= snapshot && now.at <= entry.from + SHORT
+        })
     }
 
     /// Counts the acknowledged files of one incarnation at its last audit. Those acknowledged later went unchecked.
@@ -409,7 +429,7 @@ fn is_rewritten(run: Run<'_>, path: &str, from: SimTime, until: SimTime) -> bool
 }
 
 /// The file that a restore brings back at `path`.
-fn restored_file(restore: &Import, path: &str) -> Option<InodeId> {
+pub(super) fn restored_file(restore: &Import, path: &str) -> Option<InodeId> {
     let ImportKind::Restore { entries, .. } = &restore.kind else { return None };
     entries.iter().find(|entry| entry.path == path && !entry.dir)?.id
 }
@@ -434,7 +454,10 @@ pub(super) fn written_since<'a>(run: Run<'a>, restore: &Import, path: &str) -> i
                 || matches!(&op.call, Call::Rename { from, .. } if from == own.call.path() && from != path)
         });
         let writes = matches!(op.call, Call::Complete { .. }) && op.call.path() == path;
-        op.invoked <= restore.at && !is_own && (writes || removes(op, path))
+        // An earlier attempt of a refused operation may have reached the store.
+        let may_have_effect = op.acked_change() || op.answer().is_none() || op.attempts > 1;
+
+        op.invoked <= restore.at && !is_own && may_have_effect && (writes || removes(op, path))
     };
     let candidates = if restored_file(restore, path).is_some() { &run.record.history[..] } else { &[] };
     candidates.iter().filter(is_later)

@@ -141,7 +141,10 @@ impl<'a> Store<'a> {
                     let is_older = self.run.lives.last().is_some_and(|life| life >= at);
                     let inherited = if is_older { Some(&**path) } else { original.and_then(|it| it.inherited) };
                     let theirs = theirs.contains(&content);
-                    let stray = original.map_or_else(|| self.is_stray(path, *at), |original| original.stray);
+                    let stray = match original {
+                        Some(original) => original.stray,
+                        None => self.is_stray(path, *at) || self.has_outlived_a_restore(path, *at),
+                    };
                     let moved_unseen = original.is_some_and(|original| self.was_hidden(original, *at));
                     let object = Object { path, content, since: *at, born, inherited, theirs, stray, moved_unseen };
                     self.objects.insert(path, object)

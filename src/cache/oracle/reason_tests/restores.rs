@@ -68,14 +68,71 @@ fn only_an_intent_carries_an_operation_into_a_restored_cluster() {
 fn a_rename_after_the_backup_outdates_only_the_file_that_it_takes_away() {
     // The file is written as `/f`, and renamed to `/g`. The backup has it at `path`.
     let differs = |path: &str| {
-        let entries = vec![Imported { path: path.into(), dir: false, length: 5, completed: true, id: Some(FILE) }];
-        let kind = ImportKind::Restore { mounts: Vec::new(), entries };
-        let restore = Import { at: at(6_000), index: 1, path: "/".into(), kind };
         let case = healthy().asked(|history| _ = history.rename("/f", "/g").span(2_000, 2_100).acked(3));
 
-        crate::cache::oracle::copies::written_since(Run::new(&case.record, &case.evidence), &restore, path).count() > 0
+        copies::written_since(Run::new(&case.record, &case.evidence), &restore_of(path), path).count() > 0
     };
 
     assert!(differs("/f"));
     assert!(!differs("/g"));
+}
+
+#[test]
+fn a_refused_rename_outdates_a_restored_file_only_if_it_was_retried() {
+    let is_outdated_after = |attempts| {
+        let mut history = History::default();
+        let refusal = Answer::Refused(Refusal::AlreadyExists);
+        history.rename("/f", "/g").span(2_000, 2_100).acked_with(3, refusal).attempts(attempts);
+
+        let mut case = healthy();
+        case.record.history.extend(history.ops);
+
+        copies::written_since(Run::new(&case.record, &case.evidence), &restore_of("/f"), "/f").count() > 0
+    };
+
+    assert!(!is_outdated_after(1));
+    assert!(is_outdated_after(2));
+}
+
+#[test]
+fn a_rollback_excuses_a_replaced_object_even_if_the_import_lacks_its_file() {
+    let judge = |snapshot, was_replaced: bool| {
+        let mut case = healthy().copies(|copies| copies.object = Some(false));
+        case.evidence.audits[0].files.get_mut(&FILE).unwrap().object = Some(true);
+        case.evidence.audits[1].incarnation = 1;
+
+        if was_replaced {
+            let without_file = Audit { at: at(8_000), files: [].into(), ..case.evidence.audits[0].clone() };
+            case.evidence.audits.insert(1, without_file);
+        }
+
+        let case = case.fault(9_000, Effect::RolledBack(at(snapshot)));
+        let tally = copies::tally(Run::new(&case.record, &case.evidence));
+        (tally.violations.len(), tally.skipped.keys().copied().collect::<Vec<_>>())
+    };
+
+    assert_eq!(judge(2_000, true), (0, vec![Reason::OlderState]));
+    assert_eq!(judge(2_000, false), (1, vec![]));
+    // A snapshot from before the write cannot bring the file back.
+    assert_eq!(judge(10, true), (1, vec![]));
+}
+
+#[test]
+fn an_upload_before_the_backup_excuses_no_missing_object() {
+    let mut case = healthy().copies(|copies| copies.object = Some(true));
+    case.evidence.imports = Some(vec![Import { at: at(9_500), ..restore_of("/f") }]);
+    case.evidence.audits.push(Audit { at: at(20_000), incarnation: 1, ..case.evidence.audits[1].clone() });
+
+    let case = case.copies(|copies| copies.object = Some(false));
+    let tally = copies::tally(Run::new(&case.record, &case.evidence));
+
+    assert_eq!(Vec::from_iter(tally.violations.iter().map(Violation::name)), ["LostAckedBytes"]);
+}
+
+/// A restore at 6 s that brings `FILE` back at `path`.
+fn restore_of(path: &str) -> Import {
+    let entries = vec![Imported { path: path.into(), dir: false, length: 5, completed: true, id: Some(FILE) }];
+    let kind = ImportKind::Restore { mounts: Vec::new(), entries };
+
+    Import { at: at(6_000), index: 1, path: "/".into(), kind }
 }

@@ -1,12 +1,14 @@
 //! The rules of S17 for conflicts: an upload from a restored journal spares a newer object, and a conflict copy has a cause.
 
-use super::{Object, Store, may_hold};
+use std::collections::BTreeSet;
+
+use super::{Object, Store, may_hold, writes};
 use crate::base::SimTime;
-use crate::cache::oracle::copies::{origin_of_restored, store_differs, written_since};
+use crate::cache::oracle::copies::{origin_of_restored, removes, restored_file, store_differs, written_since};
 use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::oracle::evidence::{Import, ImportKind};
 use crate::cache::oracle::model::within;
-use crate::cache::oracle::{Call, Operation, Reason, Violation};
+use crate::cache::oracle::{Call, Operation, Outcome, Reason, Violation};
 use crate::stack::master::CONFLICT_MARK;
 use crate::stack::wire::master::is_staged;
 
@@ -16,7 +18,25 @@ pub(super) fn conflict_of(path: &str) -> Option<&str> {
     (tag.len() == 8 && tag.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(original)
 }
 
-impl Store<'_> {
+/// Where the operation moves `path`, if it renames that file or a directory above it.
+fn new_name(op: &Operation, path: &str) -> Option<String> {
+    match &op.call {
+        Call::Rename { from, to } if within(path, from) => Some(format!("{to}{}", &path[from.len()..])),
+        _ => None,
+    }
+}
+
+/// Whether an acknowledged change took effect after another one. If they overlap, the journal decides.
+fn follows(op: &Operation, other: &Operation) -> bool {
+    let index = |op: &Operation| match op.outcome {
+        Outcome::Acked { index, .. } => Some(index),
+        _ => None,
+    };
+
+    Some(op.invoked) >= other.returned() || op.returned() >= Some(other.invoked) && index(op) > index(other)
+}
+
+impl<'a> Store<'a> {
     /// Whether a conflict copy beside `path` has this content.
     pub(super) fn has_conflict_copy(&self, path: &str, content: u64) -> bool {
         let mut beside = self.objects.range(path..).take_while(|(other, _)| other.starts_with(path));
@@ -48,11 +68,14 @@ impl Store<'_> {
     pub(super) fn judge_replacement(&mut self, path: &str, old: Object<'_>, at: SimTime) {
         let Some(restore) = self.last_restore(at).filter(|restore| old.since <= restore.at) else { return };
         // Without it, no write is known to be later than the restored file.
-        if origin_of_restored(self.run, restore, path).is_none() {
+        let Some(origin) = origin_of_restored(self.run, restore, path) else {
             return self.tally.skip(Reason::NoReference);
-        }
+        };
 
-        let is_close = |op: &&Operation| self.closed(op) == Some(path);
+        // A file replaces all that was closed at `path` before it came there, even if it was written earlier.
+        let arrival = self.arrival(origin, path, restore.at);
+        let is_close =
+            |op: &&Operation| self.closed(op) == Some(path) && arrival.is_none_or(|rename| follows(op, rename));
         let later_closes: Vec<&Operation> = written_since(self.run, restore, path).filter(is_close).collect();
         // The object is then no newer than the restored file.
         if later_closes.is_empty() {
@@ -83,11 +106,42 @@ impl Store<'_> {
         self.tally.check(lost);
     }
 
+    /// The last rename before `until` that moved the file of the operation `origin` to `path`.
+    fn arrival(&self, origin: &Operation, path: &str, until: SimTime) -> Option<&'a Operation> {
+        // After a rename without an answer, the file has either name.
+        let mut names = BTreeSet::from([origin.call.path().to_owned()]);
+        let mut arrival = None;
+
+        for op in self.removals.iter().filter(|op| (origin.invoked..=until).contains(&op.invoked)) {
+            let moved: Vec<String> = names.iter().filter_map(|name| new_name(op, name)).collect();
+
+            if op.acked_change() {
+                names.retain(|name| !removes(op, name));
+                if moved.iter().any(|name| name == path) {
+                    arrival = Some(*op);
+                }
+            }
+            names.extend(moved);
+        }
+        arrival
+    }
+
     /// Whether the cluster of this time has never seen an earlier cluster's object, because a client took its name before the mount.
     pub(super) fn was_hidden(&self, object: Object<'_>, at: SimTime) -> bool {
         let Some(begun) = self.run.lives.iter().copied().rfind(|life| *life <= at) else { return false };
         // A hidden object moves with its directory.
         if object.since > begun { object.moved_unseen } else { self.is_hidden(object.path, begun) }
+    }
+
+    /// Whether an object that arrives `at` is the delayed upload of a file that the last restore has taken away.
+    pub(super) fn has_outlived_a_restore(&self, path: &str, at: SimTime) -> bool {
+        let Some(restore) = self.last_restore(at) else { return false };
+        if restored_file(restore, path).is_some() || !self.may_be_delayed(restore.at) || !self.may_be_delayed(at) {
+            return false;
+        }
+
+        let last_write = self.run.history.iter().rfind(|op| op.invoked <= at && may_hold(op) && writes(op, path));
+        last_write.is_some_and(|op| op.invoked <= restore.at)
     }
 
     fn last_restore(&self, at: SimTime) -> Option<&Import> {

@@ -332,6 +332,45 @@ fn an_upload_after_a_restore_keeps_a_newer_object() {
 }
 
 #[test]
+fn a_restored_file_may_replace_the_object_that_it_was_renamed_over() {
+    // File 1 is written first, as `/m/g`. The restore brings it back as `/m/f`, which file 2 had from 30 ms on.
+    let renamed = |from, until, index| {
+        let mut case = restored_after_a_later_version(&["/m/f"]);
+        case.history = History::default();
+        case.history.complete("/m/g", 1, 5).span(10, 20).acked(1);
+        case.history.complete("/m/f", 2, 5).span(30, 40).acked(3);
+        case.history.rename("/m/g", "/m/f").span(from, until).acked(index);
+
+        case.put(110, "/m/f", 1)
+    };
+
+    expect([
+        (renamed(60, 70, 4), ""),
+        (renamed(21, 70, 4), ""),
+        (renamed(21, 23, 2), "NewerObjectOverwritten"),
+        (renamed(21, 70, 2), "NewerObjectOverwritten"),
+    ]);
+}
+
+#[test]
+fn a_delayed_upload_may_land_after_the_restore_that_took_its_file() {
+    let created_at = |ms| {
+        let mut case = store(&[]);
+        case.history.create("/m/f").span(ms, ms + 1).acked(1);
+
+        let restore = ImportKind::Restore { mounts: vec![("/m".into(), false)], entries: Vec::new() };
+        case.import(100, restore).put(110, "/m/f", 1)
+    };
+
+    expect([
+        (created_at(80).fault(90, Layer::Network), "Blocked"),
+        (created_at(80), "ObjectLeftBehind"),
+        (created_at(80).fault(105, Layer::Network), "ObjectLeftBehind"),
+        (created_at(102).fault(90, Layer::Network), "ObjectLeftBehind"),
+    ]);
+}
+
+#[test]
 fn a_conflict_copy_needs_a_cause() {
     let written = |asked: &mut History| _ = asked.create("/m/f").span(20, 21).acked(1);
     // The second of three clusters gets a file before its mount.
