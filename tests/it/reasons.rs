@@ -91,6 +91,15 @@ fn a_dead_mount_does_not_excuse_a_pod_that_never_goes() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn the_mount_of_a_dead_twin_is_cleared_only_after_a_storm() {
+    let name = "jindo-fuse-covered-by-a-dead-twin";
+    assert!(run(name, &[]).coverage.hazards().contains(&Reason::DeadFuseMount));
+
+    let plain = edited(&format!("regress/{name}"), "dead-twin", &[("verdict: by_budget\n", "")]);
+    assert_finds(&run(&plain, &[]), "is not connected");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn a_dead_staging_mount_does_not_excuse_a_wrong_read_after_it() {
     let reads = ("{clients: 0}", "{clients: 1, programs: [reads], think_time: {min: 2s, max: 6s}}");
     let rots = ("uncordon node-b\n", "uncordon node-b\n  - wait: 30s\n  - bit_rot: workers\n  - wait: 30s\n");

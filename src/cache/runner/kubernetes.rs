@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::fluid::NODES_WITHIN;
 use super::{End, Runner, Simulated};
 use crate::cache::deployment::kubernetes::Kubernetes;
+use crate::cache::oracle::Reason;
 use crate::cache::scenario::target::Role;
 use crate::kube::fluid::profile::FuseNodes;
 use crate::kube::store::Object;
@@ -42,6 +43,24 @@ impl Runner<'_, Simulated<'_>> {
     /// Whether the dataset or its runtime is being taken down, or gone: masters that go with it are no outage.
     pub(super) fn going_down(&self) -> bool {
         self.scenario.spec.kubernetes.as_ref().is_some_and(|spec| spec.by_hand) && self.cache_goes()
+    }
+
+    /// After a storm, unmounts what surplus FUSE pods have left, as an operator would. Their removal needs a fault as its cause.
+    pub(super) fn unmount_dead_twins(&mut self) {
+        let Some(kubernetes) = self.cluster.kubernetes.as_ref().filter(|_| self.system.recovery.is_calm) else {
+            return;
+        };
+
+        for node in &kubernetes.nodes {
+            let Some(target) = node.machine.covered_by_dead_twin() else { continue };
+            node.machine.clear_dead_fuses(&target);
+
+            let name = &node.machine.id.node;
+            self.outcome
+                .notes
+                .push(format!("a surplus FUSE pod had left a dead mount at {target} on {name}, so it was unmounted"));
+            self.system.auditor.skip("L3", Reason::DeadFuseMount);
+        }
     }
 
     /// Whether Fluid starts a FUSE pod only where a pod mounts the dataset.

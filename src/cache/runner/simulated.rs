@@ -336,6 +336,7 @@ impl Runner<'_, Simulated<'_>> {
             self.system.told = now;
             self.follow_leaderless();
             self.follow_obstacles();
+            self.unmount_dead_twins();
             let load = Load {
                 acked: self.system.workload.recorder().acked(),
                 open: self.system.workload.open(),

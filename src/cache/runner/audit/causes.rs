@@ -7,7 +7,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::Value;
 
-use super::unseen_pods::UnseenPods;
+use super::unseen_pods::{UnseenPods, expecting_owner};
 use crate::base::{HostId, SimTime};
 use crate::cache::oracle::Reason;
 use crate::cache::oracle::deadlines::{REACTION, RECOVERY, RESPONSE, SHORT};
@@ -208,7 +208,7 @@ impl Runner<'_, Simulated<'_>> {
             let pods = (since != store.revision()).then(|| store.kinds().by_word("pods")).flatten();
             for event in pods.and_then(|pods| store.events_after(pods, since).ok()).into_iter().flatten() {
                 let uid = event.object.uid();
-                if let Some(owner) = owner_of(&event.object).filter(|_| !causes.created.contains_key(uid)) {
+                if let Some(owner) = expecting_owner(&event.object.meta).filter(|_| !causes.created.contains_key(uid)) {
                     causes.unseen.note_creation(owner);
                     last_creations.insert(owner.to_owned(), causes.created.len());
                 }
@@ -233,7 +233,7 @@ impl Runner<'_, Simulated<'_>> {
             }
 
             let is_wanted = !matches!(by, Deleter::Owner | Deleter::GarbageCollector | Deleter::Fluid);
-            if let Some(owner) = owner_of(&pod).filter(|_| is_wanted)
+            if let Some(owner) = expecting_owner(&pod.meta).filter(|_| is_wanted)
                 && last_creations.get(owner).is_none_or(|earlier| *earlier < created)
             {
                 let causes = &mut self.system.auditor.causes;
@@ -478,11 +478,6 @@ impl Runner<'_, Simulated<'_>> {
             });
         }
     }
-}
-
-/// The UID of a pod's owner.
-fn owner_of(pod: &Object) -> Option<&str> {
-    Some(&pod.meta.owner_references.as_ref()?.first()?.uid)
 }
 
 /// Whether an owner has all the pods that it wants in the `left` active ones that remain.

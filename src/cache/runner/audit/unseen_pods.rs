@@ -4,10 +4,22 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+
 use crate::base::{HostId, SimTime};
 use crate::cache::oracle::deadlines::RESPONSE;
 use crate::cache::oracle::fault_ledger::{Effect, Entry, FaultLedger, before};
 use crate::kube::controllers::expectations::TIMEOUT;
+use crate::kube::controllers::meta::controller_of;
+
+/// The kinds whose controllers keep expectations. A StatefulSet needs none, since its pods have fixed names.
+const EXPECTING: [&str; 3] = ["DaemonSet", "Job", "ReplicaSet"];
+
+/// The UID of a pod's owner, if its controller waits for the pod's event.
+pub(super) fn expecting_owner(pod: &ObjectMeta) -> Option<&str> {
+    let owner = controller_of(pod)?;
+    EXPECTING.contains(&owner.kind.as_str()).then_some(owner.uid.as_str())
+}
 
 /// The wait that each owner may be in, by its UID.
 #[derive(Default)]
@@ -44,6 +56,8 @@ impl UnseenPods {
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+
     use super::*;
     use crate::cache::oracle::fault_ledger::{Cause, Layer};
     use crate::cache::oracle::testing::at;
@@ -57,6 +71,18 @@ mod tests {
         let mut pods = UnseenPods::default();
         pods.note_removal("set", at(created), at(removed), HostId(1), &ledger);
         pods
+    }
+
+    #[test]
+    fn only_a_controller_with_expectations_may_wait() {
+        let pod_of = |kind: &str, controller| {
+            let owner = OwnerReference { kind: kind.into(), uid: "set".into(), controller, ..Default::default() };
+            ObjectMeta { owner_references: Some(vec![owner]), ..Default::default() }
+        };
+
+        assert_eq!(expecting_owner(&pod_of("ReplicaSet", Some(true))), Some("set"));
+        assert_eq!(expecting_owner(&pod_of("ReplicaSet", None)), None);
+        assert_eq!(expecting_owner(&pod_of("StatefulSet", Some(true))), None);
     }
 
     #[test]

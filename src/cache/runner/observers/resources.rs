@@ -45,9 +45,16 @@ fn count(kubernetes: &Kubernetes) -> Counts {
     counts
 }
 
-/// Whether it is a pod that somebody made by hand and nobody has deleted: it is theirs to keep.
+/// Whether somebody made it by hand and nobody has deleted it or its owner: it is theirs to keep.
 fn is_of_a_user(kind: &Kind, object: &Object) -> bool {
-    kind.kind == "Pod" && object.meta.owner_references.is_none() && !object.is_deleting()
+    let may_stay = match kind.kind.as_ref() {
+        "Pod" | "PodDisruptionBudget" => true,
+        // Fluid adds a finalizer once it has found the dataset. The operation must then go with that dataset.
+        "DataLoad" | "DataBackup" => object.meta.finalizers.as_ref().is_none_or(Vec::is_empty),
+        _ => false,
+    };
+
+    may_stay && object.meta.owner_references.is_none() && !object.is_deleting()
 }
 
 impl Resources {

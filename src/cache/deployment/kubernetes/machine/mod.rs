@@ -47,6 +47,8 @@ pub struct Own {
     doors: BTreeMap<u64, FuseDoor>,
     /// The containers whose fuse another server has unmounted.
     displaced: BTreeSet<String>,
+    /// The containers that have unmounted another server's fuse in place of their own, each with the path.
+    displacers: BTreeMap<String, String>,
     /// Containers that are forgotten.
     past: Vec<Lived>,
 }
@@ -202,7 +204,23 @@ impl Machine {
             && other != server
         {
             state.own.displaced.insert(other);
+            state.own.displacers.insert(server.into(), target.into());
         }
+    }
+
+    /// A path whose topmost mount is dead, because its server has unmounted another server's mount in its place.
+    pub(crate) fn covered_by_dead_twin(&self) -> Option<String> {
+        let state = self.base.state();
+
+        for (displacer, target) in &state.own.displacers {
+            if let Some(top) = state.table.at(target).last()
+                && matches!(&top.place.fs, FileSystem::Fuse { server, .. } if server == displacer)
+                && !state.table.answers(&top.place.fs)
+            {
+                return Some(target.clone());
+            }
+        }
+        None
     }
 
     /// Whether the container of this pod that ended last did so in good order, after another fuse server had unmounted it.
