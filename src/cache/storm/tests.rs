@@ -261,3 +261,20 @@ fn storms_combine_write_types_and_wait_only_for_events_of_their_own_cache() {
         assert!(plans.contains("moment:") && !plans.contains("jindo") && !plans.contains("globalmount"));
     }
 }
+
+#[test]
+fn no_flaky_api_comes_before_steps_that_expect_something() {
+    let is_disturbed = |own_step: &str| {
+        let scenario = storm("goosefs-storm-on-kubernetes", &format!("{KUBERNETES}\nsteps:\n  - {own_step}\n"));
+        let settings = scenario.spec.storm.as_ref().unwrap();
+
+        (0..12).any(|seed| {
+            let steps = timing::steps(settings, &scenario, false, Seed(seed), &[]);
+            let mut earlier = steps.iter().take_while(|step| **step != scenario.spec.steps[0]);
+            earlier.any(|step| matches!(step, Step::Fault(fault) if fault.name() == "api_fails"))
+        })
+    };
+
+    assert!(is_disturbed("run: kubectl get pods"));
+    assert!(!is_disturbed("expect: {leader: present, within: 40s}"));
+}

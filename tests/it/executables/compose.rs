@@ -137,6 +137,23 @@ secrets: {key: {file: key}}
 }
 
 #[test]
+fn a_password_in_a_command_stays_out_of_the_trace() {
+    let compose = "
+services:
+  db:
+    image: box
+    command: ['sleep 4; echo ERROR in --requirepass hunter-e >&2; exit 1']
+";
+    let place = project("", compose);
+
+    let report = place.exits(15, "run s.yaml --trace trace");
+    let trace = place.read("trace");
+
+    assert_has(&trace, &["ERROR in --requirepass ${"]);
+    assert!(!trace.contains("hunter") && !report.contains("hunter"));
+}
+
+#[test]
 fn new_writes_a_scenario_that_runs_once_it_has_its_images() {
     let place = project("", "services:\n  db:\n    image: box:2\n    command: [sleep 999]\n    ports: ['80']");
     assert_has(&place.exits(2, "run compose.yaml"), &["new --from compose.yaml"]);
