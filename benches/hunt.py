@@ -24,7 +24,7 @@ from pathlib import Path
 
 CAP = 300
 TRIALS = int(os.environ.get("TRIALS", 3))
-# The slowest to find of those that storms find; see scenarios/planted/README.md.
+# Of the bugs in scenarios/planted/README.md, those that the storms of cefd1c3 are slow to find.
 BUGS = """finished-pod-keeps-disk files-renumbered half-install-taken-for-whole deposed-writer append-repeated late-pin
 kubelet-forgets-containers installed-unsaved unsynced-block snapshot-ahead retry-as-new block-name-unsynced block-names-trusted
 vote-not-durable unverified-block election-node-stays""".split()
