@@ -322,8 +322,25 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     if (occupied.is_some() || has_old_model) && run.lives.iter().any(|life| *life <= until) {
         return Some(Reason::OlderState);
     }
+
+    let below: Vec<String> = own.iter().flat_map(|op| files_named_below(op)).collect();
     own.iter()
         .map(|op| op.call.path())
-        .chain(occupied.map(String::as_str))
+        .chain(occupied.into_iter().chain(&below).map(String::as_str))
         .find_map(|path| store_differs(run, path, until))
+}
+
+/// The rename of a directory can fail on one of its files. The error has that file's URL, which ends as its path does.
+fn files_named_below(op: &Operation) -> Vec<String> {
+    let (Call::Rename { from, .. }, Outcome::Unknown { error, .. }) = (&op.call, &op.outcome) else {
+        return Vec::new();
+    };
+    let Some(url) = error.split(' ').find(|word| word.contains("://")) else { return Vec::new() };
+
+    let parts: Vec<&str> = url.split('/').collect();
+    let directory = from.rsplit('/').next().unwrap_or_default();
+
+    // The directory's name may come more than once in the URL.
+    let starts = (1..parts.len()).filter(|start| parts[start - 1] == directory);
+    starts.map(|start| format!("{from}/{}", parts[start..].join("/"))).collect()
 }

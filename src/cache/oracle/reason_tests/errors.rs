@@ -176,3 +176,34 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
         Verdict::Pass,
     );
 }
+
+#[test]
+fn the_rename_of_a_restored_directory_may_fail_only_on_an_outdated_file() {
+    // `/d/f` is deleted after the snapshot, and `/d/g` is not.
+    let violations_without = |url: &str| {
+        let outcome =
+            Outcome::Unknown { returned: at(200_001), error: format!("{url} does not exist"), documented: true };
+        let mut history = History::default();
+        history.delete("/d/f").span(2_000, 2_100).acked(3);
+        history.rename("/d", "/e").span(200_000, 200_001).outcome(outcome);
+
+        let error = ClientError {
+            client: 1,
+            is_neighbour: false,
+            program: "mix",
+            errno: Errno::ENOENT,
+            from: at(200_000),
+            until: at(200_001),
+            idle: Duration::ZERO,
+        };
+        let mut case = healthy().fault(9_000, Effect::RolledBack(at(1_000)));
+        case.record.history = history.ops;
+        case.evidence.client_errors = Some(ClientErrors { all: vec![error], ..ClientErrors::default() });
+
+        tally(Run::new(&case.record, &case.evidence)).violations.len()
+    };
+
+    assert_eq!(violations_without("s3://bucket/d/f"), 0);
+    assert_eq!(violations_without("s3://d/d/f"), 0);
+    assert_eq!(violations_without("s3://bucket/d/g"), 1);
+}
