@@ -13,8 +13,9 @@ use super::timers::abandoned_write_lifetime;
 use super::{Runner, Simulated};
 use crate::base::SimTime;
 use crate::cache::oracle::cluster::BACK_OFF_MAX;
-use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST, STATUS_LAG};
+use crate::cache::oracle::deadlines::{FLUID_ROUND, REACTION, RESPONSE, REST, STATUS_LAG};
 use crate::cache::scenario::Role;
+use crate::kube::fluid::api::CALCULATING;
 use crate::kube::store::Object;
 
 /// When each kind of obstacle was last seen, or will end.
@@ -30,10 +31,20 @@ pub(super) struct Obstacles {
     surplus_worker: SimTime,
     /// A worker kept room for a block whose writer a fault had stopped.
     abandoned_write: SimTime,
+    /// Fluid may not have noticed yet that a fault has failed its count of a dataset's files.
+    failed_count: SimTime,
     /// A pod or a workload took the time that its own spec asks for.
     slow_by_spec: SimTime,
     /// The end of each back-off of a kubelet, by the pod's UID and the container's restarts.
     back_offs: BTreeMap<(String, u64), SimTime>,
+}
+
+impl Obstacles {
+    /// A dataset is still uncounted. Fluid repeats a failed count in its next round, and reads the result in the round after that.
+    fn note_uncounted(&mut self, healed: SimTime, now: SimTime) {
+        let countable_since = healed.max(self.no_leader).max(self.retransmission);
+        self.failed_count = now.min(countable_since + FLUID_ROUND);
+    }
 }
 
 impl Runner<'_, Simulated<'_>> {
@@ -78,6 +89,13 @@ impl Runner<'_, Simulated<'_>> {
             seen.abandoned_write = now;
         }
 
+        let is_uncounted = |dataset: &Object| dataset.at("status.ufsTotal").is_some_and(|total| total == CALCULATING);
+        if self.objects("datasets").iter().any(|dataset| is_uncounted(dataset))
+            && !self.faults.ledger.entries.is_empty()
+        {
+            seen.note_uncounted(self.healed.unwrap_or(now), now);
+        }
+
         let sets = ["deployments", "replicasets", "statefulsets", "daemonsets"]
             .into_iter()
             .flat_map(|kind| self.objects(kind));
@@ -109,7 +127,8 @@ impl Runner<'_, Simulated<'_>> {
             .max(self.system.observers.objects_moved());
 
         of_all.max(match check {
-            Check::Masters | Check::Objects => of_objects,
+            Check::Masters => of_objects,
+            Check::Objects => of_objects.max(seen.failed_count),
             Check::Status => of_objects.max(of_cache).max(seen.abandoned_write),
             Check::Rest => of_objects.max(of_cache),
             _ => of_cache,
@@ -197,6 +216,18 @@ mod tests {
     use crate::kube::store::{Part, Patch, Store, StoreConfig, Validation};
     use crate::world::engine::glass::Glass;
     use crate::world::lab::Lab;
+
+    #[test]
+    fn an_uncounted_dataset_is_an_obstacle_for_one_round_only() {
+        let healed = SimTime::ZERO + REST;
+        let mut seen = Obstacles::default();
+
+        seen.note_uncounted(healed, healed + REST);
+        assert_eq!(seen.failed_count, healed + REST);
+
+        seen.note_uncounted(healed, healed + FLUID_ROUND * 5);
+        assert_eq!(seen.failed_count, healed + FLUID_ROUND);
+    }
 
     #[test]
     fn only_a_probe_lets_a_running_container_take_its_time() {

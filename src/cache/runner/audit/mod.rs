@@ -134,7 +134,13 @@ impl Auditor {
 
     /// Keeps the namespace of the last audit, for the model to check.
     fn keep_checkpoint(&mut self) {
-        self.evidence.checkpoints.extend(self.checkpoint.take());
+        let Some(checkpoint) = self.checkpoint.take() else { return };
+
+        // The model starts from the tail of a restored journal. Until a leader commits that tail, an audit reads an earlier state.
+        if checkpoint.index < self.restored {
+            return self.skip("S1", Reason::OlderState);
+        }
+        self.evidence.checkpoints.push(checkpoint);
     }
 
     fn next_incarnation(&mut self) {
@@ -371,5 +377,24 @@ impl Runner<'_, Simulated<'_>> {
             );
         }
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_namespace_from_before_the_restored_tail_goes_unchecked() {
+        let evidence_of = |index| {
+            let checkpoint = Some(Checkpoint { index, ..Checkpoint::default() });
+            let mut auditor = Auditor { restored: 73, checkpoint, ..Auditor::default() };
+            auditor.next_incarnation();
+
+            (auditor.evidence.checkpoints.len(), auditor.evidence.skipped.clone())
+        };
+
+        assert_eq!(evidence_of(72), (0, vec![("S1", Reason::OlderState)]));
+        assert_eq!(evidence_of(73), (1, vec![]));
     }
 }
