@@ -10,8 +10,6 @@ pub const RECOVERY: Duration = Duration::from_secs(1000);
 pub const AFTERMATH: Duration = Duration::from_secs(540);
 /// How long a component may act on what it saw before: an informer lists again within a minute, and a request times out.
 pub const REACTION: Duration = Duration::from_secs(120);
-/// The time between two rounds of Fluid's runtime controller.
-pub(crate) const FLUID_ROUND: Duration = Duration::from_secs(90);
 /// How far a status field may lag: Fluid's round of 90 s, its 5 s between counts, and 10 s for kubelets and controllers.
 pub const STATUS_LAG: Duration = Duration::from_secs(105);
 /// How long a running process may take to respond to an event, such as by exiting or by freeing a block.

@@ -13,7 +13,7 @@ use super::timers::abandoned_write_lifetime;
 use super::{Runner, Simulated};
 use crate::base::SimTime;
 use crate::cache::oracle::cluster::BACK_OFF_MAX;
-use crate::cache::oracle::deadlines::{FLUID_ROUND, REACTION, RESPONSE, REST, STATUS_LAG};
+use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST, STATUS_LAG};
 use crate::cache::scenario::Role;
 use crate::kube::fluid::api::CALCULATING;
 use crate::kube::store::Object;
@@ -43,7 +43,7 @@ impl Obstacles {
     /// A dataset is still uncounted. Fluid repeats a failed count in its next round, and reads the result in the round after that.
     fn note_uncounted(&mut self, healed: SimTime, now: SimTime) {
         let countable_since = healed.max(self.no_leader).max(self.retransmission);
-        self.failed_count = now.min(countable_since + FLUID_ROUND);
+        self.failed_count = now.min(countable_since + STATUS_LAG);
     }
 }
 
@@ -225,8 +225,8 @@ mod tests {
         seen.note_uncounted(healed, healed + REST);
         assert_eq!(seen.failed_count, healed + REST);
 
-        seen.note_uncounted(healed, healed + FLUID_ROUND * 5);
-        assert_eq!(seen.failed_count, healed + FLUID_ROUND);
+        seen.note_uncounted(healed, healed + STATUS_LAG * 5);
+        assert_eq!(seen.failed_count, healed + STATUS_LAG);
     }
 
     #[test]
