@@ -87,7 +87,12 @@ impl<'a> Store<'a> {
         let wrote_it = |op: &Operation| {
             op.acked_change() && op.invoked <= first_seen && op.returned().is_some_and(|ended| ended <= old.since)
         };
-        if !later_closes.into_iter().any(wrote_it) {
+        let Some(writer) = later_closes.into_iter().rfind(|op| wrote_it(op)) else {
+            return self.tally.skip(Reason::NoReference);
+        };
+
+        // The log of a directory tells objects apart by inode, so two empty files look different there.
+        if self.closes_empty_file(origin) && self.closes_empty_file(writer) {
             return self.tally.skip(Reason::NoReference);
         }
 
@@ -104,6 +109,16 @@ impl<'a> Store<'a> {
             Violation::NewerObjectOverwritten { seen }
         });
         self.tally.check(lost);
+    }
+
+    /// Whether the operation completes a file without bytes, or publishes such a version.
+    fn closes_empty_file(&self, close: &Operation) -> bool {
+        let is_empty = |op: &Operation| matches!(op.call, Call::Complete { length: 0, .. });
+
+        match &close.call {
+            Call::Rename { from, .. } => self.run.history.iter().any(|op| is_empty(op) && op.call.path() == from),
+            _ => is_empty(close),
+        }
     }
 
     /// The last rename before `until` that moved the file of the operation `origin` to `path`.

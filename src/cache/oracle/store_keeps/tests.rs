@@ -371,6 +371,24 @@ fn a_delayed_upload_may_land_after_the_restore_that_took_its_file() {
 }
 
 #[test]
+fn an_empty_restored_file_may_replace_only_an_empty_object() {
+    let with_lengths = |restored, newer| {
+        let mut case = restored_after_a_later_version(&["/m/f"]);
+        case.history = History::default();
+        case.history.complete("/m/f", 1, restored).span(10, 20).acked(1);
+        case.history.complete("/m/f", 2, newer).span(30, 40).acked(2);
+
+        case.put(110, "/m/f", 3)
+    };
+
+    expect([
+        (with_lengths(0, 0), "NoReference"),
+        (with_lengths(0, 5), "NewerObjectOverwritten"),
+        (with_lengths(5, 0), "NewerObjectOverwritten"),
+    ]);
+}
+
+#[test]
 fn a_conflict_copy_needs_a_cause() {
     let written = |asked: &mut History| _ = asked.create("/m/f").span(20, 21).acked(1);
     // The second of three clusters gets a file before its mount.
