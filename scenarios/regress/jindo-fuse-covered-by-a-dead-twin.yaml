@@ -2,7 +2,7 @@
 name: jindo-fuse-covered-by-a-dead-twin
 about: >-
   Found by a storm. Three FUSE pods run on one node, and the two newer ones end. The first to end unmounts the other's mount, and its own
-  dead mount then covers the one that works. Fluid does not repair that, so the harness unmounts it as an operator would.
+  dead mount then covers the one that works. Our Fluid does not repair that, so the harness unmounts it as an operator would.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:

@@ -45,7 +45,7 @@ impl Runner<'_, Simulated<'_>> {
         self.scenario.spec.kubernetes.as_ref().is_some_and(|spec| spec.by_hand) && self.cache_goes()
     }
 
-    /// After a storm, unmounts what surplus FUSE pods have left, as an operator would. Their removal needs a fault as its cause.
+    /// After a storm, unmounts what surplus FUSE pods have left, as an operator would. Their removal needs a fault or a command as its cause.
     pub(super) fn unmount_dead_twins(&mut self) {
         let Some(kubernetes) = self.cluster.kubernetes.as_ref().filter(|_| self.system.recovery.is_calm) else {
             return;
