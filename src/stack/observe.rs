@@ -146,6 +146,9 @@ pub struct Quorum {
     pub committed: Voters,
     /// By the last change in its log.
     pub latest: Voters,
+    /// The masters that it has refused to add for their protocol version.
+    #[doc(hidden)]
+    pub too_old: BTreeSet<u64>,
 }
 
 /// The voters that one journal entry names.

@@ -36,6 +36,14 @@ pub fn begin(old_version: u16, upgraded_from: SimTime) -> OldRelease {
     OldRelease(())
 }
 
+/// Whether a restart of the process at `now` would upgrade it.
+pub fn awaits_upgrade(process: ProcessId, now: SimTime) -> bool {
+    ROLLOUT.with_borrow(|rollout| {
+        let Some(rollout) = rollout else { return false };
+        now >= rollout.upgraded_from && rollout.versions.get(&process) == Some(&rollout.old_version)
+    })
+}
+
 /// The newest version of the masters' protocol that the calling process speaks.
 pub(crate) fn version() -> u16 {
     let held = ROLLOUT.with_borrow_mut(|rollout| {

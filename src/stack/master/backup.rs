@@ -97,6 +97,14 @@ pub(super) async fn begin(service: &Service) -> Result<(), BackupError> {
         None if numbered || planted(Bug::FilesRenumbered) => return Ok(()),
         None => State::new(service.config.retry_cache),
     };
+    // An older master could not decode the image, and would go on without the metadata.
+    let needed = state.protocol_version();
+    if path.is_some() && service.group.has_member_below(needed).await {
+        return Err(
+            FsError::Unavailable(format!("the backup needs protocol version {needed}; upgrade all masters")).into()
+        );
+    }
+
     state.number_anew(chance::stream("numbers").bits());
     let image = state.encode();
     drop(state);

@@ -87,6 +87,11 @@ pub(super) trait Group: Send + Sync {
         Box::pin(std::future::ready(1))
     }
 
+    /// Whether a member answers that it does not speak this protocol version.
+    fn has_member_below(&self, _version: u16) -> BoxFuture<'_, bool> {
+        Box::pin(std::future::ready(false))
+    }
+
     /// Begins a snapshot.
     fn checkpoint(&self) -> BoxFuture<'_, FsResult<()>> {
         needs_raft()

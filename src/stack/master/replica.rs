@@ -81,6 +81,11 @@ impl Replica {
 
                 let changes = namespace_changes(&inner.state, command);
                 let reply = inner.state.apply(id.index, command);
+                always!(
+                    inner.state.protocol_version() <= old_release::version(),
+                    "a master cannot read a backup of a later protocol version"
+                );
+
                 let took_effect = reply.result.is_ok();
                 for change in changes.into_iter().filter(|_| took_effect && reply.index == id.index) {
                     if matches!(change, NamespaceChange::Mounted { .. } | NamespaceChange::Bootstrapped) {
@@ -111,6 +116,11 @@ impl Replica {
 
     /// Takes over a state that reaches `applied`.
     pub(super) fn restore(&self, state: State, applied: Option<EntryId>) {
+        always!(
+            state.protocol_version() <= old_release::version(),
+            "a master cannot read a snapshot of a later protocol version"
+        );
+
         let mut inner = lock(&self.shared.inner);
         (inner.state, inner.applied) = (state, applied);
         if let Some(freed) = &mut inner.freed {

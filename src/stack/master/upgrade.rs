@@ -40,6 +40,11 @@ impl Service {
         if !self.upgrade(term).await? || !self.all_speak(term, 3).await {
             return Err(FsError::Unknown("request: not all masters are known to speak protocol version 3".into()));
         }
+
+        // A share that fails leaves an entry of version 3, but no mark in the state by which to refuse an older applicant.
+        if self.config.members.len() > 1 {
+            self.guard_uploads(term).await?;
+        }
         Ok(())
     }
 
@@ -66,7 +71,7 @@ impl Service {
             return common >= version;
         }
 
-        let common = self.group.common_version().await.min(crate::stack::old_release::version());
+        let common = self.group.common_version().await;
         *lock(&term.versions_asked) = Some((Instant::now(), common));
         common >= version
     }

@@ -5,7 +5,7 @@ use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::raft::WriteResult;
@@ -15,7 +15,7 @@ use openraft::{LinearizerOption, RaftMetrics, ServerState};
 use super::machine::entry_id;
 use super::types::StoredMembership;
 use super::upkeep::Upkeep;
-use super::wire::RaftProtocol;
+use super::versions::Versions;
 use super::{LogReader, LogStore, Machine, Network, NodeId, Peer, Peers, Raft, TypeConfig, joining, membership};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
@@ -31,7 +31,6 @@ use crate::stack::master::group::{Group, Standing, Waiting, leads};
 use crate::stack::master::replica::Replica;
 use crate::stack::master::state::{Command, Reply};
 use crate::stack::observe::{Observer, Role, Voters};
-use crate::stack::wire::rpc::{Channel, Protocol};
 use crate::stack::wire::{FsError, FsResult};
 
 /// How often facts that change with every entry are noted. Leadership is noted at once.
@@ -40,8 +39,6 @@ const NOTE_INTERVAL: Duration = Duration::from_millis(100);
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long one confirmation may take. Heartbeats are repeated meanwhile.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the others have to tell their protocol version.
-const ASK_VERSION: Duration = Duration::from_secs(1);
 /// Snapshots kept, the newest included, as Alluxio keeps.
 const SNAPSHOTS_KEPT: usize = 3;
 
@@ -54,6 +51,7 @@ struct RaftGroup {
     log: LogReader,
     replica: Replica,
     observer: Arc<Observer>,
+    versions: Arc<Versions>,
     /// Until it takes part: connections to the others go with the scope that it takes part in.
     peers: Mutex<Option<Arc<Peers>>>,
     /// Where the others connect, until it is served.
@@ -111,6 +109,7 @@ pub async fn open(
         log: reader,
         replica: replica.clone(),
         observer: observer.clone(),
+        versions: Arc::new(Versions::new(config.id, raft.clone(), replica.clone(), observer.clone())),
         peers: Mutex::new(Some(Peers::new(config, raft.clone(), observer.clone(), joined))),
         port: Mutex::new(Some(port)),
         voted,
@@ -150,18 +149,12 @@ impl Group for RaftGroup {
         Some(membership::voters(&membership::latest(&self.raft))).filter(|voters| !alone && !voters.is_empty())
     }
 
-    /// Learners count too: they apply the same entries.
     fn common_version(&self) -> BoxFuture<'_, u16> {
-        let ask = |address: String| async move {
-            Channel::<RaftProtocol>::new(address).ask_version(Instant::now() + ASK_VERSION).await
-        };
-        let members = membership::latest(&self.raft);
-        let others = members.nodes().filter(|(id, _)| **id != self.config.id);
-        let asked = join_all(others.map(|(_, peer)| ask(peer.journal.to_string())).collect::<Vec<_>>());
-        Box::pin(async {
-            let versions = asked.await.into_iter().map(|version| version.unwrap_or(RaftProtocol::VERSION));
-            versions.fold(RaftProtocol::NEWEST, u16::min)
-        })
+        Box::pin(self.versions.common())
+    }
+
+    fn has_member_below(&self, version: u16) -> BoxFuture<'_, bool> {
+        Box::pin(async move { self.versions.ask_members().await.into_iter().flatten().any(|spoken| spoken < version) })
     }
 
     fn remove(&self, member: NodeId) -> BoxFuture<'_, FsResult<()>> {
@@ -221,7 +214,8 @@ impl Group for RaftGroup {
         let member = peers.clone();
         let joining = scope.spawn("join", async move { peers.join().await });
         if self.config.members.len() > 1 {
-            scope.spawn("membership", async move { member.keep_membership().await });
+            let versions = self.versions.clone();
+            scope.spawn("membership", async move { member.keep_membership(&versions).await });
         }
         scope.spawn("join-end", watch_joining(joining, self.raft.clone()));
     }

@@ -102,6 +102,18 @@ impl Line {
         self.send(&mut self.address(request), within).await
     }
 
+    /// The newest version that both sides speak. None if the member does not answer, or another master has its address.
+    pub async fn version(&self, within: Duration) -> Option<u16> {
+        // A greeting names no receiver, but a request does.
+        let greeting = self.channel.ask_version(Instant::now() + within);
+        let request = self.call(RaftRequest::Status, within);
+
+        match futures_util::future::join(greeting, request).await {
+            (Ok(version), Ok(RaftReply::Status(_))) => Some(version),
+            _ => None,
+        }
+    }
+
     pub async fn send(&self, request: &mut Addressed, within: Duration) -> Result<RaftReply, RpcError> {
         let deadline = Instant::now() + within;
         let mut old = self.old.load(Ordering::Relaxed) && self.channel.version(deadline).await? < 2;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use openraft::{ChangeMembers, RaftMetrics};
 
 use super::types::{Membership, Raft, TypeConfig};
+use super::versions::Versions;
 use super::{NodeId, Peer};
 use crate::base::planted::Defect;
 use crate::rt::time::{Duration, timeout};
@@ -51,12 +52,12 @@ pub(super) async fn remove(raft: &Raft, id: NodeId) -> FsResult<()> {
 }
 
 /// The leader's work between requests: finishes a change, and adds the masters that asked.
-pub(super) async fn lead(raft: &Raft, applicants: BTreeMap<NodeId, Peer>) {
+pub(super) async fn lead(raft: &Raft, versions: &Versions, applicants: BTreeMap<NodeId, Peer>) {
     if !matches!(timeout(ADMIT_WITHIN, finish(raft)).await, Ok(Ok(()))) {
         return;
     }
     for (id, peer) in applicants {
-        if let Ok(Err(error)) = timeout(ADMIT_WITHIN, admit(raft, id, peer)).await {
+        if let Ok(Err(error)) = timeout(ADMIT_WITHIN, admit(raft, versions, id, peer)).await {
             tracing::warn!(id, %error, "cannot add a master to the quorum");
         }
     }
@@ -69,7 +70,7 @@ async fn finish(raft: &Raft) -> FsResult<()> {
     change(raft, ChangeMembers::AddVoterIds(BTreeSet::new())).await
 }
 
-async fn admit(raft: &Raft, id: NodeId, peer: Peer) -> FsResult<()> {
+async fn admit(raft: &Raft, versions: &Versions, id: NodeId, peer: Peer) -> FsResult<()> {
     let (members, ids) = (latest(raft), BTreeSet::from([id]));
     // Otherwise one process could cast two votes, or two processes one.
     let taken = voters(&members).into_iter().find(|(other, known)| *other == id || known.journal == peer.journal);
@@ -85,6 +86,7 @@ async fn admit(raft: &Raft, id: NodeId, peer: Peer) -> FsResult<()> {
         change(raft, ChangeMembers::RemoveNodes(ids.clone())).await?;
     }
     if latest(raft).get_node(&id).is_none() {
+        let _admission = versions.admit(id, &peer).await?;
         change(raft, ChangeMembers::AddNodes([(id, peer)].into())).await?;
     }
     if Defect::LearnerNotPromoted.is_planted() {

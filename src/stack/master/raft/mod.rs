@@ -12,6 +12,7 @@
 //! | `peers` | answers them |
 //! | `joining` | when a master with an empty journal may vote |
 //! | `membership` | removes and adds masters |
+//! | `versions` | which protocol version the members share, and who is too old to join |
 //! | `upkeep` | when a leader steps down, and how much of the log is kept |
 //! | `group` | all of it, as a master sees it |
 
@@ -26,6 +27,7 @@ pub mod network;
 pub mod peers;
 pub mod types;
 mod upkeep;
+mod versions;
 pub mod wire;
 
 pub(super) use group::open;

@@ -13,6 +13,7 @@ use super::joining::{self, Plan};
 use super::line::{ANOTHER_MEMBER, Addressed, Addressing, Line};
 use super::membership;
 use super::types::{LogId, Membership, Raft, Snapshot, SnapshotMeta, TypeConfig, Vote};
+use super::versions::Versions;
 use super::wire::{MemberStatus, RaftReply, RaftRequest};
 use super::{NodeId, Peer};
 use crate::base::lock;
@@ -242,12 +243,12 @@ impl Peers {
     }
 
     /// Keeps this master in the quorum, and as the leader lets others in. Never ends.
-    pub(super) async fn keep_membership(&self) {
+    pub(super) async fn keep_membership(&self, versions: &Versions) {
         loop {
             let _quiet = timeout(self.silence / 2, self.applied.notified()).await;
             let applicants = std::mem::take(&mut *lock(&self.applicants));
             if self.raft.is_leader() {
-                membership::lead(&self.raft, applicants).await;
+                membership::lead(&self.raft, versions, applicants).await;
                 continue;
             }
             let (quiet, members) = (lock(&self.led).elapsed(), membership::latest(&self.raft));

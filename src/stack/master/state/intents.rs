@@ -51,6 +51,19 @@ impl State {
         self.upgraded.is_some()
     }
 
+    /// The oldest protocol version with which a master can read this state and its journal.
+    pub(crate) fn protocol_version(&self) -> u16 {
+        if self.guards_uploads() {
+            4
+        } else if self.shares_blocks() {
+            3
+        } else if self.is_upgraded() {
+            2
+        } else {
+            1
+        }
+    }
+
     pub(crate) fn intents(&self) -> impl Iterator<Item = &Intent> {
         self.upgraded.iter().flat_map(|upgraded| upgraded.intents.values())
     }
