@@ -100,6 +100,22 @@ fn the_mount_of_a_dead_twin_is_cleared_only_after_a_storm() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn a_master_that_the_harness_upgrades_must_still_join() {
+    let name = "old-master-returns-to-an-upgraded-quorum";
+    assert!(run(name, &[]).notes.iter().any(|note| note.contains("so it was upgraded")));
+    assert_finds(&run(name, &["--plant", "learner-not-promoted"]), "is not in the quorum");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn an_old_master_rejoins_a_quorum_that_still_has_its_version() {
+    let edits = [("  - terminate: {target: master/1, restart_after: 1s}\n", ""), ("size\\t: 2", "size\\t: 3")];
+    let outcome = run(&edited("regress/old-master-returns-to-an-upgraded-quorum", "still-old", &edits), &[]);
+
+    assert!(outcome.as_declared(), "{:?}", outcome.violations);
+    assert!(!outcome.notes.iter().any(|note| note.contains("so it was upgraded")));
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn a_dead_staging_mount_does_not_excuse_a_wrong_read_after_it() {
     let reads = ("{clients: 0}", "{clients: 1, programs: [reads], think_time: {min: 2s, max: 6s}}");
     let rots = ("uncordon node-b\n", "uncordon node-b\n  - wait: 30s\n  - bit_rot: workers\n  - wait: 30s\n");

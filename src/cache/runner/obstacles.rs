@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::observers::objects::UNCOUNTED;
 use super::pending::Check;
+use super::stuck::Wait;
 use super::timers::abandoned_write_lifetime;
 use super::{Runner, Simulated};
 use crate::base::SimTime;
@@ -44,6 +46,11 @@ impl Obstacles {
     fn note_uncounted(&mut self, healed: SimTime, now: SimTime) {
         let countable_since = healed.max(self.no_leader).max(self.retransmission);
         self.failed_count = now.min(countable_since + STATUS_LAG);
+    }
+
+    /// A failed count holds up nothing but the count itself.
+    fn explains_by_count(&self, wait: &Wait, limit: Duration, now: SimTime) -> bool {
+        wait.seen == UNCOUNTED && now.since(self.failed_count) <= limit
     }
 }
 
@@ -114,6 +121,12 @@ impl Runner<'_, Simulated<'_>> {
         self.system.recovery.obstacles = seen;
     }
 
+    /// Whether the wait is for a count that Fluid has to repeat, and that is not late yet.
+    pub(super) fn awaits_repeated_count(&self, wait: &Wait) -> bool {
+        let seen = &self.system.recovery.obstacles;
+        self.stall_limit(Check::Objects).is_some_and(|limit| seen.explains_by_count(wait, limit, self.now()))
+    }
+
     /// When the last obstacle to a check went.
     pub(super) fn clear_since(&self, check: Check) -> SimTime {
         let seen = &self.system.recovery.obstacles;
@@ -127,8 +140,7 @@ impl Runner<'_, Simulated<'_>> {
             .max(self.system.observers.objects_moved());
 
         of_all.max(match check {
-            Check::Masters => of_objects,
-            Check::Objects => of_objects.max(seen.failed_count),
+            Check::Masters | Check::Objects => of_objects,
             Check::Status => of_objects.max(of_cache).max(seen.abandoned_write),
             Check::Rest => of_objects.max(of_cache),
             _ => of_cache,
@@ -227,6 +239,19 @@ mod tests {
 
         seen.note_uncounted(healed, healed + STATUS_LAG * 5);
         assert_eq!(seen.failed_count, healed + STATUS_LAG);
+    }
+
+    #[test]
+    fn a_failed_count_excuses_no_other_object() {
+        let seen = Obstacles { failed_count: SimTime::ZERO + REST, ..Obstacles::default() };
+        let explains = |wrong, after| {
+            let wait = Wait::new("dataset demo", "settled", wrong);
+            seen.explains_by_count(&wait, RESPONSE, seen.failed_count + after)
+        };
+
+        assert!(explains(UNCOUNTED, RESPONSE));
+        assert!(!explains(UNCOUNTED, RESPONSE + REST));
+        assert!(!explains("locked by an operation", REST));
     }
 
     #[test]

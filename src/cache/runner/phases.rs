@@ -8,17 +8,19 @@ use super::stuck::Wait;
 use super::{End, Runner};
 use super::{Simulated, System};
 use crate::base::{ProcessId, SimTime};
-use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST};
+use crate::cache::oracle::deadlines::{REACTION, RESPONSE, REST, SHORT};
 use crate::cache::oracle::history::PROBE;
 use crate::cache::oracle::model::within;
 use crate::cache::oracle::{Answer, Call, Due, Operation, Reason, Refusal};
 use crate::cache::outcome::Phase;
+use crate::cache::scenario::fault::Stop;
 use crate::cache::scenario::mounts::is_writable;
 use crate::cache::scenario::target::Role;
 use crate::cache::scenario::usage::Pace;
-use crate::cache::scenario::{ExpectedVerdict, Fault, Target};
+use crate::cache::scenario::{ExpectedVerdict, Fault, Span, Target};
 use crate::cache::workload::Program;
 use crate::kube::fluid::api::Mount;
+use crate::stack::old_release;
 
 /// A cluster must form within this: the longest election of Alluxio's defaults twice, safe mode, and some more.
 const FORMS_WITHIN: Duration = Duration::from_secs(120);
@@ -132,6 +134,37 @@ impl Runner<'_, Simulated<'_>> {
             self.system.auditor.skip("L3", Reason::NotDue);
         }
         Ok(())
+    }
+
+    /// The quorum takes no master back that it has outgrown. Restarts such masters with the newest version, as an operator would.
+    pub(super) fn upgrade_refused_masters(&mut self) {
+        for master in self.refused_masters() {
+            let name = self.cluster.members[master].plan.name.clone();
+            self.outcome.notes.push(format!("{name} was too old to join the quorum, so it was upgraded"));
+            self.system.auditor.skip("L3", Reason::Blocked);
+
+            let target = Target::Host(name).into();
+            self.inject(&Fault::Kill(Stop { target, restart_after: Some(Span(SHORT)) }));
+        }
+    }
+
+    /// The masters of the old release that the leader has refused. It has no reason to while a voter runs that release.
+    fn refused_masters(&self) -> Vec<usize> {
+        let members = &self.cluster.members;
+        let masters = self.cluster.of(Role::Master);
+        let is_old = |master: usize| {
+            let process = members[master].process.filter(|_| members[master].running());
+            process.is_some_and(|process| old_release::awaits_upgrade(process, self.now()))
+        };
+
+        let Some(leader) = self.watch.leader() else { return Vec::new() };
+        if masters.clone().any(|master| is_old(master) && self.in_quorum(master)) {
+            return Vec::new();
+        }
+
+        let too_old = members[leader].observer.look_at_quorum(|quorum| quorum.too_old.clone());
+        let refused = masters.zip(1..).filter(|(master, id)| too_old.contains(id) && is_old(*master));
+        refused.map(|(master, _)| master).collect()
     }
 
     /// If the majority is lost for good and no file is left, deletes all master pods as an operator would. The checks after the heal then run on

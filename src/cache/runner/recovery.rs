@@ -57,6 +57,7 @@ impl Runner<'_, Simulated<'_>> {
         let mut open: Vec<Check> =
             checks.iter().copied().filter(|check| !self.system.recovery.failed.contains(check)).collect();
         let (mut last, mut backed_off) = (None::<Awaited>, false);
+        let mut was_recounted = false;
         loop {
             if self.system.recovery.no_quorum || self.torn_down() {
                 open.retain(|check| !self.excuse(*check));
@@ -70,7 +71,15 @@ impl Runner<'_, Simulated<'_>> {
             };
             let (waited, (from, limit)) = (now.since(awaited.since), self.deadline(&awaited, start));
             let futile = storm && waited >= REACTION && events - awaited.changed.1 > FUTILE_EVENTS;
-            let stall = self.stall(&awaited, start);
+            if storm && self.healed.is_some() {
+                self.upgrade_refused_masters();
+            }
+
+            let mut stall = self.stall(&awaited, start);
+            if stall.is_some() && self.awaits_repeated_count(&awaited.wait) {
+                was_recounted = true;
+                stall = None;
+            }
             if let Some(stall) = &stall {
                 awaited.wait.seen += stall;
             }
@@ -96,6 +105,9 @@ impl Runner<'_, Simulated<'_>> {
         self.system.workload.pause(false);
         if backed_off {
             self.system.auditor.skip("L3", Reason::ControllerBackoff);
+        }
+        if was_recounted {
+            self.system.auditor.skip("L3", Reason::NotDue);
         }
         open.into_iter()
             .filter(|check| *check != Check::Objects)

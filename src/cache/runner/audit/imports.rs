@@ -62,9 +62,13 @@ impl Runner<'_, Simulated<'_>> {
                 let mut there = self.store_tree(point, url);
                 there.retain(|entry| within(&entry.path, &path));
                 let now = there.first().map(|entry| entry.length);
-                let directory = if there.first().is_some_and(|entry| entry.dir) { there } else { Vec::new() };
                 let url = format!("{}{}", url.trim_end_matches('/'), &path[point.trim_end_matches('/').len()..]);
-                let length = self.system.auditor.logs.replaced_length(&path, &url).or(now);
+                let of_object = self.system.auditor.logs.replaced_length(&path, &url);
+
+                // A bucket can hold an object and a directory of one name. Only a listing prefers the directory.
+                let is_directory = of_object.is_none() && there.first().is_some_and(|entry| entry.dir);
+                let directory = if is_directory { there } else { Vec::new() };
+                let length = of_object.or(now);
                 (path, ImportKind::Revalidate { url, length, directory })
             }
             NamespaceChange::UploadsGuarded => {

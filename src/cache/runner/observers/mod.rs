@@ -5,7 +5,7 @@ mod bindings;
 mod clusters;
 mod disks;
 mod journals;
-mod objects;
+pub(super) mod objects;
 mod processes;
 mod resources;
 mod rows;
@@ -159,7 +159,10 @@ impl Runner<'_, Simulated<'_>> {
         let refused = self.system.workload.recorder().occupied();
         let occupation =
             Occupation { ledger, begun: self.lives().pop(), refused: &refused, tree: self.final_tree.as_ref() };
-        let aim = all.clone().find(|aim| aim.since.is_none() && !occupation.explains(all.clone(), aim))?;
+        let unsettled = all.clone().filter(|aim| aim.since.is_none() && !occupation.explains(all.clone(), aim));
+
+        // A count may take longer than the others, and must not hide their stall.
+        let aim = unsettled.min_by_key(|aim| aim.seen == objects::UNCOUNTED)?;
         Some(Wait::new(&aim.what, &aim.wanted, &aim.seen))
     }
 

@@ -13,6 +13,9 @@ use crate::kube::controllers::meta::controlled_by;
 use crate::kube::fluid::api::CALCULATING;
 use crate::kube::store::{Object, Selection};
 
+/// What is wrong with a dataset whose files Fluid has not counted.
+pub(crate) const UNCOUNTED: &str = "ufsTotal is not counted";
+
 /// Every object by kind and name, with what is wrong with it.
 pub(crate) fn look(kubernetes: &Kubernetes) -> Vec<(String, Option<String>)> {
     let all = kubernetes.server.look(|store| {
@@ -120,7 +123,7 @@ impl Objects {
             "dataset" if text(object, "status.phase") == "Bound" => {
                 let locked =
                     object.at("status.operationRef").and_then(Value::as_object).is_some_and(|locks| !locks.is_empty());
-                unless(![CALCULATING, ""].contains(&text(object, "status.ufsTotal")), "ufsTotal is not counted")
+                unless(![CALCULATING, ""].contains(&text(object, "status.ufsTotal")), UNCOUNTED)
                     .or_else(|| {
                         unless(
                             items(object, "status.mounts").len() == items(object, "spec.mounts").len(),

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::cache::deployment::kubernetes::Kubernetes;
 use crate::cache::oracle::cluster::ResourceCount;
 use crate::kube::csi::mount::MountTable;
-use crate::kube::kind::Kind;
 use crate::kube::store::{Object, Selection};
 
 /// Kinds whose objects come and go by themselves.
@@ -38,7 +37,8 @@ fn count(kubernetes: &Kubernetes) -> Counts {
     counts.insert("volumes in use".into(), kubernetes.shown().len() as u64);
     kubernetes.server.look(|store| {
         for (id, kind) in store.kinds().iter().filter(|(_, kind)| !PASSING.contains(&kind.kind.as_ref())) {
-            let objects = store.list(id, &Selection::default()).filter(|object| !is_of_a_user(kind, object)).count();
+            let objects =
+                store.list(id, &Selection::default()).filter(|object| !is_of_a_user(&kind.kind, object)).count();
             counts.insert(format!("objects of kind {}", kind.kind), objects as u64);
         }
     });
@@ -46,8 +46,8 @@ fn count(kubernetes: &Kubernetes) -> Counts {
 }
 
 /// Whether somebody made it by hand and nobody has deleted it or its owner: it is theirs to keep.
-fn is_of_a_user(kind: &Kind, object: &Object) -> bool {
-    let may_stay = match kind.kind.as_ref() {
+fn is_of_a_user(kind: &str, object: &Object) -> bool {
+    let may_stay = match kind {
         "Pod" | "PodDisruptionBudget" => true,
         // Fluid adds a finalizer once it has found the dataset. The operation must then go with that dataset.
         "DataLoad" | "DataBackup" => object.meta.finalizers.as_ref().is_none_or(Vec::is_empty),
@@ -97,5 +97,47 @@ impl Resources {
             all.extend(count(kubernetes).into_iter().map(told));
         }
         all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use k8s_openapi::jiff::Timestamp;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::base::Seed;
+    use crate::kube::kind::Kinds;
+    use crate::kube::store::{Store, StoreConfig, Validation};
+
+    /// Whether an object of this kind and with this metadata may outlast a teardown.
+    fn may_stay(kind: &str, metadata: &Value) -> bool {
+        let kinds = Arc::new(Kinds::builtin());
+        let now = Timestamp::UNIX_EPOCH;
+        let mut store = Store::new(kinds.clone(), StoreConfig::default(), Seed(1).stream("store", 0), now);
+
+        // The rule reads only the metadata, which any object can carry.
+        let id = kinds.by_word("configmaps").unwrap();
+        let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+        let object = store.create(id, "default", body, Validation::Warn, now).unwrap();
+
+        is_of_a_user(kind, &object)
+    }
+
+    #[test]
+    fn what_a_controller_had_to_remove_is_a_leak_beside_the_objects_of_a_user() {
+        let plain = json!({"name": "a"});
+        let owner = json!({"apiVersion": "data.fluid.io/v1alpha1", "kind": "Dataset", "name": "demo", "uid": "1"});
+        let owned = json!({"name": "a", "ownerReferences": [owner]});
+        let held = json!({"name": "a", "finalizers": ["fluid.io/load"]});
+
+        for kind in ["Pod", "PodDisruptionBudget", "DataLoad", "DataBackup"] {
+            assert!(may_stay(kind, &plain), "{kind}");
+            assert!(!may_stay(kind, &owned), "{kind}");
+        }
+        assert!(!may_stay("DataLoad", &held));
+        assert!(!may_stay("ConfigMap", &plain));
     }
 }
