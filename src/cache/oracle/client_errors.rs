@@ -12,6 +12,7 @@ use super::copies::store_differs;
 use super::deadlines::{AFTERMATH, IN_FLIGHT, REACTION, RESPONSE, SHORT};
 use super::evidence::{ImportKind, Run};
 use super::fault_ledger::{Cause, Effect, Entry, Layer, before};
+use super::forgotten::meets_forgotten_name;
 use super::model::within;
 use super::tally::Tally;
 use super::{Answer, Call, Core, Operation, Outcome, Reason, Refusal, Violation};
@@ -320,6 +321,11 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     // The model of `edits` does not survive a restore.
     let has_old_model = error.program == "edits" && is_answer(error.errno);
     if (occupied.is_some() || has_old_model) && run.lives.iter().any(|life| *life <= until) {
+        return Some(Reason::OlderState);
+    }
+
+    // A local store cannot hold a file and a directory of one name.
+    if error.errno == Errno::EROFS && own.iter().any(|op| op.answer().is_none() && meets_forgotten_name(run, op)) {
         return Some(Reason::OlderState);
     }
 

@@ -353,7 +353,7 @@ pub(super) fn was_rolled_back(run: Run<'_>, path: &str, at: SimTime) -> bool {
 }
 
 /// `path`, and the names that renames may have moved it from, newest first. Each comes with the time until which it held.
-fn names<'a>(run: Run<'a>, path: &str, at: SimTime) -> impl Iterator<Item = (String, SimTime)> + 'a {
+pub(super) fn names<'a>(run: Run<'a>, path: &str, at: SimTime) -> impl Iterator<Item = (String, SimTime)> + 'a {
     let mut earlier = run.record.history.iter().rev().filter(|op| op.acked_change() || op.answer().is_none());
 
     std::iter::successors(Some((path.to_owned(), at)), move |(path, at)| {

@@ -4,38 +4,39 @@ use super::*;
 use crate::cache::oracle::client_errors::{ClientError, ClientErrors, tally};
 use crate::stack::fuse::Errno;
 
+/// A step on `/f` fails with `errno` after 200 s, and took `ms`.
+fn failed(errno: Errno, ms: u64) -> Case {
+    let error = ClientError {
+        client: 1,
+        is_neighbour: false,
+        program: "mix",
+        errno,
+        from: at(200_000),
+        until: at(200_000 + ms),
+        idle: Duration::ZERO,
+    };
+    let timeout = Duration::from_secs(10);
+    let stores = vec![(HostId(1), "/".into()), (HostId(2), "/other".into())];
+    let errors = ClientErrors {
+        all: vec![error],
+        timeout,
+        room: 1_000,
+        file_size: 100,
+        heartbeat: Duration::from_secs(1),
+        stores,
+        slowed: Vec::new(),
+        slow_stores: Vec::new(),
+        of_neighbours: Default::default(),
+        shared: Default::default(),
+    };
+    let stat = Answer::Info(file("/f", FILE.0, 5));
+    healthy()
+        .asked(|history| _ = history.stat("/f").span(200_000, 200_001).acked_with(2, stat))
+        .with(|case| case.evidence.client_errors = Some(errors))
+}
+
 #[test]
 fn a_client_error_needs_a_cause_that_can_reach_the_client() {
-    // A step on `/f` fails with `errno` after 200 s, and took `ms`.
-    let failed = |errno, ms: u64| {
-        let error = ClientError {
-            client: 1,
-            is_neighbour: false,
-            program: "mix",
-            errno,
-            from: at(200_000),
-            until: at(200_000 + ms),
-            idle: Duration::ZERO,
-        };
-        let timeout = Duration::from_secs(10);
-        let stores = vec![(HostId(1), "/".into()), (HostId(2), "/other".into())];
-        let errors = ClientErrors {
-            all: vec![error],
-            timeout,
-            room: 1_000,
-            file_size: 100,
-            heartbeat: Duration::from_secs(1),
-            stores,
-            slowed: Vec::new(),
-            slow_stores: Vec::new(),
-            of_neighbours: Default::default(),
-            shared: Default::default(),
-        };
-        let stat = Answer::Info(file("/f", FILE.0, 5));
-        healthy()
-            .asked(|history| _ = history.stat("/f").span(200_000, 200_001).acked_with(2, stat))
-            .with(|case| case.evidence.client_errors = Some(errors))
-    };
     let service = |host| Effect::Blocked { layer: Layer::Service, member: "s".into(), host: HostId(host) };
     let given_up = |ms| {
         let outcome = Outcome::Unknown { returned: at(ms), error: "no reply".into(), documented: true };
@@ -206,4 +207,25 @@ fn the_rename_of_a_restored_directory_may_fail_only_on_an_outdated_file() {
     assert_eq!(violations_without("s3://bucket/d/f"), 0);
     assert_eq!(violations_without("s3://d/d/f"), 0);
     assert_eq!(violations_without("s3://bucket/d/g"), 1);
+}
+
+#[test]
+fn a_restore_explains_erofs_only_for_a_name_that_it_has_forgotten() {
+    let is_excused = |errno, made: &'static str, lives: &[u64]| {
+        let outcome = Outcome::Unknown { returned: at(200_001), error: "read-only".into(), documented: true };
+        let case = failed(errno, 1).asked(|history| {
+            history.create(made).span(1, 2).acked(1);
+            history.rename("/d", "/e/g").span(200_000, 200_001).outcome(outcome);
+        });
+
+        let case = case.with(|case| case.record.lives = lives.iter().map(|ms| at(*ms)).collect());
+        tally(Run::new(&case.record, &case.evidence)).violations.is_empty()
+    };
+
+    for in_the_way in ["/e", "/e/g", "/e/g/h"] {
+        assert!(is_excused(Errno::EROFS, in_the_way, &[15]), "{in_the_way}");
+    }
+    assert!(!is_excused(Errno::EROFS, "/e/other", &[15]));
+    assert!(!is_excused(Errno::EROFS, "/e/g", &[]));
+    assert!(!is_excused(Errno::EIO, "/e/g", &[15]));
 }

@@ -92,7 +92,12 @@ impl<'a> Store<'a> {
         };
 
         // The log of a directory tells objects apart by inode, so two empty files look different there.
-        if self.closes_empty_file(origin) && self.closes_empty_file(writer) {
+        let may_be_uploaded = |op: &&Operation| {
+            let is_since_restore = op.answer().is_none() || op.returned() >= Some(restore.at);
+            is_since_restore && op.invoked <= at && may_hold(op) && (op.call.path() == path || writes(op, path))
+        };
+        let mut versions = self.run.history.iter().filter(may_be_uploaded).chain([origin]);
+        if self.closes_empty_file(writer) && versions.any(|close| self.closes_empty_file(close)) {
             return self.tally.skip(Reason::NoReference);
         }
 

@@ -381,7 +381,11 @@ fn an_empty_restored_file_may_replace_only_an_empty_object() {
         case.put(110, "/m/f", 3)
     };
 
+    let emptied = |asked: &mut History| _ = asked.complete("/m/f", 3, 0).span(104, 106).acked(3);
+
     expect([
+        (with_lengths(5, 0).asked(emptied), "NoReference"),
+        (with_lengths(5, 5).asked(emptied), "NewerObjectOverwritten"),
         (with_lengths(0, 0), "NoReference"),
         (with_lengths(0, 5), "NewerObjectOverwritten"),
         (with_lengths(5, 0), "NewerObjectOverwritten"),
