@@ -12,13 +12,33 @@ use crate::cache::oracle::fault_ledger::{Effect, Entry, FaultLedger, before};
 use crate::kube::controllers::expectations::TIMEOUT;
 use crate::kube::controllers::meta::controller_of;
 
-/// The kinds whose controllers keep expectations. A StatefulSet needs none, since its pods have fixed names.
-const EXPECTING: [&str; 3] = ["DaemonSet", "Job", "ReplicaSet"];
+/// The kinds whose controllers wait. A StatefulSet keeps no expectations, but no event wakes it either: ours looks again after the same time.
+const EXPECTING: [&str; 4] = ["DaemonSet", "Job", "ReplicaSet", "StatefulSet"];
 
 /// The UID of a pod's owner, if its controller waits for the pod's event.
 pub(super) fn expecting_owner(pod: &ObjectMeta) -> Option<&str> {
     let owner = controller_of(pod)?;
     EXPECTING.contains(&owner.kind.as_str()).then_some(owner.uid.as_str())
+}
+
+/// The first of the faults that can have kept a watch broken from `created` to `removed`.
+fn broke_the_watch(ledger: &FaultLedger, plane: HostId, created: SimTime, removed: SimTime) -> Option<&Entry> {
+    let hits_the_plane = |entry: &&Entry| matches!(entry.effect, Effect::Blocked { host, .. } if host == plane);
+    let mut broken_since = removed;
+
+    loop {
+        // A watch is back within an informer's longest pause after a fault, unless the next fault has begun.
+        let faults = ledger.during(before(broken_since, RESPONSE), broken_since).filter(hits_the_plane);
+        let first = faults.min_by_key(|entry| entry.from)?;
+
+        if first.from <= created {
+            return Some(first);
+        }
+        if first.from >= broken_since {
+            return None;
+        }
+        broken_since = first.from;
+    }
 }
 
 /// The wait that each owner may be in, by its UID.
@@ -33,12 +53,7 @@ impl UnseenPods {
 
     /// Somebody else has removed a pod of this owner. The controllers run on the host `plane`.
     pub fn note_removal(&mut self, owner: &str, created: SimTime, now: SimTime, plane: HostId, ledger: &FaultLedger) {
-        // A watch is back within an informer's longest pause after the fault.
-        let hides_the_pod = |entry: &&Entry| {
-            entry.from <= created && matches!(entry.effect, Effect::Blocked { host, .. } if host == plane)
-        };
-
-        if let Some(fault) = ledger.during(before(now, RESPONSE), now).find(hides_the_pod)
+        if let Some(fault) = broke_the_watch(ledger, plane, created, now)
             && now < created + TIMEOUT
         {
             let wait =
@@ -74,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_controller_with_expectations_may_wait() {
+    fn only_the_controller_of_a_workload_may_wait() {
         let pod_of = |kind: &str, controller| {
             let owner = OwnerReference { kind: kind.into(), uid: "set".into(), controller, ..Default::default() };
             ObjectMeta { owner_references: Some(vec![owner]), ..Default::default() }
@@ -82,7 +97,24 @@ mod tests {
 
         assert_eq!(expecting_owner(&pod_of("ReplicaSet", Some(true))), Some("set"));
         assert_eq!(expecting_owner(&pod_of("ReplicaSet", None)), None);
-        assert_eq!(expecting_owner(&pod_of("StatefulSet", Some(true))), None);
+        assert_eq!(expecting_owner(&pod_of("StatefulSet", Some(true))), Some("set"));
+        assert_eq!(expecting_owner(&pod_of("DataBackup", Some(true))), None);
+    }
+
+    #[test]
+    fn faults_keep_a_watch_broken_only_without_a_long_gap() {
+        let is_hidden = |seconds: &[u64]| {
+            let mut ledger = FaultLedger::default();
+            for second in seconds {
+                let effect = Effect::Blocked { layer: Layer::Service, member: "any".into(), host: HostId(1) };
+                ledger.add(&Cause::fault("api_fails"), effect, at(second * 1_000));
+            }
+            broke_the_watch(&ledger, HostId(1), at(101_000), at(160_000)).is_some()
+        };
+
+        assert!(is_hidden(&[100, 120, 140]));
+        assert!(!is_hidden(&[100, 140]));
+        assert!(!is_hidden(&[120, 140]));
     }
 
     #[test]
