@@ -102,14 +102,19 @@ impl Line {
         self.send(&mut self.address(request), within).await
     }
 
+    /// The newest version that this side shares with whoever has the member's address.
+    pub async fn greet(&self, within: Duration) -> Option<u16> {
+        self.channel.ask_version(Instant::now() + within).await.ok()
+    }
+
     /// The newest version that both sides speak. None if the member does not answer, or another master has its address.
     pub async fn version(&self, within: Duration) -> Option<u16> {
         // A greeting names no receiver, but a request does.
-        let greeting = self.channel.ask_version(Instant::now() + within);
+        let greeting = self.greet(within);
         let request = self.call(RaftRequest::Status, within);
 
         match futures_util::future::join(greeting, request).await {
-            (Ok(version), Ok(RaftReply::Status(_))) => Some(version),
+            (version, Ok(RaftReply::Status(_))) => version,
             _ => None,
         }
     }

@@ -3,6 +3,7 @@
 //! The leader writes such entries once all members know the version. After that it must admit no older master, and the two decisions
 //! must not overtake each other.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::join_all;
@@ -29,6 +30,8 @@ pub(super) struct Versions {
     replica: Replica,
     observer: Arc<Observer>,
     agreement: Mutex<Agreement>,
+    /// The masters that have answered with version 1. Such a master logs a warning at each request that names its receiver.
+    of_version_1: Mutex<BTreeSet<NodeId>>,
 }
 
 /// What this master has decided, and the journal may not show yet.
@@ -82,7 +85,7 @@ impl Drop for Admission<'_> {
 
 impl Versions {
     pub fn new(id: NodeId, raft: Raft, replica: Replica, observer: Arc<Observer>) -> Self {
-        Self { id, raft, replica, observer, agreement: Mutex::default() }
+        Self { id, raft, replica, observer, agreement: Mutex::default(), of_version_1: Mutex::default() }
     }
 
     /// The newest version that all members speak. One that does not answer counts as the oldest.
@@ -103,14 +106,29 @@ impl Versions {
         let Ok(members) = members.await else { return vec![None] };
 
         let others = members.nodes().filter(|(id, _)| **id != self.id);
-        let lines: Vec<Line> = others.map(|(id, peer)| Line::new(*id, peer)).collect();
-        join_all(lines.iter().map(|line| line.version(ASK_MEMBER))).await
+        let questions: Vec<_> = others.map(|(id, peer)| self.ask(*id, peer, ASK_MEMBER)).collect();
+        join_all(questions).await
+    }
+
+    async fn ask(&self, id: NodeId, peer: &Peer, within: Duration) -> Option<u16> {
+        let line = Line::new(id, peer);
+
+        let spoke_version_1 = lock(&self.of_version_1).contains(&id);
+        if spoke_version_1 && line.greet(within).await? == 1 {
+            return Some(1);
+        }
+
+        let spoken = line.version(within).await?;
+        if spoken == 1 {
+            lock(&self.of_version_1).insert(id);
+        }
+        Some(spoken)
     }
 
     /// Refuses a master that could not read the journal. Keep the result until the master is a member.
     pub async fn admit(&self, id: NodeId, peer: &Peer) -> FsResult<Option<Admission<'_>>> {
         let address = &peer.journal;
-        let Some(spoken) = Line::new(id, peer).version(ASK_APPLICANT).await else {
+        let Some(spoken) = self.ask(id, peer, ASK_APPLICANT).await else {
             return Err(FsError::Unavailable(format!("<{address}> does not tell its protocol version")));
         };
         if spoken >= old_release::version() {
