@@ -3,7 +3,7 @@
 //! A cluster has a name in its journal. Another name, once nobody has the first any more, is another cluster: its journals
 //! began with nothing, or with a backup. Whether its user wanted that is seen at the runtime and at the masters' set.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -49,11 +49,20 @@ struct Nobody {
     over: Vec<SimTime>,
 }
 
+impl Nobody {
+    /// When each cluster began that was over before it had a name: when the one before was over.
+    fn beginnings(&self) -> Vec<SimTime> {
+        [&self.since].into_iter().chain(&self.over).take(self.over.len()).copied().collect()
+    }
+}
+
 /// All that were seen.
 #[derive(Default)]
 pub(crate) struct Clusters {
     formed: BTreeMap<u64, Formed>,
     nobody: Option<Nobody>,
+    /// The masters that have not been seen with an empty journal since a cluster was last known.
+    may_remember: BTreeSet<usize>,
     /// The last look.
     looked: SimTime,
     ends: Ends,
@@ -74,11 +83,17 @@ impl Clusters {
             }
             member.observer.look(|facts| {
                 begun |= facts.last_log.is_some();
+                if facts.last_log.is_none() && facts.role != Raft::Down {
+                    self.may_remember.remove(&index);
+                }
                 if let Some(name) = facts.cluster.filter(|_| facts.role != Raft::Down) {
                     known = true;
                     self.saw(name, now);
                 }
             });
+        }
+        if known && self.may_remember.len() < cluster.of(Role::Master).len() {
+            self.may_remember.extend(cluster.of(Role::Master));
         }
         self.note(known, begun, now);
     }
@@ -108,11 +123,7 @@ impl Clusters {
         let unseen = self.looked + Duration::from_nanos(1);
         let nobody = self.nobody.as_ref().filter(|nobody| before.is_none_or(|before| nobody.since > before));
         let from = nobody.map_or(unseen, |nobody| nobody.empty);
-        // Each began when the one before was over.
-        let began = |nobody: &Nobody| {
-            [&nobody.since].into_iter().chain(&nobody.over).take(nobody.over.len()).copied().collect()
-        };
-        let between = nobody.map_or_else(Vec::new, began);
+        let between = nobody.map_or_else(Vec::new, Nobody::beginnings);
         self.formed.insert(name, Formed { from, between, last: now, left: None, after: self.ends });
     }
 
@@ -175,6 +186,11 @@ impl Clusters {
             }
             last = last.max(Some(formed.left.unwrap_or(formed.last)));
         }
+        // The last cluster may never get a name. It is a new one only if every journal of the one before is gone.
+        if let Some(nobody) = self.nobody.as_ref().filter(|_| last.is_some() && self.may_remember.is_empty()) {
+            lives.extend(nobody.beginnings());
+            lives.extend(nobody.begun.then_some(nobody.empty));
+        }
         lives
     }
 }
@@ -185,6 +201,19 @@ mod tests {
 
     fn at(secs: u64) -> SimTime {
         SimTime::from_secs(secs)
+    }
+
+    #[test]
+    fn a_last_cluster_without_a_name_is_new_only_if_every_journal_was_empty() {
+        let mut clusters = Clusters { may_remember: [2].into(), ..Clusters::default() };
+        clusters.saw(7, at(1));
+        clusters.note(true, true, at(1));
+        clusters.note(false, false, at(2));
+        clusters.note(false, true, at(3));
+        assert_eq!(clusters.lives(), []);
+
+        clusters.may_remember.clear();
+        assert_eq!(clusters.lives(), [at(2)]);
     }
 
     #[test]
