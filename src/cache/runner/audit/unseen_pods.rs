@@ -27,7 +27,7 @@ fn broke_the_watch(ledger: &FaultLedger, plane: HostId, created: SimTime, remove
     let mut broken_since = removed;
 
     loop {
-        // A watch is back within an informer's longest pause after a fault, unless the next fault has begun.
+        // Allows for an informer's longest back-off after each fault, but not for its jitter.
         let faults = ledger.during(before(broken_since, RESPONSE), broken_since).filter(hits_the_plane);
         let first = faults.min_by_key(|entry| entry.from)?;
 

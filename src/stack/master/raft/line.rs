@@ -102,7 +102,7 @@ impl Line {
         self.send(&mut self.address(request), within).await
     }
 
-    /// The newest version that this side shares with whoever has the member's address.
+    /// Negotiates the protocol version with the process at the member's address. Does not check its identity.
     pub async fn greet(&self, within: Duration) -> Option<u16> {
         self.channel.ask_version(Instant::now() + within).await.ok()
     }
