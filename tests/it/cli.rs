@@ -209,8 +209,10 @@ pub fn variant(name: &str, replaced: &[(&str, &str)]) -> String {
         text = text.replace(old, new);
     }
     let write = |name: &str, text: &str| {
-        #[expect(clippy::disallowed_methods, reason = "a scenario for the built program")]
-        std::fs::write(format!("{folder}/{name}.yaml"), text).expect("a folder for tests");
+        // The runs of other tests read the manifests meanwhile, and must never see half a file.
+        let mut file = tempfile::NamedTempFile::new_in(folder).expect("a folder for tests");
+        file.write_all(text.as_bytes()).expect("room for a scenario");
+        file.persist(format!("{folder}/{name}.yaml")).expect("a rename within the folder");
     };
     write("dataset", include_str!("../../scenarios/manifests/goosefs/dataset.yaml"));
     write("runtime", include_str!("../../scenarios/manifests/goosefs/runtime.yaml"));
