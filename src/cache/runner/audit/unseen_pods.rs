@@ -27,8 +27,8 @@ fn broke_the_watch(ledger: &FaultLedger, plane: HostId, created: SimTime, remove
     let mut broken_since = removed;
 
     loop {
-        // Allows for an informer's longest back-off after each fault, but not for its jitter.
-        let faults = ledger.during(before(broken_since, RESPONSE), broken_since).filter(hits_the_plane);
+        // An informer's longest back-off is 30 s, and jitter can double it.
+        let faults = ledger.during(before(broken_since, RESPONSE * 2), broken_since).filter(hits_the_plane);
         let first = faults.min_by_key(|entry| entry.from)?;
 
         if first.from <= created {
@@ -109,12 +109,12 @@ mod tests {
                 let effect = Effect::Blocked { layer: Layer::Service, member: "any".into(), host: HostId(1) };
                 ledger.add(&Cause::fault("api_fails"), effect, at(second * 1_000));
             }
-            broke_the_watch(&ledger, HostId(1), at(101_000), at(160_000)).is_some()
+            broke_the_watch(&ledger, HostId(1), at(101_000), at(220_000)).is_some()
         };
 
-        assert!(is_hidden(&[100, 120, 140]));
-        assert!(!is_hidden(&[100, 140]));
-        assert!(!is_hidden(&[120, 140]));
+        assert!(is_hidden(&[100, 140, 180]));
+        assert!(!is_hidden(&[100, 180]));
+        assert!(!is_hidden(&[140, 180]));
     }
 
     #[test]
@@ -124,7 +124,7 @@ mod tests {
 
         assert_eq!(ends(after_removal(2, 101_000, 104_000)), []);
         assert_eq!(ends(after_removal(1, 99_000, 104_000)), []);
-        assert_eq!(ends(after_removal(1, 101_000, 140_000)), []);
+        assert_eq!(ends(after_removal(1, 101_000, 161_000)), []);
 
         let mut replaced = after_removal(1, 101_000, 104_000);
         replaced.note_creation("set");
