@@ -42,7 +42,7 @@ pub(crate) mod deadlines;
 pub(crate) mod client_errors;
 pub(crate) mod evidence;
 pub(crate) mod fault_ledger;
-mod forgotten;
+pub(crate) mod forgotten;
 mod incarnations;
 mod journals;
 mod registry;

@@ -3,6 +3,7 @@
 //! The reasons that observers decide are tested on whole runs, in `tests/it/reasons.rs`.
 
 mod errors;
+mod forgotten_names;
 mod findings;
 mod restores;
 

@@ -9,6 +9,7 @@ use super::copies::{interrupted, was_rolled_back};
 use super::deadlines::{IN_FLIGHT, REACTION};
 use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};
+use super::forgotten::is_taken_before_mount;
 use super::model::within;
 use super::tally::Tally;
 use super::{Call, Core, Operation, Reason, Violation};
@@ -97,7 +98,7 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     run.evidence.stores.iter().map(of).fold(Tally::default(), Tally::and)
 }
 
-fn may_hold(op: &Operation) -> bool {
+pub(super) fn may_hold(op: &Operation) -> bool {
     op.acked_change() || op.answer().is_none()
 }
 
@@ -335,14 +336,7 @@ impl<'a> Store<'a> {
         let mounts = |import: &&Import| {
             import.at >= begun && import.path == self.log.point && matches!(import.kind, ImportKind::Mount { .. })
         };
-        let Some(mounted) = self.run.imports().find(mounts).map(|import| import.at) else { return false };
-        let names = |op: &Operation| match &op.call {
-            Call::Create { path: top } | Call::Rename { to: top, .. } => within(path, top),
-            Call::Mkdir { path: made, .. } => within(made, path),
-            _ => false,
-        };
-        let between = |op: &Operation| op.invoked <= mounted && op.returned().is_none_or(|ended| ended >= begun);
-        self.run.history.iter().any(|op| between(op) && may_hold(op) && names(op))
+        self.run.imports().find(mounts).is_some_and(|mount| is_taken_before_mount(self.run, path, begun, mount.at))
     }
 
     /// Whether the cluster of this time has the mount.

@@ -9,7 +9,7 @@ use super::coverage::Reason;
 use super::deadlines::REACTION;
 use super::evidence::{Copies, ImportKind, Run};
 use super::fault_ledger::{Effect, Layer, before};
-use super::forgotten::{may_be_occupied, was_a_directory};
+use super::forgotten::reveals_forgotten_name;
 use super::history::Call;
 use super::judge::Finding;
 use super::model::within;
@@ -30,7 +30,7 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     for import in run.imports() {
         let current = run.lives.last().is_none_or(|begin| import.at >= *begin);
         match &import.kind {
-            ImportKind::Revalidate { url, directory, .. } => {
+            ImportKind::Revalidate { url, .. } => {
                 let replaced =
                     run.ledger().find(&Effect::ObjectReplaced(url.clone()), SimTime::ZERO, import.at).is_some();
                 // S2 asks for the cause of that loss.
@@ -39,13 +39,9 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                     |file: &Copies| file.path == import.path && file.object.is_none() && !file.missing.is_empty();
                 let destroyed = last_audit.is_some_and(|audit| audit.files.values().any(lacks_blocks));
 
-                // A listing finds what the masters have forgotten: a file in place of an empty directory, or the reverse.
-                let changes_kind = !directory.is_empty() || was_a_directory(run, &import.path, import.at);
-                let was_forgotten = changes_kind && may_be_occupied(run, &import.path, import.at);
-
                 let reason = store_differs(run, &import.path, import.at)
                     .or(destroyed.then_some(Reason::CopiesDestroyed))
-                    .or(was_forgotten.then_some(Reason::OlderState));
+                    .or_else(|| reveals_forgotten_name(run, import).then_some(Reason::OlderState));
                 match reason {
                     _ if replaced => tally.check(None),
                     Some(reason) => tally.skip(reason),

@@ -29,6 +29,11 @@ impl Model {
                 let _removed = self.cut(path, NOBODY);
             }
             ImportKind::Revalidate { length, directory, .. } => {
+                // Only an empty directory may give way. The model keeps any other, so the loss of its entries is reported.
+                if self.has_known_children(path) {
+                    return;
+                }
+
                 let Some(old) = self.cut(path, NOBODY) else { return };
                 // It hides the file that is added below.
                 for entry in directory {
@@ -38,6 +43,14 @@ impl Model {
                 self.add(&Imported { path: path.clone(), dir: false, length, completed: true, id: None }, import.index);
             }
         }
+    }
+
+    /// Whether `path` has entries that the masters must know. They may never have listed the others.
+    fn has_known_children(&self, path: &str) -> bool {
+        let Ok(node) = self.walk(path) else { return false };
+        let mut children = self.nodes[node as usize].children.values().map(|child| self.attr(*child));
+
+        children.any(|child| child.maker != NOBODY || child.id.is_some())
     }
 
     /// Whether the innermost mount of `path` is read-only.

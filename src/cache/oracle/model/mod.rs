@@ -383,6 +383,20 @@ mod tests {
     }
 
     #[test]
+    fn an_object_replaces_only_an_empty_directory() {
+        use crate::cache::oracle::evidence::{Import, ImportKind};
+
+        let mut model = built(&[mkdir("/empty"), mkdir("/full"), create("/full/f")]);
+        for path in ["/empty", "/full"] {
+            let kind = ImportKind::Revalidate { url: String::new(), length: Some(1), directory: Vec::new() };
+            model.import(&Import { at: crate::base::SimTime::ZERO, index: 9, path: path.into(), kind });
+        }
+
+        assert_eq!(model.walk("/empty/f"), Err(Gap::UnderFile));
+        assert!(model.walk("/full/f").is_ok());
+    }
+
+    #[test]
     fn undo_restores_state_and_hash() {
         let mut model = built(&[mkdir("/a"), create("/a/f"), create("/g")]);
         let (mark, hash) = (model.mark(), model.hash());

@@ -5,7 +5,7 @@ use crate::cache::oracle::client_errors::{ClientError, ClientErrors, tally};
 use crate::stack::fuse::Errno;
 
 /// A step on `/f` fails with `errno` after 200 s, and took `ms`.
-fn failed(errno: Errno, ms: u64) -> Case {
+pub(super) fn failed(errno: Errno, ms: u64) -> Case {
     let error = ClientError {
         client: 1,
         is_neighbour: false,
@@ -207,25 +207,4 @@ fn the_rename_of_a_restored_directory_may_fail_only_on_an_outdated_file() {
     assert_eq!(violations_without("s3://bucket/d/f"), 0);
     assert_eq!(violations_without("s3://d/d/f"), 0);
     assert_eq!(violations_without("s3://bucket/d/g"), 1);
-}
-
-#[test]
-fn a_restore_explains_erofs_only_for_a_name_that_it_has_forgotten() {
-    let is_excused = |errno, made: &'static str, lives: &[u64]| {
-        let outcome = Outcome::Unknown { returned: at(200_001), error: "read-only".into(), documented: true };
-        let case = failed(errno, 1).asked(|history| {
-            history.create(made).span(1, 2).acked(1);
-            history.rename("/d", "/e/g").span(200_000, 200_001).outcome(outcome);
-        });
-
-        let case = case.with(|case| case.record.lives = lives.iter().map(|ms| at(*ms)).collect());
-        tally(Run::new(&case.record, &case.evidence)).violations.is_empty()
-    };
-
-    for in_the_way in ["/e", "/e/g", "/e/g/h"] {
-        assert!(is_excused(Errno::EROFS, in_the_way, &[15]), "{in_the_way}");
-    }
-    assert!(!is_excused(Errno::EROFS, "/e/other", &[15]));
-    assert!(!is_excused(Errno::EROFS, "/e/g", &[]));
-    assert!(!is_excused(Errno::EIO, "/e/g", &[15]));
 }

@@ -136,28 +136,3 @@ fn restore_of(path: &str) -> Import {
 
     Import { at: at(6_000), index: 1, path: "/".into(), kind }
 }
-
-#[test]
-fn a_forgotten_file_may_replace_only_a_directory_of_its_name() {
-    use crate::cache::oracle::evidence::Imported;
-
-    let is_reported = |forgotten: &'static str, dir: bool| {
-        let entry = Imported { path: "/g".into(), dir, length: 0, completed: true, id: None };
-        let restore = ImportKind::Restore { mounts: Vec::new(), entries: vec![entry] };
-        let replacement = ImportKind::Revalidate { url: "s3://b/g".into(), length: Some(1), directory: Vec::new() };
-
-        let mut case = healthy().asked(|history| _ = history.create(forgotten).span(3_000, 3_001).acked(3));
-        case.record.lives = vec![at(5_000)];
-        case.evidence.imports = Some(vec![
-            Import { at: at(5_000), index: 1, path: "/".into(), kind: restore },
-            Import { at: at(6_000), index: 3, path: "/g".into(), kind: replacement },
-        ]);
-
-        let tally = crate::cache::oracle::stored::tally(Run::new(&case.record, &case.evidence));
-        tally.violations.iter().any(|found| found.name() == "InodeChanged")
-    };
-
-    assert!(!is_reported("/g", true));
-    assert!(is_reported("/other", true));
-    assert!(is_reported("/g", false));
-}

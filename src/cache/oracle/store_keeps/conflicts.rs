@@ -93,7 +93,7 @@ impl<'a> Store<'a> {
 
         // The log of a directory tells objects apart by inode, so two empty files look different there.
         let may_be_uploaded = |op: &&Operation| {
-            let is_since_restore = op.answer().is_none() || op.returned() >= Some(restore.at);
+            let is_since_restore = op.returned().is_none_or(|ended| ended >= restore.at);
             is_since_restore && op.invoked <= at && may_hold(op) && (op.call.path() == path || writes(op, path))
         };
         let mut versions = self.run.history.iter().filter(may_be_uploaded).chain([origin]);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::base::HostId;
+use crate::cache::oracle::Outcome;
 use crate::cache::oracle::evidence::{Evidence, Imported};
 use crate::cache::oracle::fault_ledger::Cause;
 use crate::cache::oracle::record::Outage;
@@ -383,7 +384,13 @@ fn an_empty_restored_file_may_replace_only_an_empty_object() {
 
     let emptied = |asked: &mut History| _ = asked.complete("/m/f", 3, 0).span(104, 106).acked(3);
 
+    let given_up = |asked: &mut History| {
+        let outcome = Outcome::Unknown { returned: at(6), error: "timed out".into(), documented: true };
+        asked.complete("/m/f", 4, 0).span(5, 6).outcome(outcome);
+    };
+
     expect([
+        (with_lengths(5, 0).asked(given_up), "NewerObjectOverwritten"),
         (with_lengths(5, 0).asked(emptied), "NoReference"),
         (with_lengths(5, 5).asked(emptied), "NewerObjectOverwritten"),
         (with_lengths(0, 0), "NoReference"),

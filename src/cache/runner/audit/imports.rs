@@ -43,6 +43,10 @@ impl Runner<'_, Simulated<'_>> {
         let (path, kind) = match event.change {
             NamespaceChange::Bootstrapped => return self.import_backup(index),
             NamespaceChange::Mounted { path, url, read_only } => {
+                if self.system.auditor.incarnation > 0 && !read_only {
+                    self.take_inventory(&path, &url, None, self.now());
+                }
+
                 let entries = self.store_tree(&path, &url);
                 let (stale, now) = (self.stale_below(&path, &url), self.now());
                 self.system.auditor.evidence.stale.extend(stale.into_iter().map(|entry| (entry, now)));
@@ -159,6 +163,10 @@ impl Runner<'_, Simulated<'_>> {
             if state.goes_through(path) && state.stat(path).is_ok_and(|file| !file.dir && file.ufs.is_none()) {
                 self.system.auditor.evidence.restored_unstored.push((path.clone(), at));
             }
+        }
+
+        for (point, mount) in state.mounts().filter(|(_, mount)| !mount.read_only) {
+            self.take_inventory(point, &mount.url, Some(&tree), at);
         }
 
         let known =

@@ -11,6 +11,7 @@
 //! | `claims` | whether a reported success took effect |
 //! | `promises` | whether what was acknowledged would survive a power loss |
 //! | `imports` | what mounts, backups and snapshots bring into the namespace |
+//! | `inventories` | what a later incarnation finds in the stores |
 //! | `tails` | which entries of restored journals survive |
 //! | `quorum` | which masters vote |
 //! | `tolerance` | when the faults were within tolerance |
@@ -22,6 +23,7 @@ mod damage;
 mod end_state;
 mod exits;
 mod imports;
+mod inventories;
 mod logs;
 mod promises;
 mod quorum;

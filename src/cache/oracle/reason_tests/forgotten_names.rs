@@ -1,0 +1,103 @@
+//! What a forgotten name in a store excuses, and the bugs beside it that are still caught.
+
+use super::errors::failed;
+use super::*;
+use crate::cache::oracle::forgotten::{Inherited, Inventory, Knowledge};
+use crate::cache::oracle::store_keeps::StoreLog;
+use crate::cache::oracle::{Call, client_errors, stored};
+use crate::stack::fuse::Errno;
+use crate::world::store_log::{Author, StoreChange};
+
+/// A local store at 6 s with one name, which ends in a slash if it is a directory.
+fn store_with(name: &str, knowledge: Knowledge) -> Inventory {
+    let entry = Inherited { path: name.trim_end_matches('/').into(), is_dir: name.ends_with('/'), knowledge };
+    Inventory { at: at(6_000), point: "/".into(), is_local: true, entries: vec![entry] }
+}
+
+fn forgotten(name: &str) -> Inventory {
+    store_with(name, Knowledge::Forgotten)
+}
+
+fn mkdir() -> Call {
+    Call::Mkdir { path: "/e/g".into(), recursive: false }
+}
+
+/// The call fails in an incarnation that began at 5 s.
+fn refused(call: Call, errno: Errno, inventory: Inventory) -> Case {
+    let outcome = Outcome::Unknown { returned: at(200_001), error: "read-only".into(), documented: true };
+    let mut case = failed(errno, 1).asked(|history| _ = history.add(call).span(200_000, 200_001).outcome(outcome));
+
+    case.record.lives = vec![at(5_000)];
+    case.evidence.inventories.push(inventory);
+    case
+}
+
+fn is_excused(case: &Case) -> bool {
+    client_errors::tally(Run::new(&case.record, &case.evidence)).violations.is_empty()
+}
+
+#[test]
+fn erofs_needs_a_forgotten_name_of_the_other_kind() {
+    let calls = [mkdir(), Call::Create { path: "/e/g".into() }, Call::Rename { from: "/d".into(), to: "/e/g".into() }];
+
+    for (name, expected) in [
+        ("/e", [true, true, true]),
+        ("/e/", [false, false, false]),
+        ("/e/g", [true, false, true]),
+        ("/e/g/", [false, true, true]),
+        ("/e/g/h", [false, true, true]),
+        ("/e/other", [false, false, false]),
+    ] {
+        let excused = calls.clone().map(|call| is_excused(&refused(call, Errno::EROFS, forgotten(name))));
+        assert_eq!(excused, expected, "{name}");
+    }
+    assert!(!is_excused(&refused(mkdir(), Errno::EIO, forgotten("/e/g"))));
+}
+
+#[test]
+fn erofs_is_reported_in_a_bucket_and_for_a_name_that_the_masters_know() {
+    for inventory in [
+        Inventory { is_local: false, ..forgotten("/e/g") },
+        store_with("/e/g", Knowledge::Restored),
+        store_with("/e/g", Knowledge::Unlisted),
+    ] {
+        assert!(!is_excused(&refused(mkdir(), Errno::EROFS, inventory.clone())), "{inventory:?}");
+    }
+}
+
+#[test]
+fn erofs_is_reported_once_the_forgotten_file_is_gone() {
+    let removal = StoreChange { at: at(9_000), path: "/e/g".into(), object: None, by: Author::Outside };
+
+    let mut removed = refused(mkdir(), Errno::EROFS, forgotten("/e/g"));
+    removed.evidence.stores.push(StoreLog { changes: vec![removal], ..StoreLog::default() });
+    assert!(!is_excused(&removed));
+
+    let mut restored_again = refused(mkdir(), Errno::EROFS, forgotten("/e/g"));
+    restored_again.evidence.inventories.push(Inventory { at: at(9_000), ..forgotten("/other") });
+    assert!(!is_excused(&restored_again));
+}
+
+#[test]
+fn a_forgotten_file_may_replace_only_a_directory_of_its_name() {
+    let is_reported = |call: Call, invoked: u64, inventory| {
+        let kind = ImportKind::Revalidate { url: "s3://b/e/g".into(), length: Some(1), directory: Vec::new() };
+
+        let mut case = healthy().asked(|history| _ = history.add(call).span(invoked, invoked + 1).acked(3));
+        case.record.lives = vec![at(5_000)];
+        case.evidence.inventories.push(inventory);
+        case.evidence.imports = Some(vec![Import { at: at(9_000), index: 4, path: "/e/g".into(), kind }]);
+
+        let tally = stored::tally(Run::new(&case.record, &case.evidence));
+        tally.violations.iter().any(|found| found.name() == "InodeChanged")
+    };
+
+    assert!(!is_reported(mkdir(), 7_000, forgotten("/e/g")));
+    assert!(is_reported(mkdir(), 7_000, forgotten("/other")));
+    assert!(is_reported(mkdir(), 7_000, forgotten("/e/g/h")));
+    assert!(is_reported(Call::Create { path: "/e/g".into() }, 7_000, forgotten("/e/g")));
+
+    // Only a directory from before the mount hides a file from the first listing.
+    assert!(!is_reported(mkdir(), 5_500, store_with("/e/g", Knowledge::Unlisted)));
+    assert!(is_reported(mkdir(), 7_000, store_with("/e/g", Knowledge::Unlisted)));
+}
