@@ -302,16 +302,22 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     if is_unreadable && ledger.during(SimTime::ZERO, until).any(replaced) {
         return Some(Reason::Blocked);
     }
-    // The file is of an earlier cluster incarnation, whose workers may have freed it.
-    let restored = |life: &SimTime| {
-        *life >= from
-            || run
-                .history
-                .iter()
-                .any(|op| op.invoked < *life && matches!(op.call, Call::Complete { file, .. } if used(file)))
-    };
-    if run.lives.iter().filter(|life| **life <= until + RESPONSE).any(restored) {
+    // The step spans two incarnations, so its earlier answers no longer hold.
+    if run.lives.iter().any(|life| (from..=until + RESPONSE).contains(life)) {
         return Some(Reason::OlderState);
+    }
+
+    // The file is of an earlier cluster incarnation, whose workers may have freed it.
+    let is_missing = is_unreadable || error.errno == Errno::ENOENT;
+    let restored = |life: &SimTime| {
+        run.history.iter().any(|op| op.invoked < *life && matches!(op.call, Call::Complete { file, .. } if used(file)))
+    };
+    if is_missing && run.lives.iter().filter(|life| **life < from).any(restored) {
+        return Some(Reason::OlderState);
+    }
+
+    if error.errno == Errno::EROFS && own.iter().all(|op| op.answer() != Some(&Answer::Refused(Refusal::ReadOnly))) {
+        return own.iter().filter(|op| op.answer().is_none()).find_map(|op| why_unstorable(run, op, until));
     }
     // The store has objects below the new name of a directory, which the masters have forgotten.
     let occupied = own.iter().find_map(|op| match (&op.call, op.answer()) {
@@ -324,9 +330,9 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
         return Some(Reason::OlderState);
     }
 
-    // A local store cannot hold a file and a directory of one name.
-    if error.errno == Errno::EROFS && own.iter().any(|op| op.answer().is_none() && meets_forgotten_name(run, op)) {
-        return Some(Reason::OlderState);
+    // An object that differs from the metadata is unreadable, missing, or in the way of a name.
+    if !is_missing && !matches!(error.errno, Errno::ENOTEMPTY | Errno::EEXIST) {
+        return None;
     }
 
     let below: Vec<String> = own.iter().flat_map(|op| files_named_below(op)).collect();
@@ -334,6 +340,14 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
         .map(|op| op.call.path())
         .chain(occupied.into_iter().chain(&below).map(String::as_str))
         .find_map(|path| store_differs(run, path, until))
+}
+
+/// A local store cannot hold a file and a directory of one name. The masters learn of such a name only when they try to use it.
+fn why_unstorable(run: Run<'_>, op: &Operation, until: SimTime) -> Option<Reason> {
+    if meets_forgotten_name(run, op) {
+        return Some(Reason::OlderState);
+    }
+    store_differs(run, op.call.path(), until).filter(|reason| *reason == Reason::StoreChangedFirst)
 }
 
 /// The rename of a directory can fail on one of its files. The error has that file's URL, which ends as its path does.

@@ -1,7 +1,10 @@
 //! Names that a store still has, and that the masters have forgotten in a restore or a re-bootstrap.
 
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
 use super::copies::{names, store_differs};
-use super::deadlines::SHORT;
+use super::deadlines::IN_FLIGHT;
 use super::evidence::{Import, ImportKind, Run};
 use super::fault_ledger::before;
 use super::model::within;
@@ -9,6 +12,7 @@ use super::store_keeps::may_hold;
 use super::{Call, Operation, Reason};
 use crate::base::SimTime;
 use crate::stack::wire::master::is_staged;
+use crate::world::store_log::StoreChange;
 
 /// What a store held when a later incarnation got its mount.
 #[derive(Debug, Clone)]
@@ -47,14 +51,15 @@ enum Obstacle {
     Directory,
 }
 
-impl Inherited {
-    fn obstructs(&self, path: &str, obstacle: Obstacle) -> bool {
-        let is_at_path = self.path == path;
+impl Obstacle {
+    /// Whether the file or directory `name` is such an obstacle for `path`.
+    fn is_met(self, name: &str, is_dir: bool, path: &str) -> bool {
+        let is_at_path = name == path;
 
-        match obstacle {
-            Obstacle::File => !self.is_dir && is_at_path,
-            Obstacle::FileAbove => !self.is_dir && !is_at_path && within(path, &self.path),
-            Obstacle::Directory => (self.is_dir || !is_at_path) && within(&self.path, path),
+        match self {
+            Self::File => !is_dir && is_at_path,
+            Self::FileAbove => !is_dir && !is_at_path && within(path, name),
+            Self::Directory => (is_dir || !is_at_path) && within(name, path),
         }
     }
 }
@@ -68,31 +73,93 @@ impl Inventory {
         inventories.max_by_key(|inventory| (inventory.point.len(), inventory.at))
     }
 
-    /// Whether a forgotten name is in the way of `path`. Such a name moves with its directory.
-    fn has_obstacle(&self, run: Run<'_>, path: &str, at: SimTime, obstacle: Obstacle) -> bool {
-        names(run, path, at).any(|(name, until)| {
-            let mut in_the_way = self.entries.iter().filter(|entry| entry.obstructs(&name, obstacle));
-            in_the_way.any(|entry| self.is_forgotten(run, entry, at) && !self.was_removed(run, entry, until))
+    /// Whether a forgotten name is in the way of `path` at some time of `span`. The operation that it has `failed` has moved nothing.
+    fn has_obstacle(
+        &self,
+        run: Run<'_>,
+        path: &str,
+        obstacle: Obstacle,
+        span: &RangeInclusive<SimTime>,
+        failed: Option<&Operation>,
+    ) -> bool {
+        let is_other = |op: &&Operation| failed.is_none_or(|failed| !std::ptr::eq(*op, failed));
+        let earlier = run.history.iter().filter(|op| op.invoked <= *span.end()).filter(is_other);
+        let renames: Vec<&Operation> = earlier.filter(|op| self.is_later_rename(run, op)).collect();
+
+        self.entries.iter().any(|entry| {
+            let is_in_the_way =
+                |name: &String| obstacle.is_met(name, entry.is_dir, path) && self.remains(run, entry, name, span);
+            possible_names(&entry.path, &renames, *span.start()).iter().any(is_in_the_way)
+                && self.is_forgotten(run, entry)
         })
     }
 
-    fn is_forgotten(&self, run: Run<'_>, entry: &Inherited, at: SimTime) -> bool {
+    /// Whether the operation is a rename that may have changed the store since this inventory.
+    fn is_later_rename(&self, run: Run<'_>, op: &Operation) -> bool {
+        let Call::Rename { from, .. } = &op.call else { return false };
+        let is_later =
+            op.returned().is_none_or(|ended| ended >= self.at) || run.evidence.resumed.contains(&(op.op, self.at));
+
+        is_later && may_hold(op) && !is_staged(from)
+    }
+
+    fn is_forgotten(&self, run: Run<'_>, entry: &Inherited) -> bool {
         match entry.knowledge {
             Knowledge::Forgotten => true,
             // A delete spares an object that is newer than the restored file.
-            Knowledge::Restored => !entry.is_dir && store_differs(run, &entry.path, at) == Some(Reason::OlderState),
-            Knowledge::Unlisted => is_taken_before_mount(run, &entry.path, incarnation_start(run, self.at), self.at),
+            Knowledge::Restored => {
+                !entry.is_dir && store_differs(run, &entry.path, self.at) == Some(Reason::OlderState)
+            }
+            Knowledge::Unlisted => {
+                // In a bucket, a directory hides the object of its name.
+                let is_below = |other: &Inherited| Obstacle::Directory.is_met(&other.path, other.is_dir, &entry.path);
+                let is_hidden = !entry.is_dir && self.entries.iter().any(is_below);
+
+                is_hidden || is_taken_before_mount(run, &entry.path, incarnation_start(run, self.at), self.at)
+            }
         }
     }
 
-    fn was_removed(&self, run: Run<'_>, entry: &Inherited, until: SimTime) -> bool {
-        // An import is noted at the end of its slice of time, so it can follow a removal.
-        let span = self.at..=before(until, SHORT);
-        let mut changes = run.evidence.stores.iter().flat_map(|log| &log.changes);
+    /// Whether the entry may be at `name` at some time of `span`.
+    fn remains(&self, run: Run<'_>, entry: &Inherited, name: &str, span: &RangeInclusive<SimTime>) -> bool {
+        // A store's log does not follow directories. One counts until a listing finds it.
+        if entry.is_dir {
+            let finds_it = |import: &Import| match &import.kind {
+                ImportKind::Discover { entries } => entries.iter().any(|found| found.path == name),
+                _ => false,
+            };
+            return !run.imports().any(|import| (self.at..*span.start()).contains(&import.at) && finds_it(import));
+        }
 
-        let last = changes.rfind(|change| change.path == entry.path && span.contains(&change.at));
-        last.is_some_and(|change| change.object.is_none())
+        let Some(log) = run.evidence.stores.iter().find(|log| log.point == self.point) else { return true };
+        let last_change = |path: &str, at| log.changes.iter().rfind(|change| change.path == path && change.at <= at);
+
+        // The log lacks the files that the store had from the start.
+        let content = last_change(&entry.path, self.at).and_then(|change| change.object);
+        let puts_it = |change: &StoreChange| change.object.is_some() && (content.is_none() || change.object == content);
+
+        let was_there = last_change(name, self.at.max(*span.start())).map_or(name == entry.path, puts_it);
+        was_there
+            || log.changes.iter().any(|change| change.path == name && span.contains(&change.at) && puts_it(change))
     }
+}
+
+/// Where a forgotten name may be from `since` on. It moves with its directory.
+fn possible_names(path: &str, renames: &[&Operation], since: SimTime) -> BTreeSet<String> {
+    let mut all = BTreeSet::from([path.to_owned()]);
+
+    for op in renames {
+        let Call::Rename { from, to } = &op.call else { continue };
+        let below = all.iter().filter(|name| within(name, from));
+        let moved: Vec<String> = below.map(|name| format!("{to}{}", &name[from.len()..])).collect();
+
+        // The name stays in its first place if the masters take that directory for unstored.
+        if op.acked_change() && op.returned() < Some(since) {
+            all.retain(|name| name == path || !within(name, from));
+        }
+        all.extend(moved);
+    }
+    all
 }
 
 /// Whether a local store cannot take the name that this operation makes, because of a forgotten name of the other kind.
@@ -104,13 +171,12 @@ pub(super) fn meets_forgotten_name(run: Run<'_>, op: &Operation) -> bool {
         _ => return false,
     };
 
-    // The operation itself has moved nothing.
     let just_before = SimTime(op.invoked.0.saturating_sub(1));
     let ended = op.returned().unwrap_or(op.invoked);
     let Some(inventory) = Inventory::of(run, wanted, ended).filter(|inventory| inventory.is_local) else {
         return false;
     };
-    let meets = |obstacle| inventory.has_obstacle(run, wanted, just_before, obstacle);
+    let meets = |obstacle| inventory.has_obstacle(run, wanted, obstacle, &(op.invoked..=ended), Some(op));
 
     meets(Obstacle::FileAbove)
         || may_be_file && meets(Obstacle::Directory)
@@ -122,10 +188,14 @@ pub(super) fn reveals_forgotten_name(run: Run<'_>, import: &Import) -> bool {
     let Import { at, path, kind: ImportKind::Revalidate { directory, .. }, .. } = import else { return false };
     let Some(inventory) = Inventory::of(run, path, *at) else { return false };
 
+    // The listing was read before its entry was applied.
+    let span = before(*at, IN_FLIGHT)..=*at;
+    let meets = |obstacle| inventory.has_obstacle(run, path, obstacle, &span, None);
+
     if directory.is_empty() {
-        inventory.has_obstacle(run, path, *at, Obstacle::File) && was_a_directory(run, path, *at)
+        meets(Obstacle::File) && was_a_directory(run, path, *at)
     } else {
-        inventory.has_obstacle(run, path, *at, Obstacle::Directory)
+        meets(Obstacle::Directory)
     }
 }
 
@@ -150,8 +220,10 @@ fn was_a_directory(run: Run<'_>, path: &str, at: SimTime) -> bool {
     let begun = incarnation_start(run, at);
 
     names(run, path, at).take_while(|(_, until)| *until >= begun).any(|(name, until)| {
-        let restores = |import: &Import| match &import.kind {
-            ImportKind::Restore { entries, .. } => entries.iter().any(|entry| entry.dir && entry.path == name),
+        let brings_it = |import: &Import| match &import.kind {
+            ImportKind::Restore { entries, .. }
+            | ImportKind::Mount { entries, .. }
+            | ImportKind::Discover { entries } => entries.iter().any(|entry| entry.dir && entry.path == name),
             _ => false,
         };
         let makes = |op: &Operation| {
@@ -160,7 +232,7 @@ fn was_a_directory(run: Run<'_>, path: &str, at: SimTime) -> bool {
             is_in_time && may_hold(op) && matches!(&op.call, Call::Mkdir { path: made, .. } if within(made, &name))
         };
 
-        run.imports().any(|import| (begun..=until).contains(&import.at) && restores(import))
+        run.imports().any(|import| (begun..=until).contains(&import.at) && brings_it(import))
             || run.history.iter().any(makes)
     })
 }

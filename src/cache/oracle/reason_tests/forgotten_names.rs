@@ -32,6 +32,17 @@ fn refused(call: Call, errno: Errno, inventory: Inventory) -> Case {
     case
 }
 
+/// Each change has its time in milliseconds, its path and its content.
+fn logged(mut case: Case, changes: &[(u64, &str, Option<u64>)]) -> Case {
+    let mut log = StoreLog { point: "/".into(), ..StoreLog::default() };
+    for &(ms, path, object) in changes {
+        log.changes.push(StoreChange { at: at(ms), path: path.into(), object, by: Author::Outside });
+    }
+
+    case.evidence.stores.push(log);
+    case
+}
+
 fn is_excused(case: &Case) -> bool {
     client_errors::tally(Run::new(&case.record, &case.evidence)).violations.is_empty()
 }
@@ -51,7 +62,28 @@ fn erofs_needs_a_forgotten_name_of_the_other_kind() {
         let excused = calls.clone().map(|call| is_excused(&refused(call, Errno::EROFS, forgotten(name))));
         assert_eq!(excused, expected, "{name}");
     }
-    assert!(!is_excused(&refused(mkdir(), Errno::EIO, forgotten("/e/g"))));
+}
+
+#[test]
+fn a_file_from_before_the_restore_explains_only_that_its_data_is_missing() {
+    for (errno, expected) in [(Errno::EIO, true), (Errno::EROFS, false), (Errno::ENOSPC, false), (Errno::EBADF, false)]
+    {
+        assert_eq!(is_excused(&refused(mkdir(), errno, forgotten("/other"))), expected, "{errno}");
+    }
+}
+
+#[test]
+fn a_forgotten_name_moves_only_with_a_later_rename() {
+    let renamed_at = |ms, name| {
+        let case = refused(mkdir(), Errno::EROFS, forgotten(name));
+        case.asked(|history| _ = history.rename("/d", "/e").span(ms, ms + 1).acked(9))
+    };
+    assert!(is_excused(&renamed_at(7_000, "/d/g")));
+    assert!(!is_excused(&renamed_at(3_000, "/d/g")));
+
+    let stored = (1_000, "/d/g", Some(1));
+    assert!(is_excused(&logged(renamed_at(7_000, "/d/g"), &[stored, (7_000, "/e/g", Some(1))])));
+    assert!(!is_excused(&logged(renamed_at(7_000, "/d/g"), &[stored])));
 }
 
 #[test]
@@ -67,11 +99,12 @@ fn erofs_is_reported_in_a_bucket_and_for_a_name_that_the_masters_know() {
 
 #[test]
 fn erofs_is_reported_once_the_forgotten_file_is_gone() {
-    let removal = StoreChange { at: at(9_000), path: "/e/g".into(), object: None, by: Author::Outside };
+    let stored = (1_000, "/e/g", Some(1));
+    let after = |changes: &[_]| is_excused(&logged(refused(mkdir(), Errno::EROFS, forgotten("/e/g")), changes));
 
-    let mut removed = refused(mkdir(), Errno::EROFS, forgotten("/e/g"));
-    removed.evidence.stores.push(StoreLog { changes: vec![removal], ..StoreLog::default() });
-    assert!(!is_excused(&removed));
+    assert!(after(&[stored]));
+    assert!(!after(&[stored, (9_000, "/e/g", None)]));
+    assert!(!after(&[stored, (9_000, "/e/g", Some(2))]));
 
     let mut restored_again = refused(mkdir(), Errno::EROFS, forgotten("/e/g"));
     restored_again.evidence.inventories.push(Inventory { at: at(9_000), ..forgotten("/other") });
