@@ -253,8 +253,14 @@ impl<'a> Files<'a> {
             let write = self
                 .write(file.file, SimTime::NEVER)
                 .filter(|_| self.fates.contains_key(&file.file) || self.run.evidence.audits.is_empty());
-            if let Some(by) = self.out_of_reach(file.file) {
+            let audits = &self.run.evidence.audits;
+            let before_scan = audits.iter().rfind(|audit| audit.at <= tree.at);
+
+            if let Some(by) = self.out_of_reach(file.file, audits.last()) {
                 self.fates.insert(file.file, (path, Fate::Destroyed(by)));
+            } else if before_scan.is_some() && self.out_of_reach(file.file, before_scan).is_some() {
+                // The leader has found its object since.
+                self.tally.skip(Reason::CopiesDestroyed);
             } else if let Some(write) = write {
                 self.tally.check(Some(lost(write, path, error)));
             } else if let Some(reason) = store_differs(self.run, path, self.run.ended) {
@@ -271,15 +277,14 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// The entry that left a block of the file where no worker runs. Without audits, one that destroyed a block of it.
-    fn out_of_reach(&self, file: InodeId) -> Option<&'a Entry> {
-        let last = self.run.evidence.audits.last();
-        let copies = last.and_then(|audit| audit.files.get(&file)).filter(|copies| copies.object.is_none());
+    /// The entry that left a block of the file where no worker ran at this audit. Without audits, one that destroyed a block of it.
+    fn out_of_reach(&self, file: InodeId, audit: Option<&Audit>) -> Option<&'a Entry> {
+        let copies = audit.and_then(|audit| audit.files.get(&file)).filter(|copies| copies.object.is_none());
         self.run.ledger().entries.iter().rfind(|entry| match (&entry.effect, copies) {
             (Effect::BlocksStranded(all) | Effect::BlocksDestroyed(all), Some(copies)) => {
                 copies.unattended.iter().any(|block| all.contains(block))
             }
-            (Effect::BlocksDestroyed(all), None) => last.is_none() && all.iter().any(|block| block.file() == file),
+            (Effect::BlocksDestroyed(all), None) => audit.is_none() && all.iter().any(|block| block.file() == file),
             _ => false,
         })
     }

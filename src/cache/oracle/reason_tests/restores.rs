@@ -22,6 +22,28 @@ fn a_destroyed_file_must_be_readable_only_if_it_was_whole_again_before_the_scan(
 }
 
 #[test]
+fn a_stranded_file_must_be_readable_only_if_its_object_was_found_before_the_scan() {
+    let found_at = |millis, stranded_block| {
+        let case = healthy().copies(|copies| copies.unattended = vec![BlockId::new(FILE, 0)]);
+        let mut case = case.fault(5_000, Effect::BlocksStranded([BlockId::new(FILE, stranded_block)].into()));
+
+        let mut later = Audit { at: at(millis), ..case.evidence.audits[1].clone() };
+        later.files.get_mut(&FILE).unwrap().object = Some(true);
+        case.evidence.audits.push(later);
+
+        let unreadable = vec![Unreadable { path: "/f".into(), file: FILE, error: "EIO".into() }];
+        case.record.final_tree = Some(FinalTree { at: at(20_000), entries: Vec::new(), unreadable });
+
+        let tally = copies::tally(Run::new(&case.record, &case.evidence));
+        (tally.violations.len(), tally.skipped.keys().copied().collect::<Vec<_>>())
+    };
+
+    assert_eq!(found_at(30_000, 0), (0, vec![Reason::CopiesDestroyed]));
+    assert_eq!(found_at(20_000, 0), (1, vec![]));
+    assert_eq!(found_at(30_000, 1), (1, vec![]));
+}
+
+#[test]
 fn a_restored_intent_excuses_a_missing_object_only_if_the_rollback_undid_its_end() {
     let restored = |leaving, snapshot| {
         let case = healthy().copies(|copies| (copies.object, copies.leaving) = (Some(false), leaving));
