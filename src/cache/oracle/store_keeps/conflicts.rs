@@ -91,10 +91,14 @@ impl<'a> Store<'a> {
             return self.tally.skip(Reason::NoReference);
         };
 
-        // The log of a directory tells objects apart by inode, so two empty files look different there.
+        // The cache knows its uploads by their content, and all empty files are equal. The store's log may not show that:
+        // it lacks a failed upload, and tells the files of a directory apart by inode.
         let may_be_uploaded = |op: &&Operation| {
             let is_since_restore = op.returned().is_none_or(|ended| ended >= restore.at);
-            is_since_restore && op.invoked <= at && may_hold(op) && (op.call.path() == path || writes(op, path))
+            let is_predecessor = op.invoked <= origin.invoked;
+            let is_at_path = op.call.path() == path || writes(op, path);
+
+            (is_since_restore || is_predecessor) && is_at_path && op.invoked <= at && may_hold(op)
         };
         let mut versions = self.run.history.iter().filter(may_be_uploaded).chain([origin]);
         if self.closes_empty_file(writer) && versions.any(|close| self.closes_empty_file(close)) {

@@ -385,11 +385,14 @@ fn an_empty_restored_file_may_replace_only_an_empty_object() {
     let emptied = |asked: &mut History| _ = asked.complete("/m/f", 3, 0).span(104, 106).acked(3);
 
     let given_up = |asked: &mut History| {
-        let outcome = Outcome::Unknown { returned: at(6), error: "timed out".into(), documented: true };
-        asked.complete("/m/f", 4, 0).span(5, 6).outcome(outcome);
+        let outcome = Outcome::Unknown { returned: at(24), error: "timed out".into(), documented: true };
+        asked.complete("/m/f", 4, 0).span(22, 24).outcome(outcome);
     };
+    let began_empty = |asked: &mut History| _ = asked.complete("/m/f", 4, 0).span(5, 6).acked(0);
 
     expect([
+        (with_lengths(5, 0).asked(began_empty), "NoReference"),
+        (with_lengths(5, 5).asked(began_empty), "NewerObjectOverwritten"),
         (with_lengths(5, 0).asked(given_up), "NewerObjectOverwritten"),
         (with_lengths(5, 0).asked(emptied), "NoReference"),
         (with_lengths(5, 5).asked(emptied), "NewerObjectOverwritten"),
