@@ -199,6 +199,28 @@ pub(super) fn reveals_forgotten_name(run: Run<'_>, import: &Import) -> bool {
     }
 }
 
+/// Whether an inherited directory has hidden the object at `path` since it was `stored`. A bucket holds both, and its listing shows the directory.
+pub(super) fn is_behind_inherited_directory(run: Run<'_>, path: &str, stored: SimTime) -> bool {
+    names(run, path, run.ended).any(|(name, until)| {
+        let hides_it = |import: &Import| match &import.kind {
+            ImportKind::Revalidate { directory, .. } => {
+                import.path == name && !directory.is_empty() && reveals_forgotten_name(run, import)
+            }
+            // A new cluster finds both. The one before it must have stored the object beside a forgotten directory.
+            ImportKind::Mount { entries, .. } => {
+                let had_forgotten = |inventory: &Inventory| {
+                    inventory.has_obstacle(run, &name, Obstacle::Directory, &(stored..=import.at), None)
+                };
+                entries.iter().any(|entry| entry.dir && entry.path == name)
+                    && Inventory::of(run, &name, stored).is_some_and(had_forgotten)
+            }
+            _ => false,
+        };
+
+        run.imports().any(|import| (stored..=until).contains(&import.at) && hides_it(import))
+    })
+}
+
 /// Whether a client took the name between the start of a cluster and its mount. The first listing then skips the object.
 pub(super) fn is_taken_before_mount(run: Run<'_>, path: &str, begun: SimTime, mounted: SimTime) -> bool {
     let takes_it = |op: &Operation| match &op.call {

@@ -9,7 +9,7 @@ use super::copies::{interrupted, was_rolled_back};
 use super::deadlines::{IN_FLIGHT, REACTION};
 use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};
-use super::forgotten::is_taken_before_mount;
+use super::forgotten::{is_behind_inherited_directory, is_taken_before_mount};
 use super::model::within;
 use super::tally::Tally;
 use super::{Call, Core, Operation, Reason, Violation};
@@ -293,6 +293,10 @@ impl<'a> Store<'a> {
         if restored || hidden || is_temporary(path) && (unmounted || new_cluster.is_some()) {
             return Some(Reason::OlderState);
         }
+        if is_behind_inherited_directory(run, path, object.born) {
+            return Some(Reason::OlderState);
+        }
+
         let listed_stale = |stale: &Window| {
             let removes = |op: &Operation| op.invoked < stale.until && takes(op, path);
             stale.until >= object.since

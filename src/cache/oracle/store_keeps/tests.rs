@@ -403,6 +403,36 @@ fn an_empty_restored_file_may_replace_only_an_empty_object() {
 }
 
 #[test]
+fn only_a_forgotten_directory_of_its_name_may_hide_an_object() {
+    use crate::cache::oracle::forgotten::{Inherited, Inventory, Knowledge};
+
+    let directory = || vec![Imported { path: "/m/f".into(), dir: true, length: 0, completed: true, id: None }];
+    let stored_beside = |name: &str, knowledge| {
+        let entries = vec![Inherited { path: name.into(), is_dir: false, knowledge }];
+        let inventory = Inventory { at: at(5), point: "/m".into(), is_local: false, entries };
+
+        store(&[]).put(10, "/m/f", 1).with(|case| case.evidence.inventories.push(inventory))
+    };
+    let listed_at = |ms, case: Case| {
+        let kind = ImportKind::Revalidate { url: "s3://b/f".into(), length: None, directory: directory() };
+        let import = Import { at: at(ms), index: 2, path: "/m/f".into(), kind };
+
+        case.with(|case| case.evidence.imports.get_or_insert_default().push(import))
+    };
+    let mount = || ImportKind::Mount { read_only: false, entries: directory() };
+
+    expect([
+        (listed_at(20, stored_beside("/m/f/g", Knowledge::Forgotten)), "OlderState"),
+        (listed_at(8, stored_beside("/m/f/g", Knowledge::Forgotten)), "ObjectLeftBehind"),
+        (listed_at(20, stored_beside("/m/f/g", Knowledge::Restored)), "ObjectLeftBehind"),
+        (listed_at(20, stored_beside("/m/other/g", Knowledge::Forgotten)), "ObjectLeftBehind"),
+        (stored_beside("/m/f/g", Knowledge::Forgotten), "ObjectLeftBehind"),
+        (stored_beside("/m/f/g", Knowledge::Forgotten).import(20, mount()), "OlderState"),
+        (stored_beside("/m/f/g", Knowledge::Restored).import(20, mount()), "ObjectLeftBehind"),
+    ]);
+}
+
+#[test]
 fn a_conflict_copy_needs_a_cause() {
     let written = |asked: &mut History| _ = asked.create("/m/f").span(20, 21).acked(1);
     // The second of three clusters gets a file before its mount.
