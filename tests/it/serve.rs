@@ -188,6 +188,22 @@ fn a_copied_or_moved_data_directory_leaves_the_original_store_alone() {
 }
 
 #[test]
+fn a_rename_over_another_programs_directory_says_that_it_is_not_empty() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let up = Up::start(dir, &["--data", "data"]);
+    stdout(&mut stormglass(dir, &["fs", "--config", "data/server.json", "mkdir", "/ours"]));
+
+    // The masters have listed the root by now, so they do not see this.
+    fs::create_dir(dir.join("data/store/theirs")).unwrap();
+    fs::write(dir.join("data/store/theirs/file"), "kept").unwrap();
+
+    fails(dir, "fs --config data/server.json mv /ours /theirs", 255, "/theirs is not empty");
+    up.stop();
+    assert_eq!(fs::read(dir.join("data/store/theirs/file")).unwrap(), b"kept");
+}
+
+#[test]
 fn an_option_that_would_weaken_a_guarantee_unnoticed_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();

@@ -13,7 +13,8 @@ use super::transfer::Copies;
 use crate::base::planted::Defect;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::stack::path_locks::{Mode, PathGuard, within};
-use crate::stack::ufs::{UfsResult, writable};
+use crate::stack::ufs::local::is_not_empty;
+use crate::stack::ufs::{UfsError, UfsResult, writable};
 use crate::stack::wire::master::{Change, MasterRequest, is_staged};
 use crate::stack::wire::{FsError, FsResult, OpId};
 
@@ -281,8 +282,10 @@ impl Service {
                     let done = work.resumed && self.has_moved((from, to, *dir), &known, &replaced).await?;
                     if done { self.settle(from, to).await } else { self.rename((from, to, *dir), &known).await }
                 };
-                match self.in_time(renamed).await {
-                    Err(FsError::Invalid(_)) => return Err(FsError::CrossMount(source.into())),
+                match self.in_time(async { Ok(renamed.await) }).await? {
+                    Err(UfsError::Unsupported(_)) => return Err(FsError::CrossMount(source.into())),
+                    // The target has files that the masters have not listed.
+                    Err(error) if *dir && is_not_empty(&error) => return Err(FsError::NotEmpty(target.into())),
                     renamed => renamed?,
                 }
             }

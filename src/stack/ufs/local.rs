@@ -64,6 +64,14 @@ fn failed(url: &str, error: &io::Error) -> UfsError {
     }
 }
 
+/// Whether `rename(2)` has refused to replace a directory with entries. A [`UfsError`] keeps only the text of that error.
+pub(crate) fn is_not_empty(error: &UfsError) -> bool {
+    let UfsError::Refused { reason, .. } = error else { return false };
+
+    // POSIX allows either number.
+    [libc::ENOTEMPTY, libc::EEXIST].into_iter().any(|errno| *reason == io::Error::from_raw_os_error(errno).to_string())
+}
+
 /// After an error of the device, or a failed sync, a change may have been made. It has to be repeated until that is known.
 fn changed<T>(url: &str, done: io::Result<T>) -> UfsResult<T> {
     done.map_err(|error| match error.raw_os_error() {
