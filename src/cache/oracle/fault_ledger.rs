@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 
+use super::deadlines::SHORT;
 use crate::base::{HostId, SimTime};
 use crate::harness::inject::ledger::{self, Blocked, Ledger};
 pub(crate) use crate::harness::inject::ledger::{Cause, Layer};
@@ -103,6 +104,15 @@ impl FaultLedger {
         since
     }
 
+    /// Whether this member has just thawed, and its disk failed at or during the freeze. It learns of a failed write only now.
+    pub fn thaws_after_disk_fault(&self, name: &str, host: HostId, now: SimTime) -> bool {
+        let since = self.running_since(name, now, SHORT);
+        let has_thawed = since < before(now, SHORT);
+        let fails_disk = |entry: &Entry| entry.effect.layer() == Some(Layer::Disk) && entry.effect.hits(name, host);
+
+        has_thawed && self.during(since, now).any(fails_disk)
+    }
+
     /// The latest entry that destroyed or rolled back a journal in this time.
     pub fn journal_damage(&self, from: SimTime, until: SimTime) -> Option<&Entry> {
         self.during(from, until)
@@ -157,6 +167,26 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_freeze_defers_only_a_disk_fault_of_its_own_time_and_host() {
+        use crate::cache::oracle::testing::at;
+
+        let is_deferred = |disk_host, disk_fails, exits| {
+            let blocked = |layer, host| Effect::Blocked { layer, member: "m".into(), host: HostId(host) };
+            let mut ledger = FaultLedger::default();
+            ledger.add(&Cause::fault("disk_full"), blocked(Layer::Disk, disk_host), at(disk_fails));
+
+            let freeze = ledger.open(&Cause::fault("freeze"), blocked(Layer::Scheduling, 1), at(10_000));
+            ledger.entries[freeze].until = at(30_000);
+            ledger.thaws_after_disk_fault("m", HostId(1), at(exits))
+        };
+
+        assert!(is_deferred(1, 10_000, 30_020));
+        assert!(!is_deferred(2, 10_000, 30_020));
+        assert!(!is_deferred(1, 5_000, 30_020));
+        assert!(!is_deferred(1, 10_000, 35_000));
+    }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(256))]

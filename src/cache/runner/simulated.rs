@@ -273,7 +273,9 @@ impl Runner<'_, Simulated<'_>> {
         let ended = self.cluster.notice_exits(&self.system.lab);
         for &index in &ended {
             let member = &mut self.cluster.members[index];
-            member.quit = !member.disk.is_some_and(|disk| self.faults.on_disk(disk));
+            let disk_fails = member.disk.is_some_and(|disk| self.faults.on_disk(disk));
+            member.quit =
+                !disk_fails && !self.faults.ledger.thaws_after_disk_fault(&member.plan.name, member.host, now);
         }
         let expired = self.faults.expire(&self.system.lab, &mut self.cluster, now);
         self.note_ended(&expired);
