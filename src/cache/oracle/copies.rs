@@ -255,10 +255,12 @@ impl<'a> Files<'a> {
                 .filter(|_| self.fates.contains_key(&file.file) || self.run.evidence.audits.is_empty());
             let audits = &self.run.evidence.audits;
             let before_scan = audits.iter().rfind(|audit| audit.at <= tree.at);
+            let at_the_end = audits.last().and_then(|audit| audit.files.get(&file.file));
+            let has_its_object = at_the_end.is_some_and(|copies| copies.object == Some(true));
 
             if let Some(by) = self.out_of_reach(file.file, audits.last()) {
                 self.fates.insert(file.file, (path, Fate::Destroyed(by)));
-            } else if before_scan.is_some() && self.out_of_reach(file.file, before_scan).is_some() {
+            } else if has_its_object && before_scan.is_some() && self.out_of_reach(file.file, before_scan).is_some() {
                 // The leader has found its object since.
                 self.tally.skip(Reason::CopiesDestroyed);
             } else if let Some(write) = write {

@@ -65,6 +65,20 @@ fn erofs_needs_a_forgotten_name_of_the_other_kind() {
 }
 
 #[test]
+fn a_forgotten_name_explains_only_erofs_and_only_after_a_restore() {
+    // The step also uses `/f`, which is then newer than the restore.
+    let restored_early =
+        |errno| refused(mkdir(), errno, forgotten("/e/g")).with(|case| case.record.lives = vec![at(15)]);
+    assert!(is_excused(&restored_early(Errno::EROFS)));
+    assert!(!is_excused(&restored_early(Errno::EIO)));
+
+    let mut never_restored = restored_early(Errno::EROFS);
+    never_restored.record.lives.clear();
+    never_restored.evidence.inventories.clear();
+    assert!(!is_excused(&never_restored));
+}
+
+#[test]
 fn a_file_from_before_the_restore_explains_only_that_its_data_is_missing() {
     for (errno, expected) in [(Errno::EIO, true), (Errno::EROFS, false), (Errno::ENOSPC, false), (Errno::EBADF, false)]
     {
