@@ -359,6 +359,14 @@ pub(super) fn was_rolled_back(run: Run<'_>, path: &str, at: SimTime) -> bool {
     names(run, path, at).any(|(name, until)| is_undone(run, &name, until))
 }
 
+/// Where the operation moves `path`, if it renames that file or a directory above it.
+pub(super) fn new_name(op: &Operation, path: &str) -> Option<String> {
+    match &op.call {
+        Call::Rename { from, to } if within(path, from) => Some(format!("{to}{}", &path[from.len()..])),
+        _ => None,
+    }
+}
+
 /// `path`, and the names that renames may have moved it from, newest first. Each comes with the time until which it held.
 pub(super) fn names<'a>(run: Run<'a>, path: &str, at: SimTime) -> impl Iterator<Item = (String, SimTime)> + 'a {
     let mut earlier = run.record.history.iter().rev().filter(|op| op.acked_change() || op.answer().is_none());

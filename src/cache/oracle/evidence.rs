@@ -23,6 +23,8 @@ pub(crate) struct Evidence {
     pub resumed: Vec<(crate::stack::wire::OpId, SimTime)>,
     /// The files below writable mounts that restored metadata did not count as stored, each with the time of the restore.
     pub restored_unstored: Vec<(String, SimTime)>,
+    /// The restored files that the journal allows to replace an empty upload, each with the time of the restore.
+    pub restored_empty_uploads: Vec<(String, SimTime)>,
     pub inventories: Vec<super::forgotten::Inventory>,
     pub audits: Vec<Audit>,
     pub stores: Vec<super::store_keeps::StoreLog>,

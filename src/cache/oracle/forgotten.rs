@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use super::copies::{names, store_differs};
+use super::copies::{names, new_name, store_differs};
 use super::deadlines::IN_FLIGHT;
 use super::evidence::{Import, ImportKind, Run};
 use super::fault_ledger::before;
@@ -149,13 +149,11 @@ fn possible_names(path: &str, renames: &[&Operation], since: SimTime) -> BTreeSe
     let mut all = BTreeSet::from([path.to_owned()]);
 
     for op in renames {
-        let Call::Rename { from, to } = &op.call else { continue };
-        let below = all.iter().filter(|name| within(name, from));
-        let moved: Vec<String> = below.map(|name| format!("{to}{}", &name[from.len()..])).collect();
+        let moved: Vec<String> = all.iter().filter_map(|name| new_name(op, name)).collect();
 
         // The name stays in its first place if the masters take that directory for unstored.
         if op.acked_change() && op.returned() < Some(since) {
-            all.retain(|name| name == path || !within(name, from));
+            all.retain(|name| name == path || new_name(op, name).is_none());
         }
         all.extend(moved);
     }
@@ -233,7 +231,7 @@ pub(super) fn is_taken_before_mount(run: Run<'_>, path: &str, begun: SimTime, mo
     run.history.iter().any(|op| is_between(op) && may_hold(op) && takes_it(op))
 }
 
-fn incarnation_start(run: Run<'_>, at: SimTime) -> SimTime {
+pub(super) fn incarnation_start(run: Run<'_>, at: SimTime) -> SimTime {
     run.lives.iter().copied().rfind(|life| *life <= at).unwrap_or_default()
 }
 

@@ -9,7 +9,7 @@ use super::copies::{interrupted, was_rolled_back};
 use super::deadlines::{IN_FLIGHT, REACTION};
 use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};
-use super::forgotten::{is_behind_inherited_directory, is_taken_before_mount};
+use super::forgotten::{incarnation_start, is_behind_inherited_directory, is_taken_before_mount};
 use super::model::within;
 use super::tally::Tally;
 use super::{Call, Core, Operation, Reason, Violation};
@@ -346,7 +346,7 @@ impl<'a> Store<'a> {
     /// Whether the cluster of this time has the mount.
     fn is_mounted(&self, at: SimTime) -> bool {
         let point = &self.log.point;
-        let begun = self.run.lives.iter().copied().rfind(|life| *life <= at).unwrap_or(SimTime::ZERO);
+        let begun = incarnation_start(self.run, at);
         let mut imports = self.run.imports().rev().filter(|import| (begun..=at).contains(&import.at));
         let last = imports.find_map(|import| match &import.kind {
             ImportKind::Restore { mounts, .. } => Some(mounts.iter().any(|(own, _)| own == point)),

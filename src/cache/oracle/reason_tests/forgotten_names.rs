@@ -112,6 +112,17 @@ fn erofs_is_reported_in_a_bucket_and_for_a_name_that_the_masters_know() {
 }
 
 #[test]
+fn the_object_of_a_restored_file_is_forgotten_only_if_it_may_differ() {
+    let with_pending = |path: &str| {
+        let case = refused(mkdir(), Errno::EROFS, store_with("/e/g", Knowledge::Restored));
+        case.with(|case| case.evidence.restored_unstored.push((path.into(), at(6_000))))
+    };
+
+    assert!(is_excused(&with_pending("/e/g")));
+    assert!(!is_excused(&with_pending("/e/other")));
+}
+
+#[test]
 fn erofs_is_reported_once_the_forgotten_file_is_gone() {
     let stored = (1_000, "/e/g", Some(1));
     let after = |changes: &[_]| is_excused(&logged(refused(mkdir(), Errno::EROFS, forgotten("/e/g")), changes));
@@ -147,4 +158,13 @@ fn a_forgotten_file_may_replace_only_a_directory_of_its_name() {
     // Only a directory from before the mount hides a file from the first listing.
     assert!(!is_reported(mkdir(), 5_500, store_with("/e/g", Knowledge::Unlisted)));
     assert!(is_reported(mkdir(), 7_000, store_with("/e/g", Knowledge::Unlisted)));
+
+    // So does a directory of its name in a bucket.
+    let beside = |other| {
+        let mut bucket = Inventory { is_local: false, ..store_with("/e/g", Knowledge::Unlisted) };
+        bucket.entries.extend(store_with(other, Knowledge::Unlisted).entries);
+        bucket
+    };
+    assert!(!is_reported(mkdir(), 7_000, beside("/e/g/h")));
+    assert!(is_reported(mkdir(), 7_000, beside("/e/other/h")));
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{Object, Store, may_hold, writes};
 use crate::base::SimTime;
-use crate::cache::oracle::copies::{origin_of_restored, removes, restored_file, store_differs, written_since};
+use crate::cache::oracle::copies::{
+    new_name, origin_of_restored, removes, restored_file, store_differs, written_since,
+};
 use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::oracle::evidence::{Import, ImportKind};
 use crate::cache::oracle::model::within;
@@ -16,14 +18,6 @@ use crate::stack::wire::master::is_staged;
 pub(super) fn conflict_of(path: &str) -> Option<&str> {
     let (original, tag) = path.rsplit_once(CONFLICT_MARK)?;
     (tag.len() == 8 && tag.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(original)
-}
-
-/// Where the operation moves `path`, if it renames that file or a directory above it.
-fn new_name(op: &Operation, path: &str) -> Option<String> {
-    match &op.call {
-        Call::Rename { from, to } if within(path, from) => Some(format!("{to}{}", &path[from.len()..])),
-        _ => None,
-    }
 }
 
 /// Whether an acknowledged change took effect after another one. If they overlap, the journal decides.
@@ -95,13 +89,13 @@ impl<'a> Store<'a> {
         // it lacks a failed upload, and tells the files of a directory apart by inode.
         let may_be_uploaded = |op: &&Operation| {
             let is_since_restore = op.returned().is_none_or(|ended| ended >= restore.at);
-            let is_predecessor = op.invoked <= origin.invoked;
             let is_at_path = op.call.path() == path || writes(op, path);
 
-            (is_since_restore || is_predecessor) && is_at_path && op.invoked <= at && may_hold(op)
+            is_since_restore && is_at_path && op.invoked <= at && may_hold(op)
         };
         let mut versions = self.run.history.iter().filter(may_be_uploaded).chain([origin]);
-        if self.closes_empty_file(writer) && versions.any(|close| self.closes_empty_file(close)) {
+        let was_journaled = self.run.evidence.restored_empty_uploads.contains(&(path.to_owned(), restore.at));
+        if self.closes_empty_file(writer) && (was_journaled || versions.any(|close| self.closes_empty_file(close))) {
             return self.tally.skip(Reason::NoReference);
         }
 

@@ -389,10 +389,16 @@ fn an_empty_restored_file_may_replace_only_an_empty_object() {
         asked.complete("/m/f", 4, 0).span(22, 24).outcome(outcome);
     };
     let began_empty = |asked: &mut History| _ = asked.complete("/m/f", 4, 0).span(5, 6).acked(0);
+    let journaled = |path: &'static str, restored_ms| {
+        move |case: &mut Case| case.evidence.restored_empty_uploads.push((path.into(), at(restored_ms)))
+    };
 
     expect([
-        (with_lengths(5, 0).asked(began_empty), "NoReference"),
-        (with_lengths(5, 5).asked(began_empty), "NewerObjectOverwritten"),
+        (with_lengths(5, 0).with(journaled("/m/f", 100)), "NoReference"),
+        (with_lengths(5, 5).with(journaled("/m/f", 100)), "NewerObjectOverwritten"),
+        (with_lengths(5, 0).with(journaled("/m/other", 100)), "NewerObjectOverwritten"),
+        (with_lengths(5, 0).with(journaled("/m/f", 8)), "NewerObjectOverwritten"),
+        (with_lengths(5, 0).asked(began_empty), "NewerObjectOverwritten"),
         (with_lengths(5, 0).asked(given_up), "NewerObjectOverwritten"),
         (with_lengths(5, 0).asked(emptied), "NoReference"),
         (with_lengths(5, 5).asked(emptied), "NewerObjectOverwritten"),

@@ -159,9 +159,12 @@ impl Runner<'_, Simulated<'_>> {
     /// The model starts from `state`, and from the under-stores where that has not listed them.
     pub(super) fn import_state(&mut self, state: &State, index: u64, at: SimTime) {
         let tree = checkpoint(state, index, at);
-        for (path, _) in &tree.entries {
+        for (path, seen) in &tree.entries {
             if state.goes_through(path) && state.stat(path).is_ok_and(|file| !file.dir && file.ufs.is_none()) {
                 self.system.auditor.evidence.restored_unstored.push((path.clone(), at));
+            }
+            if state.replaces_empty_upload(seen.id) {
+                self.system.auditor.evidence.restored_empty_uploads.push((path.clone(), at));
             }
         }
 

@@ -62,6 +62,7 @@ impl Runner<'_, Simulated<'_>> {
         imports.retain(|import| import.at != at || !matches!(import.kind, ImportKind::Restore { .. }));
         evidence.resumed.retain(|(_, since)| *since != at);
         evidence.restored_unstored.retain(|(_, since)| *since != at);
+        evidence.restored_empty_uploads.retain(|(_, since)| *since != at);
         evidence.inventories.retain(|inventory| inventory.at != at);
         self.system.auditor.mounts.clear();
         self.import_journal(journal, survivor.index, at);

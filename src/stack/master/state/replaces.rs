@@ -170,6 +170,16 @@ impl State {
         self.noted_versions(file).iter().chain(left).cloned().collect()
     }
 
+    /// Whether the journal has an empty upload that `file` may replace. Every empty object at its place looks like that upload.
+    #[doc(hidden)]
+    pub fn replaces_empty_upload(&self, file: InodeId) -> bool {
+        let Some(url) = self.target(file) else { return false };
+        let is_empty =
+            |version: &Replaceable| matches!(version, Replaceable::Sent { digest, .. } if digest.length == 0);
+
+        self.replaceable(file, &url).iter().any(is_empty)
+    }
+
     /// The part of [`Self::replaceable`] that belongs to the file, wherever it is moved.
     pub(crate) fn noted_versions(&self, file: InodeId) -> &[Replaceable] {
         self.replaces.by_file.get(&file).map_or(&[], Vec::as_slice)

@@ -359,7 +359,7 @@ impl State {
     }
 
     /// Where an inode belongs in its under-store.
-    fn target(&self, id: InodeId) -> Option<String> {
+    pub(super) fn target(&self, id: InodeId) -> Option<String> {
         let path = self.tree.path_of(id);
         let dir = self.tree.get(id)?.is_dir();
         self.target_of(FsPath::parse(if path.is_empty() { "/" } else { &path }).ok()?, dir)

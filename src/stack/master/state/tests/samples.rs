@@ -143,6 +143,26 @@ fn stored_versions_of_uploads_open_whole() {
 }
 
 #[test]
+fn only_a_noted_upload_without_bytes_counts_as_empty() {
+    let pending = InodeId(7);
+    let mut bench = Bench::new();
+    for entry in [entries(), upgraded_entries(), sharing_entries(), guarding_entries()].concat() {
+        bench.command(&entry);
+    }
+
+    for (length, expected) in [(5, false), (0, true)] {
+        let upload =
+            Replaceable::Sent { file: pending, url: s("s3://other/b"), digest: Digest { length, hash: [7; 16] } };
+        bench.command(&Command::Part(Part::MayReplace { file: pending, versions: vec![upload] }));
+
+        assert_eq!(bench.state.replaces_empty_upload(pending), expected);
+    }
+
+    let neighbour = bench.state.stat("/m/c").unwrap().id;
+    assert!(!bench.state.replaces_empty_upload(neighbour));
+}
+
+#[test]
 fn a_pending_file_of_an_earlier_release_replaces_an_unrecorded_object() {
     let mut guarded = Bench::new();
     guarded.command(&Command::Part(Part::GuardUploads));
