@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
 use super::deadlines::SHORT;
 use crate::base::{HostId, SimTime};
@@ -89,28 +90,41 @@ impl FaultLedger {
             .find(|entry| matches!(entry.effect, Effect::Blocked { .. } | Effect::PodRemoved(_) | Effect::Reconfigured))
     }
 
-    /// The time since which this member has run for `span`, not counting the time for which it was frozen.
-    pub fn running_since(&self, name: &str, now: SimTime, span: std::time::Duration) -> SimTime {
-        let frozen = |entry: &&Entry| matches!(&entry.effect, Effect::Blocked { layer: Layer::Scheduling, member, .. } if member == name);
-        let mut freezes: Vec<&Entry> = self.during(SimTime::ZERO, now).filter(frozen).collect();
-        freezes.sort_by_key(|freeze| std::cmp::Reverse(freeze.until));
-        let (mut since, mut counted_from) = (before(now, span), now);
-        for freeze in freezes {
-            if freeze.until >= since {
-                since = before(since, freeze.until.min(counted_from).since(freeze.from));
-                counted_from = counted_from.min(freeze.from);
+    /// The time since which this member has run for `span`. The time for which it was frozen or its disk was stalled does not count.
+    pub fn running_since(&self, name: &str, host: HostId, now: SimTime, span: Duration) -> SimTime {
+        self.unpaused_since(now, span, |entry| (freezes(entry) || stalls_disk(entry)) && entry.effect.hits(name, host))
+    }
+
+    /// The time `span` before `now`, not counting the time of the entries that are pauses.
+    fn unpaused_since(&self, now: SimTime, span: Duration, is_pause: impl Fn(&Entry) -> bool) -> SimTime {
+        let mut pauses: Vec<&Entry> = self.during(SimTime::ZERO, now).filter(|entry| is_pause(entry)).collect();
+        pauses.sort_by_key(|pause| std::cmp::Reverse(pause.until));
+
+        let mut since = before(now, span);
+        let mut counted_from = now;
+        for pause in pauses {
+            if pause.until >= since {
+                since = before(since, pause.until.min(counted_from).since(pause.from));
+                counted_from = counted_from.min(pause.from);
             }
         }
         since
     }
 
+    /// Whether a fault could fail a call to a disk of this host in this time. A stall only delays the call.
+    pub fn fails_disk(&self, host: HostId, from: SimTime, until: SimTime) -> bool {
+        self.during(from, until).any(|entry| {
+            matches!(entry.effect, Effect::Blocked { layer: Layer::Disk, host: struck, .. } if struck == host)
+                && !stalls_disk(entry)
+        })
+    }
+
     /// Whether this member has just thawed, and its disk failed at or during the freeze. It learns of a failed write only now.
     pub fn thaws_after_disk_fault(&self, name: &str, host: HostId, now: SimTime) -> bool {
-        let since = self.running_since(name, now, SHORT);
+        let since = self.unpaused_since(now, SHORT, |entry| freezes(entry) && entry.effect.hits(name, host));
         let has_thawed = since < before(now, SHORT);
-        let fails_disk = |entry: &Entry| entry.effect.layer() == Some(Layer::Disk) && entry.effect.hits(name, host);
 
-        has_thawed && self.during(since, now).any(fails_disk)
+        has_thawed && self.fails_disk(host, since, now)
     }
 
     /// The latest entry that destroyed or rolled back a journal in this time.
@@ -152,18 +166,24 @@ impl FaultLedger {
     }
 }
 
+fn freezes(entry: &Entry) -> bool {
+    entry.effect.layer() == Some(Layer::Scheduling)
+}
+
+fn stalls_disk(entry: &Entry) -> bool {
+    entry.effect.layer() == Some(Layer::Disk) && entry.cause.step.starts_with("disk_stall")
+}
+
 /// The time `span` before `at`, or the start of the run.
-pub(crate) fn before(at: SimTime, span: std::time::Duration) -> SimTime {
+pub(crate) fn before(at: SimTime, span: Duration) -> SimTime {
     SimTime::ZERO + at.elapsed().saturating_sub(span)
 }
 
 /// How long `store_fails` delays a slow answer.
-pub(crate) const SLOW_STORE: std::time::Duration = std::time::Duration::from_secs(5);
+pub(crate) const SLOW_STORE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use proptest::prelude::*;
 
     use super::*;
@@ -172,20 +192,44 @@ mod tests {
     fn a_freeze_defers_only_a_disk_fault_of_its_own_time_and_host() {
         use crate::cache::oracle::testing::at;
 
-        let is_deferred = |disk_host, disk_fails, exits| {
+        let is_deferred = |fault, disk_host, disk_fails, exits| {
             let blocked = |layer, host| Effect::Blocked { layer, member: "m".into(), host: HostId(host) };
             let mut ledger = FaultLedger::default();
-            ledger.add(&Cause::fault("disk_full"), blocked(Layer::Disk, disk_host), at(disk_fails));
+            ledger.add(&Cause::fault(fault), blocked(Layer::Disk, disk_host), at(disk_fails));
 
             let freeze = ledger.open(&Cause::fault("freeze"), blocked(Layer::Scheduling, 1), at(10_000));
             ledger.entries[freeze].until = at(30_000);
             ledger.thaws_after_disk_fault("m", HostId(1), at(exits))
         };
 
-        assert!(is_deferred(1, 10_000, 30_020));
-        assert!(!is_deferred(2, 10_000, 30_020));
-        assert!(!is_deferred(1, 5_000, 30_020));
-        assert!(!is_deferred(1, 10_000, 35_000));
+        assert!(is_deferred("disk_full m", 1, 10_000, 30_020));
+        assert!(!is_deferred("disk_stall m", 1, 10_000, 30_020));
+        assert!(!is_deferred("disk_full m", 2, 10_000, 30_020));
+        assert!(!is_deferred("disk_full m", 1, 5_000, 30_020));
+        assert!(!is_deferred("disk_full m", 1, 10_000, 35_000));
+    }
+
+    #[test]
+    fn a_stall_defers_a_disk_error_and_causes_none() {
+        use crate::cache::oracle::testing::at;
+
+        let explains_exit = |stalled_host, error_ms: Option<u64>| {
+            let disk = |host| Effect::Blocked { layer: Layer::Disk, member: "m".into(), host: HostId(host) };
+            let mut ledger = FaultLedger::default();
+            if let Some(ms) = error_ms {
+                ledger.add(&Cause::fault("disk_error m"), disk(1), at(ms));
+            }
+            let stall = ledger.open(&Cause::fault("disk_stall m"), disk(stalled_host), at(50_000));
+            ledger.entries[stall].until = at(100_000);
+
+            let since = ledger.running_since("m", HostId(1), at(101_000), Duration::from_secs(30));
+            ledger.fails_disk(HostId(1), since, at(101_000))
+        };
+
+        assert!(explains_exit(1, Some(49_000)));
+        assert!(!explains_exit(1, None));
+        assert!(!explains_exit(1, Some(10_000)));
+        assert!(!explains_exit(2, Some(49_000)));
     }
 
     proptest! {
@@ -204,7 +248,7 @@ mod tests {
             }
             let runs = |second: &u64| !freezes.iter().any(|&(from, lasts, own)| own && (from..from + lasts).contains(second));
             let since = (0..100).rev().filter(runs).nth(30).map_or(0, |second| second + 1);
-            prop_assert_eq!(ledger.running_since("m", at(100), Duration::from_secs(30)), at(since));
+            prop_assert_eq!(ledger.running_since("m", HostId(1), at(100), Duration::from_secs(30)), at(since));
         }
     }
 }

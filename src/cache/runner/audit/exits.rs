@@ -71,8 +71,9 @@ impl Runner<'_, Simulated<'_>> {
     /// Why an exit may come later than its fault, or from a fault on another pod.
     fn excuse_for_exit(&self, member: usize, process: &Process) -> Option<Reason> {
         let (now, plan) = (self.now(), &self.cluster.members[member].plan);
-        // A frozen process responds to an event only when it thaws.
-        if self.exit_has_cause(member, process, self.faults.ledger.running_since(&plan.name, now, RESPONSE)) {
+        // A process responds to an event only when it has thawed and its disk answers.
+        let responds_since = self.faults.ledger.running_since(&plan.name, process.host, now, RESPONSE);
+        if self.exit_has_cause(member, process, responds_since) {
             return Some(Reason::Blocked);
         }
         let pod = process.pod.as_ref().filter(|_| plan.role == Role::Fuse)?;
@@ -129,7 +130,7 @@ impl Runner<'_, Simulated<'_>> {
         };
         by_rule
             || struck(&[Layer::Process, Layer::Power], before(now, SLICE))
-            || struck(&[Layer::Disk], responds_since)
+            || ledger.fails_disk(process.host, responds_since, now)
             || process.pod.as_ref().is_some_and(|pod| self.system.auditor.causes.is_removed(pod))
     }
 }
