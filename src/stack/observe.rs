@@ -113,6 +113,7 @@ pub struct Observer {
     events: Mutex<VecDeque<NamespaceEvent>>,
     quorum: Mutex<Quorum>,
     sizes: Mutex<Sizes>,
+    served_outdated: Mutex<bool>,
 }
 
 /// How large a master's state is.
@@ -230,6 +231,20 @@ impl Observer {
         *lock(&self.facts) = facts;
     }
 
+    /// The master has found its journal to be an old one.
+    pub(crate) fn refuse_outdated(&self) {
+        self.update(|facts| {
+            *lock(&self.served_outdated) |= facts.serving.take().is_some();
+            facts.outdated = true;
+        });
+    }
+
+    /// Whether such a refusal has ended a time of service since the last call. That time can lie between two looks at the facts.
+    #[doc(hidden)]
+    pub fn take_served_outdated(&self) -> bool {
+        std::mem::take(&mut *lock(&self.served_outdated))
+    }
+
     /// Looks at the facts without a copy. `look` must not call back.
     pub fn look<R>(&self, look: impl FnOnce(&MasterFacts) -> R) -> R {
         look(&lock(&self.facts))
@@ -293,6 +308,19 @@ impl Observer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn service_before_a_refusal_is_reported_once() {
+        for serving in [None, Some(2)] {
+            let observer = Observer::default();
+            observer.update(|facts| facts.serving = serving);
+            observer.refuse_outdated();
+            observer.refuse_outdated();
+
+            assert_eq!(observer.take_served_outdated(), serving.is_some());
+            assert!(!observer.take_served_outdated());
+        }
+    }
 
     #[test]
     fn the_tail_keeps_the_latest_entries_in_order() {

@@ -306,8 +306,8 @@ fn an_empty_volume_makes_a_new_cluster() {
     assert_eq!(jindo.read_all(), rows());
 }
 
-/// What a client is told of `/new` after the volume was put back to before it was made.
-fn put_back(seed: u64) -> (Result<(), FsError>, bool, Jindo) {
+/// The master has just started on a volume from before `/sub2` was mounted.
+fn rolled_back(seed: u64) -> Jindo {
     let mut jindo = Jindo::new(seed);
     jindo.until_it_serves();
     jindo.mount();
@@ -324,6 +324,12 @@ fn put_back(seed: u64) -> (Result<(), FsError>, bool, Jindo) {
     });
     jindo.run_for(Duration::from_secs(5));
     jindo.restart_master(|jindo| jindo.lab.disks.restore(jindo.disk, &old).unwrap());
+    jindo
+}
+
+/// What a client is told of `/sub2` after that rollback.
+fn put_back(seed: u64) -> (Result<(), FsError>, bool, Jindo) {
+    let jindo = rolled_back(seed);
     let stat = jindo.fuse(|fuse| async move { fuse.client().stat("/sub2", fuse.client().deadline()).await });
     let outdated = jindo.observer.facts().outdated;
     (stat.map(drop), outdated, jindo)
@@ -339,6 +345,28 @@ fn a_journal_that_was_put_back_is_noticed_and_refuses_to_serve() {
     jindo.until_it_serves();
     jindo.run_for(Duration::from_secs(10));
     assert_eq!((jindo.observer.facts().live_workers, jindo.observer.facts().outdated), (1, false));
+}
+
+#[test]
+fn a_freeze_does_not_end_the_wait_for_a_worker() {
+    let jindo = rolled_back(5);
+    for _ in 0..5_000 {
+        if jindo.observer.facts().safe_mode {
+            break;
+        }
+        jindo.run_for(Duration::from_millis(1));
+    }
+    let waiting = jindo.observer.facts();
+    assert!(waiting.safe_mode && !waiting.outdated, "{waiting:?}");
+
+    let master = jindo.running.unwrap();
+    jindo.lab.world.freeze(master);
+    jindo.run_for(Duration::from_secs(7));
+    jindo.lab.world.thaw(master);
+    jindo.run_for(Duration::from_secs(10));
+
+    assert!(jindo.observer.facts().outdated);
+    assert!(!jindo.observer.take_served_outdated());
 }
 
 #[test]

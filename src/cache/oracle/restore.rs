@@ -65,8 +65,8 @@ fn rollback_unwitnessed(run: Run<'_>, now: SimTime) -> bool {
                     silent.insert(member);
                     silent.len() == workers.len()
                 } else if masters.contains(member) {
-                    // The restore itself needs the master to end.
-                    fault.from < rollback.from || fault.effect.layer() == Some(Layer::Scheduling)
+                    // The restore itself needs the master to end. A later freeze only prolongs its wait for a worker.
+                    fault.from < rollback.from
                 } else {
                     !bystanders.contains(member)
                 }
@@ -334,6 +334,24 @@ mod tests {
                 evidence.ledger.add(&cause, Effect::RolledBack(at(1)), at(4));
             }
             assert_eq!(tally(Run::new(&record, &evidence)).violations.len(), want, "{why}");
+        }
+    }
+
+    #[test]
+    fn a_frozen_master_must_still_notice_a_rollback() {
+        use crate::base::HostId;
+        use crate::cache::oracle::fault_ledger::Cause;
+
+        for (frozen, violations) in [("master", 1), ("worker", 0)] {
+            let record = record(vec![journal(1, "d1", 1, 40), journal(5, "d1", 2, 20)]);
+            let mut evidence =
+                Evidence { masters: vec!["master".into()], workers: vec!["worker".into()], ..Evidence::default() };
+
+            let freeze = Effect::Blocked { layer: Layer::Scheduling, member: frozen.into(), host: HostId(1) };
+            evidence.ledger.add(&Cause::fault("restore_volumes"), Effect::RolledBack(at(1)), at(3));
+            evidence.ledger.add(&Cause::fault("freeze"), freeze, at(4));
+
+            assert_eq!(tally(Run::new(&record, &evidence)).violations.len(), violations, "{frozen}");
         }
     }
 

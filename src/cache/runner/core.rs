@@ -129,7 +129,7 @@ impl CoreWatch {
             if votes {
                 self.voted.insert(i, now);
             }
-            if serves {
+            if cluster.members[i].observer.take_served_outdated() || serves {
                 self.served.insert(faults.ledger.entries.len(), now);
             }
             if outdated && let Some(entry) = self.outdated_by(&faults.ledger) {

@@ -4,6 +4,7 @@
 //! refused (Alluxio's safe mode).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::config::MasterConfig;
@@ -17,7 +18,7 @@ use super::writes::Writes;
 use crate::base::lock;
 use crate::rt::chan::{self, Notify, SharedLock};
 use crate::rt::task::Scope;
-use crate::rt::time::{Duration, Instant, sleep_until};
+use crate::rt::time::{Duration, Instant, sleep, sleep_until};
 use crate::stack::observe::{Observer, Role};
 use crate::stack::path_locks::PathLocks;
 use crate::stack::wire::master::MasterRequest;
@@ -25,6 +26,9 @@ use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId};
 
 /// How many files' sync times are kept: `alluxio.master.ufs.path.cache.capacity`.
 const SYNCED_MAX: usize = 100_000;
+
+/// The most that one pause of the process takes from a lone master's wait for a worker.
+const DOUBT_STEP: Duration = Duration::from_millis(250);
 
 /// A leader's own.
 pub(super) struct Term {
@@ -65,9 +69,9 @@ pub(super) struct Term {
     /// The journal index at which it began.
     first_index: u64,
     safe_until: Instant,
-    /// Until then nothing is answered that a journal put back to an older state would answer wrongly, unless a worker
-    /// came that has seen no more than is here. None for a group of masters: a majority vouches for each.
-    alone_until: Mutex<Option<Instant>>,
+    /// Whether a lone master still waits for a worker to confirm that its journal was not rolled back. Until then it answers only
+    /// workers. A group of masters does not wait: a majority vouches for each.
+    in_doubt: Arc<AtomicBool>,
     /// Why nothing is answered at all.
     refusal: Mutex<Option<String>>,
     observer: Arc<Observer>,
@@ -114,12 +118,13 @@ impl Term {
             async move {
                 sleep_until(safe_until).await;
                 observer.update(|facts| facts.safe_mode = false);
-                if recovered_alone {
-                    serve(&observer, number);
-                }
             }
         });
-        let alone_until = Mutex::new(recovered_alone.then_some(safe_until));
+
+        let in_doubt = Arc::new(AtomicBool::new(recovered_alone));
+        if recovered_alone {
+            scope.spawn("doubt", end_doubt_after(config.safe_mode, in_doubt.clone(), observer.clone(), number));
+        }
         Arc::new(Self {
             number,
             reads,
@@ -141,7 +146,7 @@ impl Term {
             derived: Notify::new(),
             first_index,
             safe_until,
-            alone_until,
+            in_doubt,
             refusal: Mutex::default(),
             observer: observer.clone(),
             _scope: scope,
@@ -151,13 +156,13 @@ impl Term {
     /// Nothing is answered from now on. Gives the refusal.
     pub(super) fn refuse(&self, why: String) -> FsError {
         *lock(&self.refusal) = Some(why.clone());
-        self.observer.update(|facts| (facts.serving, facts.outdated) = (None, true));
+        self.observer.refuse_outdated();
         FsError::Unavailable(why)
     }
 
     /// A worker has seen nothing that is not here.
     pub(super) fn vouch(&self) {
-        if lock(&self.alone_until).take().is_some() {
+        if self.in_doubt.swap(false, Ordering::SeqCst) {
             serve(&self.observer, self.number);
         }
     }
@@ -179,7 +184,7 @@ impl Term {
 
     /// Whether the journal may yet turn out to be an old one.
     pub(super) fn in_doubt(&self) -> bool {
-        lock(&self.alone_until).is_some_and(|until| Instant::now() < until)
+        self.in_doubt.load(Ordering::SeqCst)
     }
 
     /// Whether what depends on workers is refused still.
@@ -233,6 +238,21 @@ impl Term {
         }
         loads.entry(dir.to_owned()).or_default().clone()
     }
+}
+
+/// Serves without a worker's confirmation once this process has run for `wait`.
+///
+/// It counts steps, not time. A frozen process hears no worker, so a deadline could pass with their reports still unread.
+async fn end_doubt_after(wait: Duration, in_doubt: Arc<AtomicBool>, observer: Arc<Observer>, number: u64) {
+    let mut left = wait;
+    while !left.is_zero() && in_doubt.load(Ordering::SeqCst) {
+        let step = left.min(DOUBT_STEP);
+        sleep(step).await;
+        left -= step;
+    }
+
+    in_doubt.store(false, Ordering::SeqCst);
+    serve(&observer, number);
 }
 
 /// Notes that the term's master answers, unless it refuses to, or the term is over: whoever is still being answered keeps it.
