@@ -14,6 +14,10 @@ use crate::stack::wire::{OpId, TierUsage};
 /// What a master logs when it applies a mount or its first state.
 pub const MOUNTS_CHANGED: &str = "mount table changed";
 
+/// A master logs this with the entry's index when a listing replaces a name, or adds one to a directory that was listed before.
+#[doc(hidden)]
+pub const STORE_CHANGE_LOADED: &str = "loaded a change of the under-store";
+
 /// How many of the latest applied entries are kept.
 pub const APPLIED_TAIL: usize = 64;
 

@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex};
 
 use super::state::{Command, Part, Reply, State};
 use crate::base::{always, lock};
-use crate::stack::observe::{Applied, CarriedOut, EntryId, MOUNTS_CHANGED, NamespaceChange, NamespaceEvent, Observer};
+use crate::stack::observe::{
+    Applied, CarriedOut, EntryId, MOUNTS_CHANGED, NamespaceChange, NamespaceEvent, Observer, STORE_CHANGE_LOADED,
+};
 use crate::stack::old_release;
 use crate::stack::wire::master::Change;
 use crate::stack::wire::{BlockId, FsError};
@@ -87,7 +89,11 @@ impl Replica {
                 );
 
                 let took_effect = reply.result.is_ok();
-                for change in changes.into_iter().filter(|_| took_effect && reply.index == id.index) {
+                let changes = if took_effect && reply.index == id.index { changes } else { Vec::new() };
+                if changes.iter().any(loads_store_change) {
+                    tracing::info!(index = id.index, "{STORE_CHANGE_LOADED}");
+                }
+                for change in changes {
                     if matches!(change, NamespaceChange::Mounted { .. } | NamespaceChange::Bootstrapped) {
                         tracing::info!("{MOUNTS_CHANGED}");
                     }
@@ -149,6 +155,14 @@ impl Replica {
 /// The reply to an entry that is no command; nobody waits for it.
 fn nothing(index: u64) -> Reply {
     Reply { index, result: Err(FsError::Invalid("not a command".into())), freed: Vec::new() }
+}
+
+fn loads_store_change(change: &NamespaceChange) -> bool {
+    match change {
+        NamespaceChange::Revalidated(_) => true,
+        NamespaceChange::Listed { again, added, .. } => *again && !added.is_empty(),
+        _ => false,
+    }
 }
 
 /// What the observer is told if `command` takes effect on `state`.

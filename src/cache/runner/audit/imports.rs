@@ -34,6 +34,15 @@ pub(super) fn checkpoint(state: &State, index: u64, at: SimTime) -> Checkpoint {
     tree
 }
 
+/// Puts the objects below their mount point, and leaves out unfinished uploads.
+fn in_namespace(point: &str, mut objects: Vec<StoredObject>) -> Vec<StoredObject> {
+    objects.retain(|object| !object.path.contains(PERSISTENCE_DIR));
+    for object in &mut objects {
+        object.path.insert_str(0, point.trim_end_matches('/'));
+    }
+    objects
+}
+
 impl Runner<'_, Simulated<'_>> {
     pub(super) fn import(&mut self, event: NamespaceEvent) {
         let index = event.entry.index;
@@ -63,7 +72,7 @@ impl Runner<'_, Simulated<'_>> {
                 else {
                     return;
                 };
-                let mut there = self.store_tree(point, url);
+                let mut there = self.loaded_tree(point, url, index);
                 there.retain(|entry| within(&entry.path, &path));
                 let now = there.first().map(|entry| entry.length);
                 let url = format!("{}{}", url.trim_end_matches('/'), &path[point.trim_end_matches('/').len()..]);
@@ -96,7 +105,7 @@ impl Runner<'_, Simulated<'_>> {
     fn import_discovered(&mut self, dir: &str, added: Vec<(String, Option<u64>)>, index: u64) {
         let mount = self.system.auditor.mounts.iter().rfind(|(point, _)| within(dir, point));
         let Some((point, url)) = mount.filter(|_| !added.is_empty()) else { return };
-        let stored = self.store_tree(point, url);
+        let stored = self.loaded_tree(point, url, index);
 
         let ledger = &self.faults.ledger;
         let since = before(self.now(), REACTION);
@@ -190,16 +199,26 @@ impl Runner<'_, Simulated<'_>> {
     /// The objects at `url`, by their paths below the mount point. Unfinished uploads are left out.
     pub(super) fn objects_at(&self, point: &str, url: &str) -> Vec<StoredObject> {
         let now = || self.cluster.store_of(&self.system.lab, url).map(|store| store.objects_below(url));
-        let mut objects = self.system.auditor.logs.mounted_objects(url).or_else(now).unwrap_or_default();
-        objects.retain(|object| !object.path.contains(PERSISTENCE_DIR));
-        objects.iter_mut().for_each(|object| object.path.insert_str(0, point.trim_end_matches('/')));
-        objects
+        in_namespace(point, self.system.auditor.logs.mounted_objects(url).or_else(now).unwrap_or_default())
     }
 
-    /// The same as a tree, parents before children. A directory hides an object of its name.
+    /// The same as a tree.
     fn store_tree(&self, point: &str, url: &str) -> Vec<Imported> {
+        self.tree_of(self.objects_at(point, url))
+    }
+
+    /// That tree as it was when the entry at `index` was applied. A client may already have changed what the entry loaded.
+    fn loaded_tree(&self, point: &str, url: &str, index: u64) -> Vec<Imported> {
+        match self.system.auditor.logs.loaded_objects(url, index) {
+            Some(objects) => self.tree_of(in_namespace(point, objects)),
+            None => self.store_tree(point, url),
+        }
+    }
+
+    /// Parents come before children. A directory hides an object of its name.
+    fn tree_of(&self, objects: Vec<StoredObject>) -> Vec<Imported> {
         let mut lengths: BTreeMap<String, Option<u64>> = BTreeMap::new();
-        for StoredObject { path, length, written } in self.objects_at(point, url) {
+        for StoredObject { path, length, written } in objects {
             if let Some((etag, bytes)) = written {
                 self.system.workload.recorder().identify_object(&etag, &bytes);
             }

@@ -10,9 +10,12 @@ use crate::cache::deployment::cluster::{Cluster, Store, StoredObject};
 use crate::cache::oracle::model::within;
 use crate::cache::scenario::Scenario;
 use crate::kube::client::BACKS_OFF;
-use crate::stack::observe::MOUNTS_CHANGED;
+use crate::stack::observe::{MOUNTS_CHANGED, STORE_CHANGE_LOADED};
 use crate::trace::{Event, Kind};
 use crate::world::lab::Lab;
+
+/// What each store held at one time, by URL without the last slash.
+type Contents = BTreeMap<String, Vec<StoredObject>>;
 
 /// A handle; all clones hear the same.
 #[derive(Default, Clone)]
@@ -28,7 +31,9 @@ pub(in crate::cache::runner) struct Logs {
     /// The buckets and directories, by URL without the last slash.
     buckets: Rc<[(String, Store)]>,
     /// What each held when a master applied a mount. By the end of that slice of time, clients may have changed it.
-    pub(super) at_mount: Rc<RefCell<BTreeMap<String, Vec<StoredObject>>>>,
+    at_mount: Rc<RefCell<Option<Contents>>>,
+    /// The same when the first master loaded a change of a store, by journal index.
+    at_load: Rc<RefCell<BTreeMap<u64, Contents>>>,
     /// The same when a leader last found the object of a path replaced: the lengths of all objects, by URL.
     at_replacement: Rc<RefCell<BTreeMap<String, BTreeMap<String, u64>>>>,
 }
@@ -44,13 +49,22 @@ impl Logs {
 
     /// The objects below `url` when a mount was applied in this slice of time, if one was and it is in a bucket.
     pub(super) fn mounted_objects(&self, url: &str) -> Option<Vec<StoredObject>> {
-        let (all, url) = (self.at_mount.borrow(), url.trim_end_matches('/'));
-        let (store, objects) = all.iter().rfind(|(store, _)| within(url, store))?;
-        let below = objects.iter().filter_map(|object| {
-            let path = object.path.strip_prefix(&url[store.len()..]).filter(|rest| rest.starts_with('/'))?;
-            Some(StoredObject { path: path.into(), length: object.length, written: object.written.clone() })
-        });
-        Some(below.collect())
+        objects_below(self.at_mount.borrow().as_ref()?, url)
+    }
+
+    /// The objects below `url` when the entry at `index` was applied, if it loaded a change of a store in this slice of time.
+    pub(super) fn loaded_objects(&self, url: &str, index: u64) -> Option<Vec<StoredObject>> {
+        objects_below(self.at_load.borrow().get(&index)?, url)
+    }
+
+    /// Forgets what the stores held during this slice of time.
+    pub(super) fn end_slice(&self) {
+        self.at_mount.take();
+        self.at_load.take();
+    }
+
+    fn contents(&self) -> Contents {
+        self.buckets.iter().map(|(url, server)| (url.clone(), server.objects_below(url))).collect()
     }
 
     /// The length that the object at `url` had when a leader found it replaced, if it is in a bucket.
@@ -70,9 +84,10 @@ impl Logs {
             self.registered.borrow_mut().extend(event.host);
         }
         if message == MOUNTS_CHANGED {
-            for (url, server) in self.buckets.iter() {
-                self.at_mount.borrow_mut().entry(url.clone()).or_insert_with(|| server.objects_below(url));
-            }
+            self.at_mount.borrow_mut().get_or_insert_with(|| self.contents());
+        }
+        if let Some(index) = loaded_index(message) {
+            self.at_load.borrow_mut().entry(index).or_insert_with(|| self.contents());
         }
         if let Some(path) = message.strip_prefix("replaced in the under-store path=") {
             let lengths = self.buckets.iter().flat_map(|(url, server)| {
@@ -85,4 +100,20 @@ impl Logs {
         }
         self.line.borrow_mut().get_or_insert_with(|| format!("{target} logs `{message}`"));
     }
+}
+
+fn loaded_index(message: &str) -> Option<u64> {
+    message.strip_prefix(STORE_CHANGE_LOADED)?.strip_prefix(" index=")?.parse().ok()
+}
+
+/// Their paths are relative to `url`.
+fn objects_below(contents: &Contents, url: &str) -> Option<Vec<StoredObject>> {
+    let url = url.trim_end_matches('/');
+    let (store, objects) = contents.iter().rfind(|(store, _)| within(url, store))?;
+
+    let below = objects.iter().filter_map(|object| {
+        let path = object.path.strip_prefix(&url[store.len()..]).filter(|rest| rest.starts_with('/'))?;
+        Some(StoredObject { path: path.into(), length: object.length, written: object.written.clone() })
+    });
+    Some(below.collect())
 }

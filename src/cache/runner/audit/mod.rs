@@ -226,7 +226,7 @@ impl Runner<'_, Simulated<'_>> {
             events.extend(own);
         }
         events.into_iter().for_each(|event| self.import(event));
-        self.system.auditor.logs.at_mount.take();
+        self.system.auditor.logs.end_slice();
     }
 
     fn new_cluster(&mut self, new: Committed) {
