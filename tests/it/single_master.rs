@@ -8,6 +8,7 @@ mod formats;
 mod large;
 mod restored;
 mod unfinished;
+mod waiting;
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -345,28 +346,6 @@ fn a_journal_that_was_put_back_is_noticed_and_refuses_to_serve() {
     jindo.until_it_serves();
     jindo.run_for(Duration::from_secs(10));
     assert_eq!((jindo.observer.facts().live_workers, jindo.observer.facts().outdated), (1, false));
-}
-
-#[test]
-fn a_freeze_does_not_end_the_wait_for_a_worker() {
-    let jindo = rolled_back(5);
-    for _ in 0..5_000 {
-        if jindo.observer.facts().safe_mode {
-            break;
-        }
-        jindo.run_for(Duration::from_millis(1));
-    }
-    let waiting = jindo.observer.facts();
-    assert!(waiting.safe_mode && !waiting.outdated, "{waiting:?}");
-
-    let master = jindo.running.unwrap();
-    jindo.lab.world.freeze(master);
-    jindo.run_for(Duration::from_secs(7));
-    jindo.lab.world.thaw(master);
-    jindo.run_for(Duration::from_secs(10));
-
-    assert!(jindo.observer.facts().outdated);
-    assert!(!jindo.observer.take_served_outdated());
 }
 
 #[test]

@@ -62,6 +62,14 @@ struct Later {
 
 /// Writes wanted files for as long as the term lasts. A slow one does not hold up the others.
 pub(super) async fn run(service: &Service, term: &Term) {
+    // An old journal may want a file that was deleted since, and an empty file needs no worker for its upload.
+    while term.in_doubt() {
+        sleep(GATHER).await;
+    }
+    if term.is_refused() {
+        return;
+    }
+
     select2(upload_all(service, term), super::sweep::run(service, term)).await;
 }
 

@@ -27,8 +27,10 @@ use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId};
 /// How many files' sync times are kept: `alluxio.master.ufs.path.cache.capacity`.
 const SYNCED_MAX: usize = 100_000;
 
-/// The most that one pause of the process takes from a lone master's wait for a worker.
+/// How often a lone master that waits for a worker checks that it still runs.
 const DOUBT_STEP: Duration = Duration::from_millis(250);
+/// A step that takes this long shows that the process was frozen.
+const FROZEN_AFTER: Duration = Duration::from_secs(1);
 
 /// A leader's own.
 pub(super) struct Term {
@@ -160,6 +162,11 @@ impl Term {
         FsError::Unavailable(why)
     }
 
+    /// Whether the journal has turned out to be an old one.
+    pub(super) fn is_refused(&self) -> bool {
+        lock(&self.refusal).is_some()
+    }
+
     /// A worker has seen nothing that is not here.
     pub(super) fn vouch(&self) {
         if self.in_doubt.swap(false, Ordering::SeqCst) {
@@ -240,15 +247,18 @@ impl Term {
     }
 }
 
-/// Serves without a worker's confirmation once this process has run for `wait`.
+/// Serves without a worker's confirmation once this process has run for `wait` without a freeze.
 ///
 /// It counts steps, not time. A frozen process hears no worker, so a deadline could pass with their reports still unread.
 async fn end_doubt_after(wait: Duration, in_doubt: Arc<AtomicBool>, observer: Arc<Observer>, number: u64) {
     let mut left = wait;
     while !left.is_zero() && in_doubt.load(Ordering::SeqCst) {
         let step = left.min(DOUBT_STEP);
+        let began = Instant::now();
         sleep(step).await;
-        left -= step;
+
+        // Workers may have given up their requests meanwhile, and wait before the next ones.
+        left = if began.elapsed() >= FROZEN_AFTER { wait } else { left - step };
     }
 
     in_doubt.store(false, Ordering::SeqCst);

@@ -29,6 +29,8 @@ pub(super) struct Workers {
     observer: Arc<Observer>,
     /// The registry's time 0.
     began: Instant,
+    /// The longest that this leader can have listened for workers. A freeze adds at most one round of detection.
+    listened: Mutex<Duration>,
 }
 
 impl Workers {
@@ -42,6 +44,7 @@ impl Workers {
             uploads,
             observer,
             began: Instant::now(),
+            listened: Mutex::default(),
         }
     }
 
@@ -115,7 +118,8 @@ impl Workers {
 
     /// Whether it is no use to wait for a worker that has this block.
     pub(super) fn is_gone(&self, block: BlockId) -> bool {
-        self.with(|registry, now| registry.is_gone(block, now))
+        let listened = *lock(&self.listened);
+        self.with(|registry, now| registry.is_gone(block, now.min(listened)))
     }
 
     /// Every worker of the cluster has registered.
@@ -153,6 +157,7 @@ impl Workers {
     /// Looks for silent workers, for ever.
     pub(super) async fn detect_lost(&self, interval: Duration) {
         loop {
+            *lock(&self.listened) += interval;
             sleep(interval).await;
             for lost in self.change(|registry, now| registry.detect(now)) {
                 tracing::warn!(worker = lost.0, "worker is lost");
