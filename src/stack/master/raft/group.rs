@@ -12,6 +12,7 @@ use openraft::raft::WriteResult;
 use openraft::storage::RaftLogStorage;
 use openraft::{LinearizerOption, RaftMetrics, ServerState};
 
+use super::disk_reads::DiskReads;
 use super::machine::entry_id;
 use super::types::StoredMembership;
 use super::upkeep::Upkeep;
@@ -49,6 +50,8 @@ struct RaftGroup {
     /// Raft's, at hand for every request.
     metrics: watch::Receiver<RaftMetrics<TypeConfig>>,
     log: LogReader,
+    /// Of the log and of the snapshots.
+    disk_reads: [DiskReads; 2],
     replica: Replica,
     observer: Arc<Observer>,
     versions: Arc<Versions>,
@@ -102,11 +105,13 @@ pub async fn open(
     let snapshots = SnapshotStore::open(&format!("{dir}/snapshots"), SNAPSHOTS_KEPT).await.map_err(io::Error::from)?;
     let times = config.raft_config(joined).map_err(|e| MasterError::Config(e.to_string()))?;
     let (machine, replica) = Machine::recover(snapshots, observer.clone(), config.retry_cache).await?;
+    let disk_reads = [reader.disk_reads(), machine.disk_reads()];
     let raft = Raft::new(config.id, Arc::new(times), Network::new(config.id), log, machine).await.map_err(stopped)?;
     let group = RaftGroup {
         config: config.clone(),
         metrics: raft.metrics(),
         log: reader,
+        disk_reads,
         replica: replica.clone(),
         observer: observer.clone(),
         versions: Arc::new(Versions::new(config.id, raft.clone(), replica.clone(), observer.clone())),
@@ -241,7 +246,8 @@ impl Group for RaftGroup {
                     if let Some(error) = self.log.failure() {
                         return MasterError::Journal(error.into());
                     }
-                    if let Some(duty) = upkeep.due(&now) {
+                    let reading_since = self.disk_reads.iter().filter_map(DiskReads::oldest).min();
+                    if let Some(duty) = upkeep.due(&now, reading_since) {
                         // It may wait for the disk.
                         let raft = self.raft.clone();
                         duties.spawn("upkeep", async move { duty.carry_out(&raft).await });

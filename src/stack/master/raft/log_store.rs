@@ -18,6 +18,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::NodeId;
+use super::disk_reads::DiskReads;
 use super::types::{LogId, TypeConfig, Vote};
 use crate::base::lock;
 use crate::base::planted::{Bug, planted};
@@ -56,6 +57,7 @@ struct Shared {
     state: Mutex<State>,
     wake: Notify,
     journal: JournalReader,
+    reads: DiskReads,
 }
 
 struct State {
@@ -144,7 +146,12 @@ impl LogStore {
             durable: 0,
             failed: None,
         };
-        let shared = Arc::new(Shared { state: Mutex::new(state), wake: Notify::new(), journal: reader });
+        let shared = Arc::new(Shared {
+            state: Mutex::new(state),
+            wake: Notify::new(),
+            journal: reader,
+            reads: DiskReads::default(),
+        });
         let writer = Scope::new();
         let _ended_by_scope = writer.spawn("journal-writer", write(shared.clone(), journal));
         Ok((Self { shared, _writer: writer }, recovered))
@@ -155,6 +162,10 @@ impl LogReader {
     /// Why the journal failed. openraft does not wait for a purge or a truncation, so it would notice only at its next write.
     pub(super) fn failure(&self) -> Option<JournalError> {
         lock(&self.shared.state).failed.clone()
+    }
+
+    pub(super) fn disk_reads(&self) -> DiskReads {
+        self.shared.reads.clone()
     }
 }
 
@@ -251,6 +262,7 @@ impl Shared {
             if old.is_empty() {
                 return Ok(cached);
             }
+            let _reading = self.reads.begin();
             let found = self.journal.read(old.clone(), max_bytes).await?;
             let whole = found.last().is_some_and(|entry| entry.index + 1 == old.end);
             let limited = found.iter().map(|entry| entry.payload.len()).sum::<usize>() >= max_bytes;

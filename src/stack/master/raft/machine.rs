@@ -12,6 +12,7 @@ use openraft::entry::RaftEntry as _;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, RaftSnapshotBuilder};
 
+use super::disk_reads::DiskReads;
 use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::base::planted::{Bug, planted};
 use crate::base::{lock, reachable, sometimes};
@@ -32,10 +33,14 @@ struct Shared {
     /// What the state covers, in openraft's words. Only openraft's own task changes it, together with the state.
     covered: Mutex<SnapshotMeta>,
     store: SnapshotStore,
+    reads: DiskReads,
     observer: Arc<Observer>,
 }
 
 impl Machine {
+    pub(super) fn disk_reads(&self) -> DiskReads {
+        self.shared.reads.clone()
+    }
     /// The state of the newest snapshot, or an empty one. `retries` bounds the retry cache, in operations.
     ///
     /// # Errors
@@ -43,7 +48,13 @@ impl Machine {
     pub async fn recover(store: SnapshotStore, observer: Arc<Observer>, retries: usize) -> io::Result<(Self, Replica)> {
         let replica = Replica::new(observer.clone(), retries);
         let covered = SnapshotMeta { last_log_id: None, last_membership: StoredMembership::default() };
-        let shared = Shared { replica: replica.clone(), covered: Mutex::new(covered), store, observer };
+        let shared = Shared {
+            replica: replica.clone(),
+            covered: Mutex::new(covered),
+            store,
+            reads: DiskReads::default(),
+            observer,
+        };
         if let Some(snapshot) = newest(&shared.store).await? {
             shared.restore(snapshot)?;
         }
@@ -97,6 +108,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        let _reading = self.shared.reads.begin();
         newest(&self.shared.store).await
     }
 }

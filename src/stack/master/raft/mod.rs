@@ -17,6 +17,7 @@
 //! | `group` | all of it, as a master sees it |
 
 pub mod appends;
+mod disk_reads;
 mod group;
 mod line;
 pub mod log_store;
