@@ -120,11 +120,29 @@ fn a_wrong_key_is_refused_and_shown_to_nobody() {
 }
 
 #[test]
-fn a_clock_far_off_is_refused() {
+fn a_clock_far_off_is_refused_once_and_corrected() {
+    for seconds in [1_000, -1_000, 86_400] {
+        let bench = bench(3);
+        bench.lab.world.set_clock(bench.client, Clock { offset_ns: seconds * 1_000_000_000, ..Clock::default() });
+
+        bench.client(KEY, |store: Stores| async move {
+            let missing = store.stat("oss://data/d/missing").await;
+            assert!(matches!(missing, Err(UfsError::NotFound { .. })), "{missing:?}");
+            store.list("oss://data/d").await.unwrap();
+        });
+        assert_eq!(bench.server.counters().refused, 1, "{seconds} s");
+    }
+}
+
+#[test]
+fn a_wrong_key_is_still_refused_with_a_clock_far_off() {
     let bench = bench(3);
     bench.lab.world.set_clock(bench.client, Clock { offset_ns: 1000 * 1_000_000_000, ..Clock::default() });
-    let error = bench.client(KEY, |store: Stores| async move { store.list("oss://data/d").await.unwrap_err() });
-    assert!(error.to_string().contains("RequestTimeTooSkewed"), "{error}");
+
+    let error =
+        bench.client("another-key", |store: Stores| async move { store.list("oss://data/d").await.unwrap_err() });
+    assert!(error.to_string().contains("SignatureDoesNotMatch"), "{error}");
+    assert_eq!(bench.server.counters().refused, 2);
 }
 
 #[test]

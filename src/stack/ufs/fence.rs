@@ -107,11 +107,29 @@ impl Fence {
             let key = path.get(1 + bucket.len()..).filter(|key| !key.is_empty()).unwrap_or("/");
             (*host, *path) = (format!("{bucket}.{host}"), key.to_owned());
         }
-        if let Some(access) = &self.access {
+        let Some(access) = &self.access else { return self.send_repeating(call).await };
+
+        let host = call.host();
+        let clocks = &self.client.clocks;
+        let mut may_correct = true;
+        loop {
             let newest = self.later_keys.as_ref().and_then(|keys| keys.iter().last());
             let (access, token) = newest.unwrap_or((access, self.dialect.token.as_ref()));
-            sign(&mut call, access, token);
+            let signed_s = clocks.now_s(&host);
+            let mut signed = call.clone();
+            sign(&mut signed, access, token, signed_s);
+
+            // The answer to a HEAD has no body to name the reason, so its date must tell. A refused request had no effect.
+            let answer = self.send_repeating(signed).await?;
+            let is_refused = answer.status() == StatusCode::FORBIDDEN;
+            if !(is_refused && may_correct && clocks.correct(&host, signed_s, answer.headers())) {
+                return Ok(answer);
+            }
+            may_correct = false;
         }
+    }
+
+    async fn send_repeating(&self, call: Call) -> opendal::Result<Response<Bytes>> {
         let Some(retry) = &self.retry else { return self.send_once(call).await };
         let url = call.location.to_string();
         let once = || async {

@@ -18,6 +18,7 @@ use hyper::client::conn::http1::{self, SendRequest};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::location::Location;
+use super::sign::StoreClocks;
 use super::{REQUESTS_AT_ONCE, tls};
 use crate::base::lock;
 use crate::rt::hyper_io::HyperIo;
@@ -102,6 +103,7 @@ impl Call {
 pub struct HttpClient {
     plain_https: bool,
     idle: Mutex<BTreeMap<String, Vec<(Instant, Connection)>>>,
+    pub(super) clocks: StoreClocks,
 }
 
 /// A connection whose task ends with it.
@@ -119,7 +121,7 @@ impl Drop for Connection {
 impl HttpClient {
     /// `plain_https`: speak plain HTTP where the URL says https.
     pub fn new(plain_https: bool) -> Self {
-        Self { plain_https, idle: Mutex::new(BTreeMap::new()) }
+        Self { plain_https, idle: Mutex::new(BTreeMap::new()), clocks: StoreClocks::default() }
     }
 
     /// Sends a request and gives the whole answer. `judge` sees status and headers first and either says how many bytes of

@@ -122,7 +122,10 @@ pub fn refused(asked: Asked<'_>, why: Refusal) -> Answer {
         Refusal::InvalidAccessKeyId => (StatusCode::FORBIDDEN, "There is no such access key"),
         Refusal::AccessDenied => (StatusCode::FORBIDDEN, "Access Denied"),
     };
-    asked.error(status, &format!("{why:?}"), message)
+    // Clients correct a wrong clock by this header.
+    let mut answer = asked.error(status, &format!("{why:?}"), message);
+    answer.headers.push((http::header::DATE, http_date(asked.epoch_s)));
+    answer
 }
 
 /// What OSS and COS answer when the bucket is in the path.
