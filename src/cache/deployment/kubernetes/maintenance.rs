@@ -49,6 +49,12 @@ pub(super) struct Tolerating {
     notes: Vec<&'static str>,
 }
 
+/// A drain that a disruption budget holds up.
+pub(super) struct HeldDrain {
+    retry_at: SimTime,
+    refused: Vec<ObjectKey>,
+}
+
 /// How long `kubectl drain` waits before it retries an eviction that a budget refused.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
@@ -146,7 +152,10 @@ impl Kubernetes {
 
     /// Evicts the pods of a node that their disruption budgets can spare. Gives how many.
     pub fn evict(&self, node: usize) -> u64 {
-        let leaving = self.to_evict(node);
+        self.evict_pods(&self.to_evict(node))
+    }
+
+    fn evict_pods(&self, leaving: &[ObjectKey]) -> u64 {
         self.server.with_store(|store| {
             let Some(pods) = store.kinds().by_word("pods") else { return 0 };
             leaving.iter().filter(|key| store.evict(pods, key, &Value::Null, clock::now()).is_ok()).count() as u64
@@ -156,11 +165,23 @@ impl Kubernetes {
     /// Evicts now, and what is refused later, while the node is cordoned. Gives how many go now.
     pub(crate) fn drain(&mut self, node: usize, now: SimTime) -> u64 {
         let evicted = self.evict(node);
-        self.drains.remove(&node);
-        if !self.to_evict(node).is_empty() {
-            self.drains.insert(node, now + RETRY_AFTER);
-        }
+        self.retry_later(node, self.to_evict(node), now);
         evicted
+    }
+
+    fn retry_later(&mut self, node: usize, refused: Vec<ObjectKey>, now: SimTime) {
+        if refused.is_empty() {
+            self.drains.remove(&node);
+        } else {
+            self.drains.insert(node, HeldDrain { retry_at: now + RETRY_AFTER, refused });
+        }
+    }
+
+    /// The pods that a drain still waits for. `kubectl drain` lists the pods once, so it spares a new pod that tolerates the cordon.
+    fn still_refused(&self, node: usize) -> Vec<ObjectKey> {
+        let mut pods = self.to_evict(node);
+        pods.retain(|pod| self.drains.get(&node).is_some_and(|drain| drain.refused.contains(pod)));
+        pods
     }
 
     /// Forgets the drains whose nodes were uncordoned before they were empty. Gives whether there was one.
@@ -172,8 +193,15 @@ impl Kubernetes {
 
     /// Retries the drains that are due. Gives whether a pod was evicted.
     pub(crate) fn retry_drains(&mut self, now: SimTime) -> bool {
-        let due: Vec<usize> = self.drains.iter().filter(|(_, at)| **at <= now).map(|(node, _)| *node).collect();
-        due.into_iter().map(|node| self.drain(node, now)).sum::<u64>() > 0
+        let due: Vec<usize> =
+            self.drains.iter().filter(|(_, drain)| drain.retry_at <= now).map(|(node, _)| *node).collect();
+
+        let mut evicted = 0;
+        for node in due {
+            evicted += self.evict_pods(&self.still_refused(node));
+            self.retry_later(node, self.still_refused(node), now);
+        }
+        evicted > 0
     }
 
     /// Keeps the containers of a pod from starting, or lets them start again.

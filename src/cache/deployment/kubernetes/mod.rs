@@ -102,8 +102,8 @@ pub struct Kubernetes {
     unanswered: Arc<AtomicBool>,
     barriers: Barriers,
     tolerating: Tolerating,
-    /// When each drain that a budget may hold up is retried, by node.
-    drains: BTreeMap<usize, SimTime>,
+    /// The drains that are not finished, by node.
+    drains: BTreeMap<usize, maintenance::HeldDrain>,
 }
 
 /// What a node of the scenario gets: its host's disks and clock.
