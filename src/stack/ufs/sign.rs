@@ -1,6 +1,7 @@
 //! Signs requests for object stores.
 //!
 //! opendal would, but takes the time from the operating system; here it is the host's wall clock, as the seam tells it.
+//! When a store refuses that time, later requests are signed by the store's clock.
 //! Keys go into the digest and nowhere else.
 
 use std::collections::BTreeMap;

@@ -41,6 +41,7 @@ impl Machine {
     pub(super) fn disk_reads(&self) -> DiskReads {
         self.shared.reads.clone()
     }
+
     /// The state of the newest snapshot, or an empty one. `retries` bounds the retry cache, in operations.
     ///
     /// # Errors

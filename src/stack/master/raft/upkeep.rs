@@ -61,7 +61,8 @@ impl Upkeep {
             return Some(Duty::StepDown(now.current_term, furthest(now, other_voters(now))?));
         }
         if self.is_stuck(now, reading_since)
-            && let Some(successor) = reading_since.and_then(|since| successor(now, since))
+            && let Some(since) = reading_since
+            && let Some(successor) = successor(now, |id| answered_within(now, *id, since.elapsed()))
         {
             // The request is repeated after as many looks, if this master still leads.
             self.standstill = None;
@@ -104,11 +105,7 @@ impl Upkeep {
     /// A follower that installs a snapshot needs the entries after it. Without them it would need one snapshot after another.
     fn purgeable(&self, now: &RaftMetrics<TypeConfig>) -> Option<u64> {
         let covered = now.snapshot?.index.checked_sub(self.keep_entries)?;
-        let answers = |id| {
-            let heard = now.heartbeat.as_ref().and_then(|all| *all.get(id)?);
-            heard.is_some_and(|at| openraft::Instant::elapsed(&*at) <= self.silence)
-        };
-        let followers = now.replication.iter().flatten().filter(|(id, _)| answers(*id));
+        let followers = now.replication.iter().flatten().filter(|(id, _)| answered_within(now, **id, self.silence));
         let slowest = followers.map(|(_, matched)| matched.map_or(0, |entry| entry.index)).min();
         Some(slowest.unwrap_or(covered).clamp(covered.saturating_sub(HELD_MAX), covered))
     }
@@ -118,18 +115,18 @@ fn other_voters(now: &RaftMetrics<TypeConfig>) -> impl Iterator<Item = NodeId> {
     now.membership_config.voter_ids().filter(|id| *id != now.id)
 }
 
+fn answered_within(now: &RaftMetrics<TypeConfig>, follower: NodeId, span: Duration) -> bool {
+    let heard = now.heartbeat.as_ref().and_then(|all| *all.get(&follower)?);
+    heard.is_some_and(|at| openraft::Instant::elapsed(&*at) <= span)
+}
+
 /// The one with the longest log.
 fn furthest(now: &RaftMetrics<TypeConfig>, voters: impl Iterator<Item = NodeId>) -> Option<NodeId> {
     voters.max_by_key(|id| now.replication.as_ref().and_then(|all| *all.get(id)?))
 }
 
-/// A voter that can take over. The voters that have answered `since` must be a majority without this leader, because a transfer is final.
-fn successor(now: &RaftMetrics<TypeConfig>, since: Instant) -> Option<NodeId> {
-    let has_answered = |id: &NodeId| {
-        let heard = now.heartbeat.as_ref().and_then(|all| *all.get(id)?);
-        heard.is_some_and(|at| openraft::Instant::elapsed(&*at) <= since.elapsed())
-    };
-
+/// A voter that can take over. The voters that have answered must be a majority without this leader, because a transfer is final.
+fn successor(now: &RaftMetrics<TypeConfig>, has_answered: impl Fn(&NodeId) -> bool + Copy) -> Option<NodeId> {
     if other_voters(now).filter(has_answered).count() * 2 <= now.membership_config.voter_ids().count() {
         return None;
     }
@@ -153,5 +150,34 @@ impl Duty {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use openraft::{Membership, StoredMembership};
+
+    use super::*;
+
+    /// The successor of master 1.
+    fn successor_among(voters: NodeId, answering: &[NodeId]) -> Option<NodeId> {
+        let membership = Membership::new_with_defaults(vec![(1..=voters).collect()], []);
+        let mut metrics = RaftMetrics::<TypeConfig>::new_initial(1);
+        metrics.membership_config = Arc::new(StoredMembership::new(None, membership));
+
+        successor(&metrics, |id| answering.contains(id))
+    }
+
+    #[test]
+    fn a_leader_hands_over_only_if_the_others_are_a_majority() {
+        assert!(matches!(successor_among(3, &[2, 3]), Some(2 | 3)));
+        assert!(matches!(successor_among(5, &[2, 3, 4]), Some(2..=4)));
+
+        assert_eq!(successor_among(2, &[1, 2]), None);
+        assert_eq!(successor_among(3, &[1, 2]), None);
+        assert_eq!(successor_among(4, &[2, 3]), None);
+        assert_eq!(successor_among(3, &[2, 4]), None, "master 4 has no vote");
     }
 }
