@@ -344,6 +344,24 @@ mod tests {
     }
 
     #[test]
+    fn a_rollback_excuses_a_refusal_only_if_it_undid_service() {
+        use crate::cache::oracle::fault_ledger::Cause;
+
+        let at = SimTime::from_secs;
+        let mut ledger = FaultLedger::default();
+        ledger.add(&Cause::fault("restore"), Effect::RolledBack(at(10)), at(20));
+
+        let excuses = |ledger_length, served_s| {
+            let core = CoreWatch { served: [(ledger_length, at(served_s))].into(), ..CoreWatch::default() };
+            core.outdated_by(&ledger).is_some()
+        };
+
+        assert!(excuses(0, 15));
+        assert!(!excuses(0, 5), "the snapshot has all that was served");
+        assert!(!excuses(1, 25), "service from the restored journal does not outdate it");
+    }
+
+    #[test]
     fn a_half_done_change_promises_no_service_and_forbids_none() {
         let mut core = CoreWatch::default();
         core.note(3, 3, 3, SimTime::ZERO);

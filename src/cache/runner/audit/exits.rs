@@ -19,17 +19,25 @@ struct Process {
     incarnation: u32,
     host: HostId,
     pod: Option<String>,
+    container: Option<String>,
 }
 
 #[derive(Default)]
 pub(super) struct Processes {
     /// By member, at the last look.
     running: BTreeMap<usize, Process>,
+    /// FUSE processes that still run while their member follows another pod on that node, each with that member.
+    twins: Vec<(usize, Process)>,
     changes: u64,
 }
 
 impl Runner<'_, Simulated<'_>> {
     pub(super) fn follow_exits(&mut self) {
+        self.follow_members();
+        self.follow_twins();
+    }
+
+    fn follow_members(&mut self) {
         if std::mem::replace(&mut self.system.auditor.processes.changes, self.cluster.changes())
             == self.cluster.changes()
         {
@@ -44,6 +52,7 @@ impl Runner<'_, Simulated<'_>> {
                     incarnation: member.incarnation,
                     host: member.host,
                     pod: member.pod.clone(),
+                    container: member.container.clone(),
                 },
             )
         });
@@ -51,20 +60,51 @@ impl Runner<'_, Simulated<'_>> {
             let same = |now: &Process| {
                 (now.incarnation, now.host, &now.pod) == (process.incarnation, process.host, &process.pod)
             };
-            if !self.system.auditor.processes.running.get(&index).is_some_and(same) {
-                let explained = self.exit_has_cause(index, &process, before(self.now(), RESPONSE));
-                if !explained && let Some(reason) = self.excuse_for_exit(index, &process) {
-                    self.system.auditor.skip("L4", reason);
-                } else {
-                    let what = format!("{} exited", self.cluster.members[index].plan.name);
-                    self.system.auditor.evidence.exits.push(Exit {
-                        kind: ExitKind::Process,
-                        what,
-                        at: self.now(),
-                        explained,
-                    });
-                }
+            if self.system.auditor.processes.running.get(&index).is_some_and(same) {
+                continue;
             }
+
+            if self.cluster.members[index].plan.role == Role::Fuse && self.still_runs(&process) {
+                self.system.auditor.processes.twins.push((index, process));
+            } else {
+                self.judge_exit(index, &process);
+            }
+        }
+    }
+
+    fn follow_twins(&mut self) {
+        for (member, process) in std::mem::take(&mut self.system.auditor.processes.twins) {
+            let followed = self.system.auditor.processes.running.get(&member);
+            if followed.is_some_and(|followed| followed.container == process.container) {
+                continue;
+            }
+
+            if self.still_runs(&process) {
+                self.system.auditor.processes.twins.push((member, process));
+            } else {
+                self.judge_exit(member, &process);
+            }
+        }
+    }
+
+    fn still_runs(&self, process: &Process) -> bool {
+        let Some(container) = &process.container else { return false };
+
+        let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
+        nodes.any(|node| {
+            node.machine.containers(|all| all.iter().any(|one| one.runs() && one.record.id.0 == *container))
+        })
+    }
+
+    fn judge_exit(&mut self, member: usize, process: &Process) {
+        let at = self.now();
+        let explained = self.exit_has_cause(member, process, before(at, RESPONSE));
+
+        if !explained && let Some(reason) = self.excuse_for_exit(member, process) {
+            self.system.auditor.skip("L4", reason);
+        } else {
+            let what = format!("{} exited", self.cluster.members[member].plan.name);
+            self.system.auditor.evidence.exits.push(Exit { kind: ExitKind::Process, what, at, explained });
         }
     }
 
@@ -78,12 +118,21 @@ impl Runner<'_, Simulated<'_>> {
         }
         let pod = process.pod.as_ref().filter(|_| plan.role == Role::Fuse)?;
         // A crash loop's back-off keeps the masters away long after the fault, and a wait that began then can end just after they are back.
-        if self.core.last_end() > before(now, self.scenario.spec.parameters.client.retry_budget.0) {
+        let wait_began = before(now, self.scenario.spec.parameters.client.retry_budget.0);
+        if self.waits_to_mount(process) && self.core.last_end() > wait_began {
             return Some(Reason::NoQuorum);
         }
         // The removal of the pod that unmounted it needs a cause of its own.
         let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
         nodes.any(|node| node.machine.was_displaced(pod)).then_some(Reason::Blocked)
+    }
+
+    /// A FUSE process gives up on the masters only before it mounts. After that it fails calls, and keeps running.
+    fn waits_to_mount(&self, process: &Process) -> bool {
+        let Some(container) = &process.container else { return false };
+
+        let mut nodes = self.cluster.kubernetes.iter().flat_map(|kubernetes| &kubernetes.nodes);
+        !nodes.any(|node| node.machine.has_mounted(container))
     }
 
     /// Events count as causes from `responds_since` on.
@@ -95,9 +144,8 @@ impl Runner<'_, Simulated<'_>> {
                     && entry.effect.layer().is_some_and(|layer| layers.contains(&layer))
             })
         };
-        let no_masters = |within| {
-            self.core.is_out() || self.teardown().is_some() || ledger.blocked(before(now, within), now).is_some()
-        };
+        let no_masters =
+            |from, until| self.core.is_out() || self.teardown().is_some() || ledger.blocked(from, until).is_some();
         let parameters = &self.scenario.spec.parameters;
         let by_rule = match plan.role {
             // It loses its volume, or must forget a cluster that is gone.
@@ -117,20 +165,28 @@ impl Runner<'_, Simulated<'_>> {
                     })
                     || ledger.find(&Effect::JournalDestroyed(plan.name.clone()), responds_since, now).is_some()
             }
-            // These give up on masters that do not answer.
+            // It gives up on masters that are silent for its whole wait, which starts at its last heartbeat.
             Role::Worker => {
-                now.elapsed() >= parameters.worker.connect_retry.0 && no_masters(parameters.worker.connect_retry.0)
+                let wait = parameters.worker.connect_retry.0;
+                let latest_start = now.min(before(now, wait) + parameters.worker.heartbeat.0 + RESPONSE);
+                now.elapsed() >= wait && no_masters(before(responds_since, wait), latest_start)
             }
-            Role::Fuse => process.pod.is_some() && no_masters(parameters.client.retry_budget.0 + REACTION),
-            // It loses its leader lease.
-            Role::Control => ledger
-                .during(responds_since, now)
-                .any(|entry| matches!(entry.effect, Effect::Blocked { host, .. } if host == process.host)),
-            Role::UnderStore | Role::ZooKeeper | Role::Node => false,
+            Role::Fuse => {
+                let since = before(now, parameters.client.retry_budget.0 + REACTION);
+                self.waits_to_mount(process) && no_masters(since, now)
+            }
+            Role::Control | Role::UnderStore | Role::ZooKeeper | Role::Node => false,
         };
+        let needs_disk = match plan.role {
+            Role::Control => false,
+            // It reads only its configuration.
+            Role::Fuse => self.waits_to_mount(process),
+            _ => true,
+        };
+
         by_rule
             || struck(&[Layer::Process, Layer::Power], before(now, SLICE))
-            || ledger.fails_disk(process.host, responds_since, now)
+            || (needs_disk && ledger.fails_disk(process.host, responds_since, now))
             || process.pod.as_ref().is_some_and(|pod| self.system.auditor.causes.is_removed(pod))
     }
 }

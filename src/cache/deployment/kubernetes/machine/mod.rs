@@ -45,6 +45,8 @@ pub struct Own {
     /// Where the world shows the disks of devices and memory: by file system.
     shown: BTreeMap<FileSystem, String>,
     doors: BTreeMap<u64, FuseDoor>,
+    /// The containers that have ever mounted a fuse.
+    mounted: BTreeSet<String>,
     /// The containers whose fuse another server has unmounted.
     displaced: BTreeSet<String>,
     /// The containers that have unmounted another server's fuse in place of their own, each with the path.
@@ -178,7 +180,13 @@ impl Machine {
         let mut state = self.base.state();
         let session = state.table.mount_fuse(target, server);
         state.own.doors.insert(session, door.of_session(session));
+        state.own.mounted.insert(server.into());
         session
+    }
+
+    /// Whether this container has ever mounted a fuse here.
+    pub(crate) fn has_mounted(&self, container: &str) -> bool {
+        self.base.state().own.mounted.contains(container)
     }
 
     /// Unmounts what fuse servers that are dead by now left at the node's path.

@@ -20,8 +20,8 @@ enum Judged {
 #[derive(Debug, Clone, Copy)]
 enum Then {
     Wait(u64),
-    /// Freezes the master for this many seconds.
-    NoQuorum(u64),
+    Freeze(Role),
+    Thaw(Role),
     Exit(Role),
     Run(&'static str),
 }
@@ -63,6 +63,7 @@ fn run(steps: &[&str], then: &[Then]) -> Outcome {
     let head = "nodes: [a]
 kubernetes: {by_hand: true, files: [app.yaml, reads.yaml, fails.yaml]}
 manifests: [dataset.yaml, runtime.yaml]
+parameters: {worker: {connect_retry: 200s}}
 workload: {clients: 0}
 verdict: by_budget";
     let set_up = ["run: kubectl create -f dataset.yaml -f runtime.yaml -f app.yaml", "wait: 300s"];
@@ -71,11 +72,13 @@ verdict: by_budget";
         for event in then {
             match *event {
                 Then::Wait(seconds) => wait(&mut runner, seconds),
-                Then::NoQuorum(seconds) => {
-                    let master = runner.cluster.of(Role::Master).start;
-                    assert!(runner.cluster.freeze(&runner.system.lab, master));
-                    wait(&mut runner, seconds);
-                    runner.cluster.thaw(&runner.system.lab, master);
+                Then::Freeze(role) => {
+                    let member = runner.cluster.of(role).start;
+                    assert!(runner.cluster.freeze(&runner.system.lab, member));
+                }
+                Then::Thaw(role) => {
+                    let member = runner.cluster.of(role).start;
+                    runner.cluster.thaw(&runner.system.lab, member);
                 }
                 Then::Exit(role) => {
                     assert!(runner.cluster.of(role).any(|member| runner.cluster.kill(&runner.system.lab, member)));
@@ -115,14 +118,48 @@ fn frozen_time_extends_only_the_frozen_process_and_only_by_that_time() {
 }
 
 #[test]
-fn a_past_outage_excuses_only_a_fuse_process_within_its_retry_budget() {
-    for (seconds, role, expected) in [
-        (2, Role::Fuse, Judged::Exempt(Reason::NoQuorum)),
-        (130, Role::Fuse, Judged::Reported),
-        (2, Role::Worker, Judged::Reported),
-    ] {
-        assert_judged(&[], &[Then::NoQuorum(10), Then::Wait(seconds), Then::Exit(role)], &[expected]);
+fn a_past_outage_excuses_neither_a_mounted_fuse_process_nor_a_worker() {
+    for role in [Role::Fuse, Role::Worker] {
+        let then =
+            [Then::Freeze(Role::Master), Then::Wait(10), Then::Thaw(Role::Master), Then::Wait(2), Then::Exit(role)];
+        assert_judged(&[], &then, &[Judged::Reported]);
     }
+}
+
+#[test]
+fn a_past_outage_excuses_an_unmounted_fuse_process_within_its_retry_budget() {
+    for (seconds, expected) in [(2, Judged::Exempt(Reason::NoQuorum)), (130, Judged::Reported)] {
+        // The pod's removal is reported too. Its successor is frozen while it waits for the master.
+        let then = [
+            Then::Freeze(Role::Master),
+            Then::Run("kubectl delete pod -l role=alluxio-fuse"),
+            Then::Wait(20),
+            Then::Freeze(Role::Fuse),
+            Then::Thaw(Role::Master),
+            Then::Wait(seconds),
+            Then::Exit(Role::Fuse),
+        ];
+        assert_judged(&[], &then, &[expected, Judged::Reported]);
+    }
+}
+
+#[test]
+fn a_fault_that_cannot_end_a_process_does_not_excuse_its_exit() {
+    for (fault, role) in [
+        ("freeze: {target: masters, for: 1s}", Role::Fuse),
+        ("disk_full: {target: workers, for: 1s}", Role::Fuse),
+        ("freeze: {target: kube-scheduler, for: 1s}", Role::Control),
+    ] {
+        assert_judged(&[fault, "wait: 5s"], &[Then::Exit(role)], &[Judged::Reported]);
+    }
+}
+
+#[test]
+fn a_worker_may_give_up_only_after_its_whole_wait() {
+    let fault = "freeze: {target: masters, for: 1s}";
+
+    assert_judged(&[fault, "wait: 5s"], &[Then::Exit(Role::Worker)], &[Judged::Reported]);
+    assert_judged(&[fault, "wait: 200s"], &[Then::Exit(Role::Worker)], &[]);
 }
 
 #[test]
@@ -146,7 +183,8 @@ fn a_dead_mount_excuses_only_the_job_that_has_it() {
 fn a_lost_quorum_excuses_a_job_only_near_its_last_attempt() {
     // The last attempt fails after about 150 s.
     for (seconds, expected) in [(150, Judged::Exempt(Reason::Blocked)), (1, Judged::Reported)] {
-        let then = [Then::Wait(seconds), Then::NoQuorum(5), Then::Wait(400)];
+        let then =
+            [Then::Wait(seconds), Then::Freeze(Role::Master), Then::Wait(5), Then::Thaw(Role::Master), Then::Wait(400)];
         assert_judged(&["run: kubectl create -f fails.yaml"], &then, &[expected]);
     }
 }
