@@ -71,7 +71,7 @@ pub struct Args {
     #[arg(long, value_enum, value_name = "VERDICT")]
     pub fail_on: Option<FailOn>,
     /// Wall-clock time after which one run is killed and counts as over budget, such as 90s or 20m.
-    #[arg(long, alias = "patience", value_name = "TIME", default_value = "2m")]
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "5m")]
     pub timeout: Timeout,
     /// A file of known bugs, with one failure signature on each line. They are counted and do not fail a run; any other violation
     /// still does. For scenarios of executables, and for --upstream.
