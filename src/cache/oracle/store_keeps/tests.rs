@@ -393,7 +393,16 @@ fn an_empty_restored_file_may_replace_only_an_empty_object() {
         move |case: &mut Case| case.evidence.restored_empty_uploads.push((path.into(), at(restored_ms)))
     };
 
+    // The object is stored at 50 ms.
+    let closes = |length, invoked_ms| {
+        move |asked: &mut History| _ = asked.complete("/m/f", 4, length).span(invoked_ms, 60).acked(3)
+    };
+
     expect([
+        (with_lengths(0, 5).asked(closes(0, 45)), "NoReference"),
+        (with_lengths(0, 5).asked(closes(0, 55)), "NewerObjectOverwritten"),
+        (with_lengths(0, 5).asked(closes(5, 45)), "NewerObjectOverwritten"),
+        (with_lengths(5, 5).asked(closes(0, 45)), "NewerObjectOverwritten"),
         (with_lengths(5, 0).with(journaled("/m/f", 100)), "NoReference"),
         (with_lengths(5, 5).with(journaled("/m/f", 100)), "NewerObjectOverwritten"),
         (with_lengths(5, 0).with(journaled("/m/other", 100)), "NewerObjectOverwritten"),
