@@ -33,6 +33,8 @@ pub(crate) struct StoreLog {
     pub point: String,
     /// With paths of the namespace.
     pub changes: Vec<StoreChange>,
+    /// The changes that stored an empty object.
+    pub empty_puts: Vec<StoreChange>,
     /// Whether closed files are due there: its write type says so, and the scenario has not narrowed any link.
     pub timed: bool,
     /// Whether the leader uploads one file at a time.

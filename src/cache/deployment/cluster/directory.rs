@@ -130,4 +130,8 @@ impl Directory {
     pub(super) fn take_changes(&self) -> Vec<StoreChange> {
         self.disks.take_changes(self.disk)
     }
+
+    pub(super) fn take_empty_puts(&self) -> Vec<StoreChange> {
+        self.disks.take_empty_puts(self.disk)
+    }
 }

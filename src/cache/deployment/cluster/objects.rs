@@ -87,25 +87,36 @@ impl Cluster {
     }
 
     /// The changes of all buckets and directories since the last call, with URLs for paths.
-    pub(crate) fn take_store_changes(&self, lab: &Lab, scenario: &Scenario) -> Vec<StoreChange> {
-        let mut all = Vec::new();
-        let mut add = |root: &str, changes: Vec<StoreChange>| {
-            all.extend(
-                changes.into_iter().map(|change| StoreChange { path: format!("{root}{}", change.path), ..change }),
-            );
-        };
+    pub(crate) fn take_store_changes(&self, lab: &Lab, scenario: &Scenario) -> StoreChanges {
+        let mut changes = StoreChanges::default();
+
         for (server, place) in self.buckets(scenario) {
-            add(
-                &format!("{}://{}", place.scheme.as_str(), place.bucket),
-                server.with_bucket(&place.bucket, Bucket::take_changes),
-            );
+            let root = format!("{}://{}", place.scheme.as_str(), place.bucket);
+            changes.all.extend(with_urls(&root, server.with_bucket(&place.bucket, Bucket::take_changes)));
+            changes.empty_puts.extend(with_urls(&root, server.with_bucket(&place.bucket, Bucket::take_empty_puts)));
         }
+
         let store = scenario.spec.under_stores.iter().find(|store| store.is_directory());
         if let Some((store, directory)) = store.zip(self.directory.as_ref()) {
-            add(store.url.trim_end_matches('/'), directory.open(lab).take_changes());
+            let root = store.url.trim_end_matches('/');
+            let directory = directory.open(lab);
+            changes.all.extend(with_urls(root, directory.take_changes()));
+            changes.empty_puts.extend(with_urls(root, directory.take_empty_puts()));
         }
-        all
+        changes
     }
+}
+
+/// What the under-stores have logged.
+#[derive(Default)]
+pub(crate) struct StoreChanges {
+    pub all: Vec<StoreChange>,
+    /// The changes that stored an empty object.
+    pub empty_puts: Vec<StoreChange>,
+}
+
+fn with_urls(root: &str, changes: Vec<StoreChange>) -> impl Iterator<Item = StoreChange> {
+    changes.into_iter().map(move |change| StoreChange { path: format!("{root}{}", change.path), ..change })
 }
 
 impl StoreServer {

@@ -81,14 +81,9 @@ impl<'a> Store<'a> {
         let wrote_it = |op: &Operation| {
             op.acked_change() && op.invoked <= first_seen && op.returned().is_some_and(|ended| ended <= old.since)
         };
-        let Some(writer) = later_closes.iter().rfind(|op| wrote_it(op)) else {
+        if !later_closes.iter().any(|op| wrote_it(op)) {
             return self.tally.skip(Reason::NoReference);
-        };
-
-        // A close that writes through ends after its upload, so the object may be from a close that was still open.
-        let was_open = |op: &Operation| op.invoked <= first_seen && op.returned().is_none_or(|ended| ended > old.since);
-        let may_be_empty =
-            self.closes_empty_file(writer) || later_closes.iter().any(|op| was_open(op) && self.closes_empty_file(op));
+        }
 
         // The cache knows its uploads by their content, and all empty files are equal. The store's log may not show that:
         // it lacks a failed upload, and tells the files of a directory apart by inode.
@@ -100,7 +95,7 @@ impl<'a> Store<'a> {
         };
         let mut versions = self.run.history.iter().filter(may_be_uploaded).chain([origin]);
         let was_journaled = self.run.evidence.restored_empty_uploads.contains(&(path.to_owned(), restore.at));
-        if may_be_empty && (was_journaled || versions.any(|close| self.closes_empty_file(close))) {
+        if self.is_empty(old) && (was_journaled || versions.any(|close| self.closes_empty_file(close))) {
             return self.tally.skip(Reason::NoReference);
         }
 
@@ -117,6 +112,12 @@ impl<'a> Store<'a> {
             Violation::NewerObjectOverwritten { seen }
         });
         self.tally.check(lost);
+    }
+
+    /// Whether the store has logged the object as empty.
+    fn is_empty(&self, object: Object<'_>) -> bool {
+        let mut puts = self.log.empty_puts.iter();
+        puts.any(|put| put.at == object.since && put.path == object.path && put.object == Some(object.content))
     }
 
     /// Whether the operation completes a file without bytes, or publishes such a version.

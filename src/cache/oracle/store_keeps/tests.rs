@@ -373,11 +373,23 @@ fn a_delayed_upload_may_land_after_the_restore_that_took_its_file() {
 
 #[test]
 fn an_empty_restored_file_may_replace_only_an_empty_object() {
+    let logged_as_empty = |position: usize| {
+        move |case: &mut Case| {
+            let log = &mut case.evidence.stores[0];
+            log.empty_puts.push(log.changes[position].clone());
+        }
+    };
     let with_lengths = |restored, newer| {
         let mut case = restored_after_a_later_version(&["/m/f"]);
         case.history = History::default();
         case.history.complete("/m/f", 1, restored).span(10, 20).acked(1);
         case.history.complete("/m/f", 2, newer).span(30, 40).acked(2);
+
+        for (position, length) in [restored, newer].into_iter().enumerate() {
+            if length == 0 {
+                case = case.with(logged_as_empty(position));
+            }
+        }
 
         case.put(110, "/m/f", 3)
     };
@@ -393,16 +405,13 @@ fn an_empty_restored_file_may_replace_only_an_empty_object() {
         move |case: &mut Case| case.evidence.restored_empty_uploads.push((path.into(), at(restored_ms)))
     };
 
-    // The object is stored at 50 ms.
-    let closes = |length, invoked_ms| {
-        move |asked: &mut History| _ = asked.complete("/m/f", 4, length).span(invoked_ms, 60).acked(3)
-    };
+    // A close that writes through ends after its upload. The object of 50 ms may be from this close, or from the one before.
+    let open_close = |asked: &mut History| _ = asked.complete("/m/f", 4, 0).span(45, 60).acked(3);
 
     expect([
-        (with_lengths(0, 5).asked(closes(0, 45)), "NoReference"),
-        (with_lengths(0, 5).asked(closes(0, 55)), "NewerObjectOverwritten"),
-        (with_lengths(0, 5).asked(closes(5, 45)), "NewerObjectOverwritten"),
-        (with_lengths(5, 5).asked(closes(0, 45)), "NewerObjectOverwritten"),
+        (with_lengths(0, 5).asked(open_close).with(logged_as_empty(1)), "NoReference"),
+        (with_lengths(0, 5).asked(open_close), "NewerObjectOverwritten"),
+        (with_lengths(5, 5).asked(open_close).with(logged_as_empty(1)), "NewerObjectOverwritten"),
         (with_lengths(5, 0).with(journaled("/m/f", 100)), "NoReference"),
         (with_lengths(5, 5).with(journaled("/m/f", 100)), "NewerObjectOverwritten"),
         (with_lengths(5, 0).with(journaled("/m/other", 100)), "NewerObjectOverwritten"),

@@ -59,7 +59,9 @@ impl Runner<'_, Simulated<'_>> {
                 all.filter(move |(_, entry)| failures.iter().any(|(cause, own)| *own == how && *cause == entry.cause))
             };
             logs.push(StoreLog {
-                changes: changes.iter().filter_map(&mut own).collect(),
+                changes: changes.all.iter().filter_map(&mut own).collect(),
+                // These come second, because `own` takes the first sight of an object for its creation.
+                empty_puts: changes.empty_puts.iter().filter_map(&mut own).collect(),
                 timed: scenario.options_of(mount).write_type() != WriteType::MustCache
                     && scenario.spec.links.is_empty(),
                 one_upload: scenario.spec.parameters.low_thresholds.iter().any(|low| low.0 == Threshold::PersistBatch),

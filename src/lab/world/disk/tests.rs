@@ -345,3 +345,19 @@ fn memory_is_empty_after_a_power_loss_and_a_disk_reads_cold() {
     rig.now.set(SimTime::from_secs(1));
     assert_eq!(rig.disks.read_at(file, 0, &mut buf).takes, Duration::ZERO, "cached by now");
 }
+
+#[test]
+fn a_watched_disk_logs_a_file_as_empty_only_once_it_is_complete() {
+    let rig = plain();
+    rig.disks.watch(rig.disk);
+
+    for (name, content) in [("empty", &b""[..]), ("full", b"bytes")] {
+        write(&rig, rig.open("/aside"), 0, content).unwrap();
+        rig.disks.rename(HOST, "/aside", &format!("/renamed-{name}")).result.unwrap();
+        rig.disks.put_file(rig.disk, &format!("/put-{name}"), content).unwrap();
+    }
+    write(&rig, rig.open("/in-place"), 0, b"bytes").unwrap();
+
+    let paths: Vec<String> = rig.disks.take_empty_puts(rig.disk).into_iter().map(|change| change.path).collect();
+    assert_eq!(paths, ["/renamed-empty", "/put-empty"]);
+}

@@ -14,22 +14,32 @@ use crate::world::store_log::{Author, StoreChange};
 pub(super) struct Watch {
     files: BTreeMap<String, u64>,
     log: Vec<StoreChange>,
+    empty_puts: Vec<StoreChange>,
 }
 
 impl Disk {
     /// Logs how the files at `top` and below have changed, if the disk is watched.
     pub(super) fn note(&mut self, at: SimTime, top: &str, by: Author) {
-        let Some(Watch { files, log }) = &mut self.watch else { return };
+        let Some(Watch { files, log, empty_puts }) = &mut self.watch else { return };
         let found = self.fs.statuses(top).into_iter().filter(|(_, status)| status.kind == Type::File);
-        let now: BTreeMap<String, u64> = found.map(|(path, status)| (path, status.inode)).collect();
+        let now: BTreeMap<String, Status> = found.collect();
         let near = files.range(top.to_owned()..).map(|(path, _)| path).take_while(|path| path.starts_with(top));
         let below = near.filter(|path| path.len() == top.len() || path[top.len()..].starts_with('/'));
         let gone: Vec<String> = below.filter(|path| !now.contains_key(*path)).cloned().collect();
-        for (path, inode) in now {
-            if files.insert(path.clone(), inode) != Some(inode) {
-                log.push(StoreChange { at, path, object: Some(inode), by });
+        for (path, Status { inode, len, .. }) in now {
+            if files.get(&path) == Some(&inode) {
+                continue;
             }
+            let change = StoreChange { at, path: path.clone(), object: Some(inode), by };
+
+            // A process writes a file after it has created it, so the length under its first name says nothing.
+            if len == 0 && (by != Author::Process || files.values().any(|named| *named == inode)) {
+                empty_puts.push(change.clone());
+            }
+            files.insert(path, inode);
+            log.push(change);
         }
+
         for path in gone {
             files.remove(&path);
             log.push(StoreChange { at, path, object: None, by });
@@ -72,6 +82,13 @@ impl Disks {
         let mut state = self.state.borrow_mut();
         let watch = state.disk(disk).and_then(|disk| disk.watch.as_mut());
         watch.map(|watch| std::mem::take(&mut watch.log)).unwrap_or_default()
+    }
+
+    /// The changes since the last call that gave a name to an empty file. A process's creation of a file does not count.
+    pub fn take_empty_puts(&self, disk: DiskId) -> Vec<StoreChange> {
+        let mut state = self.state.borrow_mut();
+        let watch = state.disk(disk).and_then(|disk| disk.watch.as_mut());
+        watch.map(|watch| std::mem::take(&mut watch.empty_puts)).unwrap_or_default()
     }
 
     /// Makes or replaces a file durably, as another program would. Gives its inode.

@@ -61,6 +61,7 @@ struct Watch {
     /// The number of each content, by entity tag.
     contents: BTreeMap<String, u64>,
     log: Vec<StoreChange>,
+    empty_puts: Vec<StoreChange>,
 }
 
 impl Watch {
@@ -143,10 +144,21 @@ impl Bucket {
         self.watch.as_mut().map(|watch| std::mem::take(&mut watch.log)).unwrap_or_default()
     }
 
+    /// The changes since the last call that stored an empty object.
+    #[doc(hidden)]
+    pub fn take_empty_puts(&mut self) -> Vec<StoreChange> {
+        self.watch.as_mut().map(|watch| std::mem::take(&mut watch.empty_puts)).unwrap_or_default()
+    }
+
     fn note(&mut self, key: &str, object: Option<&Object>, by: Author) {
         let Some(watch) = &mut self.watch else { return };
-        let object = object.map(|object| watch.number(&object.etag));
-        watch.log.push(StoreChange { at: world_now(), path: format!("/{key}"), object, by });
+        let content = object.map(|object| watch.number(&object.etag));
+        let change = StoreChange { at: world_now(), path: format!("/{key}"), object: content, by };
+
+        if object.is_some_and(|object| object.length == 0) {
+            watch.empty_puts.push(change.clone());
+        }
+        watch.log.push(change);
     }
 
     fn store(&mut self, key: &str, object: Object, by: Author) -> &Object {
@@ -419,5 +431,16 @@ mod tests {
         assert!(second.version > first.version && second.etag != first.etag && second.bytes != first.bytes);
         let third = bucket.put("k", Bytes::from_static(b"x"), 2).clone();
         assert!(third.version > second.version && third.etag != second.etag);
+    }
+
+    #[test]
+    fn only_an_object_without_bytes_is_logged_as_empty() {
+        let mut bucket = Bucket::default();
+        bucket.watch();
+        bucket.put("k", Bytes::from_static(b"x"), 1);
+        bucket.put("k", Bytes::new(), 2);
+        bucket.put("k", Bytes::from_static(b"y"), 3);
+
+        assert_eq!(bucket.take_empty_puts(), bucket.take_changes()[1..2]);
     }
 }
