@@ -23,6 +23,8 @@ enum Then {
     Freeze(Role),
     Thaw(Role),
     Exit(Role),
+    /// The first FUSE process exits, while its member follows another pod.
+    TwinExit,
     Run(&'static str),
 }
 
@@ -69,6 +71,9 @@ verdict: by_budget";
     let set_up = ["run: kubectl create -f dataset.yaml -f runtime.yaml -f app.yaml", "wait: 300s"];
     with_runner(head, &[&set_up, steps].concat(), &files, |mut runner| {
         runner.boot().and_then(|()| runner.steps()).unwrap();
+        let fuse = runner.cluster.of(Role::Fuse).start;
+        let first_fuse_process = runner.cluster.members[fuse].process;
+
         for event in then {
             match *event {
                 Then::Wait(seconds) => wait(&mut runner, seconds),
@@ -82,6 +87,11 @@ verdict: by_budget";
                 }
                 Then::Exit(role) => {
                     assert!(runner.cluster.of(role).any(|member| runner.cluster.kill(&runner.system.lab, member)));
+                    wait(&mut runner, 1);
+                }
+                Then::TwinExit => {
+                    assert_ne!(runner.cluster.members[fuse].process, first_fuse_process);
+                    runner.system.lab.world.kill(first_fuse_process.unwrap());
                     wait(&mut runner, 1);
                 }
                 Then::Run(command) => {
@@ -160,6 +170,23 @@ fn a_worker_may_give_up_only_after_its_whole_wait() {
 
     assert_judged(&[fault, "wait: 5s"], &[Then::Exit(Role::Worker)], &[Judged::Reported]);
     assert_judged(&[fault, "wait: 200s"], &[Then::Exit(Role::Worker)], &[]);
+}
+
+#[test]
+fn a_fault_excuses_a_worker_only_for_its_wait_and_its_time_to_respond() {
+    let fault = "freeze: {target: masters, for: 1s}";
+
+    assert_judged(&[fault, "wait: 225s"], &[Then::Exit(Role::Worker)], &[]);
+    assert_judged(&[fault, "wait: 235s"], &[Then::Exit(Role::Worker)], &[Judged::Reported]);
+}
+
+#[test]
+fn the_exit_of_a_twin_needs_a_cause() {
+    let then =
+        [Then::Run("kubectl label pod -l role=alluxio-fuse role=twin --overwrite"), Then::Wait(300), Then::TwinExit];
+
+    assert_judged(&[], &then[..2], &[]);
+    assert_judged(&[], &then, &[Judged::Reported]);
 }
 
 #[test]
