@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use super::deadlines::SHORT;
+use super::deadlines::{REACTION, SHORT};
 use crate::base::{HostId, SimTime};
 use crate::harness::inject::ledger::{self, Blocked, Ledger};
 pub(crate) use crate::harness::inject::ledger::{Cause, Layer};
@@ -111,6 +111,30 @@ impl FaultLedger {
         since
     }
 
+    /// Until when faults can keep this member from reading what `sender` sent at that time. A socket's data outlives its process.
+    pub fn held_until(&self, sender: HostId, name: &str, host: HostId, sent: SimTime) -> SimTime {
+        let holds = |entry: &&Entry| {
+            if holds_segments(entry) || drops_segments(entry) {
+                matches!(entry.effect, Effect::Blocked { host: struck, .. } if struck == sender || struck == host)
+            } else {
+                freezes(entry) && entry.effect.hits(name, host)
+            }
+        };
+
+        // TCP doubles its wait for a retransmission up to two minutes, so that wait is no longer than the outage before it.
+        let release = |entry: &Entry| {
+            let back_off = entry.until.since(entry.from.min(sent)).min(REACTION);
+            if drops_segments(entry) { entry.until + back_off } else { entry.until }
+        };
+
+        // One fault can take over from another one.
+        let mut until = sent;
+        while let Some(later) = self.during(SimTime::ZERO, until).filter(holds).map(release).find(|end| *end > until) {
+            until = later;
+        }
+        until
+    }
+
     /// Whether a fault could fail a call to a disk of this host in this time. A stall only delays the call.
     pub fn fails_disk(&self, host: HostId, from: SimTime, until: SimTime) -> bool {
         self.during(from, until).any(|entry| {
@@ -168,6 +192,15 @@ impl FaultLedger {
 
 fn freezes(entry: &Entry) -> bool {
     entry.effect.layer() == Some(Layer::Scheduling)
+}
+
+fn holds_segments(entry: &Entry) -> bool {
+    entry.effect.layer() == Some(Layer::Network) && entry.cause.step.starts_with("hold")
+}
+
+fn drops_segments(entry: &Entry) -> bool {
+    let is_kind = |kind| entry.cause.step.starts_with(kind);
+    entry.effect.layer() == Some(Layer::Network) && (is_kind("partition") || is_kind("degrade"))
 }
 
 fn stalls_disk(entry: &Entry) -> bool {
@@ -230,6 +263,32 @@ mod tests {
         assert!(!explains_exit(1, None));
         assert!(!explains_exit(1, Some(10_000)));
         assert!(!explains_exit(2, Some(49_000)));
+    }
+
+    #[test]
+    fn only_an_unbroken_series_of_faults_on_its_way_holds_a_message() {
+        // Host 1 sends to the member `m` on host 2, at 10 s.
+        let held_until = |faults: &[(&str, &str, HostId, u64, u64)]| {
+            let mut ledger = FaultLedger::default();
+            for &(kind, member, host, from, until) in faults {
+                let layer = if kind == "freeze" { Layer::Scheduling } else { Layer::Network };
+                let effect = Effect::Blocked { layer, member: member.into(), host };
+                let entry = ledger.open(&Cause::fault(kind), effect, SimTime::from_secs(from));
+                ledger.entries[entry].until = SimTime::from_secs(until);
+            }
+            ledger.held_until(HostId(1), "m", HostId(2), SimTime::from_secs(10)).elapsed().as_secs()
+        };
+        let hold = ("hold", "w", HostId(1), 5, 20);
+
+        assert_eq!(held_until(&[("freeze", "m", HostId(2), 5, 20)]), 20);
+        assert_eq!(held_until(&[("partition", "m", HostId(2), 5, 20)]), 35);
+        assert_eq!(held_until(&[("partition", "m", HostId(2), 5, 7)]), 10);
+        assert_eq!(held_until(&[("degrade", "w", HostId(1), 5, 300)]), 420);
+        assert_eq!(held_until(&[hold, ("freeze", "m", HostId(2), 15, 30)]), 30);
+        assert_eq!(held_until(&[hold, ("freeze", "m", HostId(2), 21, 30)]), 20);
+        assert_eq!(held_until(&[("freeze", "other", HostId(2), 5, 20)]), 10);
+        assert_eq!(held_until(&[("hold", "other", HostId(3), 5, 20)]), 10);
+        assert_eq!(held_until(&[("dns", "m", HostId(2), 5, 20)]), 10);
     }
 
     proptest! {

@@ -132,7 +132,11 @@ impl Runner<'_, Simulated<'_>> {
             let (ledger, from) = (&self.faults.ledger, before(now, AFTERMATH));
             let disturbed =
                 self.core.is_out() || ledger.blocked(from, now).or(ledger.journal_damage(from, now)).is_some();
-            observers.rows.look(&self.system.lab, &self.cluster, self.scenario, disturbed, now);
+            observers.rows.look(&self.system.lab, &self.cluster, self.scenario, ledger, disturbed, now);
+
+            for _ in 0..observers.rows.take_exemptions() {
+                self.system.auditor.skip("S12", Reason::Blocked);
+            }
         }
         if !due {
             return;
@@ -182,7 +186,13 @@ impl Runner<'_, Simulated<'_>> {
                 })
             })
         };
-        let fields = self.system.observers.rows.at_rest(&self.system.lab, &self.cluster, self.scenario, written);
+        let fields = self.system.observers.rows.at_rest(
+            &self.system.lab,
+            &self.cluster,
+            self.scenario,
+            &self.faults.ledger,
+            written,
+        );
         if fields.len() < STATUS_FIELDS {
             self.system.observers.exact_fields = 0;
             let seen = format!("it and its runtime show {} of {STATUS_FIELDS} status fields", fields.len());

@@ -2,17 +2,20 @@
 
 pub(crate) mod chain;
 mod sets;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use self::chain::Chain;
 use self::sets::{Sets, Stored, is_of_set};
+use self::workers::Workers;
 use crate::base::ByteSize;
 use crate::base::SimTime;
 use crate::cache::deployment::cluster::{Cluster, cached_bytes};
 use crate::cache::deployment::kubernetes::{Kubernetes, Node, Part};
 use crate::cache::oracle::cluster::{CacheTruth, Cell, LostWorkers, RowSeen};
+use crate::cache::oracle::fault_ledger::FaultLedger;
 use crate::cache::scenario::target::Role;
 use crate::cache::scenario::{Scenario, world::UnderStore};
 use crate::kube::compiled::Compiled;
@@ -59,26 +62,6 @@ struct Signs {
     blind: Option<String>,
 }
 
-/// When each worker ran last and what it had, by its node, which has one of a dataset at most.
-#[derive(Default)]
-struct Workers(BTreeMap<String, (SimTime, u64)>);
-
-impl Workers {
-    /// Adds a worker that ran until then, which no sample may have seen.
-    fn note_ended(&mut self, node: &str, until: SimTime) {
-        let (ran, _) = self.0.entry(node.to_owned()).or_default();
-        *ran = until.max(*ran);
-    }
-
-    /// Takes down those that run now. Gives the bytes of those that ran within `patience` and do not, and how many they are.
-    fn note(&mut self, running: BTreeMap<String, u64>, now: SimTime, patience: Duration) -> (u64, u64) {
-        self.0.extend(running.iter().map(|(node, bytes)| (node.clone(), (now, *bytes))));
-        self.0.retain(|_, (ran, _)| now.since(*ran) <= patience);
-        let gone = self.0.iter().filter(|(node, _)| !running.contains_key(*node)).map(|(_, worker)| worker);
-        gone.fold((0, 0), |(bytes, count), (_, own)| (bytes + own, count + 1))
-    }
-}
-
 /// What a runtime says of itself, once it does. Whoever watches it has decoded the same.
 fn runtime_status(runtime: &Object, flavor: Flavor) -> Option<RuntimeStatus> {
     let json = runtime.json();
@@ -96,6 +79,7 @@ struct Scene<'a> {
     cluster: &'a Cluster,
     kubernetes: &'a Kubernetes,
     scenario: &'a Scenario,
+    ledger: &'a FaultLedger,
     sets: Sets,
     /// Whether the ledger can explain a blocked controller.
     disturbed: bool,
@@ -104,7 +88,15 @@ struct Scene<'a> {
 
 impl Rows {
     /// Reads the rows and reckons the truth.
-    pub fn look(&mut self, lab: &Lab, cluster: &Cluster, scenario: &Scenario, disturbed: bool, now: SimTime) {
+    pub fn look(
+        &mut self,
+        lab: &Lab,
+        cluster: &Cluster,
+        scenario: &Scenario,
+        ledger: &FaultLedger,
+        disturbed: bool,
+        now: SimTime,
+    ) {
         let Some(kubernetes) = &cluster.kubernetes else { return };
         for master in cluster.of(Role::Master).map(|i| &cluster.members[i]).filter(|member| member.running()) {
             let facts = master.observer.look(|facts| facts.serving.map(|_| (facts.live_workers, facts.cached)));
@@ -116,7 +108,7 @@ impl Rows {
         if !self.is_due(sets, now) {
             return;
         }
-        let scene = Scene { lab, cluster, kubernetes, scenario, sets, disturbed, now };
+        let scene = Scene { lab, cluster, kubernetes, scenario, ledger, sets, disturbed, now };
         if !self.bound || !self.counted_files {
             let (bytes, files) = below(lab, cluster, scenario);
             let [least, most] = self.counting.map_or([(bytes, files); 2], |(range, _)| range);
@@ -125,7 +117,7 @@ impl Rows {
         }
         if !self.bound {
             // Masters count a worker that goes now for as long as any other.
-            self.workers.note(running(scene), now, patience(scenario));
+            self.workers.note_running(&running(scene), now);
         }
         let signs = self.bound.then(|| self.signs(scene));
         if self.right.is_none() || self.right != signs {
@@ -141,6 +133,7 @@ impl Rows {
         lab: &Lab,
         cluster: &Cluster,
         scenario: &Scenario,
+        ledger: &FaultLedger,
         written: impl Fn(SimTime) -> (u64, u64),
     ) -> Vec<(String, Cell)> {
         let (Some(kubernetes), Some(([least, most], counted))) = (&cluster.kubernetes, self.counting) else {
@@ -152,6 +145,7 @@ impl Rows {
             cluster,
             kubernetes,
             scenario,
+            ledger,
             sets: self.stored.sets(kubernetes, scenario, now),
             disturbed: true,
             now,
@@ -263,12 +257,19 @@ impl Rows {
                 own.filter_map(|life| life.until).for_each(|until| self.workers.note_ended(&machine.id.node, until));
             });
         }
-        let (bytes, gone) = self.workers.note(running, scene.now, patience(scenario));
+        self.workers.note_running(&running, scene.now);
+        let last_heard = |node: &str, ended| last_heartbeat(scene, running.len(), node, ended).unwrap_or(ended);
+        let (bytes, gone) = self.workers.gone(&running, scene.now, patience(scenario), last_heard);
         let lost = LostWorkers { cached: bytes, capacity: quota * gone };
         let (under_stores, files) = below(scene.lab, scene.cluster, scenario);
         let (counted, heard) = self.counted.take().unzip();
         let uncounted = capacity.saturating_sub(counted.map_or(capacity, |workers| quota * workers as u64));
         CacheTruth { masters, workers, fuses, cached, capacity, lost, uncounted, heard, under_stores, files }
+    }
+
+    /// How many workers a late heartbeat has kept beyond their timeout since the last call.
+    pub fn take_exemptions(&mut self) -> usize {
+        self.workers.take_exemptions()
     }
 
     /// All of them.
@@ -281,6 +282,17 @@ impl Rows {
 fn patience(scenario: &Scenario) -> Duration {
     let knobs = &scenario.spec.parameters.master;
     knobs.worker_timeout.0 + knobs.lost_worker_detection.0
+}
+
+/// The latest time at which the leader read a heartbeat of a worker that has ended. None unless it counts more workers than run.
+fn last_heartbeat(scene: Scene<'_>, running: usize, node: &str, ended: SimTime) -> Option<SimTime> {
+    let leader = &scene.cluster.members[scene.cluster.leader()?];
+    if leader.observer.look(|facts| facts.live_workers) <= running {
+        return None;
+    }
+
+    let node = scene.kubernetes.nodes.iter().find(|other| other.machine.id.node == node)?;
+    Some(scene.ledger.held_until(node.machine.id.host, &leader.plan.name, leader.host, ended))
 }
 
 /// Bytes of blocks of the workers that run, by node. A worker that was scaled out is none of the scenario's members.
@@ -326,22 +338,6 @@ mod tests {
             [(0, 3, true), (1_000, 3, false), (1_200, 2, true), (2_200, 3, true), (7_100, 3, false), (7_200, 3, true)];
         for (ms, ready, due) in seen {
             assert_eq!(rows.is_due(of(ready), at(ms)), due, "{ms} ms");
-        }
-    }
-
-    #[test]
-    fn a_worker_that_is_gone_counts_until_the_masters_miss_it() {
-        let patience = Duration::from_secs(310);
-        let running = |all: &[(&str, u64)]| all.iter().map(|(node, bytes)| ((*node).to_owned(), *bytes)).collect();
-        let mut workers = Workers::default();
-        assert_eq!(workers.note(running(&[("a", 10), ("b", 20)]), at(0), patience), (0, 0));
-        assert_eq!(workers.note(running(&[("a", 11)]), at(5_000), patience), (20, 1));
-        assert_eq!(workers.note(running(&[("a", 11)]), at(310_000), patience), (20, 1));
-        assert_eq!(workers.note(running(&[("a", 11)]), at(311_000), patience), (0, 0));
-        assert_eq!(workers.note(running(&[("a", 11), ("b", 0)]), at(320_000), patience), (0, 0), "it is back");
-        for (now, lost) in [(325_000, 1), (632_000, 0)] {
-            workers.note_ended("c", at(321_000));
-            assert_eq!(workers.note(running(&[("a", 11), ("b", 0)]), at(now), patience), (0, lost), "between samples");
         }
     }
 }

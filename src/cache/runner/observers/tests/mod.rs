@@ -13,6 +13,7 @@ use crate::world::engine::{Budget, EngineKind, Plan, Schedule, build};
 use crate::world::lab::Lab;
 
 mod late_causes;
+mod late_heartbeats;
 
 const NODES: &str = "nodes: [10.0.1.2, 10.0.1.10, 10.0.1.15]";
 
