@@ -50,7 +50,7 @@ fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
     let folder = dir.path().to_string_lossy().into_owned();
     let scenario = variant("hunted", &[]);
     // Any seeds will do; with these the first canary is caught, which saves a minute.
-    let hunt = || stormglass(&["hunt", &scenario, "--seeds", "40..42", "--failures", &folder]);
+    let hunt = || stormglass(&["hunt", &scenario, "--seeds", "43..45", "--failures", &folder]);
     let kill = || {
         let text = fs::read_to_string(&log).expect("a log");
         fs::write(&log, text.strip_suffix("{\"end\":{}}\n").expect("a hunt that ended")).expect("a log");
@@ -78,7 +78,7 @@ fn the_shortest_hunt_catches_a_canary_and_runs_its_seed_without_one() {
     let dir = tempfile::tempdir().expect("a folder");
     let folder = dir.path().to_string_lossy();
     let hunt =
-        stormglass(&["hunt", "goosefs-leader-crash", "--seeds", "40..41", "--format", "json", "--failures", &folder]);
+        stormglass(&["hunt", "goosefs-leader-crash", "--seeds", "43..44", "--format", "json", "--failures", &folder]);
     let records =
         text(&hunt.stdout).lines().map(|line| serde_json::from_str(line).expect("a record")).collect::<Vec<Record>>();
     let (canaries, runs): (Vec<_>, Vec<_>) = records.iter().partition(|record| record.canary);
