@@ -7,6 +7,7 @@ mod manifests;
 mod operations;
 mod planted;
 mod programs;
+mod release;
 mod restarts;
 mod scaling;
 mod stage;

@@ -9,6 +9,7 @@ use super::Paint;
 use super::table::{render, table};
 use crate::base::{SimTime, visible, visible_line};
 use crate::cache::oracle::{FaultEffect, OracleReport, Verdict};
+use crate::cache::outcome::signature::LOST_TO_KNOWN;
 use crate::cache::outcome::{Failover, Outcome, PhaseTime, Stuck, TOUCHED};
 use crate::cache::scenario::ExpectedVerdict;
 use crate::world::engine::EngineKind;
@@ -72,14 +73,35 @@ pub fn ending(outcome: &Outcome, program: &str, paint: Paint) -> String {
     out
 }
 
-/// The time of a violation, and the last faults that had an effect before it.
+/// The time of a violation, and the last faults and commands that had an effect before it.
 fn circumstances(outcome: &Outcome, at: SimTime) -> String {
-    const LISTED: usize = 3;
-    let before = outcome.faults.iter().rev().filter(|fault| fault.effects > 0 && fault.at <= at).take(LISTED);
-    let faults: Vec<_> = before.map(|fault| format!("`{}` at {}", fault.fault, seconds(fault.at))).collect();
-    let after =
-        if faults.is_empty() { "before any fault".into() } else { format!("last faults: {}", faults.join(", ")) };
+    let faults = outcome.faults.iter().filter(|fault| fault.effects > 0).map(|fault| (fault.at, fault.fault.clone()));
+    let commands = outcome.screens.iter().filter(|screen| changes_the_cluster(&screen.command));
+    let commands = commands.map(|screen| (screen.at, screen.command.clone()));
+
+    let lists = [last_steps("faults", faults, at), last_steps("commands", commands, at)];
+    let lists: Vec<String> = lists.into_iter().flatten().collect();
+    let after = if lists.is_empty() { "before any fault".into() } else { lists.join("; ") };
+
     format!("seen at {}; {after}", seconds(at))
+}
+
+/// The latest of these steps until that time, if there are any.
+fn last_steps(kind: &str, steps: impl DoubleEndedIterator<Item = (SimTime, String)>, until: SimTime) -> Option<String> {
+    const LISTED: usize = 3;
+
+    let latest = steps.rev().filter(|(at, _)| *at <= until).take(LISTED);
+    let listed: Vec<String> = latest.map(|(at, step)| format!("`{step}` at {}", seconds(at))).collect();
+
+    (!listed.is_empty()).then(|| format!("last {kind}: {}", listed.join(", ")))
+}
+
+/// Whether a command line changes objects of Kubernetes, or the quorum of the masters.
+fn changes_the_cluster(command: &str) -> bool {
+    const VERBS: &str = "annotate apply cordon create delete drain label patch replace restart scale set taint undo";
+    let has = |wanted: &str| command.split_whitespace().any(|word| word == wanted);
+
+    has("kubectl") && VERBS.split(' ').any(has) || has("quorum") && (has("remove") || has("elect"))
 }
 
 /// `goosefs-leader-crash, seed 7: pass`, and what was declared where that is something else.
@@ -98,8 +120,13 @@ pub fn headline(outcome: &Outcome, paint: Paint) -> String {
         (ExpectedVerdict::DataLoss, false) => ", but the scenario declares data loss".into(),
         (ExpectedVerdict::Violation(names), false) => format!(", but the scenario declares {}", names.join(" or ")),
     };
+    let lost = match outcome.counters.get(LOST_TO_KNOWN) {
+        None => String::new(),
+        Some(1) => paint.warn("; 1 file was lost to a known bug"),
+        Some(files) => paint.warn(&format!("; {files} files were lost to known bugs")),
+    };
     format!(
-        "{}, seed {}: {found}{}",
+        "{}, seed {}: {found}{}{lost}",
         paint.strong(&visible_line(&outcome.scenario)),
         outcome.seed,
         visible_line(&declared)

@@ -31,6 +31,9 @@ impl Runner<'_, Simulated<'_>> {
 
     pub(super) fn type_command(&mut self, run: &Run) -> Result<(), End> {
         let entries = self.before_command(&run.command);
+        if !entries.is_empty() {
+            self.remember_release();
+        }
         self.expect_effect(&run.command);
         let screen = self.execute(run, self.files())?;
         self.command_ended(screen.status);

@@ -28,6 +28,7 @@ mod prompted;
 mod real;
 mod record;
 mod recovery;
+mod release;
 mod restore;
 mod shared;
 mod shell;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::Simulated;
 use super::obstacles::Obstacles;
 use super::pending::Check;
+use super::release::Release;
 use super::stuck::Wait;
 use super::{End, Runner, SLICE};
 use crate::base::{SimTime, sometimes};
@@ -32,6 +33,7 @@ pub(super) struct Recovery {
     /// A storm's faults have ended.
     pub is_calm: bool,
     pub obstacles: Obstacles,
+    pub release: Release,
     /// Since when nothing is left of a storm's faults.
     pub whole_since: Option<SimTime>,
 }

@@ -10,14 +10,40 @@ pub(super) const FILTERS: &str = "`awk`, `grep`, `head`, `tail` or `wc`";
 pub(super) enum Filter {
     /// `awk 'condition {print …}'`: all fields without a list.
     Awk { of: Lines, print: Vec<Field> },
-    /// `grep [-v] [-F] pattern`.
-    Grep { pattern: Pattern, inverted: bool },
+    /// `grep [-v] [-F] [-A N] [-B N] [-C N] pattern`.
+    Grep { pattern: Pattern, inverted: bool, context: Option<Context> },
     /// `head -n N`.
     Head(usize),
     /// `tail -n N`.
     Tail(usize),
     /// `wc -l`.
     Count,
+}
+
+/// How many lines `grep` shows around each match.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Context {
+    before: usize,
+    after: usize,
+}
+
+impl Context {
+    /// The lines around those at the positions `found`, with `--` between groups that do not touch.
+    fn around(self, found: &[usize], lines: &[&str]) -> String {
+        let mut shown = Vec::new();
+        let mut next = 0;
+
+        for &position in found {
+            let first = position.saturating_sub(self.before).max(next);
+            if first > next && !shown.is_empty() {
+                shown.push("--");
+            }
+
+            next = position.saturating_add(self.after).saturating_add(1).min(lines.len());
+            shown.extend(&lines[first..next]);
+        }
+        join(shown.into_iter().map(str::to_owned))
+    }
 }
 
 /// Which lines `awk` takes.
@@ -67,10 +93,13 @@ impl Filter {
                 let taken = lines.iter().enumerate().filter(|(i, line)| of.take(i + 1, line));
                 (join(taken.map(|(_, line)| fields(line, print))), 0)
             }
-            Self::Grep { pattern, inverted } => {
-                let found: Vec<&&str> = lines.iter().filter(|line| pattern.matches(line) != *inverted).collect();
-                let status = u8::from(found.is_empty());
-                (join(found.into_iter().map(|line| (*line).to_owned())), status)
+            Self::Grep { pattern, inverted, context } => {
+                let found: Vec<usize> = (0..lines.len()).filter(|i| pattern.matches(lines[*i]) != *inverted).collect();
+                let text = match context {
+                    Some(context) => context.around(&found, &lines),
+                    None => join(found.iter().map(|i| lines[*i].to_owned())),
+                };
+                (text, u8::from(found.is_empty()))
             }
             Self::Head(n) => (join(lines.iter().take(*n).map(|line| (*line).to_owned())), 0),
             Self::Tail(n) => {
@@ -149,12 +178,30 @@ fn line_numbers(text: &str) -> Option<Lines> {
 
 fn grep(words: &[&str]) -> Result<Filter, (String, String)> {
     let (mut inverted, mut fixed, mut pattern) = (false, false, None);
-    for word in words {
-        match *word {
+    let mut context = None::<Context>;
+
+    let mut words = words.iter().copied();
+    while let Some(word) = words.next() {
+        match word {
             "-v" => inverted = true,
             "-F" => fixed = true,
+            _ if ["-A", "-B", "-C"].iter().any(|option| word.starts_with(option)) => {
+                let (option, attached) = word.split_at(2);
+                let number = if attached.is_empty() { words.next().unwrap_or_default() } else { attached };
+                let Ok(count) = number.parse() else {
+                    return Err((format!("grep: `{option}` needs a number of lines"), format!("write `{option} 3`")));
+                };
+
+                let context = context.get_or_insert_default();
+                if option != "-A" {
+                    context.before = count;
+                }
+                if option != "-B" {
+                    context.after = count;
+                }
+            }
             other if other.starts_with('-') || pattern.is_some() => {
-                let help = "write `grep [-v] [-F] PATTERN`";
+                let help = "write `grep [-v] [-F] [-A N] [-B N] [-C N] PATTERN`";
                 return Err((format!("grep: `{other}` is not understood"), help.into()));
             }
             other => pattern = Some(other),
@@ -163,7 +210,7 @@ fn grep(words: &[&str]) -> Result<Filter, (String, String)> {
     let pattern = pattern.ok_or(("grep without a pattern".to_owned(), "write `grep PATTERN`".to_owned()))?;
     let parsed = if fixed { Ok(Pattern::fixed(pattern)) } else { Pattern::parse(pattern) };
     let pattern = parsed.map_err(|why| (format!("grep: {why}"), "write it with `grep -F`, or simpler".to_owned()))?;
-    Ok(Filter::Grep { pattern, inverted })
+    Ok(Filter::Grep { pattern, inverted, context })
 }
 
 /// `-n N`, `-nN`, `-N`; 10 without.
@@ -210,6 +257,18 @@ mod tests {
             assert_eq!(filter(words).expect("legal").apply(PODS), (text.to_owned(), status), "{words:?}");
         }
         assert_eq!(filter(&["tail"]).expect("ten").apply(""), (String::new(), 0));
+    }
+
+    #[test]
+    fn grep_shows_the_lines_around_each_match() {
+        for (words, text) in [
+            (&["grep", "x", "-A", "1"][..], "x\nx\na\n--\nx\n"),
+            (&["grep", "-B1", "x"], "x\nx\n--\nc\nx\n"),
+            (&["grep", "-C", "9", "x"], "x\nx\na\nb\nc\nx\n"),
+        ] {
+            assert_eq!(filter(words).expect("legal").apply("x\nx\na\nb\nc\nx\n"), (text.to_owned(), 0), "{words:?}");
+        }
+        assert!(filter(&["grep", "-A", "x"]).is_err());
     }
 
     #[test]

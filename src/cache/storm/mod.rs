@@ -31,6 +31,7 @@ mod losses;
 mod operations;
 mod postponed;
 
+mod releases;
 mod repeats;
 mod restores;
 mod sizes;

@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::faults::Drawing;
 use super::tolerated::Minority;
 use super::{
-    chance, failovers, features, fencing, lingering, losses, operations, postponed, repeats, restores, volumes,
+    chance, failovers, features, fencing, lingering, losses, operations, postponed, releases, repeats, restores,
+    volumes,
 };
 use crate::base::{Seed, Stream};
 use crate::cache::scenario::fault::scene::Scene;
@@ -127,6 +128,10 @@ fn sequences(storm: &Storm, drawing: &Drawing<'_>, seed: Seed) -> Vec<(Duration,
         steps.extend(sequence(storm, scenario, chance(seed, "operations", 0), |end, rng| {
             operations::draw(scenario, spare, end, rng)
         }));
+    }
+    // A restore takes the whole release down by itself.
+    if storm.vary.objects && storm.faults.is_empty() && !storm.vary.restores && scenario.upstream.is_none() {
+        steps.extend(releases::draw(drawing, storm.lasting.0, &mut chance(seed, "releases", 0)));
     }
     if scenario.spec.upgrade.is_some() && allowed(storm, "terminate") {
         steps.extend(features::rolling_restart(scenario, storm.lasting.0, &mut chance(seed, "rolling restart", 0)));

@@ -150,6 +150,21 @@ impl Profile {
         self.second_operation == SecondOperation::Run
     }
 
+    /// Whether FUSE pods are `system-node-critical` (v0.7 and later).
+    pub(crate) fn has_critical_fuse(&self) -> bool {
+        self.version != Self::GOOSEFS_DOCUMENT.version
+    }
+
+    /// Whether the Alluxio chart passes `high` and `low` on to the workers (v0.6 and before).
+    pub(crate) fn passes_alluxio_watermarks(&self) -> bool {
+        self.version == Self::GOOSEFS_DOCUMENT.version
+    }
+
+    /// Whether the workers of Alluxio and JindoFS request the memory of their `MEM` tier (after v0.7).
+    pub(crate) fn requests_memory_tier(&self) -> bool {
+        ![Self::GOOSEFS_DOCUMENT.version, Self::V0_7.version].contains(&self.version)
+    }
+
     /// Name of the volume of a dataset.
     pub fn volume(&self, namespace: &str, name: &str) -> String {
         if self.namespaced_volume { format!("{namespace}-{name}") } else { name.into() }

@@ -123,8 +123,7 @@ pub async fn serve(
     };
     if let Either::Right(_) = select2(serve, signal::terminated()).await {
         // libfuse unmounts by path on its way out, even if another server has mounted over it. A fuse that is killed leaves its mount behind.
-        launch.machine.note_displaced(target, &launch.id.0);
-        launch.machine.unmount_fuse(target);
+        launch.machine.unmount_fuse_of(target, &launch.id.0);
     }
     Ok(())
 }

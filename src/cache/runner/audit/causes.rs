@@ -167,6 +167,13 @@ impl Runner<'_, Simulated<'_>> {
         }
     }
 
+    /// The ledger entry of the latest command that may have deleted or scaled the object of this name.
+    pub(in crate::cache::runner) fn command_for(&self, object: &str) -> Option<&Entry> {
+        let command =
+            self.system.auditor.causes.commands.iter().rfind(|command| command.names(|name| name == object))?;
+        Some(&self.faults.ledger.entries[command.entry])
+    }
+
     fn names_in(&self, words: &[String]) -> Option<Vec<String>> {
         if words.iter().any(|word| word == "--all" || word.starts_with("-l") || word.starts_with("--selector")) {
             return None;

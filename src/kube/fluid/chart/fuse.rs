@@ -5,10 +5,11 @@
 use serde_json::{Value, json};
 
 use super::blueprint::Blueprint;
+use super::memory;
 use super::pods::{self, container, metadata, own_volumes, template};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::fluid::labels;
-use crate::kube::fluid::profile::FuseNodes;
+use crate::kube::fluid::profile::{FuseNodes, WorkerSet};
 
 /// The DaemonSet.
 pub fn set(b: &Blueprint) -> Value {
@@ -23,23 +24,41 @@ pub fn set(b: &Blueprint) -> Value {
         mounts.push(mount);
     }
     let point = b.flavor.mount_point(&b.namespace, &b.name);
-    let mut one = container(b, &b.fuse, &format!("{}-fuse", b.flavor.word()), &["fuse", &point, "/"], &[]);
+    let mut one = container(b, &memory::fuse(b), &format!("{}-fuse", b.flavor.word()), &["fuse", &point, "/"], &[]);
     one["volumeMounts"] = mounts.into();
     one["securityContext"] = json!({ "privileged": true });
+    one["lifecycle"] = json!({ "preStop": { "exec": { "command": unmount_command(b.flavor, &point) } } });
+
     let mut pod = template(b, "fuse", &b.fuse, vec![one], volumes);
+    if b.profile.has_critical_fuse() {
+        pod["spec"]["priorityClassName"] = "system-node-critical".into();
+    }
     let wanted = match b.profile.fuse {
         FuseNodes::OnDemand => labels::fuse(&b.namespace, &b.name, &b.dataset_uid),
         FuseNodes::WithWorkers => labels::common(&b.namespace, &b.name, &b.dataset_uid),
     };
     pod["spec"]["nodeSelector"][wanted] = "true".into();
+
+    // Only the GooseFS chart names no strategy.
+    let rolls = b.flavor == Flavor::GooseFs && b.profile.workers == WorkerSet::StatefulSet;
     json!({
         "apiVersion": "apps/v1",
         "kind": "DaemonSet",
         "metadata": metadata(b, &name, pods::labels_of(b, "fuse")),
         "spec": {
             "selector": { "matchLabels": pods::selector(b, "fuse") },
-            "updateStrategy": { "type": "OnDelete" },
+            "updateStrategy": { "type": if rolls { "RollingUpdate" } else { "OnDelete" } },
             "template": pod,
         },
     })
+}
+
+/// The `preStop` hook of a FUSE container that mounts `point`.
+pub fn unmount_command(flavor: Flavor, point: &str) -> Vec<String> {
+    if flavor == Flavor::Jindo {
+        return vec!["/prestop.sh".into()];
+    }
+
+    let word = flavor.word();
+    vec![format!("/opt/{word}/integration/fuse/bin/{word}-fuse"), "unmount".into(), point.into()]
 }

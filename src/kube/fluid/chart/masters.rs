@@ -101,7 +101,7 @@ fn alluxio(b: &Blueprint, ports: &[(&str, u16)], mounts: &[Value]) -> Vec<Value>
     }
     let mut all = vec![with(master, mounts, environment)];
     if b.flavor == Flavor::Alluxio {
-        let jobs = container(b, &b.master, "alluxio-job-master", &["job-master"], &[]);
+        let jobs = pods::job_container(b, "job-master");
         all.push(with(jobs, &[], vec![host]));
     }
     all

@@ -8,12 +8,15 @@
 mod blueprint;
 mod fuse;
 mod masters;
+mod memory;
 mod pods;
 mod properties;
 mod volume;
 mod workers;
 
 pub use blueprint::{Blueprint, PortSet, Restore};
+#[doc(hidden)]
+pub use fuse::unmount_command;
 pub use masters::JOURNAL_BACKUP;
 pub use pods::jindo_config;
 pub use properties::mount_options;

@@ -69,6 +69,11 @@ pub fn container(b: &Blueprint, asks: &Part, name: &str, args: &[&str], ports: &
     container
 }
 
+/// A container of Alluxio's job service. It does not inherit the resources of the master or worker beside it.
+pub fn job_container(b: &Blueprint, role: &str) -> Value {
+    container(b, &Part::default(), &format!("alluxio-{role}"), &[role], &[])
+}
+
 /// The user's volumes of the runtime that a role mounts, with their mounts.
 pub fn own_volumes(b: &Blueprint, asks: &Part) -> (Vec<Value>, Vec<Value>) {
     let mounted = |name: &str| asks.volume_mounts.iter().any(|mount| mount.name == name);

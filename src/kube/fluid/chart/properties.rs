@@ -12,11 +12,16 @@ use super::pods::{metadata, tier_dir};
 use crate::base::planted::{Bug, planted};
 use crate::kube::fluid::api::MediumType;
 use crate::kube::fluid::flavor::Flavor;
+use crate::kube::quantity::Fraction;
 
 type Properties = BTreeMap<String, String>;
 
 /// Where masters keep their journal in the pod.
 pub const JOURNAL: &str = "/journal";
+
+/// Fluid's default watermarks for JindoFS, in millionths.
+const JINDO_HIGH: u32 = 800_000;
+const JINDO_LOW: u32 = 600_000;
 
 /// `{n}-{flavor}-values`: what was installed.
 pub fn values(b: &Blueprint) -> Value {
@@ -102,14 +107,19 @@ fn common(b: &Blueprint) -> Properties {
     for (i, level) in b.tiers.levels.iter().enumerate() {
         let (paths, quotas): (Vec<_>, Vec<_>) =
             level.dirs().into_iter().map(|(path, bytes)| (tier_dir(b, &path), bytes.to_string())).unzip();
-        let (high, low) = level.watermarks();
         let mut set = |name: &str, value: String| set(&format!("worker.tieredstore.level{i}.{name}"), value);
         set("alias", medium(level.mediumtype).into());
         set("dirs.path", paths.join(","));
         set("dirs.quota", quotas.join(","));
         set("dirs.mediumtype", vec![medium(level.mediumtype); paths.len()].join(","));
-        set("watermark.high.ratio", ratio(high));
-        set("watermark.low.ratio", ratio(low));
+
+        if b.flavor == Flavor::GooseFs || b.profile.passes_alluxio_watermarks() {
+            for (name, share) in [("watermark.high.ratio", &level.high), ("watermark.low.ratio", &level.low)] {
+                if let Some(share) = share {
+                    set(name, ratio(share.millionths()));
+                }
+            }
+        }
     }
     all
 }
@@ -136,7 +146,9 @@ fn jindo_file(b: &Blueprint) -> String {
     }
     let dirs = b.tiers.levels.iter().flat_map(|level| level.dirs());
     let (paths, quotas): (Vec<_>, Vec<_>) = dirs.map(|(path, bytes)| (tier_dir(b, &path), bytes.to_string())).unzip();
-    let (high, low) = b.tiers.levels.first().map_or((1_000_000, 1_000_000), |level| level.watermarks());
+    let first = b.tiers.levels.first();
+    let high = first.and_then(|level| level.high.as_ref()).map_or(JINDO_HIGH, Fraction::millionths);
+    let low = first.and_then(|level| level.low.as_ref()).map_or(JINDO_LOW, Fraction::millionths);
     let workers = Properties::from([
         pair("storage.rpc.port", b.ports.worker_rpc.to_string()),
         pair("storage.data-dirs", paths.join(",")),

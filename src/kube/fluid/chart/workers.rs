@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::blueprint::Blueprint;
+use super::memory;
 use super::pods::{self, container, field, metadata, own_volumes, template};
 use crate::kube::fluid::api::Placement;
 use crate::kube::fluid::flavor::Flavor;
@@ -20,7 +21,6 @@ pub fn stateful_set(b: &Blueprint) -> Value {
             "serviceName": name,
             "podManagementPolicy": "Parallel",
             "selector": { "matchLabels": pods::selector(b, "worker") },
-            "updateStrategy": { "type": "OnDelete" },
             "template": pod(b),
         },
     })
@@ -50,10 +50,10 @@ fn pod(b: &Blueprint) -> Value {
     mounts.extend(places);
     let ports = [("rpc", b.ports.worker_rpc), ("web", b.ports.worker_web)];
     let word = b.flavor.word();
+    let asks = memory::worker(b);
     let mut containers = match b.flavor {
         Flavor::Alluxio | Flavor::GooseFs => {
-            let mut worker =
-                container(b, &b.worker, &format!("{word}-worker"), &["worker-only", "--no-format"], &ports);
+            let mut worker = container(b, &asks, &format!("{word}-worker"), &["worker-only", "--no-format"], &ports);
             worker["env"] = json!([field(&format!("{}_WORKER_HOSTNAME", word.to_uppercase()), "status.hostIP")]);
             vec![worker]
         }
@@ -61,12 +61,12 @@ fn pod(b: &Blueprint) -> Value {
             let (volume, mount) = pods::jindo_config(&b.name);
             volumes.push(volume);
             mounts.push(mount);
-            vec![container(b, &b.worker, "jindofs-worker", &["storage"], &ports)]
+            vec![container(b, &asks, "jindofs-worker", &["storage"], &ports)]
         }
     };
     containers[0]["volumeMounts"] = mounts.into();
     if b.flavor == Flavor::Alluxio {
-        containers.push(container(b, &b.worker, "alluxio-job-worker", &["job-worker"], &[]));
+        containers.push(pods::job_container(b, "job-worker"));
     }
     let mut pod = template(b, "worker", &b.worker, containers, volumes);
     pod["spec"]["affinity"] = affinity(b);

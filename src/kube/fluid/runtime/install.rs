@@ -67,7 +67,8 @@ impl<K: RuntimeKind> Controller<K> {
         loop {
             let volume: PersistentVolume = self.client.get("", &name).await?;
             let phase = volume.status.and_then(|status| status.phase).unwrap_or_default();
-            if phase == "Available" || phase == "Bound" {
+            // A volume whose claim was deleted is `Released`. The new claim then stays `Pending`, as upstream's does.
+            if matches!(phase.as_str(), "Available" | "Bound" | "Released") {
                 return create(&self.client, &blueprint.persistent_volume_claim()).await;
             }
             sleep(self.config.volume_poll).await;

@@ -20,16 +20,18 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use k8s_openapi::api::apps::v1::{DaemonSet, StatefulSet};
 use kube::core::params::ListParams;
 
 use super::api::{Dataset, DatasetStatus, RuntimeStatus};
 use super::chart::PortSet;
+use super::flavor::Flavor;
 use super::ports::{PortPolicy, Ports, PortsExhausted};
 use super::probe::{CacheProbe, Content, PodRef, ProbeError, Reads};
 use super::profile::Profile;
 use crate::base::{Stream, reachable};
 use crate::kube::client::{ApiError, Client, EventRecorder, Informer, MutationCache, WorkQueue};
-use crate::kube::kind::ObjectKey;
+use crate::kube::kind::{ApiObject, ObjectKey};
 use crate::rt::chance;
 use crate::rt::task::{JoinHandle, Scope};
 use crate::rt::time::{Duration, Instant, timeout};
@@ -101,7 +103,7 @@ pub enum RoundError {
     /// A set is not healthy.
     #[error("{0}")]
     Unhealthy(String),
-    /// An object of the chart is none of Kubernetes'. Only a bug here can cause that.
+    /// The chart cannot be installed: the runtime's resources contradict its tiers, or an object is none of Kubernetes'.
     #[error("{0}")]
     Chart(String),
 }
@@ -162,6 +164,8 @@ pub async fn run<K: RuntimeKind>(
     let queue = WorkQueue::<ObjectKey>::default();
     let feeder = Scope::new();
     feeder.spawn("runtime-events", feed(runtimes, queue.clone()));
+    feeder.spawn("statefulset-events", feed_sets::<StatefulSet>(controller.client.clone(), K::FLAVOR, queue.clone()));
+    feeder.spawn("daemonset-events", feed_sets::<DaemonSet>(controller.client.clone(), K::FLAVOR, queue.clone()));
     loop {
         let key = queue.get().await;
         let wait = controller.round(&key).await;
@@ -185,6 +189,25 @@ async fn feed<K: RuntimeKind>(runtimes: Informer<K>, queue: WorkQueue<ObjectKey>
     });
     while let Some(event) = events.recv().await {
         queue.add(event.key());
+    }
+}
+
+/// A runtime is also looked at when one of its sets is deleted, or gets another spec. Differs: upstream reacts to a set's status too.
+async fn feed_sets<S: ApiObject>(client: Client, flavor: Flavor, queue: WorkQueue<ObjectKey>) {
+    use crate::kube::client::InformerEvent::{Added, Deleted, Modified};
+
+    let sets = Informer::<S>::start(&client, "", labelled(&format!("app={}", flavor.word())));
+    let mut events = sets.subscribe_to(|event| match event {
+        Added(_) => false,
+        Deleted(_) => true,
+        Modified(before, after) => before.meta().generation != after.meta().generation,
+    });
+
+    while let Some(event) = events.recv().await {
+        let labels = event.object().meta().labels.as_ref();
+        if let Some(release) = labels.and_then(|labels| labels.get("release")) {
+            queue.add(ObjectKey::new(event.key().namespace, release.as_str()));
+        }
     }
 }
 

@@ -30,6 +30,9 @@ impl<K: RuntimeKind> Controller<K> {
     ) -> Result<bool, RoundError> {
         let status = self.status(key).await?;
         if status.master_phase == RuntimePhase::None {
+            if let Some(why) = b.refusal() {
+                return Err(RoundError::Chart(why));
+            }
             self.install(b).await?;
             self.update_status(key, |status| {
                 status.master_phase = RuntimePhase::NotReady;
@@ -223,7 +226,7 @@ impl<K: RuntimeKind> Controller<K> {
     pub(super) async fn update_phases(&self, key: &ObjectKey, b: &Blueprint) -> Result<(), RoundError> {
         let (masters, workers) = (self.masters(b).await?, self.workers(b).await?);
         let fuse: Option<DaemonSet> = self.client.find(&b.namespace, &b.flavor.fuse(&b.name)).await?;
-        let fuse = fuse.and_then(|set| set.status).unwrap_or_default();
+        let fuse = fuse.map(|set| set.status.unwrap_or_default());
         let gone = Pods { desired: 1, current: 0, ready: 0 };
         let (masters, workers) = (masters.unwrap_or(gone), workers.unwrap_or(gone));
         self.update_status(key, |status| {
@@ -238,11 +241,13 @@ impl<K: RuntimeKind> Controller<K> {
             status.worker_number_available = workers.ready;
             status.worker_number_unavailable = (workers.desired - workers.ready).max(0);
             status.fuse_phase = RuntimePhase::Ready;
-            status.desired_fuse_number_scheduled = fuse.desired_number_scheduled;
-            status.current_fuse_number_scheduled = fuse.current_number_scheduled;
-            status.fuse_number_ready = fuse.number_ready;
-            status.fuse_number_available = fuse.number_available.unwrap_or(0);
-            status.fuse_number_unavailable = fuse.number_unavailable.unwrap_or(0);
+            if let Some(fuse) = &fuse {
+                status.desired_fuse_number_scheduled = fuse.desired_number_scheduled;
+                status.current_fuse_number_scheduled = fuse.current_number_scheduled;
+                status.fuse_number_ready = fuse.number_ready;
+                status.fuse_number_available = fuse.number_available.unwrap_or(0);
+                status.fuse_number_unavailable = fuse.number_unavailable.unwrap_or(0);
+            }
             let phases = [status.master_phase, status.worker_phase, status.fuse_phase];
             conditions::of_runtime(&mut status.conditions, phases);
         })

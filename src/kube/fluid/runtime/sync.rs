@@ -3,16 +3,17 @@
 //! An error leaves the rest of the round out, and what the dataset shows stays at its last value. That is upstream's too,
 //! and worth a scenario: a frozen row is not a true one.
 
+use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
 
-use super::health::judge;
+use super::health::{Sets, judge};
 use super::mounts::outdated;
 use super::row::{cache_states, hit_ratio};
 use super::{Controller, RoundError, RuntimeKind};
 use crate::base::planted::{Bug, planted};
 use crate::base::{ByteSize, reachable};
-use crate::kube::fluid::api::{CALCULATING, Dataset, DatasetPhase};
+use crate::kube::fluid::api::{CALCULATING, Dataset, DatasetPhase, RuntimePhase};
 use crate::kube::fluid::chart::Blueprint;
 use crate::kube::fluid::conditions;
 use crate::kube::fluid::flavor::Flavor;
@@ -23,7 +24,11 @@ impl<K: RuntimeKind> Controller<K> {
     pub(super) async fn sync(&mut self, key: &ObjectKey, dataset: &Dataset, b: &Blueprint) -> Result<(), RoundError> {
         let permitted = self.permitted(key);
         let counted = permitted && self.take_count(key).await?;
-        self.scale_workers(key, b).await?;
+        match self.scale_workers(key, b).await {
+            // The health check says what follows from a set that is gone.
+            Err(RoundError::Api(error)) if error.is_not_found() => {}
+            scaled => scaled?,
+        }
         self.check_health(key, b).await?;
         if permitted {
             self.update_phases(key, b).await?;
@@ -71,23 +76,46 @@ impl<K: RuntimeKind> Controller<K> {
     }
 
     async fn check_health(&self, key: &ObjectKey, b: &Blueprint) -> Result<(), RoundError> {
-        let health = judge(b.profile.health, self.masters(b).await?, self.workers(b).await?);
+        let fuses = self.client.find::<DaemonSet>(&b.namespace, &b.flavor.fuse(&b.name)).await?;
+        let lacks_fuses = fuses.is_none() && !b.fuse_disabled;
+        let sets = Sets { masters: self.masters(b).await?, workers: self.workers(b).await?, lacks_fuses };
+
+        let health = judge(b.flavor, &b.profile, sets);
         if let Some(error) = health.error.clone().filter(|_| planted(Bug::StatusWriteSkipped)) {
             return Err(RoundError::Unhealthy(error));
         }
-        if health.error.is_some() && b.profile.unhealthy_written {
+        if health.error.is_some() && health.counts_pods && b.profile.unhealthy_written {
             self.update_phases(key, b).await?;
         }
-        self.update_dataset(key, |status| {
-            // `Updating` is left for `remount` to end, which a round that fails here does not get to.
-            let updating = status.phase == DatasetPhase::Updating && health.dataset != DatasetPhase::Failed;
-            if !updating && status.phase != health.dataset {
-                status.phase = health.dataset;
-                conditions::of_dataset(&mut status.conditions, health.dataset);
-            }
+        if sets.workers.is_none() && health.dataset == Some(DatasetPhase::Failed) {
+            self.report_missing_workers(key, b).await?;
+        }
+
+        if let Some(phase) = health.dataset {
+            self.update_dataset(key, |status| {
+                // `Updating` is left for `remount` to end, which a round that fails here does not get to.
+                let updating = status.phase == DatasetPhase::Updating && phase != DatasetPhase::Failed;
+                if !updating && status.phase != phase {
+                    status.phase = phase;
+                    conditions::of_dataset(&mut status.conditions, phase);
+                }
+            })
+            .await?;
+        }
+        health.error.map_or(Ok(()), |error| Err(RoundError::Unhealthy(error)))
+    }
+
+    /// Upstream leaves the numbers of the workers as they were.
+    async fn report_missing_workers(&self, key: &ObjectKey, b: &Blueprint) -> Result<(), RoundError> {
+        let set = b.flavor.worker(&b.name);
+        let message = format!("The statefulset {set} in {} is not found, please fix it.", b.namespace);
+
+        self.update_status(key, |status| {
+            status.worker_phase = RuntimePhase::NotReady;
+            conditions::set(&mut status.conditions, "WorkersReady", false, "The workers are not ready.", &message);
         })
         .await?;
-        health.error.map_or(Ok(()), |error| Err(RoundError::Unhealthy(error)))
+        Ok(())
     }
 
     /// The hit ratio of the last look, or a new one if that is a while ago. JindoFS tells none.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-use super::tree::{Done, Reading, Stat, Writing, split};
+use super::tree::{Done, Reading, Space, Stat, Writing, split};
 use crate::cache::deployment::kubernetes::fuse_server::{FuseDoor, Mounted};
 use crate::cache::deployment::kubernetes::machine::Machine;
 use crate::cache::workload::{CheckedFile, OpenFile};
@@ -45,6 +45,19 @@ impl FuseTree {
         self.call(|mounted| async move {
             let node = mounted.fuse.node(&path)?;
             Ok(stat_of(&mounted.fuse.getattr(node).await?))
+        })
+        .await
+    }
+
+    /// `statfs(2)`: the capacity of the workers.
+    pub async fn space(&self) -> Result<Space, Errno> {
+        self.call(|mounted| async move {
+            let space = mounted.fuse.statfs().await?;
+            Ok(Space {
+                source: "fuse",
+                total: space.blocks * space.block_size,
+                available: space.free * space.block_size,
+            })
         })
         .await
     }

@@ -158,6 +158,14 @@ impl Writing for Open {
 }
 
 impl FileTree for Memory {
+    fn mount_points(&self) -> Vec<String> {
+        vec!["/".into()]
+    }
+
+    fn space<'a>(&'a self, _: &'a str) -> Done<'a, super::tree::Space> {
+        Box::pin(async { Ok(super::tree::Space { source: "overlay", total: 4 << 20, available: 3 << 20 }) })
+    }
+
     fn stat<'a>(&'a self, path: &'a str) -> Done<'a, Stat> {
         Box::pin(async move {
             let state = lock(&self.0);

@@ -5,7 +5,7 @@
 
 use super::fuse_tree::FuseTree;
 use super::meter::Meter;
-use super::tree::{Done, FileTree, Reading, Stat, Writing};
+use super::tree::{Done, FileTree, Reading, Space, Stat, Writing};
 use super::{disk_tree, tree};
 use crate::cache::deployment::kubernetes::images::Launch;
 use crate::cache::deployment::kubernetes::machine::Spot;
@@ -42,7 +42,11 @@ impl NodeTree {
     fn meter(&self, path: &str) -> Meter {
         let on_fuse = matches!(self.launch.find(path), Ok((Spot::Fuse(..), _)) | Err(Errno(libc::ENOTCONN)));
         let recorder = self.launch.machine.images.recorder().filter(|_| on_fuse);
-        Meter(recorder.map(|recorder| (recorder, format!("pod-{}-{}", self.launch.spec.pod.name, self.launch.id.0))))
+
+        // A stall lasts across restarts of a container. Each container has its own, since one may see a recovered mount and
+        // another not.
+        let spec = &self.launch.spec;
+        Meter(recorder.map(|recorder| (recorder, format!("pod-{}-{}-{}", spec.pod.name, spec.name, spec.pod.uid))))
     }
 
     fn find(&self, path: &str, write: bool) -> Result<At, Errno> {
@@ -132,6 +136,24 @@ impl FileTree for NodeTree {
                 (At::Disk(from), At::Disk(to)) => disk_tree::rename(&from, &to).await,
                 (At::Fuse(fuse, from), At::Fuse(other, to)) if fuse.same(&other) => fuse.rename(from, to).await,
                 _ => Err(Errno::EXDEV),
+            }
+        })
+    }
+
+    fn mount_points(&self) -> Vec<String> {
+        let targets = self.launch.spec.mounts.iter().map(|mount| tree::clean("/", &mount.target));
+        std::iter::once("/".to_owned()).chain(targets).collect()
+    }
+
+    fn space<'a>(&'a self, path: &'a str) -> Done<'a, Space> {
+        self.meter(path).call(Access::Read, async move {
+            match self.find(path, false)? {
+                At::Disk(on_node) => {
+                    let space = fs::space(&on_node).await.map_err(|error| disk_tree::errno(&error))?;
+                    let source = if path == "/" { "overlay" } else { "disk" };
+                    Ok(Space { source, total: space.total, available: space.available })
+                }
+                At::Fuse(fuse, _) => fuse.space().await,
             }
         })
     }

@@ -33,6 +33,17 @@ impl Stat {
     }
 }
 
+/// What `statfs(2)` tells of a file system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Space {
+    /// Its name in the first column of `df`.
+    pub source: &'static str,
+    /// Bytes.
+    pub total: u64,
+    /// Bytes that may still be written.
+    pub available: u64,
+}
+
 /// A file open for reading.
 pub trait Reading: Send + Sync {
     /// The bytes at `offset`, at most `size`; none at the end.
@@ -67,6 +78,10 @@ pub trait FileTree: Send + Sync {
     fn rmdir<'a>(&'a self, path: &'a str) -> Done<'a, ()>;
     /// Renames within a file system.
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> Done<'a, ()>;
+    /// The mount points, with the root first.
+    fn mount_points(&self) -> Vec<String>;
+    /// The file system that holds a path.
+    fn space<'a>(&'a self, path: &'a str) -> Done<'a, Space>;
 }
 
 /// `path` seen from the directory `cwd`: absolute, without `.`, `..` and empty parts.

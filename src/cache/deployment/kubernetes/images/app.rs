@@ -1,5 +1,6 @@
 //! Images of applications: a shell with the usual small programs, or a server that waits to be told to end.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use super::{Images, Launch, Launched, cache, until_terminated};
@@ -7,14 +8,11 @@ use crate::cache::deployment::kubernetes::app::{Captured, Io, NodeTree, Out, She
 use crate::cache::deployment::kubernetes::machine::Part;
 use crate::cache::workload::Operator;
 use crate::kube::runtime::{ContainerSpec, ExecOutput};
-use crate::rt::{Either, select2, signal};
+use crate::rt::{Either, select2};
 use crate::stack::client::{FileSystemClient, OperatorCommand, run_words_in};
 
 /// Images that every registry has, by the last part of their name.
 const KNOWN: [&str; 7] = ["nginx", "busybox", "alpine", "ubuntu", "centos", "debian", "pause"];
-
-/// Exit code of a process that SIGTERM has ended.
-const TERMINATED: i32 = 128 + libc::SIGTERM;
 
 /// An image's name without its registry and its tag.
 fn short(image: &str) -> &str {
@@ -51,12 +49,19 @@ pub fn launch(launch: &Launch) -> Launched {
         let io = Io::log(&launch.log);
         // A shell without a terminal: what an image of a distribution runs by itself.
         let words = if words.is_empty() { vec!["sh".to_owned()] } else { words };
-        match select2(run(&launch, &words, &io), signal::terminated()).await {
+        match select2(run(&launch, &words, &io), ignore_sigterm()).await {
             Either::Left(code) => code,
-            Either::Right(_) => TERMINATED,
+            Either::Right(never) => match never {},
         }
     };
     Launched { part: Part::Other, program: Box::pin(program) }
+}
+
+/// Linux gives process 1 no signal that it does not handle, and neither the shell nor its programs handle SIGTERM. The container
+/// therefore runs until the SIGKILL at the end of its grace period.
+async fn ignore_sigterm() -> Infallible {
+    until_terminated().await;
+    std::future::pending().await
 }
 
 async fn run(launch: &Launch, words: &[String], io: &Io) -> i32 {

@@ -18,7 +18,7 @@ use crate::cache::deployment::kubernetes::machine::{Home, Part, Spot};
 use crate::cache::scenario::Parameters;
 use crate::cache::scenario::properties::{applied, settings};
 use crate::kube::csi::mount::{FileSystem, is_within};
-use crate::kube::fluid::chart::JOURNAL_BACKUP;
+use crate::kube::fluid::chart::{JOURNAL_BACKUP, unmount_command};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::runtime::ContainerSpec;
 use crate::rt::fs;
@@ -43,6 +43,10 @@ const ALONE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_
 const PROBE_DELAY: Duration = Duration::from_secs(5);
 const PROBE_PERIOD: Duration = Duration::from_secs(20);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Alluxio's default watermarks, in thousandths.
+const HIGH_PERMILLE: u64 = 950;
+const LOW_PERMILLE: u64 = 700;
 
 /// Linux's memory that looks like a directory, on every node.
 const MEMORY: &str = "/dev/shm";
@@ -298,10 +302,16 @@ fn java_levels(properties: &Properties) -> Result<Vec<(Level, Vec<String>)>, Str
             "HDD" => Medium::Hdd,
             other => return Err(format!("`{other}` is no medium")),
         };
+        let watermark = |rest: &str, default: u64| match properties.get(&name(rest)) {
+            Some(_) => properties.permille(&name(rest)),
+            None => Ok(default),
+        };
+        let high_permille = watermark("watermark.high.ratio", HIGH_PERMILLE)?;
+
         let level = Level {
             medium,
-            high_permille: properties.permille(&name("watermark.high.ratio"))?,
-            low_permille: properties.permille(&name("watermark.low.ratio"))?,
+            high_permille,
+            low_permille: watermark("watermark.low.ratio", LOW_PERMILLE)?.min(high_permille),
             quotas: quotas(&properties.list(&name("dirs.quota")))?,
         };
         Ok((level, properties.list(&name("dirs.path"))))
@@ -317,10 +327,12 @@ fn quotas(words: &[String]) -> Result<Vec<u64>, String> {
 fn jindo_levels(properties: &Properties) -> Result<Vec<(Level, Vec<String>)>, String> {
     let paths = properties.list("storage.data-dirs");
     let memory = paths.iter().any(|path| path.starts_with(MEMORY));
+    let high_permille = properties.permille("storage.watermark.high.ratio")?;
+
     let level = Level {
         medium: if memory { Medium::Mem } else { Medium::Ssd },
-        high_permille: properties.permille("storage.watermark.high.ratio")?,
-        low_permille: properties.permille("storage.watermark.low.ratio")?,
+        high_permille,
+        low_permille: properties.permille("storage.watermark.low.ratio")?.min(high_permille),
         quotas: quotas(&properties.list("storage.data-dirs.capacities"))?,
     };
     Ok(vec![(level, paths)])
@@ -371,6 +383,15 @@ async fn worker(
 pub async fn client_of(images: &Images, flavor: Flavor, launch: &Launch) -> Result<ClientOptions, String> {
     let own = client_options(&launch.parameters(images, flavor, "fuse").await?, launch.masters(flavor).await?);
     Ok(images.behaviour.client(own))
+}
+
+/// The mount point of a FUSE container, if the command is its `preStop` hook.
+pub(super) fn unmounted_by(launch: &Launch, command: &[String]) -> Option<String> {
+    let flavor = flavor(&launch.spec.image)?;
+    let words = launch.words();
+    let point = words.get(1).filter(|_| role(&words) == Some(Role::Fuse))?;
+
+    (command == unmount_command(flavor, point)).then(|| point.clone())
 }
 
 async fn fuse(images: Arc<Images>, flavor: Flavor, launch: Launch) -> Result<(), String> {

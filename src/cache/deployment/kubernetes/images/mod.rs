@@ -239,6 +239,13 @@ impl Images {
         launch: Launch,
         command: Vec<String>,
     ) -> Pin<Box<dyn Future<Output = ExecOutput> + Send>> {
+        if let Some(point) = cache::unmounted_by(&launch, &command) {
+            return Box::pin(async move {
+                launch.machine.unmount_fuse_of(&launch.on_node(&point), &launch.id.0);
+                ExecOutput { code: 0, stdout: String::new(), stderr: String::new() }
+            });
+        }
+
         match self.outside.get().filter(|outside| outside.0.program_of(&launch).is_some()) {
             Some(outside) => (outside.0.exec)(launch.id.0, command),
             None => Box::pin(app::exec(self.clone(), launch, command)),

@@ -47,6 +47,8 @@ pub struct Own {
     doors: BTreeMap<u64, FuseDoor>,
     /// The containers that have ever mounted a fuse.
     mounted: BTreeSet<String>,
+    /// The containers that have unmounted their fuse, in their `preStop` hook or at SIGTERM.
+    unmounted: BTreeSet<String>,
     /// The containers whose fuse another server has unmounted.
     displaced: BTreeSet<String>,
     /// The containers that have unmounted another server's fuse in place of their own, each with the path.
@@ -204,8 +206,16 @@ impl Machine {
         }
     }
 
+    /// Unmounts the path for `server`, unless that has not mounted it or has unmounted it before.
+    pub(crate) fn unmount_fuse_of(&self, target: &str, server: &str) {
+        if self.has_mounted(server) && self.base.state().own.unmounted.insert(server.into()) {
+            self.note_displaced(target, server);
+            self.unmount_fuse(target);
+        }
+    }
+
     /// Call before `server` unmounts the path: the topmost mount there may be another server's.
-    pub(crate) fn note_displaced(&self, target: &str, server: &str) {
+    fn note_displaced(&self, target: &str, server: &str) {
         let mut state = self.base.state();
         let top = state.table.at(target).last().map(|mount| mount.place.fs.clone());
         if let Some(FileSystem::Fuse { server: other, .. }) = top

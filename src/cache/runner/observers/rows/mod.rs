@@ -1,6 +1,7 @@
 //! Rows of the dataset and its runtime, beside what is true at that moment.
 
 pub(crate) mod chain;
+mod deleted;
 mod sets;
 mod workers;
 
@@ -8,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use self::chain::Chain;
+use self::deleted::Deleted;
 use self::sets::{Sets, Stored, is_of_set};
 use self::workers::Workers;
 use crate::base::ByteSize;
@@ -36,6 +38,7 @@ pub(crate) struct Rows {
     /// As they were at the last look.
     sets: Option<Sets>,
     workers: Workers,
+    deleted: Deleted,
     /// What a leader counted since the last look: the fewest workers, the fewest and the most bytes.
     counted: Option<(usize, (u64, u64))>,
     chain: Chain,
@@ -220,6 +223,7 @@ impl Rows {
         let rows = [row].into_iter().chain(runtime).map(|row| RowSeen { blind: signs.blind.clone(), ..row });
         let begin = self.all.len();
         self.all.extend(rows);
+        self.deleted.correct(&mut self.all[begin..], scene.sets, flavor, &profile);
         self.right = self.all[begin..].iter().all(RowSeen::is_right).then_some(signs);
     }
 
@@ -243,7 +247,7 @@ impl Rows {
     }
 
     fn truth(&mut self, scene: Scene<'_>) -> CacheTruth {
-        let Scene { scenario, sets: Sets { masters, workers, fuses }, .. } = scene;
+        let Scene { scenario, sets: Sets { masters, workers, fuses, .. }, .. } = scene;
         let runtime = &scenario.runtime;
         let quota: u64 = runtime.tieredstore().levels.iter().flat_map(|l| l.dirs()).map(|(_, q)| q).sum();
         let running = running(scene);
@@ -332,6 +336,7 @@ mod tests {
             masters: Some(SetTruth { desired: 3, there: 3, ready, taken_for_ready: ready }),
             workers: None,
             fuses: SetTruth::default(),
+            lacks_fuses: false,
         };
         let mut rows = Rows::default();
         let seen =

@@ -26,6 +26,8 @@ pub(crate) struct Sets {
     pub workers: Option<SetTruth>,
     /// On nodes where they are counted.
     pub fuses: SetTruth,
+    /// Whether there was a set of FUSE pods, and is none now.
+    pub lacks_fuses: bool,
 }
 
 /// What the store says of the sets.
@@ -38,6 +40,7 @@ pub(crate) struct Stored {
     masters: Set,
     workers: Set,
     fuses: Set,
+    had_fuses: bool,
     /// Pods that Kubernetes does not take for ready, whatever runs there: those of a node that was missed for a moment, say.
     unready: BTreeSet<String>,
     /// By node: whether Kubernetes takes it for well.
@@ -103,6 +106,7 @@ impl Stored {
             masters: truth(&self.masters, |part| matches!(part, Part::Master(..))),
             workers: truth(&self.workers, |part| matches!(part, Part::Worker(_))),
             fuses: SetTruth { ready: fuses, taken_for_ready: fuses + early, ..SetTruth::default() },
+            lacks_fuses: self.had_fuses && self.fuses.numbers.is_none(),
         };
         // What is taken for ready changes with time alone.
         let known = |set: Option<SetTruth>| set.is_none_or(|set| set.ready == set.taken_for_ready);
@@ -123,6 +127,7 @@ impl Stored {
         self.masters = set(flavor.master(&meta.name));
         self.workers = set(flavor.worker(&meta.name));
         self.fuses = set(flavor.fuse(&meta.name));
+        self.had_fuses |= self.fuses.numbers.is_some();
         let all = Selection::default();
         let pods = store.kinds().by_word("pods").into_iter().flat_map(|kind| store.list(kind, &all));
         let pods: Vec<_> = pods.filter(|pod| pod.key.namespace == meta.namespace).collect();

@@ -5,6 +5,7 @@
 
 mod copy;
 mod dd;
+mod df;
 mod du;
 mod ls;
 mod remove;
@@ -122,6 +123,7 @@ pub async fn run(shell: &Shell, name: &str, args: &[String], io: &Io) -> Option<
         "md5sum" => text::md5sum(own, args).await,
         "tail" => text::tail(own, args).await,
         "ls" => ls::ls(own, args).await,
+        "df" => df::df(own, args).await,
         "du" => du::du(own, args).await,
         "stat" => stat::stat(own, args).await,
         "test" | "[" => return Some(stat::test(own, args).await),
