@@ -11,6 +11,8 @@ const TELLING: [&str; 9] = ["column", "what", "object", "goal", "rule", "counted
 
 /// How the counters of known bugs begin.
 pub(crate) const KNOWN: &str = "known.";
+/// The counter of the acknowledged files that known bugs have lost.
+pub(crate) const LOST_TO_KNOWN: &str = "files.lost_to_known_bugs";
 
 /// A violation whose cause is that of a confirmed bug. The bug's name is then its signature.
 pub(crate) struct Diagnosis {

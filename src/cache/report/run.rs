@@ -286,6 +286,14 @@ mod tests {
     use crate::cache::report::sweep;
 
     #[test]
+    fn a_pass_tells_of_the_files_that_known_bugs_have_lost() {
+        let mut outcome = sample();
+        outcome.counters.insert(LOST_TO_KNOWN.into(), 2);
+
+        assert!(headline(&outcome, Paint::PLAIN).ends_with("; 2 files were lost to known bugs"));
+    }
+
+    #[test]
     fn the_last_line_is_the_trace_hash_and_a_failure_says_how_to_see_it_again() {
         let mut outcome = sample();
         let text = report(&outcome, "stormglass", Paint::PLAIN);

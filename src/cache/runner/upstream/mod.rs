@@ -55,6 +55,7 @@ use self::backup::Backups;
 use self::closes::Closes;
 use self::config::Properties;
 use self::containers::Containers;
+pub(crate) use self::diagnosis::Bug;
 use self::diagnosis::Causes;
 use self::exits::Exits;
 pub use self::installation::Installation;

@@ -13,6 +13,11 @@ const MOST_CLIENTS: usize = 50;
 const MOST_STORED: u64 = 64 << 20;
 const LARGEST_FILE: u64 = 8 << 20;
 
+/// The scenarios that follow Fluid's guides have this, and usually no clients either.
+const BY_HAND: &str = "its steps apply the manifests (`kubernetes.by_hand`), and real Alluxio must be installed before the \
+    first step\n  = run it on the model, without --upstream; or copy examples/alluxio/leader-crash.yaml, and list your \
+    manifests there";
+
 const FUSE: &str = "alluxio-integration-fuse";
 const JOB_SERVER: &str = "alluxio-job-server";
 const SHELL: &str = "alluxio-shell";
@@ -189,14 +194,17 @@ fn refused_course(scenario: &Scenario, engine: EngineKind, parts: Parts) -> Opti
         (!matches!(engine, EngineKind::Glass | EngineKind::Live), "the engine must be glass or live"),
         (!matches!(scenario.runtime, RuntimeManifest::Alluxio(_)), "it needs an AlluxioRuntime"),
         (scenario.bugs().is_some(), "Alluxio has no planted bugs"),
-        (spec.kubernetes.as_ref().is_some_and(|own| own.by_hand), "its steps apply the manifests"),
+        (spec.kubernetes.as_ref().is_some_and(|own| own.by_hand), BY_HAND),
         (
             spec.steps.iter().any(checks_output),
             "a step expects snapshots, or the output of a command that does not run",
         ),
         (datasets > 1 || has_kind(scenario, "DataBackup"), "its manifests have a second Dataset or a DataBackup"),
         (!parts.pods && has_kind(scenario, "DataLoad"), "a DataLoad needs the simulated Kubernetes"),
-        (!spec.workload.has_clients(), "it has no clients, so nothing would be checked"),
+        (
+            !spec.workload.has_clients(),
+            "it has no clients, so nothing would be checked; write `workload: {clients: 1}`",
+        ),
     ];
     reasons.into_iter().find(|(applies, _)| *applies).map(|(_, why)| why)
 }

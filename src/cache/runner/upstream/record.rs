@@ -1,6 +1,6 @@
 //! The record of a run on real Alluxio, and its judgement.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::diagnosis::Bug;
@@ -20,6 +20,36 @@ use crate::stack::wire::WriteType;
 
 /// The oracles that read the journals, disks or objects of our own cache.
 const NEED_INTERNALS: [&str; 12] = ["S5", "S6", "S9", "S10", "S11", "S12", "S13", "S14", "S15", "S16", "S17", "L6"];
+
+/// The violations of a run that one known bug explains.
+#[derive(Default)]
+struct Accepted {
+    violations: u64,
+    /// The paths of the acknowledged files that it lost.
+    lost: BTreeSet<String>,
+}
+
+impl Accepted {
+    fn add(&mut self, violation: Violation) {
+        self.violations += 1;
+        if let Violation::LostAckedWrite { path, .. }
+        | Violation::LostAckedBytes { path, .. }
+        | Violation::CompleteWithoutBytes { path, .. } = violation
+        {
+            self.lost.insert(path);
+        }
+    }
+
+    fn report(self, bug: &str, outcome: &mut Outcome) {
+        outcome.notes.push(format!("known bug, with {} of its violations: {bug}", self.violations));
+        outcome.counters.insert(format!("{}{bug}", signature::KNOWN), self.violations);
+
+        for path in self.lost {
+            outcome.notes.push(format!("data loss: {path} was acknowledged, and is lost to the known bug {bug}"));
+            *outcome.counters.entry(signature::LOST_TO_KNOWN.into()).or_default() += 1;
+        }
+    }
+}
 
 impl Runner<'_, Upstream<'_>> {
     pub(super) fn bounds(&self) -> Bounds {
@@ -68,21 +98,20 @@ impl Runner<'_, Upstream<'_>> {
             known.extend(self.judge_once(record, evidence, &unreleased, outcome));
         }
 
-        for (name, count) in known {
-            outcome.notes.push(format!("known bug, with {count} of its violations: {name}"));
-            outcome.counters.insert(format!("{}{name}", signature::KNOWN), count);
+        for (bug, accepted) in known {
+            accepted.report(&bug, outcome);
         }
     }
 
-    /// Returns how many violations each known bug has.
+    /// Returns the violations of each known bug.
     fn judge_once(
         &self,
         record: &RunRecord,
         evidence: &Evidence,
         unreleased: &[(Option<Bug>, Violation)],
         outcome: &mut Outcome,
-    ) -> BTreeMap<String, u64> {
-        let mut known = BTreeMap::new();
+    ) -> BTreeMap<String, Accepted> {
+        let mut known = BTreeMap::<String, Accepted>::new();
         let mut diagnoses = Vec::new();
         let mut review = |oracle: &str, violations: &mut Vec<Violation>| {
             let diagnosed = |found| (self.system.causes.diagnose(&found, &record.history), found);
@@ -94,7 +123,7 @@ impl Runner<'_, Upstream<'_>> {
             for (bug, found) in all {
                 let name = bug.map_or_else(|| signature::of(&found), |bug| bug.signature().into());
                 if self.scenario.spec.known.contains(&name) {
-                    *known.entry(name).or_default() += 1;
+                    known.entry(name).or_default().add(found);
                 } else {
                     diagnoses.extend(bug.map(|bug| Diagnosis { violation: found.clone(), bug: bug.signature() }));
                     violations.push(found);

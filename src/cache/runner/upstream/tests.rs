@@ -320,6 +320,20 @@ fn a_known_bug_is_counted_and_hides_no_other() {
 }
 
 #[test]
+fn a_file_that_a_known_bug_loses_is_named() {
+    use crate::cache::outcome::signature::{LOST_TO_KNOWN, of};
+
+    let bug = Bug::Unreadable("/file-1");
+    let signatures = Vec::from_iter(judged("wait: 1s", bug).violations.iter().map(of));
+
+    let outcome = played(&format!("known: {signatures:?}"), "wait: 1s", bug, false);
+
+    let names_it = |note: &String| note.starts_with("data loss: /") && note.contains("/file-1");
+    assert!(outcome.notes.iter().any(names_it), "{:?}", outcome.notes);
+    assert!(outcome.counters[LOST_TO_KNOWN] > 0);
+}
+
+#[test]
 fn a_fault_waits_for_its_target() {
     let kills = "kill: {target: master/1, restart_after: 5s}, kill: {target: master/1, restart_after: 5s}";
     let outcome = played("parameters: {fault_wait: 20s}", kills, Bug::None, false);
@@ -340,7 +354,7 @@ fn the_fault_of_a_trigger_comes_at_once_and_the_run_is_no_pass() {
     assert_eq!((outcome.verdict, outcome.faults[0].effects), (Verdict::Skipped, 1), "{:?}", outcome.faults);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_close_may_hang_for_half_an_hour_only_if_a_worker_loses_power_under_it() {
     let judged = |limit, target, seconds| {
         let steps = format!("wait: 5s, power_loss: {{target: {target}, restart_after: 1s}}");
