@@ -83,6 +83,15 @@ impl CsiDriver for DiskDriver {
     }
 
     fn unstage(&self, request: Unstage) -> Done<'_> {
-        Box::pin(async move { Ok(unmount_all(&*self.host, &request.staging).await?) })
+        Box::pin(async move {
+            // As upstream's `UnmountDevice`: a disk that a pod still has mounted must be neither emptied nor detached.
+            let mounts = self.host.mounts().await?;
+            if let Some((staged, _)) = mounts.iter().find(|(mount, _)| mount.target == request.staging)
+                && mounts.iter().any(|(mount, _)| mount.place.fs == staged.place.fs && mount.target != staged.target)
+            {
+                return Err(MountError::Busy(request.staging).into());
+            }
+            Ok(unmount_all(&*self.host, &request.staging).await?)
+        })
     }
 }

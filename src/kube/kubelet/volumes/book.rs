@@ -35,7 +35,8 @@ struct Entry {
     volume: CsiVolume,
     attach: bool,
     staging: Staging,
-    users: BTreeSet<String>,
+    /// The volume as each pod has it. The name of its PersistentVolume is in the path of that pod's mount.
+    users: BTreeMap<String, CsiVolume>,
 }
 
 /// The CSI volumes of one node.
@@ -49,8 +50,8 @@ pub struct VolumeBook {
 impl VolumeBook {
     /// A pod wants a volume.
     pub fn want(&mut self, pod: &str, volume: &CsiVolume, attach: bool) {
-        let new = || Entry { volume: volume.clone(), attach, staging: Staging::Not, users: BTreeSet::new() };
-        self.entries.entry(volume.unique_name()).or_insert_with(new).users.insert(pod.to_owned());
+        let new = || Entry { volume: volume.clone(), attach, staging: Staging::Not, users: BTreeMap::new() };
+        self.entries.entry(volume.unique_name()).or_insert_with(new).users.insert(pod.to_owned(), volume.clone());
     }
 
     /// A kubelet that starts has found a staged volume and the pods that it is mounted in.
@@ -58,7 +59,9 @@ impl VolumeBook {
         let name = volume.unique_name();
         // Its predecessor has told, or it would not be staged.
         self.reported.insert(name.clone());
-        self.entries.insert(name, Entry { volume: volume.clone(), attach, staging: Staging::Done, users: pods });
+
+        let users = pods.into_iter().map(|pod| (pod, volume.clone())).collect();
+        self.entries.insert(name, Entry { volume: volume.clone(), attach, staging: Staging::Done, users });
     }
 
     /// What comes next for a wanted volume.
@@ -108,7 +111,7 @@ impl VolumeBook {
 
     /// The CSI volumes of a pod.
     pub fn of(&self, pod: &str) -> Vec<CsiVolume> {
-        self.entries.values().filter(|entry| entry.users.contains(pod)).map(|entry| entry.volume.clone()).collect()
+        self.entries.values().filter_map(|entry| entry.users.get(pod).cloned()).collect()
     }
 
     /// A pod is done with a volume. The volume and whether it may be staged, if the pod was the last to use it: unstage it,
@@ -197,6 +200,21 @@ mod tests {
         book.want("b", &disk, true);
         assert_eq!(book.next(&disk.unique_name()), Some(Next::Report), "what was told before may be withdrawn");
         assert!(!book.is_reported());
+    }
+
+    #[test]
+    fn a_pod_has_a_volume_under_the_name_by_which_it_wanted_it() {
+        let mut book = VolumeBook::default();
+        let disk = volume("d");
+        let twin = CsiVolume { pv: "pv-twin".into(), ..disk.clone() };
+
+        // The mount table does not tell the PersistentVolume of a disk that no pod has mounted.
+        book.found(&CsiVolume { pv: String::new(), ..disk.clone() }, true, BTreeSet::new());
+        book.want("a", &disk, true);
+        book.want("b", &twin, true);
+
+        assert_eq!(book.of("a"), [disk]);
+        assert_eq!(book.of("b"), [twin]);
     }
 
     #[test]

@@ -103,16 +103,21 @@ impl VolumeManager {
             else {
                 continue;
             };
-            let (mut users, mut pv) = (BTreeSet::new(), String::new());
+            let volume = CsiVolume {
+                driver: driver.into(),
+                handle: handle.replace('~', "/"),
+                pv: String::new(),
+                attributes: BTreeMap::new(),
+                read_only: false,
+            };
+
+            let book = &mut lock(&self.state).book;
+            book.found(&volume, true, BTreeSet::new());
             for (mount, _) in mounts.iter().filter(|(m, _)| m.place.fs == staged.place.fs) {
-                if let Some((pod, name)) = self.parse_target(&mount.target) {
-                    users.insert(pod.to_owned());
-                    name.clone_into(&mut pv);
+                if let Some((pod, pv)) = self.parse_target(&mount.target) {
+                    book.want(pod, &CsiVolume { pv: pv.into(), ..volume.clone() }, true);
                 }
             }
-            let handle = handle.replace('~', "/");
-            let volume = CsiVolume { driver: driver.into(), handle, pv, attributes: BTreeMap::new(), read_only: false };
-            lock(&self.state).book.found(&volume, true, users);
         }
         Ok(())
     }
