@@ -81,6 +81,7 @@ impl Service {
             self.guard_uploads(term).await?;
         }
         self.note_landings(term, plain).await?;
+        timeout_at(by, Box::pin(self.load_above(term, plain))).await.map_err(late)??;
         if let Ok(Some(effect)) = self.replica.read(|state, _| state.effect(plain)) {
             let journaled = self.upgrade(term).await?;
             let stage = match &effect {
@@ -105,6 +106,29 @@ impl Service {
         }
         // A change that will be refused is refused by the journal, which remembers it.
         self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await
+    }
+
+    /// Finishes the first listing of each directory above a change that touches the under-store. The caller has the turn.
+    ///
+    /// A first listing takes no lock on paths, so it could see the change half done, or be journaled after it. The parent is not enough:
+    /// a listing further up makes a directory that was made through the cache unlisted.
+    async fn load_above(&self, term: &Term, change: &Change) -> FsResult<()> {
+        if !self.replica.read(|state, _| matches!(state.effect(change), Ok(Some(_)))) {
+            return Ok(());
+        }
+
+        for path in paths(change) {
+            for (end, _) in path.match_indices('/') {
+                let dir = &path[..end.max(1)];
+                let is_unlisted = self
+                    .replica
+                    .read(|state, _| state.goes_through(dir) && matches!(state.unloaded(dir, true), Ok(Some(_))));
+                if is_unlisted {
+                    self.loaded(term, dir, true).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Before a file is removed, renamed or replaced: if its upload has landed without a journal entry, that object goes with it.

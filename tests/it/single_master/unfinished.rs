@@ -3,6 +3,7 @@
 use stormglass::rt::select2;
 use stormglass::rt::time::sleep;
 use stormglass::stack::fuse::posix::{Owner, Posix};
+use stormglass::stack::wire::master::Admin;
 use stormglass::world::disk::DiskFault;
 
 use super::*;
@@ -82,6 +83,48 @@ fn the_next_master_finishes_a_rename_at_whichever_step_it_stopped() {
         assert_eq!(objects, ["d/a.bin", "d/moved/b.bin", "d/moved/c.bin"], "after {changes} changes");
         assert_eq!((jindo.stat("/moved/b.bin"), jindo.stat("/sub").is_ok()), (Ok(70_000), false));
     }
+}
+
+#[test]
+fn a_first_listing_does_not_see_a_rename_that_is_half_done() {
+    const DIR: &str = "/m/made/below";
+
+    // On a root mount, every request lists all directories above its path.
+    let jindo = Jindo::sized(31, 64 << 20);
+    jindo.until_it_serves();
+    jindo.run_for(Duration::from_secs(10));
+    let store = jindo.store.clone();
+
+    jindo.fuse(move |fuse| async move {
+        let client = fuse.client();
+        let change = |change: Change| client.change(change, client.deadline());
+        let inodes = async || {
+            let files = client.list(DIR, client.deadline()).await.unwrap();
+            files.into_iter().map(|file| file.id).collect::<Vec<_>>()
+        };
+
+        let Change::Mount { url, options, .. } = writable("CACHE_THROUGH") else { unreachable!("a mount") };
+        change(Change::Mount { path: "/m".into(), url, read_only: false, options }).await.answer().unwrap();
+        change(Change::Mkdir { path: DIR.into(), recursive: true }).await.answer().unwrap();
+        for (name, length) in [("source", 1_000), ("target", 2_000)] {
+            let (_, open) = fuse.create(fuse.node(DIR).unwrap(), name).await.unwrap();
+            fuse.write(open.handle, 0, &Content::of(name, 1).bytes(0, length)).await.unwrap();
+            fuse.flush(open.handle).await.unwrap();
+        }
+        let before = inodes().await;
+
+        // This listing finds `made` in the bucket, which then waits for its own first listing.
+        client.admin(Admin::Reload { path: "/m".into() }, client.deadline()).await.unwrap();
+
+        // The bucket replaces the target, and the master does not hear of that.
+        store.set_faults(S3Faults { lose_answer: ALWAYS, ..S3Faults::default() });
+        let rename = Change::Rename { from: format!("{DIR}/source"), to: format!("{DIR}/target") };
+        select2(sleep(Duration::from_secs(1)), change(rename)).await;
+        assert!(store.counters().lost_answers > 0);
+
+        client.list("/m/made", client.deadline()).await.unwrap();
+        assert_eq!(inodes().await, before);
+    });
 }
 
 #[test]
