@@ -2,6 +2,7 @@
 //!
 //! - A new leader serves only after its promotion, and completes no file in safe mode.
 //! - Masters with empty journals wait for a whole election timeout before their first election.
+//! - A master with an empty journal follows the first leader that reaches it, without asking the others.
 //! - A master does not notice that its journal is an old one.
 //! - A client asks one master at a time, in the configured order, and does so twice before it connects.
 //! - It has a connection for each service of the master, and each of them notices a silent leader on its own.

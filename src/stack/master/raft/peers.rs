@@ -138,7 +138,12 @@ impl Peers {
         while *lock(&self.gate) != Gate::Open {
             let (heard, own) = self.position().await;
             let answers = self.ask_others().await;
-            match joining::plan_among(self.members.len(), own, &answers) {
+            let plan = match *lock(&self.gate) {
+                // A leader has reached this master meanwhile.
+                Gate::CatchingUp { vote, log, .. } => Plan::CatchUp { vote, log },
+                Gate::Asking | Gate::Open => joining::plan_among(self.members.len(), own, &answers),
+            };
+            match plan {
                 Plan::Form if own.is_none() && heard.leader_id.term > 0 => {
                     let why = format!("the masters begin anew, and this one has heard of {heard}; it must restart");
                     return Err(std::io::Error::other(why));
@@ -366,7 +371,20 @@ impl Peers {
         }
     }
 
+    /// Alluxio's empty master follows the first leader that reaches it, and asks nobody. That saves the journal in a rolling
+    /// restart, where the name of the next master has stopped resolving by the time that this one starts.
+    fn follow_unasked(&self, append: &AppendEntriesRequest<TypeConfig>) {
+        let mut gate = lock(&self.gate);
+        if *gate == Gate::Asking && append.leader_commit.is_some() {
+            *gate = Gate::CatchingUp { vote: append.vote, log: append.leader_commit, partner: None };
+        }
+    }
+
     async fn append(&self, append: AppendEntriesRequest<TypeConfig>) -> RaftReply {
+        if imitation::is_on() {
+            self.follow_unasked(&append);
+        }
+
         match self.admit(&append.vote) {
             Ok(()) => {
                 *lock(&self.led) = Instant::now();
