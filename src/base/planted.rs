@@ -190,6 +190,8 @@ defects! {
     OwnChangeUnseen = "own-change-unseen",
     /// An upload replaces whatever object is at its place, also a newer one.
     UploadReplacesAnyObject = "upload-replaces-any-object",
+    /// A leader trusts a restored journal about which files the under-store has.
+    MissingObjectUnnoticed = "missing-object-unnoticed",
 }
 
 impl Defect {

@@ -77,6 +77,9 @@ impl Fs {
 
 /// Refuses an unmount that would drop the only copy of a file.
 async fn require_stored(client: &FileSystemClient, path: &str) -> Result {
+    // Until a file has been compared with its under-store, it counts as stored.
+    client.await_comparison(path).await.map_err(|error| Error::Failed(error.to_string()))?;
+
     match client.cache_only(path).await {
         Ok(Some((count, first))) => Err(Error::Refused(format!(
             "{count} files below {path} are in the cache alone, such as {first}; `fs persist` or `fs rm` them first"

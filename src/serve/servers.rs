@@ -152,6 +152,7 @@ fn master_status(observer: &Observer) -> Status {
     status.metric("master_applied_index", "The last journal entry applied.", facts.applied.map_or(0, |id| id.index));
     status.metric("master_inodes", "Files and directories.", sizes.inodes);
     status.metric("master_unpersisted_files", "Files that are not in their under-store yet.", sizes.unpersisted);
+    status.metric("master_missing_files", "Stored files that their under-store lacks; 0 on a standby.", sizes.missing);
     status.metric("master_conflicts_total", "Conflict copies that this master has stored.", sizes.conflicts);
     status.metric("master_live_workers", "Workers that send heartbeats; 0 on a standby.", facts.live_workers);
     status.metric("master_cached_bytes", "Bytes that these hold; 0 on a standby.", facts.cached);

@@ -125,6 +125,14 @@ impl Cluster<'_> {
                 "files that are only in the cache: {left}. Keep the data directory; the next start uploads them."
             )));
         }
+
+        let missing: u64 = of_masters(&self.masters(), "master_missing_files").await.into_iter().sum();
+        if missing > 0 {
+            (self.say)(&format!(
+                "files that the under-store lacks: {missing}. Keep the data directory; the next start names them."
+            ));
+        }
+
         while let Some(member) = self.members.pop() {
             if let Ok(child) = member.child {
                 child.stop(GRACE).await;

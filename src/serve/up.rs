@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use crate::base::visible_line;
 use crate::config::{Address, CLIENT_FILE, Config, DATA, PORTS, SERVER_FILE, Settings};
 use crate::known_stores::{KnownStores, directory_of};
 use crate::private::{self, is_beside_members, resolve};
@@ -22,6 +23,8 @@ use crate::{Error, Result, data_dir, journals, mount, stores};
 const STORE: &str = "store";
 /// How often a running cluster is asked for new mounts and conflicts.
 const WATCH: Duration = Duration::from_secs(2);
+/// How many missing files are named at once.
+const NAMED_MAX: usize = 20;
 /// Room in a cluster's ports: masters, workers and the mount.
 const MEMBERS_MAX: u16 = 32;
 
@@ -403,10 +406,16 @@ impl Up {
     }
 }
 
-/// Follows the mounts of a running cluster, and reports its conflicts. It never ends.
+/// Follows the mounts of a running cluster, and reports its conflicts and missing files. It never ends.
 async fn watch(client: &FileSystemClient, known: &mut KnownStores, masters: &[SocketAddr], say: &dyn Fn(&str)) {
     let mut reported = 0;
+    let mut reported_missing = 0;
     loop {
+        let missing = of_masters(masters, "master_missing_files").await.into_iter().sum();
+        if missing <= reported_missing || name_missing_files(client, say).await {
+            reported_missing = missing;
+        }
+
         let conflicts = of_masters(masters, "master_conflicts_total").await.into_iter().sum();
         if conflicts > reported {
             say(&format!(
@@ -421,6 +430,16 @@ async fn watch(client: &FileSystemClient, known: &mut KnownStores, masters: &[So
             follow_or_warn(known, &mounts, say);
         }
     }
+}
+
+/// Returns whether the leader has answered.
+async fn name_missing_files(client: &FileSystemClient, say: &dyn Fn(&str)) -> bool {
+    let Ok(missing) = client.missing_files("/", false).await else { return false };
+
+    for line in missing.lines(NAMED_MAX) {
+        say(&visible_line(&line));
+    }
+    true
 }
 
 /// A full disk must not stop a cluster that runs.

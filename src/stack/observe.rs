@@ -131,6 +131,9 @@ pub struct Sizes {
     /// Conflict copies that this process has stored.
     #[doc(hidden)]
     pub conflicts: u64,
+    /// Files that count as stored, and that a leader has not found in their under-store.
+    #[doc(hidden)]
+    pub missing: usize,
 }
 
 /// What a running worker tells of itself.
@@ -263,6 +266,10 @@ impl Observer {
         let mut sizes = lock(&self.sizes);
         sizes.inodes = inodes;
         sizes.unpersisted = unpersisted;
+    }
+
+    pub(crate) fn count_missing(&self, files: usize) {
+        lock(&self.sizes).missing = files;
     }
 
     pub(crate) fn count_conflict(&self) {

@@ -6,6 +6,7 @@ mod descriptors;
 mod foreign;
 mod formats;
 mod large;
+mod missing;
 mod restored;
 mod unfinished;
 mod waiting;

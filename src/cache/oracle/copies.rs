@@ -8,6 +8,7 @@ use super::coverage::{LossKind, Reason};
 use super::evidence::{Audit, Copies, Import, ImportKind, Run};
 use super::fault_ledger::{Effect, Entry, Layer, SLOW_STORE};
 use super::history::{Answer, Call, Operation};
+use super::last_copies::{self, Loss};
 use super::model::within;
 use super::observation::FinalTree;
 use super::record::{Core, Outage};
@@ -53,6 +54,7 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
     }
     for audits in run.evidence.audits.chunk_by(|a, b| a.incarnation == b.incarnation) {
         audits.iter().for_each(|audit| files.audit(audit));
+        files.check_last_copies(audits);
         files.count(audits);
     }
     if let Some(tree) = &run.record.final_tree {
@@ -140,6 +142,35 @@ impl<'a> Files<'a> {
         }
     }
 
+    /// Only a fault may destroy the blocks of a restored file whose object is gone.
+    fn check_last_copies(&mut self, audits: &'a [Audit]) {
+        let (followed, losses) = last_copies::follow(audits, |file, audit| self.is_restored(file, audit));
+        self.tally.checks += (followed - losses.len()) as u64;
+
+        for Loss { file, copies, whole, broken } in losses {
+            let Some(write) = self.write(file, broken.at) else { continue };
+            if self.destroyer((file, &copies.missing), Some(whole), broken).is_some() {
+                self.tally.skip(Reason::CopiesDestroyed);
+                continue;
+            }
+
+            let error = format!(
+                "a restore brought it back as persisted, the under-store lacks it, and by {:.3} s its last cached copy was evicted",
+                broken.at
+            );
+            self.tally.check(Some(lost(write, &copies.path, error)));
+            self.fates.insert(file, (&copies.path, Fate::Violated));
+        }
+    }
+
+    /// Whether the file comes from a backup or a snapshot.
+    fn is_restored(&self, file: InodeId, now: &Audit) -> bool {
+        let is_imported = self.run.imports().any(|import| {
+            matches!(&import.kind, ImportKind::Restore { entries, .. } if entries.iter().any(|entry| entry.id == Some(file)))
+        });
+        now.incarnation > 0 && is_imported || self.is_just_rolled_back(file, now)
+    }
+
     /// A file that had lost a block is whole again once the leader finds its object, which may be long after the final scan.
     fn note_intact(&mut self, file: InodeId, path: &'a str, audit: &'a Audit) {
         let reason = match self.fates.insert(file, (path, Fate::Intact(audit))) {
@@ -185,12 +216,9 @@ impl<'a> Files<'a> {
 
     /// Whether the file comes from a backup or snapshot, and an earlier incarnation went on to delete, move or persist it.
     fn changed_before_restore(&self, file: InodeId, copies: &Copies, now: &Audit) -> bool {
-        let restored = self.run.imports().any(|import| {
-            matches!(&import.kind, ImportKind::Restore { entries, .. } if entries.iter().any(|entry| entry.id == Some(file)))
-        });
         let written =
             self.writes.get(&file).and_then(|writes| writes.first()).map_or(SimTime::ZERO, |write| write.invoked);
-        if !restored && !self.is_just_rolled_back(file, now) {
+        if !self.is_restored(file, now) {
             return false;
         }
 

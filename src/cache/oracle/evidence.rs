@@ -219,7 +219,7 @@ pub(crate) struct Audit {
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Copies {
     pub path: String,
-    /// Blocks without an intact copy on any disk.
+    /// Blocks without an intact copy on any disk. The disks are not searched for a file whose object is intact.
     pub missing: Vec<BlockId>,
     /// Blocks whose only intact copies are where no worker runs.
     pub unattended: Vec<BlockId>,

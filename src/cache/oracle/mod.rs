@@ -61,6 +61,7 @@ pub mod history;
 pub mod identity;
 #[doc(hidden)]
 pub mod judge;
+mod last_copies;
 #[doc(hidden)]
 pub mod leadership;
 mod ledger;

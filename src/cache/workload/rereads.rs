@@ -15,7 +15,7 @@ use crate::cache::oracle::{Call, FinalTree, Operation, Unreadable};
 use crate::rt::time::sleep;
 use crate::stack::fuse::Fuse;
 use crate::stack::wire::master::is_staged;
-use crate::stack::wire::{BlockId, BlockInfo, FileInfo};
+use crate::stack::wire::{BlockId, BlockInfo, FileInfo, FsError, UfsRef};
 use crate::stack::worker::store::format::HEADER_BYTES;
 
 /// Between two attempts: a worker stores and frees blocks in the background.
@@ -29,6 +29,8 @@ pub(crate) struct Rereads {
     /// Files that need not hit the cache, because it has too little room.
     pub too_large: usize,
     pub left_behind: Vec<LeftBehind>,
+    /// The files that the leader keeps cached because it has not found these objects of theirs.
+    pub held: Vec<(String, UfsRef)>,
 }
 
 /// A staged version that no mount has removed, and that keeps blocks of a freed file in the cache.
@@ -65,7 +67,7 @@ pub(crate) async fn scan_cold_and_warm(
     let mut files = settled_walk(fuse).await?;
     // Blocks without another copy cannot be evicted, and an unfinished file may hold any number.
     let pinned = |info: &FileInfo| if info.completed { on_disk(info) } else { info.block_size.saturating_mul(8) };
-    let pinned: u64 =
+    let mut pinned: u64 =
         files.iter().filter(|(_, info)| !info.dir && info.ufs.is_none()).map(|(_, info)| pinned(info)).sum();
     // A version that a dead mount has staged keeps the blocks that it shares with its file.
     let mut staged = BTreeMap::new();
@@ -73,13 +75,20 @@ pub(crate) async fn scan_cold_and_warm(
         staged.extend(blocks(fuse, path).await.into_iter().map(|block| (block.id, path.clone())));
     }
     files.retain(|(_, info)| !info.dir && info.ufs.is_some() && (1..=WHOLE_MAX).contains(&info.length));
-    for (path, _) in &files {
+    let mut held = Vec::new();
+    for (path, info) in &files {
         if cached(fuse, path, &staged).await > 0 {
             // The bytes are checked in the history. The scan decides whether the file is readable.
             let _ = read_all(fuse, recorder, SCANNER, path).await;
-            free(fuse, path).await;
+
+            if is_refused_as_missing(fuse, path).await {
+                held.extend(info.ufs.clone().map(|object| (path.clone(), object)));
+                pinned += on_disk(info);
+            }
         }
     }
+    files.retain(|(path, _)| held.iter().all(|(other, _)| other != path));
+
     let (mut wrong, mut too_large, mut left_behind) = (None, 0, Vec::new());
     for (path, _) in &files {
         let left = until_zero(|| async {
@@ -125,7 +134,7 @@ pub(crate) async fn scan_cold_and_warm(
                 .then(|| format!("{missed} bytes of {path} miss the cache on every read, although there is room"));
         }
     }
-    Ok((tree, Rereads { wrong, too_large, left_behind }))
+    Ok((tree, Rereads { wrong, too_large, left_behind, held }))
 }
 
 /// Repeats `attempt` until it returns 0 or stops improving. Returns its best result.
@@ -156,6 +165,17 @@ async fn blocks(fuse: &Fuse, path: &str) -> Vec<BlockInfo> {
 /// A failure shows as bytes that stay cached.
 async fn free(fuse: &Fuse, path: &str) {
     let _ = fuse.client().free(path, fuse.client().deadline()).await;
+}
+
+/// Frees the file. Returns whether the leader has refused that because the under-store lacks the file.
+async fn is_refused_as_missing(fuse: &Fuse, path: &str) -> bool {
+    let client = fuse.client();
+    if !matches!(client.free(path, client.deadline()).await, Err(FsError::Invalid(_))) {
+        return false;
+    }
+
+    let rows = client.describe(path, false, client.deadline()).await.unwrap_or_default();
+    rows.first().is_some_and(|row| row.info.ufs.is_none())
 }
 
 /// The file's bytes with the headers of its blocks.

@@ -5,12 +5,14 @@
 //! | `leader` | finds the primary among the configured masters |
 //! | `core` | [`FileSystemClient`]: operation ids, retries, budgets |
 //! | `pages` | its calls whose answers come in pages |
+//! | `missing` | the stored files that an under-store lacks |
 //! | `command/` | the caches' own programs: `goosefs fs ls /` |
 
 pub mod leader;
 
 pub mod core;
 
+mod missing;
 mod pages;
 
 pub mod command;
@@ -18,3 +20,5 @@ pub mod command;
 pub use command::{CommandError, Locate, OperatorCommand, Printed, run_line, run_words, run_words_in};
 pub use core::{Audit, ClientOptions, FileSystemClient, NoAudit, Replied};
 pub use leader::{Leader, LeaderFinder, LeaderTimes};
+#[doc(hidden)]
+pub use missing::MissingFiles;

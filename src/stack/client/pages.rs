@@ -13,7 +13,7 @@ pub(crate) struct Uploads {
 }
 
 impl FileSystemClient {
-    async fn query(&self, query: Query) -> FsResult<Page> {
+    pub(super) async fn query(&self, query: Query) -> FsResult<Page> {
         match self.call(MasterRequest::Query(query), self.deadline()).await.answer()? {
             MasterAnswer::Page(page) => Ok(page),
             other => Err(nonsense(&other)),

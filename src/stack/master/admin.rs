@@ -16,6 +16,10 @@ impl Service {
         match request {
             Admin::Persist { path } => {
                 let file = self.replica.read(|state, _| state.stat(&path))?.id;
+                if term.holds.lack_of(file).is_some() {
+                    return self.rescue(term, path).await;
+                }
+
                 self.journal(term, Command::Want { file }).await?.result?;
                 term.hurry(file);
                 Ok(())

@@ -245,7 +245,7 @@ impl Service {
     }
 
     /// Renames a file that a local store has in place of a directory above `url`. Returns whether there was one.
-    async fn clear_parents(&self, url: &str) -> FsResult<bool> {
+    pub(super) async fn clear_parents(&self, url: &str) -> FsResult<bool> {
         let mut above = url;
         while let Some((parent, _)) = above.rsplit_once('/')
             && matches!(writable::local_path(parent), Some(Ok(_)))
@@ -283,7 +283,7 @@ impl Service {
 }
 
 /// A new URL beside `url`.
-fn conflict_url(url: &str) -> String {
+pub(super) fn conflict_url(url: &str) -> String {
     with_tag(url, chance::stream("conflict").bits() as u32)
 }
 

@@ -25,6 +25,8 @@ pub(super) enum Job {
     Reload(Unloaded),
     /// Makes a change in the under-store, then in the journal.
     Through(Box<Work>),
+    /// Stores the missing file at this path again.
+    Rescue(String),
 }
 
 type Queued = (Job, Box<dyn Send>, oneshot::Sender<FsResult<Reply>>);
@@ -79,6 +81,7 @@ pub(super) async fn run(service: &Service, term: &Term) {
                 Job::Load(unloaded) => answer(service.list(term, unloaded, false).await),
                 Job::Reload(unloaded) => answer(service.list(term, unloaded, true).await),
                 Job::Through(work) => service.through(term, *work, answer).await,
+                Job::Rescue(path) => answer(Box::pin(service.store_again(term, &path)).await),
             }
             drop(turn);
         }));

@@ -35,7 +35,7 @@ impl Service {
     /// Gives `file` a new inode if its object was replaced from outside: uncached blocks of the old version can never be read
     /// again. An under-store that does not answer changes nothing.
     pub(super) async fn revalidate(&self, term: &Term, path: &str, file: &FileInfo) -> FsResult<()> {
-        let (Some(known), Some((dir, _))) = (&file.ufs, path.rsplit_once('/')) else { return Ok(()) };
+        let Some(known) = &file.ufs else { return Ok(()) };
         let replacement = || async {
             let found = timeout(REVALIDATE_WITHIN, self.ufs.stat(&known.url)).await.ok()?.ok()?;
             (found.fingerprint != known.fingerprint).then_some(found)
@@ -46,6 +46,18 @@ impl Service {
         // A rename of our own replaces the object before it is journaled: wait for it, and ask again.
         let _turn = term.paths.lock(path, Mode::Exclusive).await;
         let Some(found) = replacement().await else { return Ok(()) };
+        self.take_version(term, path, file, found).await
+    }
+
+    /// Puts the object that was `found` at the place of a stored file into the namespace. The caller has locked the path.
+    pub(super) async fn take_version(
+        &self,
+        term: &Term,
+        path: &str,
+        file: &FileInfo,
+        found: ufs::UfsEntry,
+    ) -> FsResult<()> {
+        let Some((dir, _)) = path.rsplit_once('/') else { return Ok(()) };
         let dir = if dir.is_empty() { "/" } else { dir };
         if self.replica.read(|state, _| state.stat(path)).as_ref() == Ok(file) {
             self.adopt(term, dir).await?;
@@ -112,7 +124,7 @@ impl Service {
         term.jobs.run(Job::Load(unloaded), turn).await?.result.map(drop)
     }
 
-    /// Lists a directory again: what was added or replaced from outside becomes known. What was removed stays.
+    /// Lists a directory again: what was added or replaced from outside becomes known. What was removed stays, under a hold.
     pub(super) async fn reload(&self, term: &Term, path: &str) -> FsResult<()> {
         let asked = self.replica.read(|_, index| index);
         self.loaded(term, path, true).await?;
@@ -149,6 +161,9 @@ impl Service {
         }
         if again {
             self.recover_listed(term, &unloaded.dir, &unloaded.url, &found).await?;
+
+            let names = found.iter().map(|(entry, _)| entry.name.clone()).collect();
+            self.doubt_unlisted(term, &unloaded.dir, &names);
         }
         let mut found = found.into_iter();
         loop {

@@ -17,6 +17,7 @@
 //! | `persist`, `uploads` | files on their way to under-stores |
 //! | `conflicts` | an upload meets an object that it was not meant to replace |
 //! | `stranded` | files whose blocks are gone, and whose objects are there |
+//! | `holds`, `comparison`, `rescue` | files that count as stored, and whose objects may be gone |
 //! | `through`, `transfer`, `unmount` | changes that an under-store must make first, or must be waited for |
 //! | `listings` | what a bucket's listing has missed |
 //! | `upgrade` | when the journal may hold entries of a newer protocol version |
@@ -28,9 +29,11 @@
 
 mod admin;
 pub mod backup;
+mod comparison;
 pub mod config;
 mod conflicts;
 mod group;
+mod holds;
 mod jobs;
 mod lineage;
 mod listings;
@@ -44,6 +47,7 @@ mod reads;
 pub mod registry;
 mod replica;
 mod report;
+mod rescue;
 pub mod screen;
 pub mod server;
 mod service;

@@ -40,7 +40,7 @@ const GATHER: Duration = Duration::from_millis(50);
 /// Files written at once.
 const FILES_MAX: usize = 16;
 /// Bytes asked of a worker at once.
-const CHUNK: u64 = 1 << 20;
+pub(super) const CHUNK: u64 = 1 << 20;
 /// For one such question.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// For one piece of a file on its way up, and for each later step.

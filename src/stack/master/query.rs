@@ -8,8 +8,9 @@ use super::service::{Refusal, Service};
 use super::term::Term;
 use crate::base::lock;
 use crate::rt::time::{Duration, Instant};
+use crate::stack::path_locks::within;
 use crate::stack::wire::master::{Described, MasterAnswer, Page, Query};
-use crate::stack::wire::{FsError, HiddenBytes};
+use crate::stack::wire::{FsError, HiddenBytes, InodeId};
 
 /// Entries of one page. With the longest names, URLs and link targets it still fits a frame.
 const PAGE_ENTRIES: usize = 800;
@@ -31,7 +32,8 @@ impl Service {
                 let more = rows.len() > PAGE_ENTRIES;
                 rows.truncate(PAGE_ENTRIES);
                 let (rows, attributes): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
-                let described: Vec<Described> = term.workers.with_cached(rows);
+                let mut described: Vec<Described> = term.workers.with_cached(rows);
+                term.holds.correct(&mut described);
                 Page::Entries { entries: described.into_iter().zip(attributes).collect(), more }
             }
             Query::Backup { id, offset } => self.backup_page(term, id, offset).await?,
@@ -40,11 +42,18 @@ impl Service {
                 Page::Path(self.replica.read(|state, _| state.locate(inode)))
             }
             Query::Uploads => self.uploads(term),
+            Query::Missing { path, after, compare_again } => {
+                self.missing_page(term, &path, after, compare_again).await?
+            }
             Query::CacheOnly { path } => {
                 self.confirm(term).await?;
                 self.replica.read(|state, _| {
                     let mut files = state.unstored_files(&path)?;
                     files.retain(|file| !state.is_wanted(*file));
+                    let missing = term.holds.missing(None).into_iter().map(|(file, _)| file);
+                    let is_below = |file: &InodeId| state.locate(*file).is_some_and(|own| within(&own, &path));
+                    files.extend(missing.filter(|file| state.was_cached(*file)).filter(is_below));
+
                     let first = files.first().and_then(|file| state.locate(*file));
                     Ok::<_, FsError>(Page::Files { count: files.len() as u64, first })
                 })?
@@ -56,13 +65,19 @@ impl Service {
     fn uploads(&self, term: &Term) -> Page {
         let mut counted = lock(&term.unstored);
         counted.take_if(|(at, _)| at.elapsed() >= COUNT_AGAIN);
-        let count = || (Instant::now(), self.replica.read(|state, _| state.unstored_bytes()));
+        let count = || {
+            (
+                Instant::now(),
+                self.replica.read(|state, _| state.unstored_bytes(|block| term.holds.may_evict(state, block))),
+            )
+        };
         let (_, unstored) = *counted.get_or_insert_with(count);
         let wanted: Vec<_> = self
             .replica
             .read(|state, _| state.wanted().take(PAGE_ENTRIES).map(|file| state.needed_blocks(file)).collect());
         let readable = |blocks: Vec<_>| term.workers.locations(blocks.into_iter()).iter().all(|at| !at.is_empty());
-        let pending = wanted.into_iter().filter(|blocks| !blocks.is_empty()).any(readable);
+        let can_upload = wanted.into_iter().filter(|blocks| !blocks.is_empty()).any(readable);
+        let pending = can_upload || term.holds.has_unchecked();
         Page::Uploads { unstored, pending, steps: term.uploads.steps.load(Ordering::Relaxed) }
     }
 

@@ -21,7 +21,10 @@ impl Service {
         term.past_safe_mode()?;
         self.loaded(term, path, entries).await?;
         let found = self.replica.read(|state, _| state.describe(path, entries))?;
-        Ok(MasterAnswer::Described(term.workers.with_cached(found)))
+
+        let mut rows = term.workers.with_cached(found);
+        term.holds.correct(&mut rows);
+        Ok(MasterAnswer::Described(rows))
     }
 
     /// `fs free`. The workers are told with their heartbeats; until then they go on serving.
@@ -31,7 +34,9 @@ impl Service {
         if info.ufs.is_none() && !blocks.is_empty() {
             return Err(FsError::Invalid(format!("Cannot free file {path} which is not persisted")));
         }
-        term.workers.free_persisted(blocks.iter().map(|(block, _)| *block).collect());
+        self.require_no_hold(term, info.id, path).await?;
+
+        term.workers.free_persisted(blocks.iter().map(|(block, _)| *block).collect(), &term.holds);
         Ok(MasterAnswer::Done)
     }
 

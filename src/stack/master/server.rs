@@ -10,9 +10,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::{OptionFuture, join4};
+use futures_util::future::{OptionFuture, join5};
 
 use super::backup::{self, BackupError};
+use super::comparison;
 use super::config::MasterConfig;
 use super::group::leads;
 use super::jobs;
@@ -192,6 +193,7 @@ fn leave_office(service: &Service) {
         tracing::info!(term = term.number, "no longer the primary master");
         service.replica.keep_freed(false);
     }
+    service.observer.count_missing(0);
     service.observer.update(|facts| {
         (facts.serving, facts.safe_mode, facts.live_workers, facts.cached) = (None, false, 0, 0);
     });
@@ -221,7 +223,15 @@ async fn take_office(service: Arc<Service>, term: u64) {
     }
     if let Some(term) = enter_office(&service, term) {
         let upgrade = OptionFuture::from(is_new.then(|| service.upgrade_new_group(&term)));
-        join4(upgrade, jobs::run(&service, &term), persist::run(&service, &term), lineage::run(&service, &term)).await;
+        let compare = Box::pin(comparison::run(&service, &term));
+        join5(
+            upgrade,
+            jobs::run(&service, &term),
+            persist::run(&service, &term),
+            lineage::run(&service, &term),
+            compare,
+        )
+        .await;
     }
 }
 

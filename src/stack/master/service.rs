@@ -136,7 +136,7 @@ impl Service {
                 self.commit_block(term, worker, block, length).await
             }
             MasterRequest::Persisted { mut blocks } => {
-                blocks.retain(|block| self.replica.read(|state, _| state.persisted(*block)));
+                blocks.retain(|block| self.replica.read(|state, _| term.holds.may_evict(state, *block)));
                 Ok((0, MasterAnswer::Persisted(blocks)))
             }
             MasterRequest::Mounts { secrets } => {

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use super::config::MasterConfig;
 use super::group::Group;
+use super::holds::Holds;
 use super::jobs::Jobs;
 use super::reads::Reads;
 use super::replica::Replica;
@@ -48,6 +49,7 @@ pub(super) struct Term {
     pub(super) paths: PathLocks,
     pub(super) jobs: Jobs,
     pub(super) uploads: Arc<Uploads>,
+    pub(super) holds: Holds,
     /// When the masters were last asked for their protocol versions, and the newest one that all of them named.
     pub(super) versions_asked: Mutex<Option<(Instant, u16)>>,
     /// The bytes that no worker may evict, and when they were counted.
@@ -97,6 +99,8 @@ impl Term {
         let (paths, uploads) =
             (PathLocks::default(), Arc::new(Uploads::new(replica.read(|state, _| state.wanted().collect()))));
         let jobs = Jobs::new(replica.read(|state, _| state.intents().cloned().collect()), &paths);
+        let holds = Holds::default();
+        holds.doubt(replica.read(|state, _| state.written_through_below("/")));
         let workers = Arc::new(Workers::new(config.registry, replica, uploads.clone(), observer.clone()));
         let safe_until = Instant::now() + config.safe_mode;
         let serving = (!recovered_alone).then_some(number);
@@ -136,6 +140,7 @@ impl Term {
             paths,
             jobs,
             uploads,
+            holds,
             versions_asked: Mutex::default(),
             unstored: Mutex::default(),
             listed: Mutex::default(),

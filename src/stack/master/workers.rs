@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use super::holds::Holds;
 use super::registry::{Known, Registry, RegistryTimes};
 use super::replica::Replica;
 use super::state::State;
@@ -98,10 +99,10 @@ impl Workers {
         self.with(|registry, _| registry.free(blocks));
     }
 
-    /// The same for those of `blocks` that no pending version of their file shares.
-    pub(super) fn free_persisted(&self, mut blocks: Vec<BlockId>) {
+    /// The same for those of `blocks` that no pending version of their file shares, and that are under no hold.
+    pub(super) fn free_persisted(&self, mut blocks: Vec<BlockId>, holds: &Holds) {
         self.with(|registry, _| {
-            self.replica.read(|state, _| blocks.retain(|block| state.persisted(*block)));
+            self.replica.read(|state, _| blocks.retain(|block| holds.may_evict(state, *block)));
             registry.free(&blocks);
         });
     }

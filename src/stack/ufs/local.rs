@@ -86,11 +86,30 @@ pub fn fingerprint(found: &Status) -> String {
     format!("{:x}-{seconds:x}.{nanoseconds:x}-{:x}", found.inode, found.len)
 }
 
-/// Whether two fingerprints name one version, or copies that have kept its modification time, as those of `cp -a` do.
-pub(crate) fn is_copy(one: &str, other: &str) -> bool {
-    let time_and_length = |fingerprint: &str| Some(fingerprint.split_once('-')?.1.to_owned());
-    let has_time = |rest: &String| !rest.starts_with("0.0-");
-    one == other || time_and_length(one).filter(has_time).is_some_and(|rest| Some(rest) == time_and_length(other))
+/// Whether `found` names the version `known`, or a copy that has kept its modification time. `cp -a` keeps all of that time, and plain
+/// `tar` only the seconds.
+pub(crate) fn is_copy(known: &str, found: &str) -> bool {
+    let (Some(original), Some(copy)) = (Stamp::of(known), Stamp::of(found)) else { return known == found };
+
+    let has_time = (original.seconds, original.nanoseconds) != ("0", "0");
+    let has_same_time = copy.seconds == original.seconds && [original.nanoseconds, "0"].contains(&copy.nanoseconds);
+    known == found || has_time && has_same_time && copy.length == original.length
+}
+
+/// The parts of a [`fingerprint`] that a copy can keep.
+struct Stamp<'a> {
+    seconds: &'a str,
+    nanoseconds: &'a str,
+    length: &'a str,
+}
+
+impl<'a> Stamp<'a> {
+    fn of(fingerprint: &'a str) -> Option<Self> {
+        let (_inode, rest) = fingerprint.split_once('-')?;
+        let (time, length) = rest.split_once('-')?;
+        let (seconds, nanoseconds) = time.split_once('.')?;
+        Some(Self { seconds, nanoseconds, length })
+    }
 }
 
 fn entry(path: &str, found: &Status) -> Dated {

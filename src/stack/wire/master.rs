@@ -69,6 +69,9 @@ pub enum Query {
     Uploads,
     /// The files at and below `path` that are in the cache alone and not on their way to an under-store.
     CacheOnly { path: String },
+    /// The stored files at and below `path` that their under-store lacks, from the inode behind `after`. Since release 0.1.6.
+    #[doc(hidden)]
+    Missing { path: String, after: Option<InodeId>, compare_again: bool },
 }
 
 impl MasterRequest {
@@ -98,6 +101,33 @@ pub enum Page {
     Uploads { unstored: u64, pending: bool, steps: u64 },
     /// To `CacheOnly`: how many, and one of them.
     Files { count: u64, first: Option<String> },
+    /// To `Missing`: how many files still wait for their comparison, and the next missing ones. The last page has none.
+    #[doc(hidden)]
+    Missing { unchecked: u64, files: Vec<MissingFile> },
+}
+
+/// A file that the journal counts as stored, and that its under-store lacks.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MissingFile {
+    pub file: InodeId,
+    pub path: String,
+    pub lack: Lack,
+    pub length: u64,
+    /// Bytes of it that live workers have.
+    pub cached: u64,
+}
+
+/// What an under-store has in place of a file.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Lack {
+    /// Nothing.
+    Removed,
+    /// Another version, or a directory.
+    Replaced,
 }
 
 /// Why a write-through `close` is unavailable and not worth a retry. The file is complete, so this is not a refusal.

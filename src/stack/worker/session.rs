@@ -20,7 +20,7 @@ use crate::stack::client::{Leader, LeaderFinder};
 use crate::stack::observe::WorkerFacts;
 use crate::stack::ufs::{MountSource, UfsError, UfsFuture};
 use crate::stack::wire::master::{FREE_MAX, MasterAnswer, MasterRequest, Query, WorkerCommand};
-use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, MountInfo, WorkerAddress, WorkerId};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, Mark, MountInfo, WorkerAddress, WorkerId};
 
 /// Heartbeats between two questions about pinned blocks, unless a writer waits for space.
 const PINS_EVERY: u64 = 5;
@@ -68,6 +68,8 @@ pub(super) struct Session {
     full: AtomicBool,
     /// The leader has shown that it leads since these blocks were kept.
     confirmed: Mutex<Keeps>,
+    /// The cluster whose leader has answered last.
+    cluster: Mutex<Option<u64>>,
 }
 
 impl Session {
@@ -87,6 +89,7 @@ impl Session {
             unanswered: Mutex::default(),
             full: AtomicBool::new(false),
             confirmed: Mutex::default(),
+            cluster: Mutex::default(),
         })
     }
 
@@ -151,12 +154,23 @@ impl Session {
                 Err(FsError::Unavailable("the master forgot the worker meanwhile".to_owned()))
             }
             MasterAnswer::Command(command, mark) => {
-                self.finder.note(mark);
+                self.note(mark);
                 tracing::info!(leader = %leader.address, term = leader.term, worker = worker.0, "registered");
                 self.obey(command, keeps);
                 Ok(Standing { leader: leader.clone(), worker })
             }
             other => Err(unexpected(&other)),
+        }
+    }
+
+    /// Notes how far the leader's journal is. A new cluster may have begun from a backup, so what the old one said of blocks is void.
+    fn note(&self, mark: Option<Mark>) {
+        self.finder.note(mark);
+
+        let Some(Mark { cluster, .. }) = mark else { return };
+        let before = lock(&self.cluster).replace(cluster);
+        if before.is_some_and(|before| before != cluster) {
+            self.store.pin_all();
         }
     }
 
@@ -182,7 +196,7 @@ impl Session {
             match self.ask(&standing.leader, request).await {
                 Ok(MasterAnswer::Command(WorkerCommand::Register, _)) => return Over::Again,
                 Ok(MasterAnswer::Command(command, mark)) => {
-                    self.finder.note(mark);
+                    self.note(mark);
                     *heard = Instant::now();
                     // A repeated batch is no progress.
                     let end = end_of_full_batch(&command);

@@ -78,6 +78,31 @@ fn another_directory_is_taken_for_the_store_only_on_request() {
 }
 
 #[test]
+fn up_names_what_a_restore_brings_back_and_nothing_of_an_unpacked_store() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let shell = |line: &str| stdout(Command::new("sh").args(["-ec", line]).current_dir(dir));
+    shell("mkdir -p store/sub && echo 1 >store/sub/weights && echo 2 >store/kept");
+
+    let up = Up::start(dir, &["--store", "store"]);
+    run(dir, "fs load /");
+    up.stop();
+
+    // The store loses a directory, and `tar` drops the nanoseconds of the other file.
+    shell("rm -r store/sub && tar -cf store.tar store && rm -r store && tar -xf store.tar");
+    let up = Up::start(dir, &[]);
+    until("the missing file's name", || up.said().contains("/sub/weights").then_some(()));
+    assert!(!run(dir, "fs checkConsistency /").contains("/kept"));
+    fails(dir, "fs free /sub", 255, "the under-store lacks it");
+
+    run(dir, "fs persist /");
+    assert_eq!(fs::read_to_string(dir.join("store/sub/weights")).unwrap(), "1\n");
+    assert_eq!(run(dir, "fs cat /sub/weights"), "1\n");
+    assert!(run(dir, "fs checkConsistency /").contains("is consistent"));
+    up.stop();
+}
+
+#[test]
 fn a_stored_list_of_stores_opens() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();

@@ -16,7 +16,7 @@ fn essence(text: &str) -> String {
 }
 
 /// Types words, split at blanks but for those in `'`.
-async fn typed(client: &Arc<FileSystemClient>, line: &str) -> (u8, String) {
+pub(super) async fn typed(client: &Arc<FileSystemClient>, line: &str) -> (u8, String) {
     let pieces = line.split('\'').enumerate();
     let words: Vec<String> = pieces
         .flat_map(|(n, piece)| match n % 2 {

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cache::oracle::Reason;
 use crate::cache::oracle::deadlines::{RESPONSE, REST, SHORT};
+use crate::cache::oracle::fault_ledger::Effect;
+use crate::cache::oracle::model::within;
 use crate::cache::runner::Simulated;
 use crate::cache::runner::stuck::Wait;
 use crate::cache::runner::{End, Runner};
 use crate::cache::workload::scan::WHOLE_MAX;
 use crate::kube::store::Store;
-use crate::stack::wire::BlockId;
+use crate::stack::wire::{BlockId, UfsRef};
 use crate::stack::worker::store::format::Header;
 
 /// Trace events that a member at rest may cause in one heartbeat interval.
@@ -32,7 +34,9 @@ impl Runner<'_, Simulated<'_>> {
     /// Reads what is cached, frees it, scans everything cold, and reads it again warm.
     pub(in crate::cache::runner) fn scan(&mut self) -> Result<Option<Wait>, End> {
         let within = self.bounds().operation + RESPONSE;
-        let room = crate::cache::runner::load::smallest_quota(self.scenario);
+        // A runtime that is scaled to no workers caches nothing.
+        let has_workers = self.wanted_workers() > 0;
+        let room = if has_workers { crate::cache::runner::load::smallest_quota(self.scenario) } else { 0 };
         self.audit_missing_files();
         let (since, scan) = (self.now(), self.system.workload.scan(&self.system.lab, &self.cluster, room));
         // A large tree takes longer: the bound is on the time without progress.
@@ -56,12 +60,30 @@ impl Runner<'_, Simulated<'_>> {
                 None => self.system.auditor.skip("L3", Reason::Blocked),
             }
         }
+        if let Some((path, _)) = rereads.held.iter().find(|(path, object)| self.store_has(path, object)) {
+            wrong = wrong.or(Some(format!("{path} cannot be freed, although the under-store has it")));
+        }
         self.recovered("the cache keeps and frees files", since, wrong);
         (0..rereads.too_large).for_each(|_| self.system.auditor.skip("L3", Reason::TooLarge));
         let partly_read = tree.entries.iter().filter(|(_, seen)| seen.length > WHOLE_MAX);
         partly_read.for_each(|_| self.system.auditor.skip("S7", Reason::TooLarge));
         self.final_tree = Some(tree);
         Ok(None)
+    }
+
+    /// Whether the under-store of `path` has this version of its object.
+    fn store_has(&self, path: &str, object: &UfsRef) -> bool {
+        let mount = self.system.auditor.mounts.iter().rfind(|(point, _)| within(path, point));
+        let Some((point, url)) = mount else { return false };
+        let Some(found) = self.objects_at(point, url).into_iter().find(|found| found.path == path) else {
+            return false;
+        };
+
+        match found.written {
+            Some((fingerprint, _)) => fingerprint == object.fingerprint,
+            // Only a fault replaces an object that the scenario has seeded. A rename may have moved the object since.
+            None => !self.faults.ledger.entries.iter().any(|entry| matches!(entry.effect, Effect::ObjectReplaced(_))),
+        }
     }
 
     pub(in crate::cache::runner) fn misdirected(&mut self) -> Result<Option<Wait>, End> {

@@ -334,15 +334,33 @@ impl Runner<'_, Simulated<'_>> {
             tree.entries.iter().filter(|(_, seen)| !seen.dir && seen.completed && recorder.is_written(seen.id));
         let files: BTreeMap<InodeId, _> =
             complete.filter_map(|(path, seen)| Some((seen.id, (path, state.blocks(path).ok()?)))).collect();
-        let pending = files.values().filter(|(_, (info, _))| info.ufs.is_none());
-        let needed: BTreeSet<BlockId> = pending.flat_map(|(_, (_, blocks))| blocks).map(|(block, _)| *block).collect();
+
+        let stored = state.mounts().flat_map(|(path, mount)| self.objects_at(path, &mount.url));
+        let stored: BTreeMap<String, _> = stored.filter_map(|object| Some((object.path, object.written?))).collect();
+        let mut has_object = BTreeMap::new();
+        let mut needed = BTreeSet::new();
+        for (file, (path, (info, blocks))) in &files {
+            let object = info.ufs.as_ref().map(|ufs| {
+                stored.get(*path).is_some_and(|(etag, bytes)| {
+                    *etag == ufs.fingerprint
+                        && bytes.len() as u64 == info.length
+                        && recorder.object_holds(etag, bytes, *file)
+                })
+            });
+            has_object.insert(*file, object);
+
+            if object != Some(true) {
+                needed.extend(blocks.iter().map(|(block, _)| *block));
+            }
+        }
+
         let shared: BTreeSet<BlockId> = state.all_shared_blocks().collect();
         // Whether a running worker has the block, for those with an intact copy.
         let mut intact: BTreeMap<BlockId, bool> = BTreeMap::new();
         for place in &self.system.auditor.storage.stores {
             let attended = place.attended(&self.system.lab);
             place.each_block(&self.system.lab, |block, bytes| {
-                // A shared block that still counts as cached is not pinned after a restart.
+                // A shared block that still counts as cached is dropped at its first read error.
                 let lasts = |origin| origin == Origin::Written || !shared.contains(&block);
                 if needed.contains(&block)
                     && inspect(block, bytes).is_ok_and(|(header, health)| health.is_ok() && lasts(header.origin))
@@ -351,20 +369,12 @@ impl Runner<'_, Simulated<'_>> {
                 }
             });
         }
-        let stored = state.mounts().flat_map(|(path, mount)| self.objects_at(path, &mount.url));
-        let stored: BTreeMap<String, _> = stored.filter_map(|object| Some((object.path, object.written?))).collect();
         let mut all = BTreeMap::new();
-        for (file, (path, (info, blocks))) in files {
+        for (file, (path, (_, blocks))) in files {
             let those = |state| {
                 blocks.iter().map(|(block, _)| *block).filter(|block| intact.get(block).copied() == state).collect()
             };
-            let object = info.ufs.as_ref().map(|ufs| {
-                stored.get(path).is_some_and(|(etag, bytes)| {
-                    *etag == ufs.fingerprint
-                        && bytes.len() as u64 == info.length
-                        && recorder.object_holds(etag, bytes, file)
-                })
-            });
+            let object = has_object[&file];
             let owed = state.wanted_file(file).is_some_and(|wanted| wanted.write.waits());
             all.insert(
                 file,

@@ -1,4 +1,4 @@
-//! Commands for the bytes of files: `cat`, `load`, `free`, `persist`.
+//! Commands for the bytes of files: `cat`, `load`, `free`, `persist`, `checkConsistency`.
 
 use std::sync::Arc;
 
@@ -78,8 +78,10 @@ pub(super) async fn load(at: &mut Session) -> FsResult<()> {
     Ok(())
 }
 
-/// `fs loadMetadata`: lists a directory of an under-store again, as Alluxio does with `-F`.
+/// `fs loadMetadata`: lists a directory of an under-store again, as Alluxio does with `-F`. Then names the files that the store lacks.
 pub(super) async fn load_metadata(at: &mut Session) -> FsResult<()> {
+    let before = at.client.await_comparison(&at.path()).await?;
+
     let mut dirs = vec![at.path()];
     while let Some(path) = dirs.pop() {
         at.client.admin(Admin::Reload { path: path.clone() }, at.deadline()).await?;
@@ -88,7 +90,32 @@ pub(super) async fn load_metadata(at: &mut Session) -> FsResult<()> {
             dirs.extend(entries.filter(|(_, entry)| entry.info.dir && entry.info.ufs.is_some()).map(|(path, _)| path));
         }
     }
+
+    let after = at.client.await_comparison(&at.path()).await?;
+    for path in before.given_up_by(&after) {
+        at.line(&format!("Dropped the cached version of {path}; the under-store has another one."));
+    }
+    for line in after.lines(usize::MAX) {
+        at.line(&line);
+    }
     Ok(())
+}
+
+/// `fs checkConsistency`: compares the stored files of writable mounts with their under-store.
+/// Differs: the screen is our own, and there is no `-r`. The operator decides about each file.
+pub(super) async fn check_consistency(at: &mut Session) -> FsResult<()> {
+    let path = at.path();
+    let missing = at.client.missing_files(&path, true).await?;
+
+    let lines = missing.lines(usize::MAX);
+    if lines.is_empty() {
+        at.line(&format!("{path} is consistent with the under storage system."));
+    }
+    for line in &lines {
+        at.line(line);
+    }
+
+    if missing.is_complete() { Ok(()) } else { Err(FsError::Unavailable(format!("{path} is not fully compared"))) }
 }
 
 /// `fs free`: the workers drop what the under-store has too. Looks again after each heartbeat, as Alluxio does: what a worker
@@ -118,17 +145,24 @@ pub(super) async fn free(at: &mut Session) -> FsResult<()> {
 pub(super) async fn persist(at: &mut Session) -> FsResult<()> {
     let mut files = Vec::new();
     for path in at.args.operands.clone() {
+        // Until a file has been compared, it counts as stored.
+        at.client.await_comparison(&path).await?;
+
         let here = at.files(&path).await?.into_iter();
         files.extend(here.filter(|(_, entry)| entry.info.completed && entry.info.ufs.is_none()));
     }
     at.line(&format!("Found {} files to persist.", files.len()));
-    let deadline = at.deadline();
+
+    // A file that has lost blocks ends the command, and must not keep the others from their store.
+    files.sort_by_key(|(_, entry)| entry.cached < entry.info.length);
     for (file, _) in files.iter().filter(|(_, entry)| !entry.wanted) {
-        at.client.admin(Admin::Persist { path: file.clone() }, deadline).await.map_err(|error| match error {
+        at.client.admin(Admin::Persist { path: file.clone() }, at.deadline()).await.map_err(|error| match error {
             FsError::Invalid(why) => FsError::Invalid(format!("Failed to persist file {file}: {why}")),
             other => other,
         })?;
     }
+
+    let deadline = at.deadline();
     for (n, (file, _)) in (1..).zip(&files) {
         loop {
             let now = at.describe(file).await?;

@@ -6,7 +6,7 @@
 //! | `session` | one command at work: its client, and what it prints |
 //! | `look` | `ls`, `du`, `count`, `stat` |
 //! | `change` | `mkdir`, `rm`, `mv`, `touch`, `mount`, `unmount` |
-//! | `data` | `cat`, `load`, `free`, `persist` |
+//! | `data` | `cat`, `load`, `free`, `persist`, `checkConsistency` |
 //! | `tachyon` | `tachyon tfs`, where it differs, `tachyon format`, `tachyon loadufs` |
 //! | `admin` | `masterInfo`, `fsadmin journal`, `fsadmin backup`, `fsadmin report`, `jindo fs -report` |
 //!
@@ -64,6 +64,7 @@ macro_rules! row {
 /// Of `alluxio` and `goosefs`.
 const ALLUXIO: &[Row] = &[
     row!("fs cat", "<path>", data::cat),
+    row!("fs checkConsistency", "<path>", data::check_consistency),
     row!("fs count", "[-h] <path>", look::count),
     row!("fs du", "[-h] [-s] <path>", look::du),
     row!("fs free", "<path>", data::free),
@@ -344,7 +345,10 @@ mod tests {
             ("", "no command"),
             ("hdfs dfs -ls", "hdfs: command not found"),
             ("goosefs", "unknown command"),
-            ("goosefs fs masterinfo", "fs masterinfo is an unknown command; known are `fs cat`, `fs count`, "),
+            (
+                "goosefs fs masterinfo",
+                "fs masterinfo is an unknown command; known are `fs cat`, `fs checkConsistency`, ",
+            ),
             ("goosefs fs -ls /", "unknown command"),
             ("jindo fs ls /", "known are `fs -cat`, "),
             ("goosefs fs masterInfo -x", "Unrecognized option: -x"),

@@ -22,6 +22,7 @@ mod replaces;
 mod restore;
 mod retry;
 mod shares;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod through;

@@ -165,6 +165,11 @@ impl State {
         self.shares.users.keys().copied()
     }
 
+    /// The file that a block was written for, and the files that share it.
+    pub(crate) fn files_with(&self, block: BlockId) -> impl Iterator<Item = InodeId> {
+        self.shares.users(block).iter().copied().chain([block.file()])
+    }
+
     /// Whether the block's file has been stored, and no pending file needs it: a worker may evict it.
     pub fn persisted(&self, block: BlockId) -> bool {
         let users = self.shares.users(block);

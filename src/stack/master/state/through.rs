@@ -123,14 +123,14 @@ impl State {
         let Kind::File { length, .. } = inode.kind else { return None };
         let path = self.tree.path_of(file);
         let (_, mount) = self.through(FsPath::parse(&path).ok()?)?;
-        let temporary = format!("{}{:x}", self.temporaries_of(mount)?, file.0);
+        let temporary = self.temporary_of(&path, file)?;
         let blocks = self.blocks(&path).ok()?.1;
         let write = mount.options.write_type();
         Some(Wanted { temporary, target: self.target(file)?, blocks, length, write })
     }
 
     /// How the URLs of a mount's temporary objects begin. Another cluster may write to the same store.
-    fn temporaries_of(&self, mount: &Mount) -> Option<String> {
+    pub(super) fn temporaries_of(&self, mount: &Mount) -> Option<String> {
         writable::below(
             &mount.url,
             &format!("{PERSISTENCE_DIR}/{:x}-", self.offices.cluster().unwrap_or_default()),
@@ -354,7 +354,7 @@ impl State {
     }
 
     /// The writable mount that `path` lies on.
-    fn through(&self, path: FsPath<'_>) -> Option<(&str, &Mount)> {
+    pub(super) fn through(&self, path: FsPath<'_>) -> Option<(&str, &Mount)> {
         self.mounts.resolve(path).filter(|(_, mount)| !mount.read_only && writable::is(&mount.url))
     }
 

@@ -5,12 +5,12 @@ use super::command::Outcome;
 use super::path::FsPath;
 use super::tree::Kind;
 use crate::stack::wire::master::is_staged;
-use crate::stack::wire::{FsError, FsResult, InodeId};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId};
 
 impl State {
     /// Bytes of the blocks that no worker may evict.
-    pub(crate) fn unstored_bytes(&self) -> u64 {
-        self.blocks.iter().filter(|(block, _)| !self.persisted(*block)).map(|(_, length)| length).sum()
+    pub(crate) fn unstored_bytes(&self, may_evict: impl Fn(BlockId) -> bool) -> u64 {
+        self.blocks.iter().filter(|(block, _)| !may_evict(*block)).map(|(_, length)| length).sum()
     }
 
     /// The complete files at and below `path` that no under-store has.

@@ -32,7 +32,7 @@ use self::format::{CHUNK_BYTES, Corrupt, HEADER_BYTES, Origin};
 use self::plan::{Dir, Leaving, Level, NoPlace, Plan};
 use super::report::{Delta, Report};
 use super::unanswered::Claim;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::{Bug, Defect, planted};
 use crate::base::{lock, reachable};
 use crate::rt::chan::{self, Notify, watch};
 use crate::rt::fs::{self, File};
@@ -138,7 +138,8 @@ pub struct Store {
 
 impl Store {
     /// Makes missing directories, drops what was being written, and takes over the whole blocks found. They count as
-    /// committed: the master frees those it does not know.
+    /// committed: the master frees those it does not know. All are pinned until the master says that an under-store has them, because the
+    /// disk may come from a snapshot.
     ///
     /// # Errors
     /// The disk's. A block that is damaged is none.
@@ -153,7 +154,8 @@ impl Store {
         };
         for (dir, path) in paths.iter().enumerate() {
             for (block, meta) in recover::scan(path).await? {
-                let pinned = meta.origin == Origin::Written && !planted(Bug::AdoptedUnpinned);
+                let is_forgotten = meta.origin != Origin::Written && Defect::SharedBlockStaysCached.is_planted();
+                let pinned = !is_forgotten && !planted(Bug::AdoptedUnpinned);
                 if inner.plan.adopt(block, dir, meta.length, pinned) {
                     inner.report.add(block);
                     inner.metas.insert(block, Arc::new(meta));
@@ -356,6 +358,15 @@ impl Store {
     /// Keeps a block from being evicted, or no more.
     pub fn set_pinned(&self, block: BlockId, pinned: bool) {
         lock(&self.inner).plan.set_pinned(block, pinned);
+    }
+
+    /// Pins every whole block, until the master says again that an under-store has it.
+    pub(super) fn pin_all(&self) {
+        let mut inner = lock(&self.inner);
+        let Inner { plan, metas, .. } = &mut *inner;
+        for block in metas.keys() {
+            plan.set_pinned(*block, true);
+        }
     }
 
     /// Pinned blocks above `after`, by id, at most `most`.
