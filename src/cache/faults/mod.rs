@@ -99,12 +99,28 @@ pub(crate) fn heal_all<S: Ledgered>(subject: &mut S, members: usize) {
     (0..members).for_each(|member| subject.start(member, subject.generation(member)));
 }
 
+/// Whether Kubernetes decides the member's address. Only under-stores are outside of it.
+fn keeps_address(cluster: &Cluster, member: usize) -> bool {
+    cluster.kubernetes.is_some() && !cluster.of(Role::UnderStore).contains(&member)
+}
+
+/// The warning for a fault that does less to these members than it says.
+pub(crate) fn warning(cluster: &Cluster, fault: &Fault, members: &[usize]) -> Option<&'static str> {
+    let asks_for_address = matches!(fault, Fault::Restart(restart) if restart.new_address);
+    let is_kept = members.iter().any(|member| keeps_address(cluster, *member));
+
+    (asks_for_address && is_kept).then_some(
+        "warning: on Kubernetes, `restart` with `new_address` restarts the process at its old address; \
+         `drain` or `taint` moves a pod to another node, and so to another address",
+    )
+}
+
 fn begin_own(fault: &Fault, strike: &mut Strike<'_>) -> Begun {
     match fault {
         Fault::Restart(restart) => {
             let Site { lab, cluster, .. } = &mut strike.site;
             for &member in strike.members {
-                if restart.new_address {
+                if restart.new_address && !keeps_address(cluster, member) {
                     cluster.readdress(lab, member);
                 }
                 cluster.start(lab, member);
@@ -136,14 +152,6 @@ impl Faults {
 
     /// Why the fault cannot be injected as things are.
     pub(crate) fn refusal(&self, cluster: &Cluster, fault: &Fault, members: &[usize]) -> Option<&'static str> {
-        // A scenario's check refuses this already, unless a `moment` has changed who the `victim` is.
-        if matches!(fault, Fault::Restart(restart) if restart.new_address)
-            && cluster.kubernetes.is_some()
-            && members.iter().any(|member| !cluster.of(Role::UnderStore).contains(member))
-        {
-            return Some("on Kubernetes only an under-store can restart with `new_address`");
-        }
-
         let Fault::RestoreVolumes(image) = fault else { return None };
         cannot_restore(cluster, &self.images.holders(cluster, members, &image.name))
     }

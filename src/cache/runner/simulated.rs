@@ -339,6 +339,7 @@ impl Runner<'_, Simulated<'_>> {
             self.follow_leaderless();
             self.follow_obstacles();
             self.unmount_dead_twins();
+            self.repair_release();
             let load = Load {
                 acked: self.system.workload.recorder().acked(),
                 open: self.system.workload.open(),
@@ -361,6 +362,13 @@ impl Runner<'_, Simulated<'_>> {
         if let Some(why) = self.faults.refusal(&self.cluster, fault, &aim.members) {
             return self.leave_out(fault, why.into());
         }
+        if let Some(warning) = crate::cache::faults::warning(&self.cluster, fault, &aim.members)
+            && !self.outcome.notes.iter().any(|note| note == warning)
+        {
+            // A terminal shows only the first notes.
+            self.outcome.notes.insert(0, warning.into());
+        }
+
         let choices = Aim { leader, chance: &mut self.chance };
         self.faults.inject_at(&self.system.lab, &mut self.cluster, (fault, &aim), choices);
         self.after_fault(fault, &aim.members, before);

@@ -183,25 +183,6 @@ fn kubectl_needs_a_kubernetes_and_the_users_host() {
 }
 
 #[test]
-fn on_kubernetes_only_an_under_store_restarts_with_a_new_address() {
-    for (kubernetes, killed, restarted, accepted) in [
-        ("", "master/0", "victim", true),
-        ("kubernetes: {}", "master/0", "victim", false),
-        ("kubernetes: {}", "under_store/0", "worker/0", false),
-        ("kubernetes: {}", "under_store/0", "victim", true),
-        ("kubernetes: {}", "master/0", "under_store/0", true),
-    ] {
-        let steps = format!("kill: {killed}\n  - restart: {{target: {restarted}, new_address: true}}");
-        let text = GOOD.replacen("kill: leader", &steps, 1) + kubernetes;
-
-        match try_load(text.into(), RUNTIME) {
-            Ok(_) => assert!(accepted, "{steps}"),
-            Err(error) => assert!(!accepted && error.to_string().contains("`new_address`"), "{error}"),
-        }
-    }
-}
-
-#[test]
 fn a_real_manifest_is_taken_and_what_has_no_effect_is_noted() {
     let runtime = RUNTIME.replacen("  name: hbase\n", "  name: hbase\n  labels: {team: storage}\n", 1)
         + "  fuse: {args: [fuse, --fuse-opts=kernel_cache]}\n  jvmOptions: [-Xmx4G]\n";

@@ -44,7 +44,6 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
         found.unless(fine, &format!("storm.faults.{i}"), &format!("the scenario has no target for `{name}`"), help);
     }
     let (mut hit, mut typed) = (false, false);
-    let mut victim = None;
     for (i, step) in scenario.spec.steps.iter().enumerate() {
         let place = format!("steps.{i}.{}", step.name());
         match step {
@@ -91,17 +90,14 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
         }
         if let Some(fault) = step.fault() {
             let later = matches!(step, Step::Moment(_)).then(|| format!("{place}.then.{}", fault.name()));
-            check_fault(&mut found, &hosts, &later.unwrap_or(place), fault, hit, victim);
+            check_fault(&mut found, &hosts, &later.unwrap_or(place), fault, hit);
             hit |= !fault.is_remedy();
-            if !fault.is_remedy() && fault.target().0 != [Target::Victim] {
-                victim = Some(fault.target());
-            }
         }
     }
     found.0
 }
 
-fn check_fault(found: &mut Problems, hosts: &Hosts, place: &str, fault: &Fault, hit: bool, earlier: Option<&Targets>) {
+fn check_fault(found: &mut Problems, hosts: &Hosts, place: &str, fault: &Fault, hit: bool) {
     let key = if fault.link().is_some() { "from" } else { "target" };
     hosts.check(found, &format!("{place}.{key}"), fault.target());
     let victim = fault.target().0.contains(&Target::Victim);
@@ -114,7 +110,7 @@ fn check_fault(found: &mut Problems, hosts: &Hosts, place: &str, fault: &Fault, 
     if let Some((to, _)) = fault.link() {
         hosts.check(found, &format!("{place}.to"), &to);
     }
-    fault.check(&mut FaultCheck { found, hosts, place, victim: earlier });
+    fault.check(&mut FaultCheck { found, hosts, place });
 }
 
 /// Where a kind of fault says what of its fields makes no sense.
@@ -122,8 +118,6 @@ pub struct FaultCheck<'a> {
     found: &'a mut Problems,
     hosts: &'a Hosts,
     place: &'a str,
-    /// What `victim` stands for: the targets of the fault before this one.
-    victim: Option<&'a Targets>,
 }
 
 impl FaultCheck<'_> {
@@ -167,15 +161,6 @@ impl FaultCheck<'_> {
             matches!(target, Target::Leader | Target::Follower | Target::Followers | Target::Masters)
                 || [Role::Node, Role::Master, Role::Worker].into_iter().any(|role| self.hosts.only(target, role))
         })
-    }
-
-    /// Whether Kubernetes decides the address of one of the targets. Only under-stores are outside of it.
-    pub(crate) fn has_addresses_from_kubernetes(&self, targets: &Targets) -> bool {
-        let victim = self.victim.filter(|_| targets.0.contains(&Target::Victim));
-        let outside =
-            self.only(targets, Role::UnderStore) && victim.is_none_or(|victim| self.only(victim, Role::UnderStore));
-
-        self.hosts.count(Role::Node) > 0 && !outside
     }
 
     /// Whether the targets are under-stores, and none of them has a server.

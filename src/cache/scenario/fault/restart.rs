@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use super::kind::{Syntax, hits};
 use super::short::{or_targets, target_alone};
 use crate::cache::scenario::Targets;
-use crate::cache::scenario::check::FaultCheck;
 use crate::world::engine::Capability;
 
 /// A process or host to restart.
@@ -36,11 +35,5 @@ impl Syntax for Kind {
 
     fn needs(restart: &Restart) -> Vec<Capability> {
         restart.new_address.then_some(Capability::NewAddress).into_iter().collect()
-    }
-
-    fn check(restart: &Restart, check: &mut FaultCheck<'_>) {
-        let fine = !restart.new_address || !check.has_addresses_from_kubernetes(&restart.target);
-        let help = "leave it out; `drain` or `taint` moves a pod to another node, and so to another address";
-        check.field("new_address", fine, "on Kubernetes only an under-store can restart with `new_address`", help);
     }
 }
