@@ -201,7 +201,7 @@ pub fn run(args: &Args) -> u8 {
 }
 
 /// The files that the arguments stand for. A folder may also hold a chart's values, a kustomization, and the scenarios in `--out`.
-fn files(named: &[String]) -> Result<Vec<String>, String> {
+pub(super) fn files(named: &[String]) -> Result<Vec<String>, String> {
     let is_manifest = |path: &String| {
         let text = os::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         let has_key = |text: &str, key: &str| text.lines().any(|line| line.starts_with(key));
@@ -224,7 +224,7 @@ fn files(named: &[String]) -> Result<Vec<String>, String> {
 }
 
 /// Whether another process can read it too.
-fn is_file(path: &str) -> bool {
+pub(super) fn is_file(path: &str) -> bool {
     !["/dev/std", "/dev/fd/", "/proc/"].iter().any(|own| path.starts_with(own))
         && (!os::exists(path) || Path::new(path).is_file())
 }

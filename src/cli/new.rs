@@ -1,10 +1,17 @@
 //! `stormglass new`: a scenario to start from.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use super::scenario::FOLDER;
-use super::{BAD_INPUT, UNWRITTEN, os};
+use super::scenario::{self, FOLDER};
+use super::{BAD_INPUT, UNWRITTEN, assess, os};
+use crate::cache::assess::{Choices, Manifests, Setup};
+use crate::cache::scenario::documents::objects_in;
+use crate::cache::scenario::kubernetes::FluidVersion;
+use crate::cache::scenario::{LoadError, Span};
+use crate::cache::search::moved::{from_here, saved_as};
 use crate::cache::search::source;
+use crate::cache::storm;
 use crate::harness::search::failures::dashed;
 use crate::harness::search::files;
 
@@ -14,13 +21,20 @@ Examples:
   stormglass run my-cache-loses-a-worker --seeds 0..100
   stormglass new my-database --executables
   stormglass new --from compose.yaml
-  stormglass new my-chart --from rendered.yaml";
+  stormglass new my-chart --from rendered.yaml
+  stormglass new my-cache --from dataset.yaml --from runtime.yaml";
 
 /// The scenario that is copied: it is there to be read.
 const MODEL: &str = "a-first-scenario";
 /// Added to that scenario, which keeps the default of older files.
 const FILESYSTEM: &str =
     "\n# A power loss undoes what it can on ext4. With `posix`, it undoes all that POSIX allows.\nfilesystem: ext4\n";
+
+/// Begins a scenario for Fluid's manifests.
+const FLUID_HEAD: &str = "\
+# The nodes and the files of the under-stores are made up; nothing outside of the simulation is contacted.
+# Edit `steps` to try other failures. `stormglass schema` lists all keys.
+";
 
 /// Create a commented starter scenario: of the cache with its manifests, of executables, or of your compose file or manifests.
 #[derive(Debug, clap::Args)]
@@ -31,6 +45,7 @@ pub struct Args {
     #[arg(required_unless_present = "from")]
     name: Option<String>,
     /// Write a scenario for this compose file, or for these Kubernetes manifests. Repeat it for several files.
+    /// Fluid's Dataset and runtime give a scenario of the cache.
     #[arg(long, value_name = "PATH", conflicts_with = "executables")]
     from: Vec<PathBuf>,
     /// Write a scenario of Linux executables, with a small server and client in Python to replace by your own.
@@ -47,7 +62,17 @@ pub fn run(args: &Args) -> u8 {
         return BAD_INPUT;
     }
 
-    let starter = if !args.from.is_empty() {
+    let starter = if args.from.iter().any(|path| has_fluid_objects(path)) {
+        let named = Vec::from_iter(args.from.iter().map(|path| path.display().to_string()));
+        let Some(paths) = os::or_error(assess::files(&named)) else { return BAD_INPUT };
+        match of_fluid(name, &paths) {
+            Ok(starter) => Ok(starter),
+            Err(mistakes) => {
+                scenario::print(&mistakes);
+                return BAD_INPUT;
+            }
+        }
+    } else if !args.from.is_empty() {
         of_deployment(name, &args.from)
     } else if args.executables {
         Ok(of_executables(name))
@@ -96,6 +121,45 @@ fn of_executables(name: &str) -> Vec<(String, String)> {
     // In quotes, since YAML reads some names as numbers.
     let text = include_str!("starter.yaml.in").replacen("name: NAME", &format!("name: {name:?}"), 1);
     with_schema(name, text)
+}
+
+/// Whether a file, or any in a folder, has a Dataset or another of Fluid's objects. A pipe is not read.
+fn has_fluid_objects(path: &Path) -> bool {
+    let path = path.display().to_string();
+    let files = os::yaml_files(&path).unwrap_or_else(|_| vec![path]);
+
+    let contents = files.iter().filter(|file| assess::is_file(file)).filter_map(|file| os::read(file).ok());
+    let mut objects = contents.flat_map(|bytes| objects_in(&String::from_utf8_lossy(&bytes)));
+    objects.any(|object| object["apiVersion"].as_str().is_some_and(|version| version.starts_with("data.fluid.io/")))
+}
+
+/// A scenario of the cache for a Dataset and its runtime, with the nodes and the under-stores that `assess` would assume.
+fn of_fluid(name: &str, paths: &[String]) -> Result<Vec<(String, String)>, LoadError> {
+    const ZONES: usize = 3;
+
+    let manifests = Manifests::read_tidily(paths, &os::read, &assess::is_file)?;
+    let choices = Choices {
+        nodes: manifests.usual_nodes(ZONES),
+        zones: ZONES,
+        clients: 1,
+        writes: false,
+        fluid: FluidVersion::V10,
+        fuse_recovery: false,
+        store_latency: Span(Duration::from_millis(10)),
+        lasting: Span::secs(60),
+    };
+    let setup = Setup::new(&manifests, &choices, from_here)?;
+
+    for note in &manifests.notes {
+        os::err(&format!("warning: {note}\n"));
+    }
+    for (path, _) in &manifests.experiments {
+        os::err(&format!("warning: {path} is left out; list it in `kubernetes.files`, and create it in a step\n"));
+    }
+
+    let path = format!("{FOLDER}/{name}.yaml");
+    let text = storm::text(&saved_as(&setup.starter(), "here.yaml", Path::new(&path)));
+    Ok(vec![(path, format!("{FLUID_HEAD}{text}"))])
 }
 
 fn of_deployment(name: &str, sources: &[PathBuf]) -> Result<Vec<(String, String)>, String> {

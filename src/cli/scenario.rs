@@ -24,10 +24,7 @@ pub fn open_on(named: &str, upstream: Option<&str>) -> Option<Scenario> {
     }
     if let Some(what) = stormglass_exec::starter::deployment_at(std::path::Path::new(named)) {
         os::err(&format!("error: this is {what}, not a scenario\n --> {named}:1:1\n"));
-        os::err(&format!("  = `{} new --from {named}` writes a scenario for its containers\n", os::program()));
-        if os::read(named).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains("data.fluid.io/")) {
-            os::err("  = to run it with Fluid, list it under `manifests` in a scenario of the cache\n");
-        }
+        os::err(&format!("  = `{} new --from {named}` writes a scenario for it\n", os::program()));
         return None;
     }
     match load::load_for(&resolve(named), &os::read, upstream).map_err(|error| meant(named, error)) {

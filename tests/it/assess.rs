@@ -9,6 +9,9 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::cli::{program, text};
+use crate::wide::sample;
+
+mod workloads;
 
 /// Three masters, and workers that keep what is written in memory.
 const CACHE: &str = include_str!("../../scenarios/manifests/regress/write-through-survives-a-power-loss.yaml");
@@ -72,7 +75,8 @@ fn longest_stall(trace: &str, kind: &str) -> u64 {
 #[cfg_attr(feature = "all-tests", test)]
 fn the_reported_outage_is_the_longest_stall_in_the_trace() {
     let folder = Folder::new(&[]);
-    let (code, rows) = folder.assess("cache.yaml --only leader-killed,under-store-outage --for 40s --max-outage 5s");
+    let failures = sample(vec!["leader-killed", "under-store-outage"], 2).join(",");
+    let (code, rows) = folder.assess(&format!("cache.yaml --only {failures} --for 40s --max-outage 5s"));
     assert_eq!(code, Some(11));
     for row in rows[0].as_array().unwrap() {
         let replay = row["replay"].as_str().unwrap().split_once(" run ").unwrap().1;
@@ -168,7 +172,7 @@ fn following_each_piece_of_advice_removes_the_loss() {
             (&cache_only.replace("CACHE_ONLY", "WRITE_THROUGH"), one_on_a_claim("namespace.meta-dir")),
         ),
     ];
-    for (kind, failure, before, advice, after) in cases {
+    for (kind, failure, before, advice, after) in sample(cases.into(), 7) {
         let folder =
             Folder::new(&[("a.yaml", &cache(kind, before.0, &before.1)), ("b.yaml", &cache(kind, after.0, &after.1))]);
         let (code, rows) = folder
@@ -253,7 +257,22 @@ fn an_error_in_a_secret_shows_none_of_its_values() {
     }
 }
 
+/// Each of these checks takes four runs of a cluster.
 #[cfg_attr(feature = "all-tests", test)]
+fn reports_explain_their_figures() {
+    let checks: Vec<fn()> = vec![
+        a_report_warns_of_what_its_figures_do_not_show,
+        a_folder_with_other_files_can_be_assessed_twice,
+        a_budget_that_spares_no_master_holds_up_the_drain,
+        a_taint_that_evicts_nothing_is_explained,
+        jvm_options_reach_the_pods_and_an_experiment_gets_its_namespace,
+    ];
+
+    for check in sample(checks, 5) {
+        check();
+    }
+}
+
 fn a_folder_with_other_files_can_be_assessed_twice() {
     let folder = Folder::new(&[("values.yaml", "replicas: 3\n")]);
     for _ in 0..2 {
@@ -262,7 +281,6 @@ fn a_folder_with_other_files_can_be_assessed_twice() {
     }
 }
 
-#[cfg_attr(feature = "all-tests", test)]
 fn a_report_warns_of_what_its_figures_do_not_show() {
     let fields = "properties: {alluxio.user.file.writetype.defualt: THROUGH}, \
                   volumes: [{name: meta, persistentVolumeClaim: {claimName: meta}}], \
@@ -290,14 +308,13 @@ fn a_warm_read_needs_no_leader() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn a_fuse_crash_ends_a_pods_reads_unless_fluid_recovers_the_mount() {
-    for (flag, unrecovered) in [("", 1), (" --fuse-recovery", 0)] {
+    for (flag, unrecovered) in sample(vec![(" --fuse-recovery", 0), ("", 1)], 2) {
         let (_, rows) = Folder::new(&[]).assess(&format!("cache.yaml --only fuse-crash --clients 1{flag}"));
         assert_eq!(rows[0][0]["reads"]["unrecovered"], unrecovered, "{}", rows[0]);
         assert_eq!(rows[0][0]["warm_reads"], Value::Null);
     }
 }
 
-#[cfg_attr(feature = "all-tests", test)]
 fn a_budget_that_spares_no_master_holds_up_the_drain() {
     let budget = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: all}, \
                   spec: {minAvailable: 3, selector: {matchLabels: {role: alluxio-master}}}}";
@@ -309,7 +326,6 @@ fn a_budget_that_spares_no_master_holds_up_the_drain() {
     assert!(stall(0) < 1_000 && stall(1) > 5_000, "{rows:?}");
 }
 
-#[cfg_attr(feature = "all-tests", test)]
 fn a_taint_that_evicts_nothing_is_explained() {
     let tolerating = |seconds: u32| {
         let toleration =
@@ -326,7 +342,6 @@ fn a_taint_that_evicts_nothing_is_explained() {
     assert!(folder.read("assessment/index.html").contains("a longer --for shows the eviction"));
 }
 
-#[cfg_attr(feature = "all-tests", test)]
 fn jvm_options_reach_the_pods_and_an_experiment_gets_its_namespace() {
     let timeout = "-Dalluxio.master.embedded.journal.election.timeout";
     let fields = format!(
@@ -355,7 +370,7 @@ fn experiments_stall_clients_for_as_long_as_they_last() {
         ("NetworkChaos", "action: delay, mode: all, delay: {latency: 400ms}, duration: 10s", 800..15_000),
         ("PodChaos", "action: container-kill, mode: all, containerNames: [alluxio-master]", 5_000..50_000),
     ];
-    for (kind, spec, expected) in kinds {
+    for (kind, spec, expected) in sample(kinds.into(), 4) {
         let folder = Folder::new(&[("chaos.yaml", &format!("{CHAOS}kind: {kind}\nspec: {{{spec}, {MASTERS}}}"))]);
         let (code, rows) = folder.assess("cache.yaml chaos.yaml --only chaos --clients 1 --for 20s");
         assert_eq!(code, Some(0), "{spec}: {}", rows[0]);

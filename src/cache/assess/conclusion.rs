@@ -98,8 +98,8 @@ pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
     let (lossy, all) = (measured().filter(|row| !row.losses.is_empty()).count(), measured().count());
     lines.extend(match (lossy, writes) {
         _ if all == 0 => None,
-        (0, true) => Some("No failure that was run loses data.".into()),
-        (_, true) => Some(format!("Data is lost in {lossy} of {all} failures.")),
+        (0, true) => Some("The model keeps all data in the failures that were run.".into()),
+        (_, true) => Some(format!("The model loses data in {lossy} of {all} failures.")),
         (0, false) => Some("Nobody writes, so the under-stores have all data, and no failure loses any.".into()),
         (_, false) => Some(format!("The journal is lost in {lossy} of {all} failures, but no file is: nobody writes.")),
     });

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use super::known_losses::{self, KnownLoss};
 use super::{Failure, Setup, conclusion};
 use crate::cache::deployment::kubernetes::{DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED};
 use crate::cache::oracle::{LossKind, Verdict};
 use crate::cache::outcome::Outcome;
 use crate::cache::outcome::outage::{Access, Outage, Spread};
 use crate::cache::scenario::profile::Profile;
-use crate::cache::scenario::properties::has_ufs_journal;
 
 /// All figures.
 #[derive(Debug, Serialize)]
@@ -27,6 +27,8 @@ pub struct Assessment {
 pub struct Configuration {
     pub files: Vec<String>,
     pub conclusion: Vec<String>,
+    /// The losses of the real release that the runs do not show. The conclusion names them too.
+    pub known_losses: Vec<KnownLoss>,
     /// Whether the model of this runtime was held against recordings of the real one.
     pub calibrated: bool,
     pub assumptions: Vec<String>,
@@ -96,17 +98,12 @@ impl Configuration {
     pub fn new(setup: &Setup, failures: Vec<Row>) -> Self {
         let (profile, mut conclusion) =
             (setup.scenario.profile(), conclusion::of(&failures, setup.scenario.spec.workload.writes()));
+        let known_losses = known_losses::of(setup, &failures);
+        conclusion.extend(known_losses::lines(profile, &known_losses));
+        conclusion.extend(setup.recovery_obstacles());
         conclusion.extend(setup.warnings.iter().cloned());
         conclusion.extend(setup.scenario.ignored_properties().map(|note| format!("These properties are {note}.")));
         conclusion.extend(setup.scenario.assumed_election_timeout());
-        // The simulated recording of `one-restored` has it.
-        if profile.is_some() && setup.master_claim.is_some() && has_ufs_journal(&setup.scenario.runtime) {
-            conclusion.push(
-                "A lone master of real Alluxio does not sync its journal, so a power loss or a snapshot can also lose its \
-                 latest changes. The model does not show that."
-                    .into(),
-            );
-        }
         let objects = setup.scenario.objects();
         let mut tags = objects.iter().filter_map(|object| object["spec"]["alluxioVersion"]["imageTag"].as_str());
         let calibrated = profile == Some(Profile::Alluxio29) && tags.all(|tag| tag.contains("2.9"));
@@ -115,7 +112,7 @@ impl Configuration {
                 "These figures are not calibrated: they are those of Alluxio 2.9, and `alluxioVersion` names another."
             }
             Some(Profile::Alluxio29) => {
-                "The failover of masters and workers is calibrated against real Alluxio 2.9.0, on a slow machine. \
+                "The time of a failover of masters or workers is calibrated against real Alluxio 2.9.0, on a slow machine. \
                  Kubernetes and the under-stores are not, and FUSE only against a simulated run of it."
             }
             Some(Profile::Alluxio27) => {
@@ -127,7 +124,7 @@ impl Configuration {
             None => "These figures are not calibrated: they are those of our own cache, and no JindoFS was measured.",
         }));
         let (files, assumptions) = (setup.files.clone(), setup.assumptions.clone());
-        Self { files, conclusion, calibrated, assumptions, failures }
+        Self { files, conclusion, known_losses, calibrated, assumptions, failures }
     }
 }
 
@@ -214,7 +211,7 @@ impl Row {
             }
         }
         if failure.name == Failure::FUSE_CRASH && row.reads.is_some_and(|reads| reads.unrecovered > 0) {
-            row.notes.push("the mount stays dead until the pod is deleted; compare --fuse-recovery".into());
+            row.notes.push(setup.why_mount_stays_dead().into());
         }
         row.hazards = counted
             .iter()

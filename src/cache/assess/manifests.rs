@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::tidy;
+use super::{tidy, workloads};
 use crate::cache::scenario::chaos::is_chaos;
 use crate::cache::scenario::diagnostic::Diagnostic;
 use crate::cache::scenario::documents::objects_in;
@@ -27,10 +27,12 @@ pub struct Manifests {
     /// The first pair is assessed.
     pub(super) pairs: Vec<(Found<Manifest<DatasetSpec>>, Found<RuntimeManifest>)>,
     objects: Vec<Value>,
+    /// All objects as the user wrote them, also those that are skipped.
+    pub(super) written: Vec<Value>,
     /// By path, the files that scenarios cannot refer to: their objects, tidied and without credentials.
     pub(super) copies: BTreeMap<String, Vec<Value>>,
     /// What was left out or made up, for the report.
-    pub(super) notes: Vec<String>,
+    pub notes: Vec<String>,
 }
 
 /// What tidying has done so far.
@@ -47,6 +49,12 @@ impl Tidied {
     fn take(&mut self, document: Document, datasets: &[&str]) -> Result<Option<(Document, Value)>, Diagnostic> {
         let written: Value = document.parse_manifest()?;
         let name = format!("{} {}", written["kind"], written["metadata"]["name"]).replace('"', "");
+        if let Some(label) = workloads::sidecar_label(&written, datasets) {
+            let (line, column) = document.locate("kind");
+            let message = format!("{name} has the label `{label}`, and Fluid's FUSE sidecar is not simulated");
+            let help = "remove the label to assess the same workload with a FUSE pod on its node".into();
+            return Err(document.mistake(line, column, message, help));
+        }
         if let Some(why) = tidy::why_skipped(&written, datasets) {
             self.changes += 1;
             self.skipped.entry(why).or_default().push(name);
@@ -145,7 +153,7 @@ impl Manifests {
         for (_, runtime) in &pairs {
             none(tell(&runtime.document, check::pods(&runtime.object)))?;
         }
-        Ok(Self { files, experiments, pairs, objects, copies, notes: tidied.notes() })
+        Ok(Self { files, experiments, pairs, objects, written: all, copies, notes: tidied.notes() })
     }
 
     /// A sentence for each property that looks misspelt.

@@ -5,11 +5,13 @@
 mod conclusion;
 mod failure;
 mod figures;
+mod known_losses;
 mod manifests;
 mod nodes;
 mod setup;
 mod tidy;
 mod why_lost;
+mod workloads;
 
 pub(crate) use self::conclusion::comparison;
 pub use failure::Failure;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use super::workloads::{self, ClaimMount, ClaimMounts, WEBHOOK_LABEL};
 use super::{Failure, Manifests};
 use crate::base::Seed;
 use crate::cache::deployment::kubernetes::RELEASE_BEGINS;
@@ -13,7 +14,8 @@ use crate::cache::scenario::kubernetes::FluidVersion;
 use crate::cache::scenario::load::{self, tell};
 use crate::cache::scenario::mounts::{is_writable, on_file_server};
 use crate::cache::scenario::profile::Profile;
-use crate::cache::scenario::{LoadError, ManifestSource, Scenario, Span, Spec, text};
+use crate::cache::scenario::symlink::link_setting;
+use crate::cache::scenario::{LoadError, Scenario, Span, Spec, text};
 use crate::erased;
 use crate::kube::fluid::api::Mount;
 use crate::stack::ufs::access::Access;
@@ -23,8 +25,10 @@ use crate::stack::ufs::bucket::{BucketUrl, Scheme};
 const FILES: u32 = 64;
 /// Seconds of load before the failure, by seed. They cover Fluid's round of 90 s, on which a remount may wait.
 const LEAD_TIMES: [u64; 5] = [10, 28, 46, 64, 82];
-/// The pod that uses a FUSE mount.
-const POD: &str = "assess-client";
+/// The file with the pods that use a FUSE mount.
+const PODS_FILE: &str = "assess-clients.yaml";
+/// Files in each under-store of a starter scenario, which a person reads.
+const STARTER_FILES: usize = 3;
 
 /// What the manifests do not say.
 #[derive(Debug, Clone)]
@@ -56,6 +60,13 @@ pub struct Setup {
     pub(super) master_claim: Option<String>,
     /// Sentences about properties that do nothing.
     pub(super) warnings: Vec<String>,
+    /// Whether the dataset's access modes let an application write, or `--writes` says that one does.
+    pub(super) may_write: bool,
+    /// How the user's workloads mount the dataset.
+    mounts: ClaimMounts,
+    /// The setting by which the volume is published as a link, which FuseRecovery does not repair.
+    link_setting: Option<&'static str>,
+    fuse_recovery: bool,
     lasting: Span,
 }
 
@@ -83,11 +94,14 @@ impl Setup {
         });
         let sources: Vec<Value> =
             first.into_iter().map(inline).chain(own).chain(last.into_iter().map(inline)).collect();
+        let mounts = workloads::mounts_of(&dataset.metadata, &manifests.written);
+        let link_setting = link_setting(&dataset.metadata, &manifests.written);
+        let fuse_recovery = choices.fuse_recovery && link_setting.is_none();
         let (workload, clients) = workload(&dataset.spec.mounts, &dataset.spec.access_modes, choices);
         let base = spec(json!({
             "name": Failure::NONE, "about": Failure::none().about,
             "nodes": nodes.iter().map(|node| &node.name).collect::<Vec<_>>(),
-            "kubernetes": {"fluid": choices.fluid, "fuse_recovery": choices.fuse_recovery, "nodes": settings},
+            "kubernetes": {"fluid": choices.fluid, "fuse_recovery": fuse_recovery, "nodes": settings},
             "manifests": sources,
             "links": [{"to": "under_stores", "latency": {"const": choices.store_latency}}],
             "workload": workload, "limits": {"time": Span(choices.lasting.0 + Span::secs(3 * 3600).0)},
@@ -151,10 +165,12 @@ impl Setup {
                 choices.store_latency
             )),
             Some(clients),
+            Some(mounts_in_words(&mounts)),
             Some(format!("a node, zone or under-store that fails is repaired after {} (--for)", choices.lasting)),
             (!made_up.is_empty())
                 .then(|| format!("these are named but not given, and are made up: {}", made_up.join(", "))),
         ];
+        let may_write = allows_writes(&dataset.spec.access_modes, choices);
         Ok(Self {
             files: manifests.files.iter().map(|(path, _)| path.clone()).collect(),
             assumptions: assumptions
@@ -166,6 +182,10 @@ impl Setup {
             base,
             master_claim: manifests.master_claim(),
             warnings: manifests.typos().into_iter().chain(manifests.idle_jvm_properties()).collect(),
+            may_write,
+            mounts,
+            link_setting,
+            fuse_recovery: choices.fuse_recovery,
             lasting: choices.lasting,
         })
     }
@@ -199,14 +219,25 @@ impl Setup {
                 all["kubernetes"]["files"] = json!([file]);
             }
             if failure.name == Failure::FUSE_CRASH {
-                let kubectl = |verb: &str, more: &str| json!({"run": format!("kubectl {verb} pod/{POD} -n {} {more}", self.scenario.dataset.metadata.namespace)});
+                let kubectl = |words: String| json!({"run": format!("kubectl {words}")});
                 // The window after a close lasts milliseconds, and a busy application is in it much of the time.
                 if self.pod_writes() && self.base.profile.is_some() {
                     steps[1] = json!({"moment": {"says": RELEASE_BEGINS, "within": "30s", "then": steps[1]}});
                 }
-                steps.insert(0, kubectl("wait", "--for=condition=Ready --timeout=300s"));
-                steps.push(kubectl("delete", "--wait=false"));
-                all["manifests"] = json!([&self.base.manifests[..], &[self.pod()]].concat());
+
+                // A step creates the pods, because Fluid's webhook refuses a pod until the dataset is bound.
+                let namespace = &self.scenario.dataset.metadata.namespace;
+                let mut start = vec![kubectl(format!("create -f {PODS_FILE}"))];
+                let mut documents = Vec::new();
+                for (name, pod) in self.pods() {
+                    start.push(kubectl(format!("wait pod/{name} -n {namespace} --for=condition=Ready --timeout=300s")));
+                    steps.push(kubectl(format!("delete pod/{name} -n {namespace} --wait=false")));
+                    documents.push(serde_saphyr::to_string(&pod).unwrap_or_default());
+                }
+
+                steps = [start, steps].concat();
+                all["kubernetes"]["files"] = json!([PODS_FILE]);
+                all["inline_files"] = json!({PODS_FILE: documents.join("---\n")});
             }
             (all["name"], all["about"], all["steps"]) =
                 (json!(format!("{}-after-{}s", failure.name, lead.0.as_secs())), json!(failure.about), json!(steps));
@@ -214,35 +245,115 @@ impl Setup {
         spec(all).unwrap_or_else(|_| self.base.clone())
     }
 
-    /// Whether the pod writes through its FUSE mount. Fluid 1.0 mounts a dataset without `accessModes` read-only.
+    /// A short scenario for a person to edit, in which the leader is killed.
+    pub fn starter(&self) -> Spec {
+        let mut all = json!(self.base);
+        all["about"] = json!("The leading master is killed under load, and the cache must serve again.");
+        all["steps"] = json!([{"wait": "10s"}, {"kill": "leader"}, {"wait": self.lasting}]);
+
+        let mut starter = spec(all).unwrap_or_else(|_| self.base.clone());
+        for store in &mut starter.under_stores {
+            store.files.truncate(STARTER_FILES);
+        }
+        starter
+    }
+
+    /// The mounts through which `fuse-crash` is measured.
+    fn measured_mounts(&self) -> Vec<ClaimMount> {
+        if self.mounts.is_empty() { vec![ClaimMount::recommended()] } else { self.mounts.keys().cloned().collect() }
+    }
+
+    /// Whether a pod writes through its FUSE mount.
     pub(super) fn pod_writes(&self) -> bool {
+        self.measured_mounts().iter().any(|mount| self.writes_through(mount))
+    }
+
+    /// Fluid 1.0 mounts a dataset without `accessModes` read-only.
+    fn writes_through(&self, mount: &ClaimMount) -> bool {
         let names_modes = !self.scenario.dataset.spec.access_modes.is_empty();
         let is_writable_by_default = self.base.kubernetes.as_ref().is_some_and(|own| own.fluid != FluidVersion::V10);
 
-        self.scenario.spec.workload.writes() && (names_modes || is_writable_by_default)
+        self.scenario.spec.workload.writes() && !mount.read_only && (names_modes || is_writable_by_default)
     }
 
-    /// A pod on the first node that reads, and writes if the clients do, through its FUSE mount.
-    fn pod(&self) -> ManifestSource {
+    /// For each measured mount, the name and the manifest of a pod on the first node. It reads, and writes if the clients do.
+    fn pods(&self) -> Vec<(String, Value)> {
         let Scenario { dataset, spec, .. } = &self.scenario;
-        let mount = dataset.spec.mounts.first().map(Mount::path).unwrap_or_default();
+        let store = dataset.spec.mounts.first().map(Mount::path).unwrap_or_default();
         let quoted = |path: String| format!("'/data{}'", path.replace('\'', r"'\''"));
-        let read = quoted(format!("{}/data/part-0.bin", mount.trim_end_matches('/')));
-        let write =
-            self.pod_writes().then(|| format!("echo x > {}; ", quoted(format!("{}/pod.txt", spec.workload.root))));
-        let script = format!("while true; do cat {read} > /dev/null; {}sleep 1; done", write.unwrap_or_default());
-        let pod = json!({
-            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": POD, "namespace": dataset.metadata.namespace},
-            "spec": {
-                "nodeSelector": {"kubernetes.io/hostname": spec.nodes[0]},
-                "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": dataset.metadata.name}}],
-                "containers": [{
-                    "name": "app", "image": "busybox", "command": ["sh", "-c", script],
-                    "volumeMounts": [{"name": "data", "mountPath": "/data", "mountPropagation": "HostToContainer"}],
-                }],
-            },
-        });
-        ManifestSource::Inline(serde_saphyr::to_string(&pod).unwrap_or_default())
+        let read = quoted(format!("{}/data/part-0.bin", store.trim_end_matches('/')));
+
+        let mut pods = Vec::new();
+        for (number, mount) in self.measured_mounts().iter().enumerate() {
+            let name = format!("assess-client-{number}");
+            let written = quoted(format!("{}/{name}.txt", spec.workload.root));
+            let write = if self.writes_through(mount) { format!("echo x > {written}; ") } else { String::new() };
+            let script = format!("while true; do cat {read} > /dev/null; {write}sleep 1; done");
+
+            let pod = mount.pod(&name, &dataset.metadata, &spec.nodes[0], &script);
+            pods.push((name, pod));
+        }
+        pods
+    }
+
+    /// What keeps FuseRecovery from the user's containers, in sentences. The report has them whether or not FuseRecovery is on.
+    pub(super) fn recovery_obstacles(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if let Some(setting) = self.link_setting {
+            lines.push(format!(
+                "FuseRecovery does not repair this volume, because {setting} publishes it as a symlink. The runs have \
+                 FuseRecovery off."
+            ));
+        }
+
+        let unreached = self.mounts.iter().filter(|(mount, _)| !mount.sees_recovery());
+        let unreached = Vec::from_iter(unreached.flat_map(|(_, containers)| containers.iter().map(String::as_str)));
+        if !unreached.is_empty() {
+            lines.push(format!(
+                "FuseRecovery does not reach {} until that container restarts. Give its mount `mountPropagation: \
+                 HostToContainer`; the pod label `{WEBHOOK_LABEL}: \"true\"` adds that to a container that sets none.",
+                unreached.join(", ")
+            ));
+        }
+
+        if self.mounts.is_empty() && self.fuse_recovery && self.link_setting.is_none() {
+            lines.push(
+                "FuseRecovery reaches only a container with `mountPropagation`, and no workload among the manifests mounts \
+                 the dataset. Add yours to check it."
+                    .into(),
+            );
+        }
+        lines
+    }
+
+    /// Why the mount of a pod stays dead after the crash of its FUSE daemon.
+    pub(super) const fn why_mount_stays_dead(&self) -> &'static str {
+        if self.fuse_recovery {
+            "the mount stays dead despite --fuse-recovery"
+        } else {
+            "the mount stays dead until the pod is deleted; compare --fuse-recovery"
+        }
+    }
+}
+
+/// The assumption about the pods of `fuse-crash`, in words.
+fn mounts_in_words(mounts: &ClaimMounts) -> String {
+    if mounts.is_empty() {
+        return "no workload mounts the dataset, so the pod of fuse-crash has `mountPropagation: HostToContainer`"
+            .into();
+    }
+
+    let containers = Vec::from_iter(mounts.values().flatten().map(String::as_str));
+    format!("the pods of fuse-crash have the mounts and Fluid's label, but no probes, of {}", containers.join(", "))
+}
+
+/// Whether a dataset with these `accessModes` may be written.
+fn allows_writes(modes: &[String], choices: &Choices) -> bool {
+    let allows = |mode: &str| mode != "ReadOnlyMany";
+    if modes.is_empty() {
+        choices.writes || allows(choices.fluid.profile().access_mode)
+    } else {
+        modes.iter().any(|mode| allows(mode))
     }
 }
 
@@ -258,12 +369,7 @@ pub(super) fn spec(value: Value) -> Result<Spec, Diagnostic> {
 
 /// The workload, and what it does in words.
 fn workload(mounts: &[Mount], modes: &[String], choices: &Choices) -> (Value, String) {
-    let allows = |mode: &str| mode != "ReadOnlyMany";
-    let allowed = if modes.is_empty() {
-        choices.writes || allows(choices.fluid.profile().access_mode)
-    } else {
-        modes.iter().any(|mode| allows(mode))
-    };
+    let allowed = allows_writes(modes, choices);
     let mount = mounts
         .iter()
         .find(|mount| is_writable(mount) || !mount.read_only && on_file_server(&mount.mount_point).is_some());

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::manifests::items;
+use super::workloads::WEBHOOK_LABEL;
 use crate::cache::deployment::kubernetes::knows_image;
 use crate::cache::scenario::chaos::is_chaos;
 use crate::cache::scenario::control::kinds;
@@ -82,6 +83,9 @@ pub fn why_skipped(object: &Value, datasets: &[&str]) -> Option<&'static str> {
         () if kinds().by_kind(version, kind).is_none() => Some("they are not simulated"),
         () if is_hook && ["Pod", "Job"].contains(&kind) => Some("they are Helm's hooks or tests"),
         () if is_refused() => Some(REFUSED),
+        () if kind == "Pod" && object["metadata"]["labels"][WEBHOOK_LABEL] == "true" => {
+            Some("Fluid's webhook refuses them until the dataset is bound")
+        }
         () => images(&object["spec"])
             .into_iter()
             .any(|image| !knows_image(image))

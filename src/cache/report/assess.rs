@@ -246,6 +246,7 @@ mod tests {
         let assessment = Assessment::new(vec![Configuration {
             files: Vec::new(),
             conclusion: Vec::new(),
+            known_losses: Vec::new(),
             calibrated: false,
             assumptions: Vec::new(),
             failures: vec![row],

@@ -37,6 +37,7 @@ enum Part {
 impl<S: System> Runner<'_, S> {
     pub(super) fn expect(&mut self, expect: &Expect) -> Result<(), End> {
         let since = Since { at: self.now(), term: self.watch.term_before() };
+        let old_leader = self.leader_of(since.term);
         let mut bound = expect.within.map_or(Duration::ZERO, |span| span.0);
         let probe = expect.service.and_then(|_| S::probe(self));
         if expect.service == Some(ServiceExpect::Unavailable) {
@@ -51,6 +52,9 @@ impl<S: System> Runner<'_, S> {
         if let Some(probe) = probe {
             self.system.end_probe(probe);
         }
+        if met && expect.leader == Some(LeaderExpect::Changed) {
+            self.note_reelection(expect, old_leader);
+        }
         let (wanted, instead): (Vec<String>, Vec<String>) = told.into_iter().unzip();
         self.due.push(Due {
             step: Some(self.step_name(&format!("expect {expect}"))),
@@ -61,6 +65,25 @@ impl<S: System> Runner<'_, S> {
             needs_core: !unmet.is_empty() && unmet.iter().all(|part| part.needs_core()),
         });
         Ok(())
+    }
+
+    /// The master that led in `term`, which is the last leader's term or that of the last leader that a fault hit.
+    fn leader_of(&self, term: u64) -> Option<String> {
+        match self.watch.last_term() {
+            Some((member, last)) if last == term => Some(self.cluster.members[member].plan.name.clone()),
+            _ => self.watch.failovers.last().map(|failover| failover.old_leader.clone()),
+        }
+    }
+
+    /// A master that is back in time may win the election, so that is no violation. But the run has then tested no takeover.
+    fn note_reelection(&mut self, expect: &Expect, old_leader: Option<String>) {
+        let Some((member, term)) = self.watch.last_term() else { return };
+        let leader = &self.cluster.members[member].plan.name;
+        if old_leader.as_ref() == Some(leader) {
+            let step = self.step_name(&format!("expect {expect}"));
+            let note = format!("{step}: no other master took over; {leader} was elected again, in term {term}");
+            self.outcome.notes.push(note);
+        }
     }
 
     /// How messages call the step that is done now.
@@ -228,7 +251,7 @@ mod tests {
         for (steps, words) in [
             (
                 "[{kill: worker/0}, {expect: {leader: changed, within: 5s}}]",
-                &["step 2, `expect another leader within 5s`", " leads in term 1"][..],
+                &["step 2, `expect a newly elected leader within 5s`", " leads in term 1"][..],
             ),
             ("[{expect: {service: unavailable, within: 1s}}]", &["step 1", "no change acknowledged, but one was, at"]),
             ("[{expect: {live_workers: 2}}]", &["wanted 2 live workers, but the leader counts 3"]),

@@ -61,7 +61,7 @@ impl Scenario {
         self.texts().flat_map(objects_in).collect()
     }
 
-    fn texts(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn texts(&self) -> impl Iterator<Item = &str> {
         let files = self.spec.kubernetes.iter().flat_map(|kubernetes| &kubernetes.files);
         let files = files.filter_map(|name| self.files.get(name)).map(String::as_str);
         self.spec.manifests.iter().map(|source| self.text_of(source)).chain(files)

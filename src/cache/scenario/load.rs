@@ -141,6 +141,7 @@ pub(crate) fn parse_for(
     if whole.pointer("/storm/without").is_some() {
         scenario.drop_faults_without_target();
     }
+    scenario.drop_recovery_of_link();
     scenario.notes.extend(scenario.foreign_profile().into_iter().chain(scenario.ignored_properties()));
     scenario.notes.extend(on_hosts::note(&scenario).filter(|_| upstream.is_none()));
     if scenario.spec.access == Some(Access::Mount) && scenario.spec.kubernetes.is_none() {

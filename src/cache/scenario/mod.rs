@@ -50,6 +50,7 @@ pub(crate) mod mounts;
 pub(crate) mod objects;
 pub(crate) mod profile;
 pub(crate) mod properties;
+pub(crate) mod symlink;
 
 mod on_hosts;
 

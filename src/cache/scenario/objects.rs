@@ -21,6 +21,10 @@ use crate::kube::fluid::api::{
 use crate::kube::kind::fields::{self, Judged};
 use crate::kube::store;
 
+/// The kinds of Fluid's other caches.
+const OTHER_RUNTIMES: [&str; 6] =
+    ["CacheRuntime", "CacheRuntimeClass", "EFCRuntime", "JuiceFSRuntime", "ThinRuntime", "VineyardRuntime"];
+
 type FoundDataset = Found<Manifest<DatasetSpec>>;
 type FoundRuntime = Found<RuntimeManifest>;
 
@@ -70,6 +74,10 @@ impl Objects {
             }
             let message = format!("`{}` is not an API that is simulated", head.api_version);
             return Err(at("apiVersion", message, format!("write {API_VERSION}")).into());
+        }
+        if OTHER_RUNTIMES.contains(&head.kind.as_str()) && !self.by_hand {
+            let help = "only AlluxioRuntime, GooseFSRuntime and JindoRuntime are; leave it out, with its Dataset";
+            return Err(at("kind", format!("Fluid's `{}` is not simulated", head.kind), help.into()).into());
         }
         let runtime = match head.kind.as_str() {
             "Dataset" => {

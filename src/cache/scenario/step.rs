@@ -240,7 +240,7 @@ impl std::fmt::Display for Expect {
         let leader = self.leader.map(|leader| match leader {
             LeaderExpect::Present => "a leader".to_string(),
             LeaderExpect::Absent => "no leader".into(),
-            LeaderExpect::Changed => "another leader".into(),
+            LeaderExpect::Changed => "a newly elected leader".into(),
             LeaderExpect::Unchanged => "the same leader".into(),
         });
         let service = self.service.map(|service| match service {

@@ -173,7 +173,7 @@ mod tests {
             "run goosefs fs masterInfo",
             "run timeout 4s1ms kubectl wait pod/a --for=delete | head || true",
             "kill leader",
-            "expect another leader within 1m",
+            "expect a newly elected leader within 1m",
             "wait 15s20ms",
         ];
         assert_eq!(shown, steps);

@@ -3,8 +3,8 @@
 //! A field that acts is one of its type in `kube::fluid::api`, which knows no other; the rest is named here only, and does
 //! not get into the store.
 
-use super::Rule::{Acts, Idle, In, JvmOptions, Only};
-use super::kubernetes::{METADATA, OBJECT};
+use super::Rule::{Acts, ActsWith, Idle, In, JvmOptions, Only};
+use super::kubernetes::OBJECT;
 use super::{Fields, Rule};
 
 pub(super) const KINDS: &[(&str, &Fields)] = &[
@@ -15,6 +15,11 @@ pub(super) const KINDS: &[(&str, &Fields)] = &[
     ("DataLoad", &[OBJECT, METADATA, ("spec", In(DATA_LOAD))]),
     ("DataBackup", &[OBJECT, METADATA, ("spec", In(DATA_BACKUP))]),
 ];
+
+const METADATA: (&str, Rule) = ("metadata", In(&[("annotations", In(ANNOTATIONS)), ("*", Acts)]));
+
+/// Fluid takes some settings from annotations.
+const ANNOTATIONS: &Fields = &[("data.fluid.io/metadataList", ActsWith("symlink")), ("*fluid.io/*", Idle), ("*", Acts)];
 
 /// What acts of a Dataset where no Kubernetes is simulated.
 pub const DATASET_ALONE: &str = "mounts mountPoint name path readOnly options";
@@ -32,7 +37,8 @@ const DATASET: &Fields = &[
 ];
 
 const STORES: &str = "http://* https://* oss://* cosn://* s3://* pvc://* local://* file://*";
-const NO_STORE: &str = "only web locations, buckets, pvc://, local:// and file:// are simulated";
+const NO_STORE: &str =
+    "only web locations, buckets, pvc://, local:// and file:// are simulated, so JuiceFS and HDFS are not";
 
 const ALLUXIO: &Fields = &[
     ("replicas volumes", Acts),

@@ -27,7 +27,7 @@ pub(super) const KINDS: &[(&str, &Fields)] = &[
 
 /// A status in a manifest is dropped, as upstream.
 pub(super) const OBJECT: (&str, Rule) = ("apiVersion kind status", Acts);
-pub(super) const METADATA: (&str, Rule) = ("metadata", Acts);
+const METADATA: (&str, Rule) = ("metadata", Acts);
 
 const POD_METADATA: &Fields = &[
     (
@@ -35,8 +35,12 @@ const POD_METADATA: &Fields = &[
         In(&[
             (
                 "serverless.fluid.io/inject fuse.sidecar.fluid.io/inject",
-                Only("false disabled", "Fluid puts no fuse beside the containers here; mount the dataset's claim"),
+                Only(
+                    "false disabled",
+                    "Fluid's FUSE sidecar is not simulated; remove this, and mount the dataset's claim",
+                ),
             ),
+            ("file-prefetcher.fluid.io/inject", Idle),
             ("*", Acts),
         ]),
     ),

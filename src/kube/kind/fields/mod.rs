@@ -29,6 +29,8 @@ enum Rule {
     Idle,
     /// It is refused unless it says one of these words; why.
     Only(&'static str, &'static str),
+    /// It acts if it has this text in it, and has no effect otherwise.
+    ActsWith(&'static str),
     /// It acts beside a field that says this word, and is refused without; why.
     Beside(&'static str, &'static str, &'static str),
     /// Options of a JVM. One that sets a property of the cache counts as that property; the others have no effect.
@@ -168,11 +170,12 @@ fn walk(kind: &str, value: &Value, fields: &'static Fields, at: &mut Vec<String>
                         walk(kind, value, inner, at, judged);
                         None
                     }
-                    Some(Rule::Idle) => {
+                    Some(Rule::Only(words, why)) => (!says(words, &text(value))).then_some(*why),
+                    Some(Rule::ActsWith(word)) if text(value).contains(word) => None,
+                    Some(Rule::Idle | Rule::ActsWith(_)) => {
                         judged.idle.push(Place(at.clone()));
                         None
                     }
-                    Some(Rule::Only(words, why)) => (!says(words, &text(value))).then_some(*why),
                     Some(Rule::Beside(other, word, why)) => {
                         own.get(*other).is_none_or(|other| text(other) != *word).then_some(*why)
                     }

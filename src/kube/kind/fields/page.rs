@@ -50,6 +50,7 @@ fn lines(at: &str, fields: &Fields, known: &mut Vec<(Vec<Line>, String)>) -> Vec
                 Rule::Idle => "no effect".to_owned(),
                 Rule::Only("", why) => format!("refused: {why}"),
                 Rule::Only(words, why) => format!("refused unless {}: {why}", words.replace(' ', " or ")),
+                Rule::ActsWith(word) => format!("acts with `{word}` in it, and has no effect otherwise"),
                 Rule::Beside(other, word, why) => format!("refused unless beside `{other}: {word}`: {why}"),
                 Rule::JvmOptions => "`-Dname=value` as in `properties`; other options have no effect".to_owned(),
                 Rule::In(inner) => {
