@@ -4,6 +4,7 @@ use std::io::Write;
 
 use super::lanes::Lanes;
 use crate::base::SimTime;
+use crate::cache::oracle::Verdict;
 use crate::cache::oracle::history::Asker;
 use crate::cache::outcome::progress::{FaultNews, HostState, Progress};
 use crate::cache::outcome::{Outcome, Phase, Screen, Stuck};
@@ -87,7 +88,8 @@ impl Progress for Film {
 pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
     let violations = outcome.violations.iter().enumerate().map(|(index, found)| {
         let at = outcome.violation_times.get(index).copied().or_else(|| found.shown_at());
-        Violation::new(at, found.name(), &found.to_string())
+        let shown = Violation::new(at, found.name(), &found.to_string());
+        if found.verdict() == Verdict::Liveness { shown.missed_deadline() } else { shown }
     });
     let losses = outcome.coverage.losses.iter().take(LOSSES);
     let losses = losses.map(|loss| Violation::new(Some(loss.at), "DataLoss", &format!("DataLoss: {loss}")));
@@ -117,6 +119,30 @@ mod tests {
     fn data(page: &str) -> serde_json::Value {
         let (_, data) = page.split_once("id=\"run\">").expect("data");
         serde_json::from_str(data.split_once("</script>").expect("an end").0).expect("JSON")
+    }
+
+    #[test]
+    fn a_missed_deadline_opens_where_the_clients_stalled() {
+        use crate::cache::oracle::Violation;
+
+        let opens_at = |has_waited: bool| {
+            let film = Film::default();
+            let mut trace = film.trace();
+            writeln!(trace, "1.000000000 fuse op client 0 operation 1 begins: stat /a").unwrap();
+            writeln!(trace, "2.000000000 fuse op client 0 operation 1 ends: done").unwrap();
+            if has_waited {
+                writeln!(trace, "3.000000000 fuse op client 0 operation 2 begins: stat /a").unwrap();
+            }
+
+            let deadline = SimTime::from_secs(200);
+            let late = Violation::NoLeader { since: deadline, bound: Default::default(), waited: Default::default() };
+            let outcome =
+                Outcome { violations: vec![late], violation_times: vec![deadline], ended: deadline, ..sample() };
+            data(&page(film, &outcome, "stormglass"))["moment"].as_u64()
+        };
+
+        assert_eq!(opens_at(true), Some(2_000_000));
+        assert_eq!(opens_at(false), Some(200_000_000), "idle clients have not stalled");
     }
 
     #[test]

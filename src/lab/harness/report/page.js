@@ -151,15 +151,24 @@ const drawMessages = () => {
 };
 
 const drawFaults = () => {
-  for (const fault of run.faults) {
-    const to = fault.until ?? fault.at;
-    if (to < view.from || fault.at > view.to) continue;
-    for (const host of fault.hosts) {
-      const width = box(fault.at, to, y(host) + 1, LANE - 2, colours.bad, 0.13);
+  const visible = run.faults.filter((fault) => (fault.until ?? fault.at) >= view.from && fault.at <= view.to);
+
+  for (const host of run.hosts.keys()) {
+    const own = visible.filter((fault) => fault.hosts.includes(host));
+    shade(pen, own, x, y(host) + 1, LANE - 2);
+
+    for (const [index, fault] of own.entries()) {
       box(fault.at, fault.at, y(host) + 1, LANE - 2, colours.bad);
-      words.push(["600 10px system-ui", fault.text, Math.max(x(fault.at), NAMES) + 4, y(host) + LANE - 3, colours.bad, Math.max(width - 4, 160)]);
+
+      // A label ends where the next one begins.
+      const left = Math.max(x(fault.at), NAMES) + 4;
+      const next = index + 1 < own.length ? x(own[index + 1].at) : canvas.clientWidth;
+      words.push(["600 10px system-ui", fault.text, left, y(host) + LANE - 3, colours.bad, next - left]);
     }
-    if (!fault.hosts.length) box(fault.at, Math.max(to, fault.at), 18, 4, colours.bad, 0.8);
+  }
+
+  for (const fault of visible) {
+    if (!fault.hosts.length) box(fault.at, fault.until ?? fault.at, 18, 4, colours.bad, 0.8);
   }
 };
 
@@ -182,16 +191,55 @@ const drawHead = () => {
   }
 };
 
-const pin = (t, colour, word) => {
+const pin = (t, colour, width) => {
   if (t < view.from || t > view.to) return;
   pen.fillStyle = colour;
-  pen.fillRect(x(t) - 0.5, 22, word ? 2 : 1, canvas.clientHeight);
-  if (!word) return;
+  pen.fillRect(x(t) - 0.5, 22, width, canvas.clientHeight);
+};
+
+/** The stall and the violations that are in view, in the order of time. */
+const marks = () => {
+  const all = run.violations.map(({ at: t, name }) => ({ t, text: name, colour: colours.bad }));
+  if (run.stall) all.push({ t: run.stall[0], text: run.stall[1], colour: colours.warn });
+
+  return all.filter(({ t }) => t !== null && t >= view.from && t <= view.to).sort((a, b) => a.t - b.t);
+};
+
+/** The labels of the marks, side by side, each as near to its time as the others allow. */
+const markLabels = () => {
+  const GAP = 2;
   pen.font = "600 11px system-ui";
-  const width = pen.measureText(word).width + 8, left = Math.min(x(t), canvas.clientWidth - width);
-  pen.fillRect(left, 20, width, 16);
-  pen.fillStyle = colours.back;
-  pen.fillText(word, left + 4, 32);
+
+  const labels = [];
+  let taken = NAMES;
+  for (const mark of marks()) {
+    // One label serves the violations of one name that are close together.
+    if (x(mark.t) < taken && labels.at(-1)?.text === mark.text) continue;
+
+    const left = Math.max(x(mark.t), taken);
+    const width = pen.measureText(mark.text).width + 8;
+    labels.push({ ...mark, left, width });
+    taken = left + width + GAP;
+  }
+
+  // Labels that pass the right edge push the others back. Those that find no room are still in the list of violations.
+  let edge = canvas.clientWidth;
+  for (const label of [...labels].reverse()) {
+    label.left = Math.min(label.left, edge - label.width);
+    edge = label.left - GAP;
+  }
+  return labels.filter((label) => label.left >= NAMES);
+};
+
+const drawMarks = () => {
+  for (const { t, colour } of marks()) pin(t, colour, 2);
+
+  for (const { text, colour, left, width } of markLabels()) {
+    pen.fillStyle = colour;
+    pen.fillRect(left, 20, width, 16);
+    pen.fillStyle = colours.back;
+    pen.fillText(text, left + 4, 32);
+  }
 };
 
 const draw = () => {
@@ -224,9 +272,8 @@ const draw = () => {
   drawLogs();
   drawHead();
   drawPlot();
-  pin(view.cursor, colours.text);
-  if (run.stall) pin(run.stall[0], colours.warn, run.stall[1]);
-  run.violations.forEach(({ at: t, name }) => t !== null && pin(t, colours.bad, name));
+  pin(view.cursor, colours.text, 1);
+  drawMarks();
   const left = run.left_out ? `; ${run.left_out} network and disk events far from the failure are omitted` : "";
   const told = drawn ? `${count} messages` : at("show-net").checked ? `${count} messages: zoom in to see them` : "messages are hidden";
   const broken = run.violations.filter(({ at: t }) => t !== null && t >= view.from && t <= view.to).map(({ name }) => name);

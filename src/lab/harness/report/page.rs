@@ -53,12 +53,20 @@ pub struct Violation {
     at: Option<u64>,
     name: String,
     text: String,
+    #[serde(skip)]
+    is_missed_deadline: bool,
 }
 
 impl Violation {
     /// With its time, its name for the timeline, and its message.
     pub fn new(at: Option<SimTime>, name: &str, text: &str) -> Self {
-        Self { at: at.map(micros), name: name.into(), text: visible(text).into_owned() }
+        Self { at: at.map(micros), name: name.into(), text: visible(text).into_owned(), is_missed_deadline: false }
+    }
+
+    /// Marks a violation of liveness. If clients had stalled long before it, the report opens at that stall.
+    #[must_use]
+    pub fn missed_deadline(self) -> Self {
+        Self { is_missed_deadline: true, ..self }
     }
 }
 
@@ -89,9 +97,7 @@ pub fn page(timeline: Timeline, summary: &Summary) -> String {
     data.logs.sort_by_key(|log| log.0);
 
     let violated = summary.violations.iter().find_map(|violation| violation.at);
-    let stall = violated
-        .filter(|_| has_missed_deadline(summary))
-        .and_then(|deadline| progress::stall(&data, deadline).filter(|(at, _)| at + OPENS.0 < deadline));
+    let stall = violated.and_then(|violated| stall_before(&data, summary, violated));
     let moment = stall.map(|(at, _)| at).or(violated).or(data.faults.first().map(|fault| fault.at));
 
     keep_nearest(&mut data, moment.unwrap_or(0));
@@ -109,7 +115,18 @@ pub fn page(timeline: Timeline, summary: &Summary) -> String {
     part(&page, "/*RUN*/", &json)
 }
 
-/// The violations of the cache have their own names, and have the time of their stall already.
+/// Where progress stopped, if a deadline was missed and that was long before the first violation.
+fn stall_before(data: &Data, summary: &Summary, violated: u64) -> Option<(u64, &'static str)> {
+    let (at, label) = progress::stall(data, violated).filter(|(at, _)| at + OPENS.0 < violated)?;
+
+    // The cache's violations say since when a component is stuck. An earlier time is better only if clients waited from then on.
+    let is_marked = summary.violations.iter().any(|violation| violation.is_missed_deadline);
+    let have_clients_stalled = is_marked && progress::has_waited(data, at, violated);
+
+    (have_clients_stalled || has_missed_deadline(summary)).then_some((at, label))
+}
+
+/// Whether executables or a Rust test have missed a deadline.
 fn has_missed_deadline(summary: &Summary) -> bool {
     let mut failures = summary.violations.iter().filter(|violation| violation.name == FAILURE);
     // A Rust test has one verdict for all failures, so its message tells.

@@ -5,6 +5,21 @@ const PLOT_ROW = 52;
 /** The time at a pixel of the plot. */
 const plotTime = (px) => clamp((px - NAMES) / (at("plot").clientWidth - NAMES), 0, 1) * end;
 
+/** Shades the time of some faults. One path is filled once, so faults that overlap are no darker than one. */
+const shade = (ink, faults, pixelOf, top, height) => {
+  ink.beginPath();
+  for (const fault of faults) {
+    const left = Math.max(pixelOf(fault.at), NAMES);
+    const right = pixelOf(fault.until ?? fault.at);
+    ink.rect(left, top, Math.max(right - left, 1), height);
+  }
+
+  ink.globalAlpha = 0.13;
+  ink.fillStyle = colours.bad;
+  ink.fill();
+  ink.globalAlpha = 1;
+};
+
 const drawPlot = () => {
   if (!run.plot) return;
   const { period, periods } = run.plot;
@@ -28,7 +43,7 @@ const drawPlot = () => {
     ink.fillText(text, 8, top);
   };
 
-  for (const fault of run.faults) bar(fault.at, fault.until ?? fault.at, 2 * PLOT_ROW, 2 * PLOT_ROW, colours.bad, 0.13);
+  shade(ink, run.faults, left, 0, 2 * PLOT_ROW);
 
   const room = PLOT_ROW - 6;
   const busiest = Math.max(...periods.map((own) => own.succeeded + own.failed), 1);

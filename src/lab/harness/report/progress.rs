@@ -64,6 +64,12 @@ pub(super) fn stall(data: &Data, deadline: u64) -> Option<(u64, &'static str)> {
     last_fault.map(|at| (at, "last fault"))
 }
 
+/// Whether an operation went without success at some time between `from` and `until`.
+pub(super) fn has_waited(data: &Data, from: u64, until: u64) -> bool {
+    let mut unsuccessful = data.operations.iter().filter(|operation| operation.succeeded().is_none());
+    unsuccessful.any(|operation| operation.from < until && operation.until.is_none_or(|end| end > from))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
