@@ -80,6 +80,9 @@ pub struct Args {
     /// Output format.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub format: Format,
+    /// Print the summary's tables to a terminal too. A pipe always gets them.
+    #[arg(long)]
+    pub full: bool,
     /// Print no progress.
     #[arg(long, short)]
     pub quiet: bool,

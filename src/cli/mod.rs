@@ -29,6 +29,7 @@ mod seeds;
 pub mod shell;
 mod show;
 mod shrink;
+mod summary;
 mod system;
 mod timeout;
 mod upstream;
@@ -76,7 +77,7 @@ Examples:
 /// Runs a simulated cache cluster in one process, injects seeded faults, and checks safety and liveness invariants. The
 /// same scenario and seed reproduce the same run.
 #[derive(Parser)]
-#[command(name = "stormglass", version, after_help = EXIT_CODES, max_term_width = 110)]
+#[command(name = "stormglass", version = crate::driver::version(), after_help = EXIT_CODES, max_term_width = 110)]
 struct Cli {
     #[command(subcommand)]
     command: Command,

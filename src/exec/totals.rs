@@ -236,6 +236,23 @@ impl Totals {
         visible(&text).into_owned()
     }
 
+    /// The summary for a terminal, which fits one screen.
+    pub fn brief(&self, scenario: &str) -> String {
+        let figures = self.figures().lines().map(String::from).collect();
+        let problems = self.problems.iter().map(|(verdict, why)| format!("{verdict}: {why}")).collect();
+
+        let mut failures = Vec::new();
+        for (signature, (verdict, runs)) in &self.failures {
+            failures.push(format!("{verdict} in {runs} runs: {signature}"));
+        }
+
+        let mut text = driver::first_lines(figures, 6, "figures and warnings");
+        text += &driver::first_lines(failures, 3, "failure signatures");
+        text += &driver::first_lines(problems, 2, "problems");
+        let _ = writeln!(text, "{}", self.headline(scenario));
+        visible(&text).into_owned()
+    }
+
     /// How much the runs have done.
     fn figures(&self) -> String {
         let mut text = String::new();

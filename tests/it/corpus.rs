@@ -114,9 +114,9 @@ fn a_merge_keeps_a_failure_whose_seed_passed_in_another_hunt() {
     for folders in [[&clean, &planted], [&planted, &clean]] {
         let merged = stormglass(&["merge", folders[0], folders[1]]);
         assert_eq!(merged.status.code(), Some(10), "{merged:?}");
-        assert_eq!(
-            text(&merged.stderr),
-            format!("warning: {clean} was interrupted; repeat its command to resume it\n")
-        );
+
+        let said = text(&merged.stderr);
+        let warnings = Vec::from_iter(said.lines().filter(|line| !line.starts_with("next: ")));
+        assert_eq!(warnings, [format!("warning: {clean} was interrupted; repeat its command to resume it")]);
     }
 }

@@ -8,8 +8,9 @@ use std::process::Output;
 use stormglass::hunt::campaign::Record;
 use stormglass::oracle::Verdict;
 
-use crate::cli::{stormglass, text, variant};
+use crate::cli::{program, stormglass, text, variant};
 use crate::corpus::short_storm;
+use crate::wide;
 
 #[cfg_attr(feature = "all-tests", test)]
 fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
@@ -43,14 +44,47 @@ fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
     assert!(["index.html", "README.md", "seen.jsonl"].iter().all(|file| first.join(file).exists()), "{first:?}");
 }
 
+#[test]
+fn a_failure_names_its_build_and_is_shrunk_from_inside_its_folder() {
+    let printed = text(&stormglass(&["--version"]).stdout);
+    let version = printed.trim_end();
+    let release = concat!("stormglass ", env!("CARGO_PKG_VERSION"), " (build ");
+    let build = version.strip_prefix(release).and_then(|rest| rest.strip_suffix(')')).expect("a build");
+    assert!(build.len() == 12 && build.chars().all(|digit| digit.is_ascii_hexdigit()), "{version}");
+
+    let dir = tempfile::tempdir().expect("a folder");
+    let storm = short_storm("versioned");
+    let folder = dir.path().to_string_lossy();
+    let own = ["hunt", &storm, "--plant", "completed-early", "--seed-base", "0", "--until-failures", "1"];
+    let hunt = stormglass(&[&own, &["--jobs", "1", "--failures", &folder][..]].concat());
+
+    let log = fs::read_to_string(dir.path().join("hunt.jsonl")).expect("a log");
+    let fields = format!(r#""stormglass":"{}","build":"{build}""#, env!("CARGO_PKG_VERSION"));
+    assert!(log.contains(&fields), "{log}");
+
+    let said = text(&hunt.stderr);
+    let (_, failure) = said.trim_end().rsplit_once(" shrink ").expect("the next command");
+    let failure = std::path::Path::new(failure);
+    let shrink = program().args(["shrink", ".", "--for", "1ms", "--quiet"]).current_dir(failure).output();
+    let shrink = shrink.expect("the program starts");
+    assert!(shrink.status.success(), "{shrink:?}");
+
+    let signature = failure.file_name().expect("a signature").to_string_lossy();
+    for plan in [format!("{signature}.yaml"), format!("{signature}-small.yaml")] {
+        let plan = fs::read_to_string(failure.join(plan)).expect("a plan");
+        assert!(plan.starts_with(&format!("# Written by {version}.\n")), "{plan}");
+    }
+}
+
 #[cfg_attr(feature = "all-tests", test)]
 fn a_hunt_that_was_killed_goes_on_until_its_scenario_changes() {
     let dir = tempfile::tempdir().expect("a folder");
     let log = dir.path().join("hunt.jsonl");
     let folder = dir.path().to_string_lossy().into_owned();
     let scenario = variant("hunted", &[]);
-    // Any seeds will do; with these the first canary is caught, which saves a minute.
-    let hunt = || stormglass(&["hunt", &scenario, "--seeds", "43..45", "--failures", &folder]);
+    // A hunt with a planted bug runs no canaries, which can take a minute.
+    let plant = if wide::is_on() { &[][..] } else { &["--plant", "late-pin"] };
+    let hunt = || stormglass(&[&["hunt", &scenario, "--seeds", "43..45", "--failures", &folder], plant].concat());
     let kill = || {
         let text = fs::read_to_string(&log).expect("a log");
         fs::write(&log, text.strip_suffix("{\"end\":{}}\n").expect("a hunt that ended")).expect("a log");

@@ -82,6 +82,28 @@ fn a_passing_run_prints_one_screen_unless_all_is_asked_for() {
     }
 }
 
+#[cfg_attr(feature = "all-tests", test)]
+fn a_hunt_ends_with_one_screen_and_the_next_command() {
+    let state = tempfile::tempdir().expect("a folder");
+    let folder = state.path().join("failures").display().to_string();
+    let hunt = ["hunt", "planted-standby-reads", "--seeds", "0..1", "--plant", "late-pin", "--failures", &folder];
+
+    let mut person = Person::running(&hunt, state.path());
+    person.sees("verdicts   1 ");
+    person.sees("\r\nnext: ");
+    person.sees("\r\n");
+    person.shell.wait().expect("it ends");
+
+    let summary = &person.seen[person.seen.find("verdicts   ").expect("a summary")..];
+    assert!(summary.lines().count() < 24 && !summary.contains("INJECTED"), "{summary}");
+    assert!(summary.lines().last().is_some_and(|line| line.contains(&folder)), "{summary}");
+
+    let mut person = Person::running(&["merge", &folder, "--full"], state.path());
+    person.sees("INJECTED");
+    person.sees("1 storms in ");
+    person.shell.wait().expect("it ends");
+}
+
 #[test]
 fn a_person_edits_completes_remembers_interrupts_and_leaves() {
     let state = tempfile::tempdir().expect("a folder");

@@ -6,9 +6,11 @@ use std::time::Duration;
 use super::Paint;
 use super::table::{render, table};
 use crate::base::thresholds::Threshold;
+use crate::base::visible_line;
 use crate::cache::outcome::campaign::Campaign;
 use crate::cache::outcome::totals::Totals;
 use crate::cache::outcome::{Table, crossing};
+use crate::driver::first_lines;
 use crate::harness::report::hunt::{Learning, Report, Section};
 
 /// From so many storms on it is worth a word what none of them reached.
@@ -62,13 +64,45 @@ pub(crate) fn summary_with(campaign: &Campaign, totals: &Totals, took: Duration,
     }
     out += &super::coverage::tables(totals);
     for why in problems(campaign, totals) {
-        let _ = writeln!(out, "\n{}", paint.bad(&crate::base::visible_line(&why)));
+        let _ = writeln!(out, "\n{}", paint.bad(&visible_line(&why)));
     }
     if let (planted @ 1.., caught) = campaign.canaries
         && !campaign.blind()
     {
         let _ = writeln!(out, "\nself-test: a planted bug was detected in {caught} of {planted} runs (one is enough)");
     }
+    format!("{out}\n{}\n", headline(campaign, totals, took, paint))
+}
+
+/// The summary for a terminal, which fits one screen.
+pub(crate) fn brief(campaign: &Campaign, totals: &Totals, took: Duration, folder: &str, paint: Paint) -> String {
+    let verdicts: Vec<String> = campaign.verdicts.iter().map(|(verdict, runs)| format!("{runs} {verdict}")).collect();
+    let mut out = format!("verdicts   {}\n", verdicts.join(", "));
+
+    let injected: u64 = campaign.faults.values().map(|(injected, _)| injected).sum();
+    let acted: u64 = campaign.faults.values().map(|(_, acted)| acted).sum();
+    let _ = writeln!(out, "faults     {acted} of {injected} had an effect; kinds: {}", campaign.faults.len());
+
+    let all = totals.overall();
+    let checked: u64 = all.oracles.values().map(|facts| facts.checked).sum();
+    let skipped: u64 = all.oracles.values().flat_map(|facts| facts.skipped.values()).sum();
+    let _ = writeln!(out, "checked    {checked} facts; durability in {} of {} storms", all.runs.part, all.runs.of);
+    let _ = writeln!(out, "skipped    {skipped} facts; reasons: {}", all.runs_skipping.len());
+    let _ = writeln!(out, "markers    {} reached, {} not", campaign.reached.len(), missed(campaign).len());
+
+    if let (planted @ 1.., caught) = campaign.canaries {
+        let _ = writeln!(out, "self-test  a planted bug was detected in {caught} of {planted} runs (one is enough)");
+    }
+
+    let mut failures = Vec::new();
+    for (signature, (runs, ..)) in &campaign.failures {
+        failures.push(visible_line(&format!("failed     {runs} in {folder}/{signature}")).into_owned());
+    }
+    out += &first_lines(failures, 2, "failure signatures");
+
+    let problems = problems(campaign, totals).iter().map(|why| paint.bad(&visible_line(why))).collect();
+    out += &first_lines(problems, 1, "problems");
+
     format!("{out}\n{}\n", headline(campaign, totals, took, paint))
 }
 
@@ -145,6 +179,23 @@ fn headline(campaign: &Campaign, totals: &Totals, took: Duration, paint: Paint) 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_brief_summary_stays_short_however_much_has_failed() {
+        let mut campaign = Campaign { runs: 500, ..Campaign::default() };
+        let mut totals = Totals::default();
+        for number in 0..40 {
+            campaign.failures.insert(format!("signature-{number}"), (1, "storm".into(), crate::base::Seed(number)));
+            totals.gaps.insert(format!("shard {number} is missing"));
+        }
+
+        let text = brief(&campaign, &totals, Duration::ZERO, "failures", Paint::PLAIN);
+
+        assert!(text.lines().count() <= 14, "{text}");
+        for part in ["failures/signature-0", "and 38 more failure signatures", "and 39 more problems", "40 failed"] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+    }
 
     #[test]
     fn a_hunt_without_faults_says_so() {

@@ -14,6 +14,7 @@ use crate::cache::search::system::Cache;
 use crate::cache::storm;
 use crate::command_line::hunt::{Args, Watcher};
 use crate::command_line::run::Format;
+use crate::command_line::summary::Style;
 use crate::command_line::system::Ended;
 use crate::command_line::{BAD_INPUT, os, scenario};
 use crate::driver::{self, Event, Execution, Hunt, REPEAT_EVERY, SystemKind};
@@ -112,7 +113,9 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
 
     found.learning.history = hunted.history;
     results::write_page(&found, hunted.spent, &folder);
-    Ok(results::conclude(&found, args.format, hunted.spent, &folder.to_string_lossy(), on.upstream.as_deref()))
+
+    let style = Style::new(args.full, args.quiet);
+    Ok(results::conclude(&found, args.format, style, hunted.spent, &folder.to_string_lossy(), on.upstream.as_deref()))
 }
 
 fn print_run(run: Logged, outcome: &Outcome, args: &Args, watcher: &Watcher) {

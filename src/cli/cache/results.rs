@@ -7,9 +7,11 @@ use clap::ValueEnum;
 use clap::builder::PossibleValue;
 
 use crate::cache::oracle::Verdict;
+use crate::cache::outcome::upstream_flag;
 use crate::cache::report::{campaign, ci};
 use crate::cache::search::results::{FailOn, Logged, Results};
 use crate::command_line::run::Format;
+use crate::command_line::summary::Style;
 use crate::command_line::system::Ended;
 use crate::command_line::{merge, os};
 use crate::driver::{self, LoggedHunt};
@@ -47,11 +49,19 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
     }
     let folder = args.into.as_ref().or(args.folders.first()).map(|folder| folder.to_string_lossy());
     let upstream = hunts.iter().find_map(|hunt| hunt.header.settings.get("upstream")?.as_str());
-    Ok(conclude(&results, args.format, merged.took, &folder.unwrap_or_default(), upstream))
+    let style = Style::new(args.full, false);
+    Ok(conclude(&results, args.format, style, merged.took, &folder.unwrap_or_default(), upstream))
 }
 
 /// Prints the summary and returns the exit code. JSON has a line for each run instead.
-pub fn conclude(results: &Results, format: Format, took: Duration, folder: &str, upstream: Option<&str>) -> u8 {
+pub fn conclude(
+    results: &Results,
+    format: Format,
+    style: Style,
+    took: Duration,
+    folder: &str,
+    upstream: Option<&str>,
+) -> u8 {
     let Results { campaign, totals, learning } = results;
     let program = os::program();
     let rerun = ci::Rerun { folder, program: &program, upstream };
@@ -59,14 +69,18 @@ pub fn conclude(results: &Results, format: Format, took: Duration, folder: &str,
     match format {
         Format::Text => {
             if let Some(summary) = learning.summary() {
-                let varied = if campaign.failures.is_empty() {
-                    ""
-                } else {
-                    "\nMost runs add faults to their seed: reproduce a failure from its folder, not from its seed."
-                };
-                os::out(&format!("corpus: {summary}{varied}\n\n"));
+                os::out(&format!("corpus: {summary}\n"));
+                if !campaign.failures.is_empty() {
+                    os::out(
+                        "Most runs add faults to their seed: reproduce a failure from its folder, not from its seed.\n",
+                    );
+                }
+                os::out("\n");
             }
-            os::painted(&campaign::summary_with(campaign, totals, took, folder, os::out_paint()));
+
+            let summary = if style.is_brief { campaign::brief } else { campaign::summary_with };
+            os::painted(&summary(campaign, totals, took, folder, os::out_paint()));
+            style.print_next(Path::new(folder), campaign.failures.keys(), &upstream_flag(upstream));
         }
         Format::Json => totals.shortfalls().iter().for_each(|why| os::err(&format!("vacuous: {why}\n"))),
         Format::Junit => os::out(&ci::junit_with(&ci::cases_with(campaign, totals, &rerun), totals)),

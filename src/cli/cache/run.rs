@@ -235,7 +235,7 @@ fn write_plan(scenario: &Scenario, seed: Seed, variation: &[Branch], path: &Path
     let plan = storm::varied(scenario, seed, variation).map_err(|why| why.to_string())?;
     let plan = plan.ok_or_else(|| format!("{} has no `storm`, so there is no plan to write", scenario.path))?;
     let spec = saved_as(&plan.spec, &scenario.path, path);
-    if let Err(error) = files::write(path, &plan.text_with(&spec)) {
+    if let Err(error) = files::write(path, &crate::driver::with_version(&plan.text_with(&spec))) {
         os::lost(&shown.to_string(), &error);
     }
     Ok(())

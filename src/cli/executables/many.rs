@@ -10,6 +10,7 @@ use crate::cache::report::ci;
 use crate::command_line::hunt::Watcher;
 use crate::command_line::run::Format;
 use crate::command_line::seeds::Seeds;
+use crate::command_line::summary::Style;
 use crate::command_line::system::Ended;
 use crate::command_line::{hunt, merge, os, run};
 use crate::driver::{self, Event, Execution, Hunt, Input, LoggedHunt, REPEAT_EVERY, SystemKind, shell_word};
@@ -23,6 +24,7 @@ const FILE: &str = "file";
 struct Audience<'a> {
     format: Format,
     is_quiet: bool,
+    style: Style,
     /// What the formats for CI show at the end.
     cases: &'a mut Vec<ci::Case>,
 }
@@ -41,7 +43,7 @@ pub fn sweep(all: &[Named], args: &run::Args) -> Ended {
             limits: Limits { runs: Some(seeds.count()), ..Limits::default() },
             ..request(named, args.jobs, folder.as_deref(), &interrupted)
         };
-        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, cases })
+        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, style: Style::PLAIN, cases })
     })?;
 
     // Unlike a hunt, a range promises every one of its seeds.
@@ -73,7 +75,8 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
             contents: named.system.contents()?,
             ..request(named, args.jobs, Some(&folder), &is_over)
         };
-        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, cases })
+        let style = Style::new(args.full, args.quiet);
+        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, style, cases })
     })
 }
 
@@ -196,7 +199,8 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
         let folders: Vec<String> = args.folders.iter().map(|folder| shell_word(&folder.to_string_lossy())).collect();
         let again = format!("{} merge {}", os::program(), folders.join(" "));
         let folder = into.as_deref().unwrap_or(&hunts[0].folder);
-        Ok(conclude(&totals, name, Some(folder), &again, Audience { format: args.format, is_quiet: true, cases }))
+        let audience = Audience { format: args.format, is_quiet: true, style: Style::new(args.full, false), cases };
+        Ok(conclude(&totals, name, Some(folder), &again, audience))
     })
 }
 
@@ -235,7 +239,15 @@ fn conclude(totals: &Totals, scenario: &str, folder: Option<&Path>, again: &str,
     }
 
     if audience.format == Format::Text {
-        os::out(&totals.text(scenario, folder, &os::program()));
+        if audience.style.is_brief {
+            os::out(&totals.brief(scenario));
+        } else {
+            os::out(&totals.text(scenario, folder, &os::program()));
+        }
+
+        if let Some(folder) = folder {
+            audience.style.print_next(folder, totals.failures.keys(), "");
+        }
     }
     totals.verdict()
 }

@@ -35,7 +35,7 @@ pub fn run(named: &Named, args: &Args) -> Ended {
     }
 
     if let Some(path) = &args.write_plan
-        && let Err(error) = named.system.save_plan(&Executables::plan(outcome), None, path)
+        && let Err(error) = crate::driver::save_plan(&named.system, &Executables::plan(outcome), None, path)
     {
         os::lost(&path.display().to_string(), &error);
     }

@@ -176,7 +176,7 @@ impl<'a> Session<'a> {
         let stem = Path::new(path).file_stem().map(|stem| stem.to_string_lossy().into_owned());
         let name = stem.ok_or_else(|| format!("{path} is not a file name; write `save FILE.yaml`"))?;
         let text = self.history.written(&self.moved(path), &name, |spec| self.scenario.text_with(spec));
-        let text = text.map_err(|error| error.to_string())?;
+        let text = crate::driver::with_version(&text.map_err(|error| error.to_string())?);
         let ours = self.written.get(path).map(String::as_str);
         match os::write_new(path.as_ref(), &text, ours) {
             Ok(()) => {}

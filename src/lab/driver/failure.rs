@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use serde_json::Value;
 
 use super::system::{Ending, Run, SystemUnderTest};
+use super::version::with_version;
 use crate::harness::search::explain::window;
 use crate::harness::search::shrink::{Pass, length};
-use crate::harness::search::{System, Trials};
+use crate::harness::search::{System, Trials, files};
 
 /// A plan that fails.
 pub struct Failure<'a, S> {
@@ -52,6 +53,22 @@ pub struct Need {
     pub window: String,
 }
 
+/// Writes a plan that the user keeps, with the program's version.
+///
+/// # Errors
+/// As std's.
+pub fn save_plan<S: SystemUnderTest>(
+    system: &S,
+    plan: &Value,
+    outcome: Option<&S::Outcome>,
+    out: &Path,
+) -> io::Result<()> {
+    system.save_plan(plan, outcome, out)?;
+
+    let text = files::read(out).ok_or_else(|| io::Error::other("the plan cannot be read back"))?;
+    files::write(out, &with_version(&text))
+}
+
 /// A system, as the algorithms of the search run it.
 struct Variants<'a, S>(&'a S);
 
@@ -91,16 +108,16 @@ impl<'a, S: SystemUnderTest> Failure<'a, S> {
         let trials = Trials::new(&self.variants, self.cause.clone(), effort.jobs, &progress);
 
         // The last write reports the error.
-        let _ = system.save_plan(&self.plan, None, out);
+        let _ = save_plan(system, &self.plan, None, out);
         let smallest = trials.shrink(self.plan.clone(), effort.is_over, |smaller| {
             left.store(length(smaller), Ordering::Relaxed);
-            let _ = system.save_plan(smaller, None, out);
+            let _ = save_plan(system, smaller, None, out);
         });
         let runs = trials.runs() + 1;
         self.plan = smallest;
 
         let last = system.run_plan(&self.plan).filter(|run| self.variants.cause(run).as_ref() == Some(&self.cause));
-        let written = system.save_plan(&self.plan, last.as_ref().map(|run| &run.outcome), out);
+        let written = save_plan(system, &self.plan, last.as_ref().map(|run| &run.outcome), out);
         Shrunk { before, after: length(&self.plan), runs, is_confirmed: last.is_some(), written }
     }
 

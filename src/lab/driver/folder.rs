@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::system::{Input, Run, SystemUnderTest};
+use super::version::{version, with_version};
 use crate::base::{Seed, visible, visible_line};
 use crate::harness::search::failures::{self, REPORT, Seen, Store};
 use crate::harness::search::files;
@@ -52,11 +53,17 @@ impl Folders {
         let Some(signature) = run.ending.signature() else { return Ok(None) };
         let own_folder = self.folder.join(signature);
 
-        let kept = match system.failure_files(input, &run.outcome, signature) {
+        let mut kept = match system.failure_files(input, &run.outcome, signature) {
             Ok(Some(kept)) => kept,
             Ok(None) => return Ok(None),
             Err(error) => return Err((own_folder, error)),
         };
+
+        let plan_name = format!("{signature}.yaml");
+        if let Some((_, plan)) = kept.files.iter_mut().find(|(name, _)| *name == plan_name) {
+            *plan = with_version(plan);
+        }
+
         let seen = Seen { scenario: kept.scenario, seed: input.seed, variation: input.variation_text() };
 
         let mut unrepeatable = None;
@@ -142,7 +149,7 @@ impl Readme<'_> {
             "\n`index.html` shows the run in a browser, unless it did not end. `report.txt` is the whole report, `outcome.json` the same as \
              data, and `seen.jsonl` lists all runs with this failure signature. The plan and its manifests are exact copies, including any \
              credentials: check them before you share this folder. stormglass {}",
-            env!("CARGO_PKG_VERSION")
+            version()
         );
         text
     }

@@ -23,8 +23,10 @@ pub enum SystemKind {
 #[serde(default)]
 pub struct Header {
     pub(super) system: Option<SystemKind>,
-    /// The version of the program.
+    /// The release of the program.
     pub(super) stormglass: String,
+    /// The ID of the program's build.
+    pub(super) build: Option<String>,
     /// The scenarios that take turns.
     pub scenarios: Vec<String>,
     /// The first seed.

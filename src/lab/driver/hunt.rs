@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 use super::execution::{Due, Execution, Finished, execute};
 use super::header::{Header, SystemKind};
 use super::system::{Ending, Input, Record, Run, SystemUnderTest};
+use super::version;
 use crate::base::Seed;
 use crate::harness::search::files;
 use crate::harness::search::guide::{Choice, Guide, Past, Setting};
@@ -174,7 +175,8 @@ impl Hunt<'_> {
 
         Header {
             system: Some(self.system),
-            stormglass: env!("CARGO_PKG_VERSION").into(),
+            stormglass: version::RELEASE.into(),
+            build: Some(version::build().into()),
             scenarios: self.storms.clone(),
             base: self.base.unwrap_or_else(|| Seed(files::fresh_seed())),
             seeds: self.seeds,

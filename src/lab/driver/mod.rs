@@ -12,7 +12,9 @@
 //! | `ext4` | says whether a failure shows on ext4 too |
 //! | `merge` | joins hunts and shards |
 //! | `command` | quotes the commands that reports print |
+//! | `screen` | shortens the lists of a summary |
 //! | `known` | lists of known bugs |
+//! | `version` | the release and the build of the program |
 //!
 //! The algorithms behind it are in `harness::search`. Nothing here prints: what the user must hear of goes to the caller.
 
@@ -28,7 +30,9 @@ mod hunt;
 mod known;
 mod merge;
 mod repeat;
+mod screen;
 mod system;
+mod version;
 
 #[cfg(test)]
 mod tests;
@@ -36,11 +40,13 @@ mod tests;
 pub use command::shell_word;
 pub use execution::{Execution, Finished, sweep};
 pub use ext4::OnExt4;
-pub use failure::{Effort, Failure, Need, Shrunk};
+pub use failure::{Effort, Failure, Need, Shrunk, save_plan};
 pub use folder::{FailureFiles, File, Folders, Readme, report_shrunk};
 pub use header::{Header, SystemKind};
 pub use hunt::{Event, Hunt, Hunted, hunt};
 pub use known::read_known;
 pub use merge::{LoggedHunt, Merged, find_hunts, merge};
 pub use repeat::{Difference, REPEAT_EVERY, repeat};
+pub use screen::first_lines;
 pub use system::{Ending, Fingerprint, Input, Record, Run, Start, SystemUnderTest};
+pub use version::{version, with_version};

@@ -85,7 +85,9 @@ impl SystemUnderTest for Toy {
     }
 
     fn replay(&self, plan: &Path, _: &Path) -> Option<Run<()>> {
-        self.run_plan(&serde_json::from_str(&files::read(plan)?).ok()?)
+        let text = files::read(plan)?;
+        let (_version, json) = text.split_once('\n')?;
+        self.run_plan(&serde_json::from_str(json).ok()?)
     }
 
     fn describe(&self, (): &(), _: &str) -> Vec<File> {
@@ -213,7 +215,7 @@ fn a_failure_is_shrunk_to_the_step_that_it_needs() {
     let shrunk = failure.shrink(&out, &effort);
 
     assert_eq!((shrunk.before, shrunk.after, shrunk.is_confirmed), (3, 1, true));
-    assert_eq!(files::read(&out).unwrap(), json!({"seed": 7, "steps": [{"kill": "a"}]}).to_string());
+    assert_eq!(files::read(&out).unwrap(), with_version(&json!({"seed": 7, "steps": [{"kill": "a"}]}).to_string()));
 
     let needs = failure.explain(&(), &effort).unwrap();
     assert_eq!(needs.iter().map(|need| need.step.as_str()).collect::<Vec<_>>(), [r#"{"kill":"a"}"#]);

@@ -132,7 +132,17 @@ impl Store {
 
 /// The plan file of a failure folder.
 pub fn plan(folder: &Path) -> PathBuf {
-    folder.join(format!("{}.yaml", folder.file_name().unwrap_or_default().to_string_lossy()))
+    let named_as =
+        |path: &Path| folder.join(format!("{}.yaml", path.file_name().unwrap_or_default().to_string_lossy()));
+
+    // The plan has the folder's name, which `.`, `..` and a symbolic link do not tell.
+    if folder.file_name().is_none() || folder.is_symlink() {
+        let real = fs::canonicalize(folder).map(|real| named_as(&real));
+        if let Some(plan) = real.ok().filter(|plan| plan.exists()) {
+            return plan;
+        }
+    }
+    named_as(folder)
 }
 
 /// Where the shrunk form of a plan file goes.
