@@ -33,8 +33,11 @@ steps:
   - run: kubectl label pod -l role=jindo-fuse role=twin --overwrite
   - expect: {output: {contains: [labeled]}}
   - wait: 30s
-  - run: kubectl label pod -l role=jindo-fuse role=twin --overwrite
+  - run: kubectl label pod -l role=jindo-fuse role=second --overwrite
   - wait: 30s
-  # It adopts them again, and keeps the oldest.
+  # The `preStop` hook of the second pod unmounts the third pod's mount.
+  - run: kubectl delete pod -l role=second --wait=false
+  - wait: 100ms
+  # The DaemonSet adopts the oldest pod again, and deletes the third before its container restarts.
   - run: kubectl label pod -l role=twin role=jindo-fuse --overwrite
   - wait: 30s

@@ -110,7 +110,10 @@ fn a_planted_controller_does_not_write_that_a_set_is_gone() {
         columns.sort();
         columns
     });
-    assert_eq!(found, (vec![], ["masterNumberReady", "masterPhase", "phase"].map(String::from).to_vec()), "F-03");
+
+    // Fluid's round ends at the missing set, so only the dataset's phase tells of it.
+    assert_eq!(found.0, ["masterNumberReady", "masterPhase"]);
+    assert_eq!(found.1, ["masterNumberReady", "masterPhase", "phase"], "F-03");
 }
 
 #[test]
