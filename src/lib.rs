@@ -16,6 +16,10 @@
 //! [`Outcome`](sim::outcome::Outcome). To test a service of your own, use the package `stormglass-guest`.
 //!
 //! The modules that this documentation hides are internals. They stay compatible, but new code should not need them.
+#![cfg_attr(
+    all(test, not(feature = "all-tests")),
+    allow(dead_code, reason = "the slow tests are plain functions without that feature")
+)]
 
 #[doc(inline)]
 pub use stormglass_base::base;

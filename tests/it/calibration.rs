@@ -4,6 +4,7 @@
 use serde_json::Value;
 
 use crate::cli::{stormglass, text};
+use crate::wide::sample;
 
 const FOLDER: &str = "tests/recordings/alluxio-2.9";
 const RECORDINGS: &str = include_str!("../recordings/alluxio-2.9/recordings.tsv");
@@ -60,6 +61,9 @@ fn assert_near(figure: fn(&[f64]) -> f64, [model, simulated, live]: &[Vec<f64>; 
 }
 
 fn agrees(case: &str) {
+    // A failing test shows its output, and so the case.
+    println!("{case}");
+
     let (model, rows) = model(case);
     for stalls in stalls(case, &model, &rows) {
         assert_eq!(stalls.each_ref().map(Vec::len), [10; 3], "each case has ten faults");
@@ -68,7 +72,6 @@ fn agrees(case: &str) {
 }
 
 /// A client that asks the old leader before the new one may stall until the heal.
-#[cfg_attr(feature = "all-tests", test)]
 fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
     let (model, rows) = model("long-isolation");
     let group = |first: &str, second: &str| {
@@ -109,32 +112,69 @@ fn simulated_and_live_verdicts_differ_only_by_known_findings() {
     );
 }
 
-macro_rules! cases {
-    (quick: $($quick:ident)+; slow: $($slow:ident)+;) => {
-        $(#[test]
-        fn $quick() {
-            agrees(&stringify!($quick).replace('_', "-"));
-        })+
+/// The cases that take a few CPU seconds each.
+const QUICK: [&str; 4] = ["one-kill", "one-freeze", "one-isolation", "fast-elections"];
+/// The others. The gate's sample of them is `three-wiped` and `one-wiped`.
+const SLOW: [&str; 17] = [
+    "three-wiped",
+    "three-kill",
+    "three-sigterm",
+    "three-freeze",
+    "three-isolation",
+    "three-worker-loss",
+    "three-restored",
+    "three-backup",
+    "one-sigterm",
+    "one-wiped",
+    "one-worker-loss",
+    "one-restored",
+    "one-backup",
+    "short-polling",
+    "long-freeze",
+    "slow-elections",
+    "slow-retries",
+];
 
-        $(#[cfg_attr(feature = "all-tests", test)]
-        fn $slow() {
-            agrees(&stringify!($slow).replace('_', "-"));
-        })+
-
-        #[test]
-        fn every_recording_is_compared() {
-            let recorded = RECORDINGS.lines().filter(|line| line.contains("\tlive\t")).count();
-            assert_eq!(recorded, [$(stringify!($quick),)+ $(stringify!($slow),)+].len() + 2);
-        }
-    };
+#[test]
+fn quick_cases_agree_with_their_recordings() {
+    sample(QUICK.into(), 4).into_iter().for_each(agrees);
 }
 
-cases! {
-    quick: one_kill one_freeze one_isolation fast_elections;
-    slow:
-        one_sigterm one_worker_loss one_wiped one_restored one_backup
-        three_kill three_sigterm three_freeze three_isolation three_worker_loss three_wiped three_restored three_backup
-        short_polling long_freeze slow_elections slow_retries;
+#[cfg_attr(feature = "all-tests", test)]
+fn slow_cases_agree_with_their_recordings() {
+    sample(SLOW.into(), 9).into_iter().for_each(agrees);
+}
+
+#[test]
+fn every_recording_is_compared() {
+    // `long-isolation` has two lines, and a check of its own.
+    let recorded = RECORDINGS.lines().filter(|line| line.contains("\tlive\t")).count();
+    assert_eq!(recorded, QUICK.len() + SLOW.len() + 2);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn cases_with_checks_of_their_own_agree_with_their_recordings() {
+    let checks: Vec<fn()> = vec![
+        a_fuse_crash_loses_the_file_that_was_just_closed,
+        some_failovers_stall_warm_reads_and_most_do_not,
+        long_isolation_has_a_group_for_each_order_of_the_leaders,
+    ];
+
+    for check in sample(checks, 3) {
+        check();
+    }
+}
+
+/// Real Alluxio 2.9.0 passed both simulated runs of this scenario.
+#[cfg_attr(feature = "all-tests", test)]
+fn a_rolling_restart_of_the_masters_keeps_the_journal() {
+    for seed in sample(vec!["9600", "9601", "9602", "9603"], 4) {
+        let output = stormglass(&["run", "tests/it/rolling-restart.yaml", "--seed", seed, "--format", "json"]);
+
+        let outcome: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        assert_eq!(items(&outcome["coverage"]["losses"]), Vec::<Value>::new(), "seed {seed}");
+        assert_eq!(items(&outcome["violations"]), Vec::<Value>::new(), "seed {seed}");
+    }
 }
 
 /// A recording of `benches/alluxio_mount.py`, and the row of `assess` for the same manifests.
@@ -154,7 +194,6 @@ fn seconds(stalls: &Value, units: f64) -> Vec<f64> {
     all
 }
 
-#[cfg_attr(feature = "all-tests", test)]
 fn a_fuse_crash_loses_the_file_that_was_just_closed() {
     let recording = include_str!("../recordings/alluxio-2.9/mount/fuse-crash.json");
     let [real, model] = on_the_mount(recording, "--only fuse-crash --writes --fuse-recovery --seeds 0..3");
@@ -169,7 +208,6 @@ fn a_fuse_crash_loses_the_file_that_was_just_closed() {
     assert!((model - real).abs() <= 5.0, "{model} {real}");
 }
 
-#[cfg_attr(feature = "all-tests", test)]
 fn some_failovers_stall_warm_reads_and_most_do_not() {
     let recording = include_str!("../recordings/alluxio-2.9/mount/warm-reads.json");
     let [real, model] = on_the_mount(recording, "--only leader-killed --seeds 0..10");

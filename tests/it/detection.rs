@@ -6,9 +6,11 @@ mod stores;
 use std::fs;
 
 use stormglass::hunt::signature::signature;
+use stormglass::oracle::Verdict;
 use stormglass::sim::outcome::Outcome;
 
 use crate::cli::{stormglass, text, typed};
+use crate::wide::sample;
 
 const REPLACE: &str = "workload: {clients: 1}
 steps:
@@ -74,7 +76,7 @@ fn plan(dir: &tempfile::TempDir, rest: &str) -> String {
 #[cfg_attr(feature = "all-tests", test)]
 fn a_plan_passes_without_its_bug_and_names_the_cause_with_it() {
     let dir = tempfile::tempdir().unwrap();
-    for (bug, part, rest) in CASES {
+    for (bug, part, rest) in sample(CASES.into(), 2) {
         let plan = plan(&dir, rest);
         assert_eq!(run(&[&plan]).violations, [], "{bug}");
         let found = signature(&run(&[&plan, "--plant", bug])).unwrap_or_default();
@@ -135,7 +137,7 @@ fn the_reproducer_of_a_written_scenario_is_not_judged_as_a_storm() {
     assert_eq!(run(&[&format!("{folder}/{name}/{name}.yaml")]).trace_hash, first.trace_hash);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn correct_code_passes_these_sequences_on_kubernetes() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("by-hand.yaml").display().to_string();
@@ -171,6 +173,27 @@ fn correct_code_passes_these_sequences_on_kubernetes() {
     ] {
         fs::write(&path, fs::read_to_string("tests/it/detection/by-hand.yaml").unwrap() + steps).unwrap();
         assert_eq!(run(&[&path]).violations, [], "{steps}");
+    }
+}
+
+#[test]
+fn a_new_address_on_kubernetes_is_a_plain_restart_with_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let plan = plan(
+        &dir,
+        "kubernetes: {}
+workload: {clients: 0}
+steps:
+  - kill: [worker/0, master/1]
+  - restart: {target: victim, new_address: true}
+  - expect: {service: available, within: 60s}",
+    );
+
+    let outcome = run(&[&plan]);
+
+    assert_eq!((outcome.verdict, &outcome.violations[..]), (Verdict::Pass, &[][..]));
+    for part in ["warning: ", "old address", "`drain`", "`taint`"] {
+        assert!(outcome.notes[0].contains(part), "{:?}", outcome.notes);
     }
 }
 

@@ -85,7 +85,7 @@ fn scenarios_of_the_manual_can_be_read() {
 }
 
 /// In a `console` block, `$ stormglass …` is run, and must print the lines below it in that order. `...` stands for any text.
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn output_in_the_manual_is_what_the_program_prints() {
     let shows = |line: &str, shown: &str| {
         let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");

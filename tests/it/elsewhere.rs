@@ -29,7 +29,11 @@ fn scenarios_come_with_the_program() {
     for name in ["a-first-scenario", "storms/goosefs-storm-on-kubernetes", "regress/"] {
         assert!(text(&list.stdout).contains(name), "{name}");
     }
-    let storms = stormglass(&folder, &["hunt", "--seeds", "0..1", "--quiet"]);
+
+    // Either hunt loads every storm. The short one ends after its first run.
+    let whole = ["hunt", "--seeds", "0..1", "--quiet"];
+    let short = ["hunt", "--for", "1s", "--seed-base", "0", "--jobs", "1", "--quiet"];
+    let storms = stormglass(&folder, if crate::wide::is_on() { &whole } else { &short });
     assert_eq!(storms.status.code(), Some(0), "{}", text(&storms.stderr));
 }
 

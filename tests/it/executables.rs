@@ -86,7 +86,7 @@ impl Place {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_correct_server_passes_and_repeats_with_and_without_a_fork() {
     let place = Place::new(LOG);
     assert!(place.exits(0, "run s.yaml --seeds 14..18").contains("4 runs, 0 failed"));

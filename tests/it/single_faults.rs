@@ -217,7 +217,7 @@ fn all_pass(kubernetes: bool) {
     assert!(wrong.is_empty(), "{} of {} are wrong:\n{}", wrong.len(), cases.len(), wrong.join("\n"));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn one_fault_alone_is_survived() {
     all_pass(false);
 }

@@ -139,7 +139,7 @@ fn every_file_is_part_of_the_build() {
     none(&pairs::orphans(&sources()));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn every_dependency_is_used() {
     let packages = [
         "",

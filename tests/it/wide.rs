@@ -1,7 +1,12 @@
 //! Sweeps over many cases. The tests run a sample, and `.ci/nightly wide` all of them.
 
-/// Every `step`th case; all if `STORMGLASS_WIDE` is set.
+/// Whether `STORMGLASS_WIDE` asks for every case.
+pub fn is_on() -> bool {
+    std::env::var_os("STORMGLASS_WIDE").is_some()
+}
+
+/// Every `step`th case, or all of them.
 pub fn sample<T>(cases: Vec<T>, step: usize) -> Vec<T> {
-    let step = if std::env::var_os("STORMGLASS_WIDE").is_some() { 1 } else { step };
+    let step = if is_on() { 1 } else { step };
     cases.into_iter().step_by(step).collect()
 }

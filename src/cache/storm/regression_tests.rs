@@ -26,7 +26,7 @@ fn drawable() -> Vec<Scenario> {
     scenarios
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn added_faults_fit_the_deployment_of_each() {
     for scenario in drawable() {
         let hosts = scenario.hosts();
@@ -43,7 +43,6 @@ fn added_faults_fit_the_deployment_of_each() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
-#[cfg_attr(not(feature = "all-tests"), expect(dead_code, reason = "a slow test"))]
 fn an_api_server_that_stays_down_is_stopped_after_the_last_command() {
     let scenarios = drawable();
     let scenario = scenarios.iter().find(|scenario| scenario.spec.name == "alluxio-pod-after-its-cache").unwrap();

@@ -52,10 +52,10 @@ fn strikes(plan: &Scenario, name: &str) -> Vec<(Duration, String)> {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
-#[cfg_attr(not(feature = "all-tests"), expect(dead_code, reason = "a slow test"))]
 fn every_seed_makes_a_legal_plain_scenario_that_reads_back_the_same() {
+    let seeds = if std::env::var_os("STORMGLASS_WIDE").is_some() { 150 } else { 20 };
     for scenario in both() {
-        for seed in 0..150 {
+        for seed in 0..seeds {
             let plan = planned(&scenario, seed);
             assert_eq!((plan.spec.storm.as_ref(), plan.spec.seed), (None, Some(Seed(seed))));
             assert_eq!(read(&scenario, &plan.spec).as_ref(), Ok(&plan));
@@ -72,7 +72,7 @@ fn every_seed_makes_a_legal_plain_scenario_that_reads_back_the_same() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn storms_bring_every_fault_and_no_storm_all_of_them() {
     for scenario in both() {
         let kinds = |seed| {
@@ -127,7 +127,7 @@ fn a_kind_that_is_left_out_changes_none_of_the_others() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_branch_keeps_the_steps_before_it_and_every_command() {
     let commands =
         |steps: &[Step]| steps.iter().filter(|step| matches!(step, Step::Run(_))).cloned().collect::<Vec<_>>();
@@ -171,7 +171,7 @@ fn added_faults_double_the_time_limit_unless_the_file_sets_it() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn half_of_the_storms_destroy_nothing_whatever_their_layers() {
     let [_, scenario] = both();
     let layers = [Branch { at: Span::secs(0), seed: Seed(1), layers: 6, adds: true, trigger: None }];
@@ -183,7 +183,7 @@ fn half_of_the_storms_destroy_nothing_whatever_their_layers() {
     assert!((5..=20).contains(&(0..40).filter(destroys).count()));
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn storms_operate_on_the_quorum() {
     for scenario in both() {
         let plans: String = (0..40).map(|seed| text(&planned(&scenario, seed).spec)).collect();
@@ -206,7 +206,7 @@ fn now_and_then_a_leader_is_cut_off_while_its_shared_journal_is_slow() {
     assert_eq!(together(&scenario), 0);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn what_people_type_in_a_session_keeps_its_order() {
     let [_, mut scenario] = both();
     let lines = ["kubectl get pod", "kubectl get dataset", "kubectl scale goosefsruntime hbase --replicas=3"]
@@ -235,7 +235,7 @@ fn a_fault_that_is_named_and_has_nothing_to_hit_is_refused() {
     assert!(refused.to_string().contains("no target for `attach_fails`"), "{refused}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn what_the_file_sets_is_not_drawn() {
     let text = format!("{PLAIN}parameters: {{raft: {{snapshot_every: 777}}}}\nworkload: {{clients: 4}}\n");
     let scenario = storm("goosefs-storm", &text);
@@ -245,7 +245,7 @@ fn what_the_file_sets_is_not_drawn() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn storms_combine_write_types_and_wait_only_for_events_of_their_own_cache() {
     for scenario in both() {
         let plans: String = (0..60).map(|seed| text(&planned(&scenario, seed).spec)).collect();

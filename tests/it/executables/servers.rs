@@ -68,7 +68,7 @@ fn a_storm_has_its_rate_and_spares_a_majority() {
     assert!(all_targets.len() > 1);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_failure_under_posix_says_whether_it_shows_on_ext4() {
     let steps = "steps: [wait: 1s, power_loss: {target: a, restart_after: 1s}]";
     let writes = |sync| format!("[ -e /ran ] || {{ : > /ran; sync; echo 1 > /new; {sync}; }}; sleep 999");

@@ -114,7 +114,7 @@ fn assert_judged(steps: &[&str], then: &[Then], expected: &[Judged]) {
     assert_eq!(judged, expected, "{steps:?}, {then:?}: {:?}", outcome.violations);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn frozen_time_extends_only_the_frozen_process_and_only_by_that_time() {
     let full = "disk_full: {target: workers, for: 1s}";
     for (frozen, seconds, expected) in [
@@ -153,7 +153,7 @@ fn a_past_outage_excuses_an_unmounted_fuse_process_within_its_retry_budget() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_fault_that_cannot_end_a_process_does_not_excuse_its_exit() {
     for (fault, role) in [
         ("freeze: {target: masters, for: 1s}", Role::Fuse),
@@ -172,7 +172,7 @@ fn a_worker_may_give_up_only_after_its_whole_wait() {
     assert_judged(&[fault, "wait: 200s"], &[Then::Exit(Role::Worker)], &[]);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_fault_excuses_a_worker_only_for_its_wait_and_its_time_to_respond() {
     let fault = "freeze: {target: masters, for: 1s}";
 
@@ -180,7 +180,7 @@ fn a_fault_excuses_a_worker_only_for_its_wait_and_its_time_to_respond() {
     assert_judged(&[fault, "wait: 235s"], &[Then::Exit(Role::Worker)], &[Judged::Reported]);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn the_exit_of_a_twin_needs_a_cause() {
     let then =
         [Then::Run("kubectl label pod -l role=alluxio-fuse role=twin --overwrite"), Then::Wait(300), Then::TwinExit];
@@ -189,7 +189,7 @@ fn the_exit_of_a_twin_needs_a_cause() {
     assert_judged(&[], &then, &[Judged::Reported]);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn an_unmount_by_another_fuse_process_excuses_one_exit_and_not_that_removal() {
     let steps = ["run: kubectl label pod -l role=alluxio-fuse role=twin --overwrite", "wait: 300s"];
     let then = [Then::Run("kubectl delete pod -l role=twin"), Then::Wait(30), Then::Exit(Role::Fuse)];
@@ -197,7 +197,7 @@ fn an_unmount_by_another_fuse_process_excuses_one_exit_and_not_that_removal() {
     assert_judged(&steps, &then, &[Judged::Exempt(Reason::Blocked), Judged::Reported, Judged::Reported]);
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_dead_mount_excuses_only_the_job_that_has_it() {
     for (file, expected) in [("reads", Judged::Exempt(Reason::DeadFuseMount)), ("fails", Judged::Reported)] {
         let create = format!("run: kubectl create -f {file}.yaml");
@@ -206,7 +206,7 @@ fn a_dead_mount_excuses_only_the_job_that_has_it() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_lost_quorum_excuses_a_job_only_near_its_last_attempt() {
     // The last attempt fails after about 150 s.
     for (seconds, expected) in [(150, Judged::Exempt(Reason::Blocked)), (1, Judged::Reported)] {

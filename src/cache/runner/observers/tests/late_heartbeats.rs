@@ -35,7 +35,7 @@ verdict: by_budget";
     outcome.violations.iter().filter_map(field).collect()
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_fault_can_deliver_a_heartbeat_long_after_its_worker_has_ended() {
     for fault in ["freeze: {target: masters, for: 200s}", "partition: {from: masters, to: workers, for: 220s}"] {
         assert_eq!(untrue_fields(fault, |_| {}), [""; 0], "{fault}");

@@ -192,7 +192,7 @@ fn loaded(steps: &[&str]) -> Outcome {
     )
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn journals_that_go_with_their_pods_are_lost_to_the_step_that_removed_them() {
     let scaled = loaded(&[
         "wait: 20s",
@@ -330,7 +330,7 @@ fn after_a_fault_a_replicaset_loses_its_last_pod_only_to_a_rollout() {
     }
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_job_may_run_out_of_retries_only_if_its_last_attempt_met_a_fault() {
     let job =
         "apiVersion: batch/v1\nkind: Job\nmetadata: {name: copy}\nspec:\n  backoffLimit: 6\n  template:\n    spec:

@@ -76,7 +76,7 @@ fn on_ext4_the_sync_of_a_file_covers_its_name() {
     });
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_failure_says_whether_it_shows_on_ext4() {
     fails_with(&["on ext4: not seen in 8 runs"], |sim| a_new_file_survives(sim, |writer| writer));
 }
