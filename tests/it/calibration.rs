@@ -60,8 +60,9 @@ fn assert_near(figure: fn(&[f64]) -> f64, [model, simulated, live]: &[Vec<f64>; 
     assert!(is_near(model) && is_near(simulated), "{model:?} {simulated:?} {live:?}");
 }
 
+#[expect(clippy::disallowed_macros, reason = "the output of a failing test is shown")]
 fn agrees(case: &str) {
-    // A failing test shows its output, and so the case.
+    // The assertions do not name the case.
     println!("{case}");
 
     let (model, rows) = model(case);

@@ -44,7 +44,7 @@ fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
     assert!(["index.html", "README.md", "seen.jsonl"].iter().all(|file| first.join(file).exists()), "{first:?}");
 }
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_failure_names_its_build_and_is_shrunk_from_inside_its_folder() {
     let printed = text(&stormglass(&["--version"]).stdout);
     let version = printed.trim_end();

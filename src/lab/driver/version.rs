@@ -3,7 +3,7 @@
 //! A seed's trace holds within one build, and a commit does not name a build: dependencies and local changes count too. So the build is
 //! named by the ID that the linker derives from the program's code. That ID is read at run time, so a commit rebuilds nothing.
 
-#![expect(clippy::disallowed_methods, reason = "the program reads its own file, outside of the simulation")]
+#![expect(clippy::disallowed_types, reason = "the program reads its own file, outside of the simulation")]
 
 use std::fs::File;
 use std::io::Read;
