@@ -18,7 +18,7 @@ fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
     let at = |name: &str| dir.path().join(name).to_string_lossy().into_owned();
     let storm = short_storm("sharded");
     let hunt = |folder: &str, shard: &[&str]| {
-        let own = ["hunt", &storm, "--seeds", "0..4", "--plant", "standby-reads", "--quiet", "--failures", folder];
+        let own = ["hunt", &storm, "--seeds", "0..4", "--plant", "completed-early", "--quiet", "--failures", folder];
         stormglass(&[&own, shard].concat())
     };
     let (whole, parts, all) = (at("whole"), at("parts"), at("all"));

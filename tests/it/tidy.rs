@@ -139,7 +139,7 @@ fn every_file_is_part_of_the_build() {
     none(&pairs::orphans(&sources()));
 }
 
-#[cfg_attr(feature = "all-tests", test)]
+#[test]
 fn every_dependency_is_used() {
     let packages = [
         "",
@@ -153,8 +153,9 @@ fn every_dependency_is_used() {
         "src/pods/",
         "src/stack/",
     ];
+    let sources = sources();
     for path in packages.map(|folder| format!("{folder}Cargo.toml")) {
-        none(&pairs::dependencies(&path, &std::fs::read_to_string(&path).unwrap(), &packages, &sources()));
+        none(&pairs::dependencies(&path, &std::fs::read_to_string(&path).unwrap(), &packages, &sources));
     }
 }
 
