@@ -14,12 +14,11 @@ use super::state::State;
 use super::term::Term;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::path_locks::within;
-use crate::stack::ufs::local::is_copy;
-use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry, writable};
+use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry};
 use crate::stack::wire::master::{Lack, MissingFile, Page};
 use crate::stack::wire::rpc::{Channel, WorkerCalls};
 use crate::stack::wire::worker::WorkerCall;
-use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, UfsRef, WorkerAddress};
+use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, WorkerAddress};
 
 /// Between two rounds, while a file is missing or its store does not answer.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -90,15 +89,6 @@ fn first_to_retry(first: FsResult<()>, next: FsResult<()>) -> FsResult<()> {
     if has_precedence(&next) && !has_precedence(&first) { next } else { first.and(next) }
 }
 
-/// Whether `found` is the object that the journal knows, or a copy of it in a store that was moved or unpacked.
-pub(super) fn is_same_version(known: &UfsRef, found: &UfsEntry) -> bool {
-    if found.dir {
-        return false;
-    }
-    known.fingerprint == found.fingerprint
-        || writable::local_path(&known.url).is_some() && is_copy(&known.fingerprint, &found.fingerprint)
-}
-
 /// Whether a delete or rename is at work on the object of `path`.
 fn is_changing(state: &State, path: &str) -> bool {
     state.intents().flat_map(|intent| paths(&intent.change)).any(|top| within(path, top))
@@ -153,7 +143,8 @@ impl Service {
         files.retain(|file| {
             let is_listed = self.replica.read(|state, _| {
                 let Some((name, known)) = state.object_of(*file) else { return false };
-                known.url.starts_with(directory) && listed.get(name).is_some_and(|found| is_same_version(known, found))
+                let found = listed.get(name).filter(|_| known.url.starts_with(directory));
+                found.is_some_and(|found| term.holds.is_same_version(state, known, found))
             });
             if is_listed {
                 term.holds.lift(*file);
@@ -187,7 +178,7 @@ impl Service {
         };
 
         let lack = match step(0, self.version(&known.url)).await? {
-            Some(found) if is_same_version(&known, &found) => {
+            Some(found) if self.replica.read(|state, _| term.holds.is_same_version(state, &known, &found)) => {
                 term.holds.lift(file);
                 // A writer that waits for space sees that some may come.
                 term.uploads.progress();

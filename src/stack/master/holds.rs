@@ -7,18 +7,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 
 use super::state::State;
 use crate::base::lock;
 use crate::base::planted::Defect;
 use crate::rt::chan::Notify;
+use crate::stack::ufs::local::is_copy;
+use crate::stack::ufs::{UfsEntry, writable};
 use crate::stack::wire::master::{Described, Lack};
-use crate::stack::wire::{BlockId, InodeId};
+use crate::stack::wire::{BlockId, InodeId, UfsRef};
 
 #[derive(Default)]
 pub(super) struct Holds {
     files: Mutex<Files>,
+    /// The fingerprints of all stored files, as of the first object that looked like a copy.
+    originals: OnceLock<BTreeSet<String>>,
     /// Wakes the comparison.
     pub changed: Notify,
 }
@@ -54,6 +58,26 @@ impl Holds {
             self.changed.notify_one();
         }
         is_news
+    }
+
+    /// Whether `found` is the object that the journal knows, or a copy of it in a store that was moved or unpacked.
+    pub fn is_same_version(&self, state: &State, known: &UfsRef, found: &UfsEntry) -> bool {
+        if found.dir {
+            return false;
+        }
+        if known.fingerprint == found.fingerprint {
+            return true;
+        }
+        if writable::local_path(&known.url).is_none() || !is_copy(&known.fingerprint, &found.fingerprint) {
+            return false;
+        }
+
+        // Files that were uploaded together can have one time and length. One that was renamed over the other is no copy of it.
+        let originals = self.originals.get_or_init(|| {
+            let objects = state.written_through_below("/").into_iter().filter_map(|file| state.object_of(file));
+            objects.map(|(_, object)| object.fingerprint.clone()).collect()
+        });
+        !originals.contains(&found.fingerprint)
     }
 
     pub fn is_held(&self, file: InodeId) -> bool {

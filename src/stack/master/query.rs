@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::backup;
+use super::persist::step;
 use super::service::{Refusal, Service};
 use super::term::Term;
 use crate::base::lock;
 use crate::rt::time::{Duration, Instant};
 use crate::stack::path_locks::within;
+use crate::stack::ufs::writable;
 use crate::stack::wire::master::{Described, MasterAnswer, Page, Query};
 use crate::stack::wire::{FsError, HiddenBytes, InodeId};
 
@@ -47,10 +49,13 @@ impl Service {
             }
             Query::CacheOnly { path } => {
                 self.confirm(term).await?;
+                // Nothing can be stored in a directory that has moved, or removed from it. An unmount is the way to its new path.
+                let missing = if self.is_directory_gone(&path).await { Vec::new() } else { term.holds.missing(None) };
+
                 self.replica.read(|state, _| {
                     let mut files = state.unstored_files(&path)?;
                     files.retain(|file| !state.is_wanted(*file));
-                    let missing = term.holds.missing(None).into_iter().map(|(file, _)| file);
+                    let missing = missing.iter().map(|(file, _)| *file);
                     let is_below = |file: &InodeId| state.locate(*file).is_some_and(|own| within(&own, &path));
                     files.extend(missing.filter(|file| state.was_cached(*file)).filter(is_below));
 
@@ -60,6 +65,14 @@ impl Service {
             }
         };
         Ok((0, MasterAnswer::Page(page)))
+    }
+
+    /// Whether `path` lies on the mount of a local directory that does not exist.
+    async fn is_directory_gone(&self, path: &str) -> bool {
+        let url = self.replica.read(|state, _| Some(state.mount_of(path).ok()??.1.url.clone()));
+        let Some(url) = url.filter(|url| writable::local_path(url).is_some()) else { return false };
+
+        matches!(step(0, self.dated(&url)).await, Ok(None))
     }
 
     fn uploads(&self, term: &Term) -> Page {

@@ -3,7 +3,6 @@
 //! Another object at its place is a conflict, as for any upload of an earlier term: both contents are kept, and the later one keeps the
 //! name. Afterwards the namespace has the object of that name, as if a listing had found it.
 
-use super::comparison::is_same_version;
 use super::conflicts::{Digester, conflict_url};
 use super::jobs::Job;
 use super::persist::{CHUNK, read, step};
@@ -82,7 +81,7 @@ impl Service {
 
         let object = &found.0;
         let may_be_equal = !object.dir && object.length == digest.length;
-        if is_same_version(known, object) || may_be_equal && self.digest_of(url, object).await? == digest {
+        if may_be_equal && self.digest_of(url, object).await? == digest {
             self.make_durable(url).await?;
             return step(0, self.ufs.delete(temporary, false)).await;
         }

@@ -103,6 +103,30 @@ fn up_names_what_a_restore_brings_back_and_nothing_of_an_unpacked_store() {
 }
 
 #[test]
+fn a_twin_is_no_copy_and_a_directory_that_has_moved_can_be_unmounted() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let shell = |line: &str| stdout(Command::new("sh").args(["-ec", line]).current_dir(dir));
+    shell("mkdir store old && echo 1 >store/target && echo 2 >store/twin && touch -r store/target store/twin");
+    shell("echo 3 >old/file");
+
+    let up = Up::start(dir, &["--store", "store"]);
+    run(dir, &format!("fs mount /extra file://{}", dir.join("old").display()));
+    run(dir, "fs load /");
+    up.stop();
+
+    shell("mv store/twin store/target && mv old new");
+    let up = Up::start(dir, &["--store-moved"]);
+    assert!(run(dir, "fs checkConsistency /target").contains("replaced"));
+    fails(dir, "fs free /target", 255, "the under-store lacks it");
+
+    run(dir, "fs unmount /extra");
+    run(dir, &format!("fs mount /extra file://{}", dir.join("new").display()));
+    assert_eq!(run(dir, "fs cat /extra/file"), "3\n");
+    up.stop();
+}
+
+#[test]
 fn a_stored_list_of_stores_opens() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
