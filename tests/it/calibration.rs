@@ -138,12 +138,16 @@ const SLOW: [&str; 17] = [
 
 #[test]
 fn quick_cases_agree_with_their_recordings() {
-    sample(QUICK.into(), 4).into_iter().for_each(agrees);
+    for case in sample(QUICK.into(), 4) {
+        agrees(case);
+    }
 }
 
 #[cfg_attr(feature = "all-tests", test)]
 fn slow_cases_agree_with_their_recordings() {
-    sample(SLOW.into(), 9).into_iter().for_each(agrees);
+    for case in sample(SLOW.into(), 9) {
+        agrees(case);
+    }
 }
 
 #[test]
