@@ -182,12 +182,12 @@ fn large_blocks_of_a_killed_process_go_unless_the_test_may_share_them() {
     });
 }
 
-/// `STORMGLASS_WIDE` asks for 10,000 restarts, which are more than glibc has keys of thread-local storage.
+/// More restarts than glibc has keys of thread-local storage. `STORMGLASS_WIDE` asks for 10,000.
 #[cfg_attr(feature = "all-tests", test)]
 fn restarts_take_at_most_200_kb_each() {
     seeds(1..2).run(|sim| {
         let (restarts, starts) =
-            (if std::env::var("STORMGLASS_WIDE").is_ok() { 10_000 } else { 200 }, Arc::new(AtomicU32::new(0)));
+            (if std::env::var("STORMGLASS_WIDE").is_ok() { 10_000 } else { 1100 }, Arc::new(AtomicU32::new(0)));
         let count = starts.clone();
         guest::host(sim, "web", move || {
             tokio::runtime::Runtime::new().unwrap().block_on(async {
