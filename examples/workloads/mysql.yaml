@@ -18,6 +18,10 @@ files:
     innodb_use_native_aio = OFF
     innodb_buffer_pool_size = 16M
     innodb_redo_log_capacity = 8M
+    # One thread runs at a time, so a thread that spins only costs CPU time.
+    innodb_spin_wait_delay = 0
+    innodb_sync_spin_loops = 0
+    innodb_log_writer_threads = OFF
   /start.sh: |
     if [ ! -d /data/mysql ]; then
       printf '%s;\n' "CREATE USER $MYSQL_USER IDENTIFIED BY '$MYSQL_PASSWORD'" "GRANT ALL ON *.* TO $MYSQL_USER" > /users.sql

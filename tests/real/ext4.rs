@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -20,6 +20,7 @@ use stormglass_lab::__private::{Allocation, PageCache};
 const HOST: HostId = HostId(0);
 const FILES: [&str; 4] = ["/a", "/b", "/d/a", "/d/b"];
 const PAGE: u64 = 4096;
+const SECTOR: usize = 512;
 const PROGRAMS: u64 = 300;
 /// Longer than a tick of the kernel's clock, so that each write changes its file's time.
 const PAUSE: Duration = Duration::from_millis(11);
@@ -28,6 +29,8 @@ const PAUSE: Duration = Duration::from_millis(11);
 enum Call {
     Append(usize),
     Overwrite,
+    /// One sector at this offset, with `O_DIRECT`.
+    Direct(u64),
     /// With `O_TRUNC`.
     Rewrite(usize),
     Truncate(u64),
@@ -51,6 +54,7 @@ fn draw(rng: &mut Stream) -> (&'static str, Call) {
         Call::Append(len),
         Call::Append(len),
         Call::Overwrite,
+        Call::Direct(*rng.pick(&[0, PAGE]).unwrap()),
         Call::Rewrite(len),
         Call::Truncate(*rng.pick(&[0, 20, 5000]).unwrap()),
         Call::Rename(other),
@@ -65,6 +69,9 @@ fn draw(rng: &mut Stream) -> (&'static str, Call) {
     (*rng.pick(&FILES).unwrap(), *rng.pick(&calls).unwrap())
 }
 
+#[repr(align(4096))]
+struct Aligned([u8; SECTOR]);
+
 fn on_real(root: &Path, name: &str, call: Call, byte: u8) -> io::Result<()> {
     let path = root.join(&name[1..]);
     let open = || File::options().write(true).open(&path);
@@ -72,6 +79,10 @@ fn on_real(root: &Path, name: &str, call: Call, byte: u8) -> io::Result<()> {
     match call {
         Call::Append(len) => File::options().append(true).create(true).open(&path)?.write_all_at(&vec![byte; len], 0),
         Call::Overwrite => open()?.write_all_at(&[byte; 10], 0),
+        Call::Direct(offset) => {
+            let file = File::options().write(true).custom_flags(libc::O_DIRECT).open(&path)?;
+            file.write_all_at(&Aligned([byte; SECTOR]).0, offset)
+        }
         Call::Rewrite(len) => fs::write(&path, vec![byte; len]),
         Call::Truncate(len) => open()?.set_len(len),
         Call::Allocate => Ok(fallocate(open()?, FallocateFlags::empty(), 0, PAGE)?),
@@ -108,6 +119,10 @@ fn on_simulated(disks: &Disks, path: &str, call: Call, byte: u8) -> io::Result<(
     match call {
         Call::Append(len) | Call::Rewrite(len) => _ = disks.write_at(file, 0, &vec![byte; len]).result?,
         Call::Overwrite => _ = disks.write_at(file, 0, &[byte; 10]).result?,
+        Call::Direct(offset) => {
+            disks.write_at(file, offset, &[byte; SECTOR]).result?;
+            PageCache(disks).note_direct_write(disks.id_of(file)?, offset as usize..offset as usize + SECTOR)?;
+        }
         Call::Truncate(len) => disks.set_len(file, len).result?,
         Call::Allocate | Call::Punch => {
             let zeroes = matches!(call, Call::Punch);

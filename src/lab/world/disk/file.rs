@@ -85,7 +85,16 @@ impl FileData {
         let has_no_block = |page: usize| self.allocated.within(page * PAGE..(page + 1) * PAGE).next().is_none();
         let is_delayed = units(&written, PAGE).any(has_no_block);
 
-        self.history.push(Change { seq, written, len_before: self.len(), is_delayed, is_committed: false, before });
+        let len_before = self.len();
+        self.history.push(Change {
+            seq,
+            written,
+            len_before,
+            is_delayed,
+            is_committed: false,
+            is_direct: false,
+            before,
+        });
     }
 
     pub(super) fn write_at(&mut self, seq: u64, start: usize, bytes: &[u8]) {
@@ -132,8 +141,29 @@ impl FileData {
         self.history.persist_resize(&self.content, seq);
     }
 
-    /// See [`History::lose`].
+    /// See [`History::mark_direct`].
+    pub(super) fn mark_direct(&mut self) {
+        self.history.mark_direct();
+    }
+
+    /// The journal has committed the blocks and the length of the direct write `seq`.
+    pub(super) fn commit_direct(&mut self, range: &Range<usize>, seq: u64) {
+        self.history.mark_committed(seq);
+        self.persist_range(range, seq);
+    }
+
+    /// See [`History::lose`]. A direct write has no dirty page to drop.
     pub(super) fn lose(&mut self, only: Option<&Range<usize>>, seq: u64) {
+        let direct = self.history.writes(seq).filter(|change| change.is_direct);
+        let direct = Vec::from_iter(direct.map(|change| (change.written.clone(), change.seq)));
+        if !direct.is_empty() && direct.len() == self.history.writes(seq).count() {
+            return;
+        }
+
+        // The history drops all its changes at once, so the device is taken to have stored the direct ones.
+        for (range, own) in direct {
+            self.persist_range(&range, own);
+        }
         self.history.lose(&self.content, only.map(sectors_of_pages), seq);
     }
 
@@ -281,6 +311,24 @@ mod tests {
         file.write_at(3, 0, &[2; 700]);
         file.persist(3);
         assert_eq!(crashed(&file, &mut Oldest), [2; 700], "written again, it is");
+    }
+
+    #[test]
+    fn a_failed_sync_drops_no_direct_write() {
+        for has_buffered_write in [false, true] {
+            let mut file = FileData::default();
+            file.write_at(1, 0, &[1; 2 * PAGE]);
+            file.persist(1);
+            file.write_at(2, 0, &[2; PAGE]);
+            file.mark_direct();
+            if has_buffered_write {
+                file.write_at(3, PAGE, &[3; PAGE]);
+            }
+
+            file.lose(None, 3);
+            file.persist(4);
+            assert!(crashed(&file, &mut Oldest) == [[2; PAGE], [1; PAGE]].concat());
+        }
     }
 
     #[test]

@@ -22,8 +22,10 @@ pub(super) struct Change {
     pub len_before: usize,
     /// It wrote a page that had no block. ext4 allocates that block only at the writeback.
     pub is_delayed: bool,
-    /// It is a truncation or a punched hole that the journal has.
+    /// It is a truncation, a punched hole or a direct write that the journal has.
     pub is_committed: bool,
+    /// It is a write with `O_DIRECT`, which leaves no dirty page.
+    pub is_direct: bool,
     /// The bytes that it replaced or removed, without holes, each piece with its offset.
     pub before: Vec<(usize, Box<[u8]>)>,
 }
@@ -112,6 +114,26 @@ pub(super) fn index_at<T>(versions: &[Version<T>], seq: u64) -> usize {
 impl History {
     pub fn push(&mut self, change: Change) {
         self.changes.push(change);
+    }
+
+    /// The last change has bypassed the page cache, so it has its blocks already.
+    pub fn mark_direct(&mut self) {
+        if let Some(change) = self.changes.last_mut() {
+            change.is_direct = true;
+            change.is_delayed = false;
+        }
+    }
+
+    /// The journal has the blocks of the direct write `seq`.
+    pub fn mark_committed(&mut self, seq: u64) {
+        if let Ok(index) = self.changes.binary_search_by_key(&seq, |change| change.seq) {
+            self.changes[index].is_committed = true;
+        }
+    }
+
+    /// The writes up to `seq` that are not durable.
+    pub fn writes(&self, seq: u64) -> impl Iterator<Item = &Change> {
+        self.changes[..self.count_up_to(seq)].iter().filter(|change| !change.written.is_empty())
     }
 
     pub fn has_changes(&self) -> bool {

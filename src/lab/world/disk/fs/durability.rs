@@ -51,6 +51,8 @@ pub(super) enum Change {
     Resize(Inode),
     /// On ext4: `auto_da_alloc` has begun to write the file back, and the commit waits for that.
     Flush(Inode),
+    /// On ext4: the new blocks of a write with `O_DIRECT`, whose data the device has already.
+    DirectBlocks(Inode, Range<usize>),
 }
 
 #[derive(Debug, Clone)]
@@ -102,10 +104,11 @@ impl NameChange {
 }
 
 impl FileSystem {
-    /// Adds a change to ext4's journal. A resize has the number of the edit just before.
+    /// Adds a change to ext4's journal. A resize and a direct write have the number of the edit just before.
     pub(super) fn journal(&mut self, change: Change) {
         if self.kind == FileSystemKind::Ext4 {
-            let seq = if matches!(change, Change::Resize(_)) { self.seq } else { self.next_seq() };
+            let is_edit = matches!(change, Change::Resize(_) | Change::DirectBlocks(..));
+            let seq = if is_edit { self.seq } else { self.next_seq() };
             self.pending.push(Pending { seq, change });
         }
     }
@@ -120,7 +123,7 @@ impl FileSystem {
     fn name_changes(&self) -> impl DoubleEndedIterator<Item = (u64, &NameChange)> {
         self.pending.iter().filter_map(|pending| match &pending.change {
             Change::Names(change) => Some((pending.seq, change)),
-            Change::Resize(_) | Change::Flush(_) => None,
+            Change::Resize(_) | Change::Flush(_) | Change::DirectBlocks(..) => None,
         })
     }
 
@@ -147,10 +150,16 @@ impl FileSystem {
 
     /// The last write has bypassed the page cache.
     pub(in crate::world::disk) fn note_direct_write(&mut self, inode: Inode, bytes: Range<usize>) {
-        if self.kind == FileSystemKind::Ext4
-            && self.file(inode).is_ok_and(|file| file.history().has_durable_blocks(&bytes))
-        {
+        if self.kind != FileSystemKind::Ext4 {
+            return;
+        }
+        let Ok(file) = self.file_mut(inode) else { return };
+        file.mark_direct();
+
+        if file.history().has_durable_blocks(&bytes) {
             self.direct_writes.push(DirectWrite { seq: self.seq, inode, bytes });
+        } else {
+            self.journal(Change::DirectBlocks(inode, bytes));
         }
     }
 
@@ -204,8 +213,9 @@ impl FileSystem {
         self.make_durable(|own| chosen.contains(&own));
     }
 
-    /// The metadata up to `seq` is on the platter.
+    /// The metadata up to `seq` is on the platter. A commit flushes the device first.
     pub(in crate::world::disk) fn commit(&mut self, seq: u64) {
+        self.flush_device(seq);
         self.make_durable(|own| own <= seq);
     }
 
@@ -225,7 +235,10 @@ impl FileSystem {
             match change {
                 Change::Names(change) => self.bind_durably(change.bindings),
                 Change::Resize(inode) if let Ok(file) = self.file_mut(inode) => file.persist_resize(seq),
-                Change::Resize(_) | Change::Flush(_) => {}
+                Change::DirectBlocks(inode, bytes) if let Ok(file) = self.file_mut(inode) => {
+                    file.commit_direct(&bytes, seq);
+                }
+                Change::Resize(_) | Change::Flush(_) | Change::DirectBlocks(..) => {}
             }
         }
     }
@@ -260,7 +273,6 @@ impl FileSystem {
         });
 
         self.dirty = dirty;
-        self.flush_device(seq);
         self.commit(seq);
     }
 
