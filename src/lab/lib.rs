@@ -209,7 +209,7 @@ pub mod __private {
 
     /// The registry of steps, for a system that has types of its own with these names.
     pub mod steps {
-        pub use crate::sim::step::{Act, CACHE_ONLY, Detail, Needs, StepKind, Words};
+        pub use crate::sim::step::{Act, CACHE_ONLY, Detail, DiskCall, Needs, StepKind, Words};
     }
 
     /// Sweeps, hunts, failure folders and shrinking, for every system under test.

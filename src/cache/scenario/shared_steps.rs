@@ -18,13 +18,13 @@ use super::step::Step;
 use super::target::Targets;
 use super::value::Span;
 use crate::erased;
-use crate::steps::{Act, Detail, StepKind, Words};
+use crate::steps::{Act, Detail, DiskCall, StepKind, Words};
 
 /// The keys that are read here, each with its description.
 pub(super) const RESPELLED: [(&str, &str); 5] = [
     ("clock_step", "Step a host's wall clock for good: {target, seconds}."),
-    ("kill_at_disk_call", "Kill a process after so many calls of its disk: {target, calls, for}."),
-    ("power_loss_at_disk_call", "Cut a host's power after so many calls of its disk: {target, calls, for}."),
+    ("kill_at_disk_call", "Kill a process after so many calls of its disk: {target, calls, only, for}."),
+    ("power_loss_at_disk_call", "Cut a host's power after so many calls of its disk: {target, calls, only, for}."),
     ("kubectl", "Run kubectl with these arguments."),
     ("rolling_update", "Restart the pods of a set, such as statefulset/hbase-worker."),
 ];
@@ -45,14 +45,14 @@ pub(super) fn refusal(key: &str) -> Option<String> {
 pub(super) fn respell(key: &str, keys: Value) -> Result<Step, String> {
     let act = Act::try_from(json!({ key: keys }))?;
     let target = &act.target;
-    let at_disk_call = |crash: &str, calls: u64| {
+    let at_disk_call = |crash: &str, calls: u64, only| {
         let then = json!({ crash: {"target": target, "restart_after": act.lasting} });
-        json!({"moment": {"says": "disk ", "on": target, "nth": calls.max(1), "then": then}})
+        json!({"moment": {"says": DiskCall::in_trace(only), "on": target, "nth": calls.max(1), "then": then}})
     };
 
     let own = match &act.detail {
-        Detail::KillAtDiskCall { calls } => at_disk_call("kill", *calls),
-        Detail::PowerLossAtDiskCall { calls } => at_disk_call("power_loss", *calls),
+        Detail::KillAtDiskCall { calls, only } => at_disk_call("kill", *calls, *only),
+        Detail::PowerLossAtDiskCall { calls, only } => at_disk_call("power_loss", *calls, *only),
         Detail::ClockStep { seconds } => {
             json!({"clock_jump": {"target": target, "by": Span::secs(seconds.unsigned_abs()), "back": *seconds < 0}})
         }

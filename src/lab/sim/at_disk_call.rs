@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use super::Sim;
+use super::step::DiskCall;
 use crate::base::Stream;
 use crate::trace::Awaited;
 
@@ -20,19 +21,33 @@ pub(super) struct Armed {
     id: u64,
     target: String,
     calls_left: u64,
+    only: Option<DiskCall>,
     crash: Box<dyn FnOnce(&Sim)>,
 }
 
 impl Sim {
     /// Calls `crash` after so many disk calls of the target, or after `latest`.
-    pub(super) fn arm(&self, target: &str, calls: u64, latest: Duration, crash: impl FnOnce(&Self) + 'static) {
+    pub(super) fn arm(
+        &self,
+        target: &str,
+        calls: u64,
+        only: Option<DiskCall>,
+        latest: Duration,
+        crash: impl FnOnce(&Self) + 'static,
+    ) {
         if !self.is_up(target) || self.armed.borrow().iter().any(|armed| armed.target == target) {
             return;
         }
 
         let id = self.number();
         self.after(latest, move |sim| sim.crash_armed(id));
-        self.armed.borrow_mut().push(Armed { id, target: target.into(), calls_left: calls, crash: Box::new(crash) });
+        self.armed.borrow_mut().push(Armed {
+            id,
+            target: target.into(),
+            calls_left: calls,
+            only,
+            crash: Box::new(crash),
+        });
     }
 
     /// Whether the host's program runs, or a container of the pod.
@@ -44,8 +59,12 @@ impl Sim {
     /// The disk calls for which crashes wait, in the order of [`Self::disk_call_came`].
     pub(super) fn awaited_disk_calls(&self) -> Vec<Awaited> {
         self.reporter.set_aiming(!self.armed.borrow().is_empty());
-        let host = |armed: &Armed| self.with(&armed.target, |host| host.id);
-        self.armed.borrow().iter().map(|it| Awaited { says: "disk ".into(), hosts: Some(vec![host(it)]) }).collect()
+
+        let awaited = |armed: &Armed| Awaited {
+            says: DiskCall::in_trace(armed.only).into(),
+            hosts: Some(vec![self.with(&armed.target, |host| host.id)]),
+        };
+        self.armed.borrow().iter().map(awaited).collect()
     }
 
     pub(super) fn disk_call_came(&self, which: usize) {

@@ -186,18 +186,18 @@ impl Sim {
             }
         }
 
-        let arm = |calls, crash: Act| {
+        let arm = |calls, only, crash: Act| {
             let course = course.clone();
             let latest = course.ends.saturating_sub(self.now()) / 2;
-            self.arm(&act.target, calls, latest, move |sim| drop(sim.carry_out(&course, index, crash)));
+            self.arm(&act.target, calls, only, latest, move |sim| drop(sim.carry_out(&course, index, crash)));
         };
         match (&act.detail, act.placed()) {
             (_, Some(fault)) => self.inject_planned(&fault, course.on_pods),
-            (Detail::KillAtDiskCall { calls }, _) => {
-                arm(*calls, Act::on_host(&Kill {}, act.target.clone(), act.lasting))
+            (Detail::KillAtDiskCall { calls, only }, _) => {
+                arm(*calls, *only, Act::on_host(&Kill {}, act.target.clone(), act.lasting))
             }
-            (Detail::PowerLossAtDiskCall { calls }, _) => {
-                arm(*calls, Act::on_host(&PowerLoss {}, act.target.clone(), act.lasting));
+            (Detail::PowerLossAtDiskCall { calls, only }, _) => {
+                arm(*calls, *only, Act::on_host(&PowerLoss {}, act.target.clone(), act.lasting));
             }
             (Detail::ClockStep { seconds }, _) => self.step_clock(&act.target, *seconds),
             (Detail::SlowCpu { per_call }, _) => {

@@ -155,8 +155,8 @@ impl Targets {
         let peer = self.peer(&host, rng);
         let strength = rng.range(1..=100);
         let at_disk_call = match (kind, rng.ratio(aimed, 2)) {
-            (Kind::Kill, true) => Detail::KillAtDiskCall { calls: draw_calls(rng) },
-            (Kind::PowerLoss, true) => Detail::PowerLossAtDiskCall { calls: draw_calls(rng) },
+            (Kind::Kill, true) => Detail::KillAtDiskCall { calls: draw_calls(rng), only: None },
+            (Kind::PowerLoss, true) => Detail::PowerLossAtDiskCall { calls: draw_calls(rng), only: None },
             _ => return fault_of(*kind, host, peer, strength, lasting),
         };
         Some(Act::new(at_disk_call, host, Some(lasting)))

@@ -1,13 +1,14 @@
 //! How many faults a storm has, and when.
 //!
 //! Most seeds get a *sparse* storm: one to three faults that last long enough for the peers to react, in a system that
-//! works otherwise. The others get a *dense* one, whose many short faults hit narrow windows.
+//! works otherwise. The others get a *dense* one, whose many short faults hit narrow windows, or a *series of crashes*,
+//! which tries one recovery after another.
 
 use std::time::Duration;
 
 use super::at_disk_call::draw_calls;
 use super::shapes::{Episode, Shapes};
-use super::step::{Act, Detail};
+use super::step::{Act, Detail, DiskCall};
 use crate::base::Stream;
 use crate::harness::storm::Generator;
 use crate::harness::value::Span;
@@ -20,6 +21,10 @@ pub(super) const SLOW_CPU: &str = "slow_cpu";
 const SPARSE_IN_TEN: u64 = 6;
 /// One crash in so many hits many servers at once, in a sparse storm and in a dense one.
 const CRASHES_PER_OUTAGE: [u64; 2] = [4, 16];
+/// Of four storms that are not sparse, so many are a series of crashes: on a lone server, and on servers with peers.
+const SERIES_IN_FOUR: [u64; 2] = [3, 1];
+/// How many crashes a series has.
+const SERIES_LENGTH: std::ops::RangeInclusive<u64> = 8..=32;
 
 type Timed = Vec<(Duration, Episode)>;
 
@@ -65,6 +70,17 @@ fn time_of_clock_step(faults: &Timed, whole: Duration, rng: &mut Stream) -> Dura
     }
 }
 
+/// Lets a kill or a power loss wait for calls of its target's disk. Any other fault stays as it is.
+fn wait_for_disk_calls(act: &mut Act, only: Option<DiskCall>, rng: &mut Stream) {
+    let calls = draw_calls(rng);
+    let detail = match act.kind.name {
+        "kill" => Detail::KillAtDiskCall { calls, only },
+        "power_loss" => Detail::PowerLossAtDiskCall { calls, only },
+        _ => return,
+    };
+    *act = Act::new(detail, act.target.clone(), act.lasting);
+}
+
 impl Drawing<'_> {
     fn one(&self, kind: &str, rng: &mut Stream, lasting: Span, is_sparse: bool) -> Option<Episode> {
         if !self.is_full || self.faults_per_minute.is_some() {
@@ -77,15 +93,34 @@ impl Drawing<'_> {
             && !self.shapes.is_on_pods()
             && rng.ratio(1, 2)
         {
-            let calls = draw_calls(rng);
-            let detail = match act.kind.name {
-                "kill" => Detail::KillAtDiskCall { calls },
-                "power_loss" => Detail::PowerLossAtDiskCall { calls },
-                _ => return Some(episode),
-            };
-            *act = Act::new(detail, act.target.clone(), act.lasting);
+            // A program that writes many temporary files would hide its commits among them.
+            let only = rng.ratio(1, 2).then_some(DiskCall::Sync);
+            wait_for_disk_calls(act, only, rng);
         }
         Some(episode)
+    }
+
+    /// Crashes of one kind at even distances, most of them right after a sync. A recovery is right only if it copes with
+    /// the state after each commit, and no other kind of fault ends the run before it has met many of those states.
+    fn series_of_crashes(&self, generator: &Generator<'_>) -> Timed {
+        let rng = &mut generator.seed.stream("series", 0);
+        let kinds = Vec::from_iter(generator.kinds.iter().filter(|kind| ["kill", "power_loss"].contains(kind)));
+        let Some(kind) = rng.pick(&kinds) else { return self.dense_with_favourite(generator) };
+
+        let count = rng.range(SERIES_LENGTH) as u32;
+        let period = generator.lasting / count;
+
+        let mut timed = Vec::new();
+        for index in 0..count {
+            let at = period * index + rng.duration(Duration::ZERO, period / 2);
+            let lasting = Span(spread(rng, period / 64, period / 4));
+            let Some(mut episode) = self.shapes.aimed(kind, rng, lasting) else { continue };
+
+            let only = rng.ratio(3, 4).then_some(DiskCall::Sync);
+            wait_for_disk_calls(&mut episode.acts[0], only, rng);
+            timed.push((at, episode));
+        }
+        timed
     }
 
     fn weighted_kind(&self, kinds: &[&'static str], rng: &mut Stream) -> Option<&'static str> {
@@ -195,11 +230,17 @@ impl Faults<Episode> for Drawing<'_> {
         let rng = &mut generator.seed.stream("style", 0);
         let is_sparse = self.is_full && self.faults_per_minute.is_none() && rng.ratio(SPARSE_IN_TEN, 10);
 
+        // The kubelet waits ever longer before it restarts a container, so a series would mostly hit pods that are down.
+        let has_peers = self.shapes.cast.servers.len() > 1;
+        let mut series = generator.seed.stream("is series", 0);
+        let is_series = !self.shapes.is_on_pods() && series.ratio(SERIES_IN_FOUR[usize::from(has_peers)], 4);
+
         let mut timed = self.drawn_commands(generator);
         let anchors = Vec::from_iter(timed.iter().map(|(at, _)| *at));
         timed.extend(match self.faults_per_minute {
             Some(rate) => self.sample(&frequent, (generator.lasting * rate).as_millis().div_ceil(60_000) as usize),
             None if is_sparse => self.sparse(&frequent, &anchors),
+            None if self.is_full && is_series => self.series_of_crashes(&frequent),
             None if self.is_full => self.dense_with_favourite(&frequent),
             None => self.dense(&frequent),
         });
@@ -269,6 +310,21 @@ mod tests {
             Vec::from_iter(sparse.iter().copied().flatten().filter_map(|(_, episode)| episode.acts[0].lasting));
         assert!(3 * durations.iter().filter(|lasting| lasting.0 > LASTING / 20).count() > 2 * durations.len());
         assert!(all.iter().flatten().all(|(at, _)| *at < LASTING));
+    }
+
+    #[test]
+    fn some_storms_are_a_series_of_one_kind_of_crash_that_mostly_waits_for_syncs() {
+        let waits_for_sync = |(_, episode): &&(Duration, Episode)| {
+            let only = Some(DiskCall::Sync);
+            matches!(episode.acts[0].detail, Detail::KillAtDiskCall { only: own, .. } if own == only)
+        };
+        let is_series = |storm: &&Timed| {
+            let has_only_kills = storm.iter().all(|(_, episode)| episode.acts[0].kind.name == "kill_at_disk_call");
+            storm.len() >= 8 && has_only_kills && 2 * storm.iter().filter(waits_for_sync).count() > storm.len()
+        };
+
+        let count = storms(&["kill", "freeze", "partition"]).iter().filter(is_series).count();
+        assert!((15..45).contains(&count), "{count}");
     }
 
     #[test]

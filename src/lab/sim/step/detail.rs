@@ -22,11 +22,17 @@ pub enum Detail {
     KillAtDiskCall {
         /// How many calls change the disk before the crash.
         calls: u64,
+        /// The calls that count. Default: all that change the disk.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        only: Option<DiskCall>,
     },
     /// Cut a host's power after so many changes of its disk.
     PowerLossAtDiskCall {
         /// How many calls change the disk before the crash.
         calls: u64,
+        /// The calls that count. Default: all that change the disk.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        only: Option<DiskCall>,
     },
     /// Step a host's wall clock for good. It does not step back when the faults end.
     ClockStep {
@@ -119,6 +125,25 @@ pub enum Detail {
 
 const fn always() -> Odds {
     Odds::ALWAYS
+}
+
+/// A kind of call that changes a disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum DiskCall {
+    /// A sync of a file or a directory has ended.
+    Sync,
+}
+
+impl DiskCall {
+    /// What the trace says of the calls of this kind, or of all calls.
+    pub const fn in_trace(only: Option<Self>) -> &'static str {
+        match only {
+            Some(Self::Sync) => "disk sync ",
+            None => "disk ",
+        }
+    }
 }
 
 /// The place of damage to a file. The seed draws what is left out.

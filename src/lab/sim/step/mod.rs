@@ -15,7 +15,7 @@ pub(crate) mod written;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use self::detail::{ApiAnswer, AttachAnswer, Damage, Detail, TaintEffect, Words};
+pub use self::detail::{ApiAnswer, AttachAnswer, Damage, Detail, DiskCall, TaintEffect, Words};
 pub use self::kinds::{CACHE_ONLY, Needs, StepKind, Targets};
 use crate::base::Stream;
 use crate::harness::inject::Placed;
