@@ -9,15 +9,18 @@ permissions:
 
 jobs:
   program:
-    # The oldest supported runner: the program asks for its C library or a newer one.
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: cargo build --locked --release
+      # The program needs the C library that it was built with, or a newer one. So it is built and tried on Debian 12.
       - run: |
-          strip --strip-debug target/release/stormglass
-          target/release/stormglass run goosefs-leader-crash --seed 7 --quiet
+          toolchain=$(sed -n 's/^channel = "\(.*\)"$/\1/p' rust-toolchain.toml)
+          docker run --rm --volume "$PWD:/source" --workdir /source "rust:$toolchain-bookworm" sh -ec '
+            cargo build --locked --release
+            strip --strip-debug target/release/stormglass
+            target/release/stormglass run goosefs-leader-crash --seed 7 --quiet'
+      - run: |
           tar czf "stormglass-$GITHUB_REF_NAME-x86_64-linux.tar.gz" -C target/release stormglass
           gh release create "$GITHUB_REF_NAME" --generate-notes stormglass-*.tar.gz
         env:
