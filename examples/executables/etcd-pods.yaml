@@ -5,6 +5,7 @@ manifests: manifests/etcd.yaml
 images:
   etcd: {packages: {etcd-server: [/usr/bin/etcd], etcd-client: [/usr/bin/etcdctl]}, entrypoint: [etcd]}
 filesystem: ext4
+strict_files: true
 
 image:
   packages: {python3: [/usr/bin/python3, /usr/lib/python3.*]}

@@ -1,5 +1,6 @@
 name: etcd
 about: Three members of etcd stay linearizable, and keep every acknowledged write.
+strict_files: true
 
 image:
   packages:

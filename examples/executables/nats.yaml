@@ -4,6 +4,7 @@ about: A JetStream stream with three replicas must keep every acknowledged messa
 image:
   packages: [nats-server, python3]
 filesystem: ext4
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: nats_client.py}

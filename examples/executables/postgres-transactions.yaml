@@ -4,6 +4,7 @@ about: PostgreSQL's SERIALIZABLE is serializable. With READ COMMITTED or REPEATA
 image:
   packages: [postgresql-15, python3-psycopg2]
 filesystem: ext4
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: postgres_transactions_client.py}

@@ -4,6 +4,7 @@ about: PostgreSQL with a synchronous standby keeps every acknowledged insert. Wi
 image:
   packages: [postgresql-15, python3-psycopg2]
 filesystem: ext4
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: postgres_client.py}

@@ -1,5 +1,6 @@
 name: redis
 about: >-
+strict_files: true
   A Redis master, two replicas and three Sentinels. Redis syncs each write, but replicates it later, so a failover can lose
   acknowledged writes. A hunt finds that.
 

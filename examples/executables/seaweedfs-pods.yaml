@@ -7,6 +7,7 @@ images:
   seaweedfs: {copy: {/usr/bin/weed: ../../target/seaweedfs/bin/weed}, packages: [fuse3], entrypoint: [weed]}
   app: {paths: [/bin/sleep]}
 filesystem: ext4
+strict_files: true
 
 roles:
   leader: {on: master-*, says: "] $(HOSTNAME).master:9333.19333 becomes leader"}

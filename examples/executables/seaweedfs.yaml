@@ -6,6 +6,7 @@ image:
   copy: {/usr/bin/weed: ../../target/seaweedfs/bin/weed}
   packages: [fuse3]
 filesystem: ext4
+strict_files: true
 
 servers:
   - hosts: [m1, m2, m3]

@@ -21,6 +21,7 @@ files:
     exec stormglass "$@"
 env: {STORMGLASS_CONFIG: /etc/cluster.json}
 filesystem: ext4
+strict_files: true
 
 servers:
   - hosts: [m1, m2, m3]

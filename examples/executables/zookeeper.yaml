@@ -1,5 +1,6 @@
 name: zookeeper
 about: >-
+strict_files: true
   Three members of ZooKeeper keep every acknowledged write. With `forceSync=no` in zoo.cfg they do not.
 
 # Debian 12 has 3.8.0, which loses writes in about one storm of 100 (ZOOKEEPER-4643; see ../published/README.md).

@@ -4,6 +4,7 @@ about: BIND keeps every acknowledged dynamic update.
 image:
   packages: [bind9, python3-dnspython]
 filesystem: ext4
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: bind_client.py}

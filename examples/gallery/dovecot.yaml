@@ -4,6 +4,7 @@ about: Dovecot with Maildir keeps every acknowledged message.
 image:
   packages: [dovecot-imapd, python3]
 filesystem: ext4
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: dovecot_client.py}

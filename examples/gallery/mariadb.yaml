@@ -4,6 +4,7 @@ about: MariaDB with InnoDB keeps every acknowledged insert.
 image:
   packages: [mariadb-server, python3-pymysql]
 filesystem: ext4
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: mariadb_client.py}

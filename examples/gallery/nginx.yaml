@@ -4,6 +4,7 @@ about: A proxy and two web servers, each with two worker processes, never serve 
 image:
   packages: [nginx, curl]
 filesystem: ext4
+strict_files: true
 files:
   /www/index.html: hello
   /etc/common.conf: |

@@ -4,6 +4,7 @@ about: OpenLDAP with LMDB keeps every acknowledged entry.
 image:
   packages: [slapd, python3-ldap]
 filesystem: ext4
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: openldap_client.py}

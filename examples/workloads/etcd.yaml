@@ -5,6 +5,7 @@ image:
   packages:
     etcd-server: [/usr/bin/etcd]
 filesystem: ext4
+strict_files: true
 servers:
   - hosts: [n1, n2, n3]
     command:

@@ -4,6 +4,7 @@ about: nginx stores files by WebDAV. It does not sync them, so a hunt finds that
 image:
   packages: [nginx]
 filesystem: ext4
+strict_files: true
 files:
   /etc/dav.conf: |
     daemon off;

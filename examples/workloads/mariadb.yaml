@@ -4,6 +4,7 @@ about: MariaDB with InnoDB keeps every acknowledged write.
 image:
   packages: [mariadb-server]
 filesystem: ext4
+strict_files: true
 files:
   /etc/example.cnf: |
     [mariadbd]

@@ -5,6 +5,7 @@ image:
   # micromamba create -p target/minio -c conda-forge minio-server=2025.01.20.14.49.07
   copy: {/usr/bin/minio: ../../target/minio/bin/minio}
 filesystem: ext4
+strict_files: true
 servers:
   - hosts: [store]
     command: [minio, server, /data]

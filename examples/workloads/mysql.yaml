@@ -8,6 +8,7 @@ image:
     /usr/local/bin/mysqld: ../../target/mysql/bin/mysqld
     /usr/local/lib: ../../target/mysql/lib
 filesystem: ext4
+strict_files: true
 files:
   /etc/my.cnf: |
     [mysqld]

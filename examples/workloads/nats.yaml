@@ -5,6 +5,7 @@ image:
   # micromamba create -p target/nats -c conda-forge nats-server=2.15.3
   copy: {/usr/bin/nats-server: ../../target/nats/bin/nats-server}
 filesystem: ext4
+strict_files: true
 files:
   /etc/nats.conf: |
     server_name: $HOSTNAME

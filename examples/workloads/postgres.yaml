@@ -4,6 +4,7 @@ about: PostgreSQL with a synchronous standby keeps every acknowledged write. Wit
 image:
   packages: [postgresql-15]
 filesystem: ext4
+strict_files: true
 files:
   /etc/pg_hba.conf: |
     host all all all trust

@@ -4,6 +4,7 @@ about: A Redis Cluster of three shards, each with a replica.
 image:
   packages: [redis-server]
 filesystem: ext4
+strict_files: true
 files:
   /etc/cluster.conf: |
     protected-mode no

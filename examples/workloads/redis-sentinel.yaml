@@ -4,6 +4,7 @@ about: Redis replicates a write after it has acknowledged it, so a failover by S
 image:
   packages: {redis-server: [/usr/bin/redis-server]}
 filesystem: ext4
+strict_files: true
 files:
   /etc/common.conf: |
     protected-mode no

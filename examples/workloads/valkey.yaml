@@ -9,6 +9,7 @@ image:
     /usr/local/bin/valkey-server: ../../target/valkey/bin/valkey-server
     /usr/local/lib: ../../target/valkey/lib
 filesystem: ext4
+strict_files: true
 files:
   /etc/valkey.conf: |
     protected-mode no

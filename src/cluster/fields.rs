@@ -1,60 +1,103 @@
-//! Warnings for what a manifest asks for and the simulation does not do. The API server refuses the rest.
+//! What a manifest asks for and the simulation does not do: a warning for what only tunes, and a refusal for the rest.
+
+use std::collections::BTreeSet;
 
 use serde_json::Value;
+use stormglass_kube::kube::compiled::documents;
+use stormglass_kube::kube::kind::Kinds;
+use stormglass_kube::kube::kind::fields::{Place, judge_for};
 use stormglass_lab::Sim;
 
 use crate::network::is_tcp;
-use crate::plane::{Plane, list, text};
+use crate::plane::{Plane, list};
 
-/// Fields of a pod's spec that have no effect.
-const IDLE: [&str; 5] = ["dnsConfig", "hostIPC", "hostPID", "setHostnameAsFQDN", "shareProcessNamespace"];
+const KINDS: [&str; 7] =
+    ["pods", "deployments", "statefulsets", "daemonsets", "jobs", "services", "persistentvolumeclaims"];
+/// Fields without effect that need no warning: the API server writes them, or they concern only the world outside of the cluster.
+const HARMLESS: &str = "allocateLoadBalancerNodePorts externalTrafficPolicy healthCheckNodePort imagePullSecrets ipFamilies \
+    ipFamilyPolicy os procMount seLinuxOptions seccompProfile appArmorProfile serviceAccount serviceAccountName stdinOnce \
+    terminationMessagePath terminationMessagePolicy";
 
-fn is_set(value: &Value) -> bool {
-    !value.is_null() && *value != false
-}
+/// The field as a manifest has it, with the field above it if it says little alone.
+fn short_name(Place(steps): &Place) -> String {
+    const VAGUE: [&str; 5] = ["ephemeral-storage", "maxUnavailable", "maxSurge", "nameservers", "scheme"];
 
-fn containers(spec: &Value) -> impl Iterator<Item = &Value> {
-    list(&spec["initContainers"]).iter().chain(list(&spec["containers"]))
+    match &steps[..] {
+        [.., above, last] if VAGUE.contains(&last.as_str()) => format!("{above}.{last}"),
+        _ => steps.last().cloned().unwrap_or_default(),
+    }
 }
 
 /// Looks at all that was applied.
 pub fn check_objects(sim: &Sim, plane: &Plane) {
-    let all = |kind: &str| plane.objects(kind).into_iter().map(|object| (object.name.clone(), object.value.clone()));
     let warn = |what: String| sim.reporter().warn(what);
-    for (name, service) in all("services").filter(|(_, service)| service["spec"]["clusterIP"] != "None") {
-        (!is_tcp(&service)).then(|| {
-            warn(format!("Service `{name}` has a UDP port, so it has no address: its name resolves to its pods"))
-        });
+
+    for service in plane.objects("services") {
+        if service.value["spec"]["clusterIP"] != "None" && !is_tcp(&service.value) {
+            warn(format!(
+                "Service `{}` has a UDP port, so it has no address: its name resolves to its pods",
+                service.name
+            ));
+        }
     }
-    for (name, _) in all("networkpolicies") {
-        warn(format!("NetworkPolicy `{name}` does not stop DNS or other UDP"));
+    for policy in plane.objects("networkpolicies") {
+        warn(format!("NetworkPolicy `{}` does not stop DNS or other UDP", policy.name));
     }
-    if ["rolebindings", "clusterrolebindings"].into_iter().flat_map(all).next().is_some() {
+    if ["rolebindings", "clusterrolebindings"].iter().any(|kind| !plane.objects(kind).is_empty()) {
         warn("roles have no effect: pods cannot call the Kubernetes API".into());
+    }
+
+    let mut idle = BTreeSet::new();
+    for object in KINDS.iter().flat_map(|kind| plane.objects(kind)) {
+        if list(&object.value["metadata"]["ownerReferences"]).is_empty() {
+            let kind = object.value["kind"].as_str().unwrap_or_default();
+            idle.extend(judge_for(kind, &object.value, true).idle.iter().map(short_name));
+        }
+    }
+    for name in idle.iter().filter(|name| !HARMLESS.split(' ').any(|harmless| harmless == *name)) {
+        warn(match name.as_str() {
+            "httpGet.scheme" => "a probe with HTTPS only opens a connection".into(),
+            _ => format!("`{name}` has no effect"),
+        });
     }
 }
 
-/// The user and the group of a container, which are `usual` unless the manifest names them. Warns of what has no effect on it.
-pub fn check_container(sim: &Sim, pod: &Value, name: &str, executable: bool, usual: [u32; 2]) -> Option<[u32; 2]> {
-    let spec = &pod["spec"];
-    let own = containers(spec).find(|own| text(&own["name"]) == name)?;
-    let context = |key: &str| {
-        Some(&own["securityContext"][key]).filter(|value| !value.is_null()).unwrap_or(&spec["securityContext"][key])
-    };
-    let limits = &own["resources"]["limits"];
-    let idle = IDLE.iter().map(|key| (*key, is_set(&spec[key]))).chain([
-        ("limits.cpu", is_set(&limits["cpu"])),
-        ("limits.memory", executable && is_set(&limits["memory"])),
-        ("sizeLimit", list(&spec["volumes"]).iter().any(|volume| is_set(&volume["emptyDir"]["sizeLimit"]))),
-    ]);
-    let reporter = sim.reporter();
-    idle.filter(|(_, set)| *set)
-        .for_each(|(key, _)| reporter.warn(format!("container `{name}`: `{key}` has no effect")));
-    let mut keys = [own, spec].into_iter().flat_map(|of| of["securityContext"].as_object()).flat_map(|all| all.keys());
-    if keys.any(|key| key != "readOnlyRootFilesystem" && key != "privileged") {
-        reporter
-            .warn(format!("container `{name}`: `securityContext` only sets the user, the group and a read-only root"));
+/// Finds what the API server would refuse, before any image is loaded.
+pub struct Reviewer(Kinds);
+
+impl Default for Reviewer {
+    fn default() -> Self {
+        Self(Kinds::of_charts())
     }
-    let [user, group] = ["runAsUser", "runAsGroup"].map(|key| context(key).as_u64().map(|id| id as u32));
-    Some([user.unwrap_or(usual[0]), group.or(user.map(|_| 0)).unwrap_or(usual[1])])
 }
+
+impl Reviewer {
+    /// Each with the path of its field, which is empty for the whole object.
+    /// It leaves text that is no YAML, and the items of a `List`, to the API server.
+    pub fn refusals(&self, manifest: &str) -> Vec<(Vec<String>, String)> {
+        let objects = documents(manifest).unwrap_or_default();
+        let is_single = |object: &&Value| object.is_object() && object["items"].is_null();
+        objects.iter().filter(is_single).flat_map(|object| self.refusals_of(object)).collect()
+    }
+
+    fn refusals_of(&self, object: &Value) -> Vec<(Vec<String>, String)> {
+        let [version, name] = ["apiVersion", "kind"].map(|key| object[key].as_str().unwrap_or_default());
+        let Some(kind) = self.0.by_kind(version, name).map(|id| self.0.get(id)) else {
+            let why = format!("no matches for kind \"{name}\" in version \"{version}\"\n{UNKNOWN_KIND}");
+            return vec![(Vec::new(), why)];
+        };
+
+        let mut judged = judge_for(name, object, true);
+        let mut unknown = kind.decode(object).map_or_else(|misfit| misfit.unknown, |(_, unknown)| unknown);
+        judged.settle(name, &mut unknown);
+
+        let steps_of =
+            |path: &str| path.split(['.', '[', ']']).filter(|step| !step.is_empty()).map(String::from).collect();
+        let unknown = unknown.iter().map(|path| (steps_of(path), format!("unknown field \"{path}\"")));
+        let refused =
+            judged.refused.iter().map(|field| (field.place.0.clone(), format!("{}: {}", field.place, field.why)));
+        unknown.chain(refused).collect()
+    }
+}
+
+pub const UNKNOWN_KIND: &str = "The usual built-in kinds are simulated, not custom resources; leave this object out";

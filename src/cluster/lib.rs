@@ -4,6 +4,7 @@
 //! It does not depend on `stormglass-guest`, which would replace `malloc` and other symbols of the program `stormglass`.
 #![expect(missing_docs, reason = "only the packages of Stormglass use it")]
 
+mod context;
 mod faults;
 mod fields;
 mod images;
@@ -14,6 +15,7 @@ mod node;
 mod plane;
 mod pod;
 mod policies;
+mod projection;
 mod readiness;
 mod restarts;
 mod storm;
@@ -32,6 +34,7 @@ use stormglass_lab::Sim;
 use stormglass_lab::base::ProcessId;
 use stormglass_lab::sim::{Client, mistake};
 
+pub use self::fields::Reviewer;
 use self::images::Image;
 pub use self::images::{Launch, Process, Program};
 use self::machines::Machines;
@@ -88,7 +91,7 @@ impl Cluster {
         let words = ["apply", "-f", "manifest.yaml"].map(String::from).into();
         if let Err(mut error) = sim.run_on(plane::USER, self.plane.kubectl(words, manifest)) {
             if error.contains("no matches for kind") {
-                error += "\nThe usual built-in kinds are simulated, not custom resources; leave this object out";
+                error = format!("{error}\n{}", fields::UNKNOWN_KIND);
             }
             return Err(format!("cannot apply the manifest: {error}"));
         }

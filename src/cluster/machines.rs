@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use stormglass_kernel::container::Peer;
 use stormglass_kernel::settings::Tail;
 use stormglass_kube::kube::runtime::{ContainerId, ContainerSpec, ExitReason, SandboxId, Signal};
 use stormglass_kube::kube::volume::cloud::MemoryCloud;
@@ -19,6 +20,7 @@ use crate::network::Network;
 use crate::node::{Node, Order};
 use crate::plane::Plane;
 use crate::pod::{Exits, KILLED, Pod, Surroundings, report};
+use crate::readiness::has_condition;
 use crate::volumes::Known;
 
 /// An order waits for at most so long.
@@ -30,6 +32,19 @@ const FILES_EVERY: u64 = 3000;
 /// The host name of a pod.
 pub fn host_of(namespace: &str, pod: &str) -> String {
     if namespace == "default" { pod.into() } else { format!("{pod}.{namespace}") }
+}
+
+/// A pod that is being deleted counts as down, since only a step deletes pods after the boot.
+fn observe_outages(sim: &Sim, plane: &Plane, exits: &Exits) {
+    let mut outages = exits.outages.borrow_mut();
+
+    for pod in plane.objects("pods") {
+        let host = host_of(&pod.namespace, &pod.name);
+        outages.observe(sim, &host, pod.value["spec"]["nodeName"].as_str(), has_condition(&pod.value, "Ready"));
+        if pod.is_terminating() {
+            outages.note_down(&host, sim.now());
+        }
+    }
 }
 
 pub struct Machines {
@@ -81,9 +96,16 @@ impl Machines {
         sim.after(SLICE, move |sim| Self::keep_serving(later, sim, slice + 1));
 
         let mut own = machines.borrow_mut();
-        let Self { plane, network, pods, .. } = &mut *own;
-        slice.is_multiple_of(NETWORK_EVERY).then(|| network.update(sim, plane));
-        slice.is_multiple_of(FILES_EVERY).then(|| pods.values_mut().for_each(|pod| pod.refresh(plane)));
+        let Self { plane, network, pods, exits, .. } = &mut *own;
+        if slice.is_multiple_of(NETWORK_EVERY) {
+            network.update(sim, plane, &exits.directory);
+            observe_outages(sim, plane, exits);
+        }
+        if slice.is_multiple_of(FILES_EVERY) {
+            for pod in pods.values_mut() {
+                pod.refresh(sim, plane);
+            }
+        }
         own.serve(sim);
     }
 
@@ -194,6 +216,9 @@ impl Machines {
             world.power_on(host);
         }
         world.as_glass()?.network(|net, _| net.set_carrier(host, carrier));
+        crate::images::kernel(sim).renew_network(host);
+        self.exits.directory.note_pod(Peer::Address(ip), name.clone());
+
         let object = self.plane.find("pods", &spec.pod.namespace, &spec.pod.name);
         let pod = Pod::new(name, host, node.clone(), object, self.exits.clone());
         self.pods.insert((node.base.number, spec.sandbox.clone()), pod);
@@ -216,8 +241,9 @@ impl Machines {
         // A runtime cannot unpack an image onto a disk that fails.
         let pod =
             self.pods.get_mut(&sandbox).filter(|pod| !sim.is_kept_down(&pod.name) && !sim.root_fails(&pod.name))?;
-        let (image, variables) = (self.images.of(spec), self.network.variables(&spec.pod.namespace));
-        pod.refresh(&self.plane);
+        let image = self.images.of(spec);
+        let variables = self.network.variables(&pod.object);
+        pod.refresh(sim, &self.plane);
         pod.start(sim, id, spec, Surroundings { image, known: &mut self.disks, variables, log })
     }
 }

@@ -1,18 +1,81 @@
 //! What kube-proxy and a network plugin do: the addresses and names of Services, and network policies.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use serde_json::Value;
+use stormglass_kernel::container::{Names, Peer};
 use stormglass_lab::Sim;
 
+use crate::machines::host_of;
 use crate::plane::{Plane, Watched, list, text};
 use crate::policies::Policies;
 
-/// The addresses of Services follow this one, as in kubeadm's default range.
-const FIRST: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
+/// As in kubeadm's default range. Nothing answers at the address of the API, since pods cannot call it.
+const API: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 1);
+pub const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
+/// The addresses of Services begin here.
+const FIRST: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 11);
+
+/// What the containers of a cluster share about its names and addresses.
+#[derive(Default)]
+pub struct Directory {
+    /// By name: the port and the target of each SRV record.
+    services: RefCell<BTreeMap<String, Vec<(u16, String)>>>,
+    /// The pods that have ever been behind an address, or behind the first label of a name.
+    pods: RefCell<BTreeMap<Peer, BTreeSet<String>>>,
+}
+
+impl Names for Directory {
+    fn services(&self, name: &str) -> Vec<(u16, String)> {
+        self.services.borrow().get(&name.to_ascii_lowercase()).cloned().unwrap_or_default()
+    }
+}
+
+impl Directory {
+    pub fn note_pod(&self, peer: Peer, host: String) {
+        self.pods.borrow_mut().entry(peer).or_default().insert(host);
+    }
+
+    pub fn hosts_of(&self, peers: &BTreeSet<Peer>) -> Vec<String> {
+        let key = |peer: &Peer| match peer {
+            Peer::Name(name) => Peer::Name(name.split('.').next().unwrap_or_default().into()),
+            Peer::Address(_) => peer.clone(),
+        };
+        peers.iter().filter_map(|peer| self.pods.borrow().get(&key(peer)).cloned()).flatten().collect()
+    }
+
+    /// `address` is none for a headless Service, whose SRV records name its pods.
+    fn add_service(&self, service: &Value, address: Option<Ipv4Addr>, slices: &[Value]) {
+        let [name, namespace] = ["name", "namespace"].map(|key| text(&service["metadata"][key]));
+        let domain = format!("{name}.{namespace}.svc.cluster.local");
+        let endpoints = Vec::from_iter(slices_of(service, slices).flat_map(|slice| list(&slice["endpoints"])));
+
+        for pod in endpoints.iter().filter_map(|endpoint| endpoint["targetRef"]["name"].as_str()) {
+            let peers = [name, pod].map(|label| Peer::Name(label.into())).into_iter().chain(address.map(Peer::Address));
+            for peer in peers {
+                self.note_pod(peer, host_of(namespace, pod));
+            }
+        }
+
+        let ready = endpoints.iter().filter(|endpoint| endpoint["conditions"]["ready"] != false);
+        let targets = match address {
+            Some(_) => vec![domain.clone()],
+            None => ready.filter_map(|endpoint| Some(format!("{}.{domain}", endpoint["hostname"].as_str()?))).collect(),
+        };
+        for own in list(&service["spec"]["ports"]) {
+            let records = targets.iter().filter_map(|target| Some((port(own)?, target.clone())));
+            let named = format!("_{}._{}.{domain}", text(&own["name"]), text(&own["protocol"]).to_lowercase());
+
+            for name in [named, domain.clone()] {
+                self.services.borrow_mut().entry(name).or_default().extend(records.clone());
+            }
+        }
+    }
+}
 
 #[derive(Default)]
 pub struct Network {
@@ -36,23 +99,56 @@ fn port(value: &Value) -> Option<u16> {
     value["port"].as_u64()?.try_into().ok()
 }
 
-/// The ready endpoints behind a port of a Service.
-fn backends(service: &Value, wanted: &Value, slices: &[Value]) -> Vec<SocketAddrV4> {
-    let (own, mut found) = (&service["metadata"], Vec::new());
-    let of_service = |slice: &&Value| {
+fn slices_of<'s>(service: &Value, slices: &'s [Value]) -> impl Iterator<Item = &'s Value> {
+    let own = &service["metadata"];
+    slices.iter().filter(|slice| {
         slice["metadata"]["namespace"] == own["namespace"]
             && slice["metadata"]["labels"]["kubernetes.io/service-name"] == own["name"]
-    };
-    for slice in slices.iter().filter(of_service) {
+    })
+}
+
+/// The ready endpoints behind a port of a Service. Without one, kube-proxy takes those that are terminating and still serve.
+fn backends(service: &Value, wanted: &Value, slices: &[Value]) -> Vec<SocketAddrV4> {
+    let mut ready = Vec::new();
+    let mut leaving = Vec::new();
+
+    for slice in slices_of(service, slices) {
         let target =
             list(&slice["ports"]).iter().find(|port| text(&port["name"]) == text(&wanted["name"])).and_then(port);
-        let ready = list(&slice["endpoints"]).iter().filter(|endpoint| endpoint["conditions"]["ready"] != false);
-        found
-            .extend(ready.filter_map(|endpoint| {
-                Some(SocketAddrV4::new(text(&endpoint["addresses"][0]).parse().ok()?, target?))
-            }));
+        for endpoint in list(&slice["endpoints"]) {
+            let address =
+                text(&endpoint["addresses"][0]).parse().ok().zip(target).map(|(ip, port)| SocketAddrV4::new(ip, port));
+            let conditions = &endpoint["conditions"];
+
+            if conditions["ready"] != false {
+                ready.extend(address);
+            } else if conditions["serving"] == true && conditions["terminating"] == true {
+                leaving.extend(address);
+            }
+        }
     }
-    found
+    if ready.is_empty() { leaving } else { ready }
+}
+
+/// The variables of one Service, with those of Docker's links, as in `pkg/kubelet/envvars`.
+fn variables_of(name: &str, address: Ipv4Addr, ports: &[Value]) -> Vec<(String, String)> {
+    let spelled = |name: &str| name.to_uppercase().replace('-', "_");
+    let mut all = vec![("SERVICE_HOST".to_owned(), address.to_string())];
+
+    for (index, own) in ports.iter().enumerate() {
+        let number = own["port"].to_string();
+        let url = format!("tcp://{address}:{number}");
+        if index == 0 {
+            all.extend([("SERVICE_PORT".into(), number.clone()), ("PORT".into(), url.clone())]);
+        }
+        if let Some(name) = own["name"].as_str().filter(|name| !name.is_empty()) {
+            all.push((format!("SERVICE_PORT_{}", spelled(name)), number.clone()));
+        }
+
+        let link = [("", url), ("_PROTO", "tcp".into()), ("_PORT", number.clone()), ("_ADDR", address.to_string())];
+        all.extend(link.map(|(end, value)| (format!("PORT_{number}_TCP{end}"), value)));
+    }
+    all.into_iter().map(|(end, value)| (format!("{}_{end}", spelled(name)), value)).collect()
 }
 
 impl Network {
@@ -69,7 +165,7 @@ impl Network {
         }
     }
 
-    pub fn update(&mut self, sim: &Sim, plane: &Plane) {
+    pub fn update(&mut self, sim: &Sim, plane: &Plane, directory: &Directory) {
         let [services, slices, policies] =
             ["services", "endpointslices", "networkpolicies"].map(|kind| plane.objects(kind));
         let [pods, namespaces] =
@@ -81,7 +177,14 @@ impl Network {
         self.seen = all.concat();
         let [services, slices, policies, pods, namespaces] =
             all.map(|objects| Vec::from_iter(objects.iter().map(|object| object.value.clone())));
-        self.set_services(sim, services);
+        self.set_services(sim, services.clone());
+
+        directory.services.take();
+        for service in &services {
+            let address = self.services.iter().find(|(own, _)| own == service).map(|(_, address)| *address);
+            directory.add_service(service, address, &slices);
+        }
+
         let mut table = BTreeMap::new();
         for (service, address) in &self.services {
             let ports = list(&service["spec"]["ports"]).iter();
@@ -119,22 +222,14 @@ impl Network {
         before.keys().chain(self.names.keys()).for_each(|name| self.publish(sim, name));
     }
 
-    /// The variables in which a kubelet tells a container of the Services in its namespace.
-    pub fn variables(&self, namespace: &str) -> Vec<(String, String)> {
-        let mut all = Vec::new();
-        for (service, address) in
-            self.services.iter().filter(|(service, _)| service["metadata"]["namespace"] == namespace)
-        {
-            let (name, port) = (
-                text(&service["metadata"]["name"]).to_uppercase().replace('-', "_"),
-                &service["spec"]["ports"][0]["port"],
-            );
-            let own = [
-                ("SERVICE_HOST", address.to_string()),
-                ("SERVICE_PORT", port.to_string()),
-                ("PORT", format!("tcp://{address}:{port}")),
-            ];
-            all.extend(own.map(|(end, value)| (format!("{name}_{end}"), value)));
+    /// The variables in which a kubelet tells a pod of the API, and of the Services in its namespace.
+    pub fn variables(&self, pod: &Value) -> Vec<(String, String)> {
+        let mut all = variables_of("kubernetes", API, &[serde_json::json!({"name": "https", "port": 443})]);
+
+        for (service, address) in self.services.iter().filter(|_| pod["spec"]["enableServiceLinks"] != false) {
+            if service["metadata"]["namespace"] == pod["metadata"]["namespace"] {
+                all.extend(variables_of(text(&service["metadata"]["name"]), *address, list(&service["spec"]["ports"])));
+            }
         }
         all
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_kernel::Exit;
-use stormglass_kernel::container::{Container as View, Source, time_to_recover};
+use stormglass_kernel::container::{Container as View, Outages, Source, time_to_recover};
 use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::settings::{Capture, Settings, Tail};
 use stormglass_kube::kube::machine::{FUSE_DEVICE, NodeMounts};
@@ -21,9 +21,10 @@ use stormglass_lab::rt::backend;
 use stormglass_lab::rt::chan::oneshot;
 use stormglass_lab::sim::Client;
 
-use crate::fields::check_container;
+use crate::context::Context;
 use crate::images::{self, Image, Process};
 use crate::liveness;
+use crate::network::Directory;
 use crate::node::Node;
 use crate::plane::{Plane, list, text};
 use crate::restarts::Restarts;
@@ -59,6 +60,8 @@ pub struct Exits {
     pub is_booting: Cell<Option<bool>>,
     /// By Job and container: how its last attempt has failed. The Job's object may be deleted by then.
     pub failed_jobs: RefCell<BTreeMap<(String, String), String>>,
+    pub outages: RefCell<Outages>,
+    pub directory: Rc<Directory>,
 }
 
 impl Exits {
@@ -117,6 +120,20 @@ const fn code_of(exit: Option<Exit>) -> i32 {
 /// The kernel gives `/dev/fuse` to every container, so a volume for it adds nothing.
 fn volume_mounts(spec: &ContainerSpec) -> impl Iterator<Item = &ContainerMount> {
     spec.mounts.iter().filter(|mount| mount.source != FUSE_DEVICE && mount.source.trim_end_matches('/') != "/dev")
+}
+
+/// The container's own variables win over those of the Services, and may refer to them, as its arguments may.
+fn set_variables(settings: &mut Settings, of_services: Vec<(String, String)>, spec: &ContainerSpec) {
+    let expand = |text: &String| {
+        let known = of_services.iter().filter(|_| text.contains("$("));
+        known.fold(text.clone(), |text, (name, value)| text.replace(&format!("$({name})"), value))
+    };
+    let own = Vec::from_iter(spec.env.iter().map(|own| (own.name.clone(), expand(&own.value))));
+    settings.args = settings.args.iter().map(expand).collect();
+
+    for (name, value) in of_services.into_iter().chain(own) {
+        settings.set_variable(name, value);
+    }
 }
 
 /// Tells the kubelet of a container's end.
@@ -254,6 +271,9 @@ impl Pod {
             sim.reporter().count("restarts in the first boot", 1);
             sim.reporter().warn(format!("`{}` exited while it booted: {exit}", self.name));
             Some(Excuse::FirstBoot)
+        } else if self.has_lost_peer(sim, container, &end) {
+            sim.reporter().count("restarts while a peer was down", 1);
+            Some(Excuse::PeerDown)
         } else {
             None
         };
@@ -266,6 +286,15 @@ impl Pod {
         });
     }
 
+    /// Whether a fault on a peer explains the end of a container that the kubelet, or a Job, starts again.
+    fn has_lost_peer(&self, sim: &Sim, container: &Container, end: &ProcessEnd) -> bool {
+        let is_retried = list(&self.object["metadata"]["ownerReferences"]).iter().any(|owner| owner["kind"] == "Job");
+        let starts_again = is_retried || self.object["spec"]["restartPolicy"] != "Never";
+
+        let peers = self.exits.directory.hosts_of(&container.view.take_peers());
+        starts_again && self.exits.outages.borrow().explain(end, &self.name, &peers, sim.now())
+    }
+
     /// Kills its main container, as Linux does at the memory limit. Returns whether that container ran.
     pub fn run_out_of_memory(&self, sim: &Sim) -> bool {
         let world = &sim.lab().world;
@@ -276,14 +305,15 @@ impl Pod {
             return false;
         };
 
+        self.exits.outages.borrow_mut().note_down(&self.name, sim.now());
         container.view.out_of_memory.set(true);
         world.kill(container.client.process());
         true
     }
 
     /// Shows its containers what has changed in ConfigMaps and Secrets. A `subPath` keeps the old file.
-    pub fn refresh(&mut self, plane: &Plane) {
-        self.volumes.refresh(plane, &self.object);
+    pub fn refresh(&mut self, sim: &Sim, plane: &Plane) {
+        self.volumes.refresh(sim, plane, &self.object);
         for (mount, volume) in
             self.containers.iter().flat_map(|container| container.view.mounts.iter().zip(&container.volumes))
         {
@@ -303,36 +333,52 @@ impl Pod {
         })
     }
 
-    fn view(&mut self, sim: &Sim, spec: &ContainerSpec, settings: &Settings, known: &mut Known) -> Option<View> {
-        let (own, namespace, image) = (&self.object["spec"], &spec.pod.namespace, settings.image.as_ref());
-        let mounts = volume_mounts(spec).map(|mount| self.volumes.mount(sim, &self.node, known, mount, image));
-        let mut mounts: Vec<_> = mounts.collect::<Option<_>>()?;
+    /// Adds the root and the mounts to what a container sees.
+    fn mount(
+        &mut self,
+        sim: &Sim,
+        spec: &ContainerSpec,
+        settings: &Settings,
+        known: &mut Known,
+        view: &mut View,
+    ) -> Option<()> {
+        let own = &self.object["spec"];
+        let image = settings.image.as_ref();
+
+        for mount in volume_mounts(spec) {
+            view.mounts.push(self.volumes.mount(sim, &self.node, known, &self.object, mount, settings)?);
+        }
         let resolved = volume_mounts(spec)
-            .zip(&mounts)
+            .zip(&view.mounts)
             .map(|(own, mount)| ContainerMount { target: mount.at.clone(), ..own.clone() });
-        let node_mounts = NodeMounts::new(self.node.base.clone(), resolved.collect());
-        mounts.extend((own["automountServiceAccountToken"] != false).then(|| volumes::account(namespace, image)));
+        view.propagation = Some(Rc::new(NodeMounts::new(self.node.base.clone(), resolved.collect())));
+
         // The only container of a pod has the host's root, where the lab's own programs find its files.
-        let alone = list(&own["containers"]).len() + list(&own["initContainers"]).len() == 1;
+        let is_alone = list(&own["containers"]).len() + list(&own["initContainers"]).len() == 1;
         self.started += 1;
-        let root = if alone { String::new() } else { format!("/.roots/{}-{}", spec.name, self.started) };
-        volumes::make_directories(sim, self.host, &root);
-        let search = [format!("{namespace}.svc.cluster.local"), "svc.cluster.local".into(), "cluster.local".into()];
-        let aliases = own["subdomain"]
-            .as_str()
-            .zip(settings.hostname.as_ref())
-            .map(|(domain, name)| format!("{name}.{domain}.{}", search[0]));
-        let (aliases, memory_limit) = (aliases.into_iter().collect(), spec.resources.memory_limit);
-        Some(View {
-            root,
-            read_only: spec.read_only_root,
-            mounts,
-            propagation: Some(Rc::new(node_mounts)),
-            aliases,
-            search: search.into(),
-            memory_limit,
-            ..View::default()
-        })
+        if !is_alone {
+            view.root = format!("/.roots/{}-{}", spec.name, self.started);
+            volumes::make_directories(sim, self.host, &view.root);
+        }
+
+        let mut of_runtime = vec![self.volumes.shared_memory(sim)?];
+        if own["automountServiceAccountToken"] != false {
+            of_runtime.push(volumes::account(&spec.pod.namespace, image));
+        }
+        // Below a writable root, a volume of the image is no different from a directory.
+        if let Some(image) = image.filter(|_| spec.read_only_root) {
+            for (target, number) in stormglass_kernel::runtime::config(image).volumes.iter().zip(0..) {
+                let at = image.resolve(target);
+                if view.mounts.iter().all(|mount| mount.at != at) {
+                    let directory = format!("/.images/{}-{number}", self.started);
+                    of_runtime.push(self.volumes.of_image(sim, image, at, directory)?);
+                }
+            }
+        }
+
+        of_runtime.retain(|new| view.mounts.iter().all(|mount| mount.at != new.at));
+        view.mounts.extend(of_runtime);
+        Some(())
     }
 
     /// None if it cannot start now.
@@ -342,22 +388,28 @@ impl Pod {
         if self.containers.is_empty() {
             let _ = sim.lab().disks.wipe(sim.machine(&self.name).1);
         }
+
         let mut settings = image.settings(spec);
-        settings.set_hostname(self.node.base.state().hostnames.get(&spec.sandbox).cloned()?);
-        let links = variables.into_iter().filter(|_| self.object["spec"]["enableServiceLinks"] != false);
-        links
-            .chain(spec.env.iter().map(|own| (own.name.clone(), own.value.clone())))
-            .for_each(|(name, value)| settings.set_variable(name, value));
-        settings.user = check_container(sim, &self.object, &spec.name, settings.image.is_some(), settings.user)
-            .unwrap_or(settings.user);
-        let view = Rc::new(self.view(sim, spec, &settings, known)?);
+        set_variables(&mut settings, variables, spec);
+
+        let context = Context::new(&self.object, spec);
+        context.set_identity(sim, &mut settings);
+        let input = context.input();
+
+        let hostname = self.node.base.state().hostnames.get(&spec.sandbox).cloned()?;
+        let mut view = context.view(&hostname, self.exits.directory.clone());
+        let full_name = context.full_name(&hostname).filter(|_| self.object["spec"]["setHostnameAsFQDN"] == true);
+        settings.set_hostname(full_name.unwrap_or(hostname));
+
+        self.mount(sim, spec, &settings, known, &mut view)?;
+        let view = Rc::new(view);
         let child_crashes = if image.may_crash { ChildCrashes::Excused } else { ChildCrashes::Fail };
         settings.container = Some(view.clone());
         settings.capture = Some(Rc::new(Capture { both: log, child_crashes, ..Capture::default() }));
         images::kernel(sim).set_container(self.host, view.clone());
         self.latest.insert(spec.name.clone(), settings.clone());
         self.restarts.note(sim, &self.name, &spec.name);
-        let client = self.run(sim, image.start(sim, spec, Settings { init: true, ..settings.clone() }));
+        let client = self.run(sim, image.start(sim, spec, Settings { init: true, input, ..settings.clone() }));
         sim.container_starts(&self.name, client.process(), self.volumes.on_disks());
         let volumes = volume_mounts(spec).map(|mount| mount.volume.clone()).collect();
         self.containers.push(Container {

@@ -1,13 +1,14 @@
 //! The volumes of a pod. A disk is mounted on the pod's host, and each container sees its own part of them.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
 use stormglass_kernel::Image;
+use stormglass_kernel::container::volumes::{self as disks, OPEN_TO_ALL, SHARED_MEMORY, SHARED_MEMORY_SIZE};
 use stormglass_kernel::container::{Mount, Source};
-use stormglass_kernel::settings::absolute;
+use stormglass_kernel::runtime;
+use stormglass_kernel::settings::Settings;
 use stormglass_kube::kube::csi::mount::{FileSystem, is_within};
 use stormglass_kube::kube::runtime::{ContainerMount, MountKind};
 use stormglass_lab::Sim;
@@ -15,8 +16,10 @@ use stormglass_lab::base::HostId;
 use stormglass_lab::rt::backend::Files;
 use stormglass_lab::world::disk::{DiskConfig, DiskId, Timing};
 
+use crate::context::volume_group;
 use crate::node::Node;
 use crate::plane::{Plane, list, text};
+use crate::projection::{Projection, TOKEN};
 
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
@@ -36,8 +39,10 @@ pub struct Volumes {
     host: HostId,
     /// By mount point on the host.
     disks: BTreeMap<String, (Volume, DiskId)>,
-    /// By name: the files of ConfigMaps and Secrets.
-    files: BTreeMap<String, Image>,
+    /// By name: the volumes that the kubelet writes.
+    files: BTreeMap<String, Projection>,
+    /// The volumes that have got their owners and modes. The kubelet does that once for each pod.
+    prepared: BTreeSet<DiskId>,
 }
 
 /// Makes a directory of a host and those above it, durably.
@@ -51,53 +56,30 @@ pub fn make_directories(sim: &Sim, host: HostId, path: &str) {
     }
 }
 
+/// The kubelet gives the directories of a new `subPath` the mode of their volume, and with that its group.
+fn make_sub_path(sim: &Sim, host: HostId, root: &str, path: &str) {
+    let all = &sim.lab().disks;
+    make_directories(sim, host, path);
+
+    let attributes_of = |path: &str| all.find(host, path).and_then(|id| all.status(id)).ok()?.attributes;
+    let Some(mut attributes) = attributes_of(root) else { return };
+    attributes.owner[0] = 0;
+
+    let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
+    for directory in ends.filter(|end| *end > root.len()).filter_map(|end| all.find(host, &path[..end]).ok()) {
+        let _disk_may_fail = disks::claim_directory(all, directory, attributes.owner, attributes.mode);
+    }
+}
+
 /// A path of the kubelet, `.../PLUGIN~KIND/NAME/SUB`, as that of the volume and the `subPath`.
 fn split(source: &str) -> (&str, &str) {
     let within = source.find('~').and_then(|plugin| Some(plugin + source[plugin..].match_indices('/').nth(1)?.0));
     source.split_at(within.unwrap_or(source.len()))
 }
 
-/// The files of a `configMap`, `secret` or `projected` volume, as the API server has them now; none if one of its objects is missing.
-fn project(plane: &Plane, namespace: &str, volume: &Value) -> Option<Image> {
-    let mode = ["configMap", "secret", "projected"]
-        .iter()
-        .find_map(|kind| volume[kind]["defaultMode"].as_u64())
-        .unwrap_or(0o644);
-    let mut files = Image::default();
-    for source in list(&volume["projected"]["sources"]).iter().chain([volume]) {
-        for (kind, own) in [("configmaps", &source["configMap"]), ("secrets", &source["secret"])]
-            .into_iter()
-            .filter(|(_, own)| !own.is_null())
-        {
-            let object = plane.find(kind, namespace, own["name"].as_str().or(own["secretName"].as_str())?);
-            if object.is_null() && own["optional"] != true {
-                return None;
-            }
-            for (field, key, value) in ["data", "binaryData"].iter().flat_map(|field| {
-                object[field].as_object().into_iter().flatten().map(move |(key, value)| (*field, key, text(value)))
-            }) {
-                let bytes = if (kind, field) == ("configmaps", "data") {
-                    value.into()
-                } else {
-                    BASE64_STANDARD.decode(value).ok()?
-                };
-                let chosen = list(&own["items"])
-                    .iter()
-                    .filter(|item| item["key"] == **key)
-                    .map(|item| (text(&item["path"]), item["mode"].as_u64()));
-                for (path, own_mode) in chosen.chain(list(&own["items"]).is_empty().then_some((key.as_str(), None))) {
-                    files =
-                        files.with_mode(&absolute(&format!("/{path}")).ok()?, &bytes, own_mode.unwrap_or(mode) as u32);
-                }
-            }
-        }
-    }
-    Some(files)
-}
-
 /// The files of a pod's service account. The token opens nothing.
 pub fn account(namespace: &str, image: Option<&Image>) -> Mount {
-    let files = [("/namespace", namespace), ("/token", "simulated"), ("/ca.crt", "")];
+    let files = [("/namespace", namespace), ("/token", TOKEN), ("/ca.crt", "")];
     let files = files.iter().fold(Image::default(), |all, (path, text)| all.with_mode(path, text.as_bytes(), 0o644));
     Mount { at: resolve(ACCOUNT, image), source: Source::Files(RefCell::new(files), String::new()), read_only: true }
 }
@@ -108,7 +90,7 @@ fn resolve(target: &str, image: Option<&Image>) -> String {
 
 impl Volumes {
     pub const fn new(host: HostId) -> Self {
-        Self { host, disks: BTreeMap::new(), files: BTreeMap::new() }
+        Self { host, disks: BTreeMap::new(), files: BTreeMap::new(), prepared: BTreeSet::new() }
     }
 
     fn of_kind(&self, picks: impl Fn(&Volume) -> bool) -> Vec<DiskId> {
@@ -129,17 +111,61 @@ impl Volumes {
     }
 
     /// Reads the pod's ConfigMaps and Secrets again.
-    pub fn refresh(&mut self, plane: &Plane, pod: &Value) {
+    pub fn refresh(&mut self, sim: &Sim, plane: &Plane, pod: &Value) {
         for volume in list(&pod["spec"]["volumes"]) {
-            self.files.extend(
-                project(plane, text(&pod["metadata"]["namespace"]), volume)
-                    .map(|files| (text(&volume["name"]).into(), files)),
-            );
+            let projection = self.files.entry(text(&volume["name"]).into()).or_default();
+            projection.refresh(plane, pod, volume, sim.lab().world.wall().as_secs());
         }
     }
 
     pub fn files(&self, volume: &str) -> Image {
-        self.files.get(volume).cloned().unwrap_or_default()
+        self.files.get(volume).map(|projection| projection.image.clone()).unwrap_or_default()
+    }
+
+    /// The `/dev/shm` that all containers of the pod share.
+    pub fn shared_memory(&self, sim: &Sim) -> Option<Mount> {
+        const ON_HOST: &str = "/.shm";
+        let all = &sim.lab().disks;
+
+        if all.mounts(self.host).iter().all(|(at, _)| at != ON_HOST) {
+            all.mount(self.host, ON_HOST, disks::add_memory(all, Some(SHARED_MEMORY_SIZE))).ok()?;
+        }
+        disks::claim_directory(all, all.find(self.host, ON_HOST).ok()?, [0; 2], OPEN_TO_ALL).ok()?;
+        Some(Mount { at: SHARED_MEMORY.into(), source: Source::Disk(ON_HOST.into()), read_only: false })
+    }
+
+    /// A `VOLUME` of an image, which each start of a container fills again. `directory` is its place on the host.
+    pub fn of_image(&self, sim: &Sim, image: &Image, at: String, directory: String) -> Option<Mount> {
+        make_directories(sim, self.host, &directory);
+        runtime::fill_volume(&sim.lab().disks, (self.host, &directory), (image, &at), None).ok()?;
+        Some(Mount { at, source: Source::Disk(directory), read_only: false })
+    }
+
+    /// Gives a volume what the cloud and the kubelet give it before a container sees it.
+    fn prepare(
+        &self,
+        sim: &Sim,
+        pod: &Value,
+        mount: &ContainerMount,
+        root: &str,
+        settings: &Settings,
+    ) -> std::io::Result<()> {
+        let all = &sim.lab().disks;
+        let is_claim = matches!(self.disks.get(root), Some((Volume::Claim(_), _)));
+
+        if is_claim && settings.strict_files {
+            disks::format(all, self.host, root)?;
+        } else if mount.kind == MountKind::EmptyDir {
+            disks::claim_directory(all, all.find(self.host, root)?, [0; 2], 0o777)?;
+        }
+
+        match volume_group(pod).filter(|_| is_claim || mount.kind == MountKind::EmptyDir) {
+            Some(group) => {
+                let trusts_root = is_claim && pod["spec"]["securityContext"]["fsGroupChangePolicy"] == "OnRootMismatch";
+                disks::give_to_group(all, self.host, root, group, trusts_root)
+            }
+            None => Ok(()),
+        }
     }
 
     /// A disk that the cloud has detached by force is gone, and nothing is written to the directory below it.
@@ -158,10 +184,12 @@ impl Volumes {
         sim: &Sim,
         node: &Node,
         known: &mut Known,
+        pod: &Value,
         mount: &ContainerMount,
-        image: Option<&Image>,
+        settings: &Settings,
     ) -> Option<Mount> {
-        let (at, read_only) = (resolve(&mount.target, image), mount.read_only);
+        let at = resolve(&mount.target, settings.image.as_ref());
+        let read_only = mount.read_only;
         let (whole, part) = if mount.kind == MountKind::HostPath { (&*mount.source, "") } else { split(&mount.source) };
         if mount.kind == MountKind::Files {
             return Some(Mount {
@@ -201,8 +229,15 @@ impl Volumes {
                 self.disks.insert(at.clone(), (volume.clone(), disk));
             }
         }
+        if !self.prepared.contains(&disk) {
+            self.prepare(sim, pod, mount, &own, settings).ok()?;
+            self.prepared.insert(disk);
+        }
+
         let directory = format!("{own}{part}");
-        (!part.is_empty()).then(|| make_directories(sim, self.host, &directory));
+        if !part.is_empty() {
+            make_sub_path(sim, self.host, &own, &directory);
+        }
         Some(Mount { at, source: Source::Disk(directory), read_only })
     }
 }

@@ -5,8 +5,10 @@ use std::io;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use stormglass_kernel::Image;
-use stormglass_kernel::runtime::{self, Reference};
+use stormglass_kernel::runtime::{self, Reference, SharedImage, Wanted};
 use stormglass_lab::__private::driver::shell_word;
 
 use crate::Scenario;
@@ -32,7 +34,59 @@ pub struct Images {
     pub is_for_antithesis: bool,
 }
 
+/// The images of a scenario, held open for its workers. All its runs then have the same files, and share their memory.
+pub struct Shared {
+    pub paths: SharedPaths,
+    _open: Vec<SharedImage>,
+}
+
+/// Where a worker finds each of the [`Images`].
+#[derive(Clone, Serialize, Deserialize)]
+pub struct SharedPaths {
+    named: Vec<(String, String)>,
+    of_programs: Vec<(Option<String>, String)>,
+    bound: Vec<(PathBuf, String)>,
+    is_for_antithesis: bool,
+    /// Of all images but those of bind mounts.
+    pub digests: String,
+}
+
+fn share_each<K: Clone>(images: &BTreeMap<K, Image>, open: &mut Vec<SharedImage>) -> io::Result<Vec<(K, String)>> {
+    let mut paths = Vec::new();
+    for (key, image) in images {
+        let shared = SharedImage::new(image)?;
+        paths.push((key.clone(), shared.path()));
+        open.push(shared);
+    }
+    Ok(paths)
+}
+
+fn open_each<K: Clone + Ord>(paths: &[(K, String)]) -> io::Result<BTreeMap<K, Image>> {
+    paths.iter().map(|(key, path)| Ok((key.clone(), SharedImage::open(path)?))).collect()
+}
+
 impl Images {
+    pub fn share(&self) -> io::Result<Shared> {
+        let mut open = Vec::new();
+        let paths = SharedPaths {
+            named: share_each(&self.named, &mut open)?,
+            of_programs: share_each(&self.of_programs, &mut open)?,
+            bound: share_each(&self.bound, &mut open)?,
+            is_for_antithesis: self.is_for_antithesis,
+            digests: self.digests().collect(),
+        };
+        Ok(Shared { paths, _open: open })
+    }
+
+    pub fn open(paths: &SharedPaths) -> io::Result<Self> {
+        Ok(Self {
+            named: open_each(&paths.named)?,
+            of_programs: open_each(&paths.of_programs)?,
+            bound: open_each(&paths.bound)?,
+            is_for_antithesis: paths.is_for_antithesis,
+        })
+    }
+
     pub fn build(scenario: &Scenario) -> Result<Self, String> {
         let mut images = Self::default();
         images.add_named(scenario)?;
@@ -86,7 +140,10 @@ impl Images {
         let mut missing = Vec::new();
         for (name, used) in wanted {
             let found = match sources_of(scenario, &name) {
-                Some((_, sources)) => sources.build(Some(&name)).map(Some),
+                Some((key, sources)) if Reference::parse(key).digest.is_some() => {
+                    sources.build(Wanted::Vouched(&name)).map(Some)
+                }
+                Some((_, sources)) => sources.build(Wanted::Named(&name)).map(Some),
                 None => from_local_tool(&name),
             };
 
@@ -114,7 +171,7 @@ impl Images {
     fn add_for_programs(&mut self, scenario: &Scenario, name: &Option<String>) -> io::Result<()> {
         let mut image = match (name, &scenario.image) {
             (Some(name), _) => self.named[name].clone(),
-            (None, Some(sources)) => sources.build_with(None, &scenario.files)?,
+            (None, Some(sources)) => sources.build_with(Wanted::Only, &scenario.files)?,
             (None, None) => return Ok(()),
         };
         for (path, text) in scenario.files.iter().filter(|_| name.is_some()) {
@@ -153,27 +210,42 @@ pub fn sources_of<'s>(scenario: &'s Scenario, name: &str) -> Option<(&'s String,
     let find =
         |fits: &dyn Fn(Reference<'_>) -> bool| scenario.images.iter().find(|(key, _)| fits(Reference::parse(key)));
 
-    let exact =
-        scenario.images.get_key_value(name).or_else(|| find(&|key| key.tag.is_some() && key.is_same_tag(&wanted)));
-    exact.or_else(|| find(&|key| key == Reference { tag: None, ..wanted }))
+    // A key with a digest stands only for that digest.
+    let same_digest = |key: Reference<'_>| key.repository == wanted.repository && key.digest == wanted.digest;
+    let same_tag = |key: Reference<'_>| key.digest.is_none() && key.tag.is_some() && key.is_same_tag(&wanted);
+
+    let exact = scenario.images.get_key_value(name).or_else(|| wanted.digest.and_then(|_| find(&same_digest)));
+    exact.or_else(|| find(&same_tag)).or_else(|| find(&|key| key == Reference { tag: None, digest: None, ..wanted }))
 }
 
-/// None if no tool has the image. Its archive goes through a pipe, so nothing is written to this machine.
+/// None if no tool has the image. The tool saves an image only if the cache does not have its ID.
 fn from_local_tool(name: &str) -> io::Result<Option<Image>> {
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) {
         return Err(io::Error::other("the name of an image begins with a letter or a digit"));
     }
     let tools = std::env::var(TOOL).map_or_else(|_| vec!["docker".into(), "podman".into()], |own| vec![own]);
 
+    let mut unreachable_tool = None;
     for tool in tools.iter().filter(|tool| !tool.is_empty()) {
-        if !Command::new(tool).args(["image", "inspect", name]).output().is_ok_and(|output| output.status.success()) {
+        let Ok(inspected) = Command::new(tool).args(["image", "inspect", name]).output() else { continue };
+        if !inspected.status.success() {
+            let said = String::from_utf8_lossy(&inspected.stderr).to_lowercase();
+            if said.contains("connect to") {
+                unreachable_tool.get_or_insert(tool);
+            }
             continue;
+        }
+
+        let description: Value = serde_json::from_slice(&inspected.stdout).unwrap_or_default();
+        let id = description[0]["Id"].as_str().filter(|id| !id.is_empty());
+        if let Some(image) = id.map(runtime::cached_archive).transpose()?.flatten() {
+            return Ok(Some(image));
         }
 
         let mut command = Command::new(tool);
         let mut child =
             command.args(["save", name]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-        let image = runtime::read_archive(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?, Some(name));
+        let image = runtime::read_archive(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?, Wanted::Only, id);
 
         let status = child.wait()?;
         let failed = |why: String| io::Error::other(format!("`{tool} save {name}` ended with {status}{why}"));
@@ -183,5 +255,11 @@ fn from_local_tool(name: &str) -> io::Result<Option<Image>> {
             Err(error) => Err(failed(format!(", and its archive is unusable: {error}"))),
         };
     }
-    Ok(None)
+
+    match unreachable_tool {
+        Some(tool) => Err(io::Error::other(format!(
+            "`{tool}` cannot connect to its daemon; start that, or name an archive in the scenario's `images`"
+        ))),
+        None => Ok(None),
+    }
 }

@@ -5,8 +5,8 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,7 @@ use stormglass_lab::harness::search::child::Surroundings;
 use stormglass_lab::session::MOST_CUTS;
 
 use crate::evidence::MustAct;
+use crate::images::{Images, Shared, SharedPaths};
 use crate::play::boot_of;
 use crate::worker::{Boot, LIMITS, Order, WORKER, judge_lost_run};
 use crate::{Outcome, Scenario, Verdict};
@@ -124,11 +125,21 @@ pub struct Pool {
     /// The wall-clock limit of one run.
     pub timeout: Duration,
     idle: Mutex<Vec<(Booted, Worker)>>,
+    images: OnceLock<Result<Shared, String>>,
 }
 
 impl Pool {
     pub const fn new(scenario: Scenario, timeout: Duration) -> Self {
-        Self { scenario, timeout, idle: Mutex::new(Vec::new()) }
+        Self { scenario, timeout, idle: Mutex::new(Vec::new()), images: OnceLock::new() }
+    }
+
+    /// The images of all its runs. The first call builds them.
+    pub fn images(&self) -> Result<&SharedPaths, String> {
+        let shared = self.images.get_or_init(|| {
+            let images = Images::build(&self.scenario)?;
+            images.share().map_err(|error| format!("cannot keep the images for the runs: {error}"))
+        });
+        shared.as_ref().map(|shared| &shared.paths).map_err(String::clone)
     }
 
     /// The scenario's own run of a seed.
@@ -166,7 +177,14 @@ impl Pool {
         let booted = Booted::of(order);
         let idle = if alone.is_none() { self.take(booted) } else { None };
 
-        let mut worker = match idle.map_or_else(|| Worker::start(&self.boot(order, alone), around), Ok) {
+        // A single run builds its own images, which saves a copy of the files of this machine.
+        let images = match (!alone.is_some_and(|outputs| outputs.is_only_run)).then(|| self.images()).transpose() {
+            Ok(images) => images,
+            Err(why) => return Outcome::without_run(order.seed, Verdict::BadInput, why),
+        };
+        let start = || Worker::start(&Boot { images: images.cloned(), ..self.boot(order, alone) }, around);
+
+        let mut worker = match idle.map_or_else(start, Ok) {
             Ok(worker) => worker,
             Err(error) => {
                 return Outcome::without_run(
@@ -191,6 +209,7 @@ impl Pool {
         Boot {
             scenario: self.scenario.clone(),
             deployment: self.scenario.deployment.clone(),
+            images: None,
             is_shell: false,
             seed: order.seed,
             cuts: order.cuts.clone(),

@@ -19,7 +19,6 @@ use stormglass_lab::harness::search::child::Surroundings;
 use stormglass_lab::harness::search::files;
 
 use crate::evidence::MustAct;
-use crate::images::Images;
 use crate::outcome::NeedsClockStep;
 use crate::pool::Pool;
 use crate::scenario::plan_of;
@@ -75,7 +74,7 @@ impl Executables {
     /// What the runs depend on besides this program: the scenario, its deployment and its images.
     pub fn contents(&self) -> Result<Vec<Vec<u8>>, String> {
         let scenario = self.scenario();
-        let images: String = Images::build(scenario)?.digests().collect();
+        let images = self.pool.images()?.digests.clone();
 
         // Another checkout has the same contents.
         let mut portable = scenario.with_relative_paths();

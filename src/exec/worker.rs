@@ -23,6 +23,7 @@ use stormglass_lab::trace::perfetto::perfetto;
 
 use crate::deployment::Deployment;
 use crate::evidence::MustAct;
+use crate::images::{Images, SharedPaths};
 use crate::play::Play;
 use crate::scenario::Recorded;
 use crate::stage::Stage;
@@ -36,6 +37,8 @@ pub struct Boot {
     pub scenario: Scenario,
     /// The scenario's, on its way to the worker.
     pub deployment: Deployment,
+    /// Without them, the worker builds its own.
+    pub images: Option<SharedPaths>,
     /// Whether it serves a shell on its first order.
     pub is_shell: bool,
     /// Any seed of that boot.
@@ -124,7 +127,11 @@ fn open_trace(outputs: Option<&Outputs>) -> Result<Option<Box<dyn Write>>, Strin
 }
 
 fn prepare(boot: &Boot) -> Result<Play<'_>, String> {
-    let stage = Stage::new(boot.scenario.clone())?;
+    let images = match &boot.images {
+        Some(paths) => Images::open(paths).map_err(|error| format!("cannot open the images of the runs: {error}"))?,
+        None => Images::build(&boot.scenario)?,
+    };
+    let stage = Stage::new(boot.scenario.clone(), images);
     let trace = open_trace(boot.alone.as_ref())?;
 
     let play = Play::new(boot, stage, trace);

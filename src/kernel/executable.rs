@@ -106,7 +106,7 @@ impl Executable {
         self
     }
 
-    /// Sets the IDs of the user and the group. They own the files that it makes; no permission is checked.
+    /// Sets the IDs of the user and the group. They own the files that it makes. See [`Self::strict_files`].
     pub const fn user(mut self, user: u32, group: u32) -> Self {
         self.settings.user = [user, group];
         self
@@ -118,6 +118,12 @@ impl Executable {
             mistake(&format!("the image has no user {name:?}; add one with `Image::with_user`"));
         };
         self.user(account.ids[0], account.ids[1]).env("HOME", account.home).env("USER", name)
+    }
+
+    /// Lets file permissions refuse what Linux refuses. Without it, such a call succeeds and the run warns.
+    pub const fn strict_files(mut self) -> Self {
+        self.settings.strict_files = true;
+        self
     }
 
     /// Sets how many CPUs the program sees, from 1 to 64. The default is 2.

@@ -9,7 +9,7 @@ use stormglass_lab::base::lock;
 use stormglass_lab::sim::mistake;
 
 use crate::Image;
-use crate::container::Container;
+use crate::container::{Capabilities, Container};
 use crate::ending::{ChildCrashes, LastWords};
 
 /// Of an output at least so many of the last bytes are kept.
@@ -36,6 +36,16 @@ pub struct Settings {
     pub throttled: bool,
     /// User and group.
     pub user: [u32; 2],
+    /// The supplementary groups.
+    pub groups: Vec<u32>,
+    pub capabilities: Capabilities,
+    /// Whether the set-user-ID bit of a program has no effect.
+    pub has_no_new_privileges: bool,
+    /// Whether permissions refuse what Linux refuses. Otherwise such a call succeeds, with a warning.
+    pub strict_files: bool,
+    pub input: Input,
+    /// By resource: the soft and the hard limit, where they are not the usual ones.
+    pub limits: BTreeMap<u32, [u64; 2]>,
     pub image: Option<Image>,
     /// Without it, the process shares its host's.
     pub container: Option<Rc<Container>>,
@@ -44,6 +54,27 @@ pub struct Settings {
     /// What it gets when the world asks it to end.
     pub stop_signal: i32,
     pub capture: Option<Rc<Capture>>,
+}
+
+/// What a process has as its standard input.
+#[derive(Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum Input {
+    /// `/dev/null`.
+    Empty,
+    /// A pipe that stays open, and to which nobody writes.
+    Open,
+    /// A terminal at which nobody types. The outputs go to that terminal too.
+    Terminal,
+}
+
+impl Input {
+    pub const fn of(is_open: bool, is_terminal: bool) -> Self {
+        match (is_open, is_terminal) {
+            (_, true) => Self::Terminal,
+            (true, false) => Self::Open,
+            (false, false) => Self::Empty,
+        }
+    }
 }
 
 impl Default for Settings {
@@ -62,6 +93,12 @@ impl Default for Settings {
             allowed: BTreeSet::new(),
             strace: std::env::var_os("STORMGLASS_STRACE").is_some_and(|value| !value.is_empty()),
             user: [0; 2],
+            groups: Vec::new(),
+            capabilities: Capabilities::default(),
+            has_no_new_privileges: false,
+            strict_files: false,
+            input: Input::Empty,
+            limits: BTreeMap::new(),
             image: None,
             container: None,
             init: false,

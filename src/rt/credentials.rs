@@ -7,8 +7,10 @@ const PARTS: &str = "secret password passwd passphrase token credential accesske
                      sharedkey encryptionkey keyid authorization connectionstring signature cookie bearer";
 /// These mark a credential only as whole words.
 const WORDS: &str = "pwd pass sas sig ak sk jwt";
-/// These also occur in harmless names, such as `KEYSPACE`.
-const WEAK_PARTS: &str = "pass _pwd key auth _pin";
+/// These often mark a credential at the end of a word, as in `PGPASS` and `masterauth`.
+const WEAK_ENDS: &str = "pass pw key keys keystore auth";
+/// Words with such an end that name no credential.
+const HARMLESS: &str = "valkey monkey hotkey bypass compass";
 
 /// Whether a name says that its value is a credential.
 pub fn names_credential(name: &str) -> bool {
@@ -27,7 +29,14 @@ pub fn may_name_credential(name: &str) -> bool {
     let lower_case = name.to_ascii_lowercase();
 
     // Every shell sets `PWD` to a folder.
-    lower_case != "pwd" && (names_credential(name) || WEAK_PARTS.split(' ').any(|part| lower_case.contains(part)))
+    if lower_case == "pwd" {
+        return false;
+    }
+
+    let words = lower_case.split(|letter: char| !letter.is_ascii_alphabetic());
+    let mut words = words.filter(|word| !HARMLESS.split(' ').any(|harmless| harmless == *word));
+    let is_weak = |word: &str| word == "pin" || WEAK_ENDS.split(' ').any(|end| word.ends_with(end));
+    names_credential(name) && !lower_case.ends_with("valkey") || words.any(is_weak)
 }
 
 #[cfg(test)]
@@ -42,7 +51,7 @@ mod tests {
         for name in ["PGPASS", "KEYSTORE", "CARD_PIN"] {
             assert!(!names_credential(name) && may_name_credential(name), "{name}");
         }
-        for name in ["PWD", "TASK_COUNT", "DISK"] {
+        for name in ["PWD", "TASK_COUNT", "DISK", "VALKEY_MODE", "KEYCLOAK_ADMIN", "AUTHOR", "PASSIVE", "KEYSPACE"] {
             assert!(!may_name_credential(name), "{name}");
         }
     }

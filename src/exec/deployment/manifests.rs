@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use stormglass_cluster::DISK_DRIVER;
+use stormglass_cluster::{DISK_DRIVER, Reviewer};
 
 use super::yaml::{self, Content, Document, Node};
 use super::{Deployment, ImageUse, outline};
 
-/// Charts often have these. They need traffic from outside, or metrics.
-const IDLE_KINDS: &str = "Gateway GRPCRoute HTTPRoute HorizontalPodAutoscaler Ingress IngressClass PodMonitor PrometheusRule Route \
-    ServiceMonitor VerticalPodAutoscaler";
+/// Charts often have these. They need traffic from outside, metrics, a schedule, or a program that calls the API.
+const IDLE_KINDS: &str = "APIService CronJob CustomResourceDefinition Gateway GRPCRoute HTTPRoute HorizontalPodAutoscaler Ingress \
+    IngressClass LimitRange MutatingWebhookConfiguration PodMonitor PodSecurityPolicy PrometheusRule ResourceQuota Route \
+    ServiceMonitor ValidatingWebhookConfiguration VerticalPodAutoscaler";
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Object {
@@ -55,7 +56,9 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
 
     let mut deployment = Deployment::default();
     add_namespaces(&mut deployment, &documents);
-    refuse_foreign_claims(&documents)?;
+    let reviewer = Reviewer::default();
+    let mut refusals = Vec::from_iter(refuse_foreign_claims(&documents).err());
+
     for Document { root, text } in documents {
         if root.get("services").is_some() {
             return Err(root.error("this is a compose file, not a manifest; name it alone"));
@@ -72,6 +75,9 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
         }
 
         collect(&mut deployment, &root)?;
+        for (path, why) in reviewer.refusals(&text) {
+            refusals.push(nearest(&root, &path).error(why));
+        }
         for object in root.items_at("items").iter().chain([&root]) {
             deployment.pod_outlines.extend(outline::of_object(object, &text).unwrap_or_default());
         }
@@ -81,10 +87,25 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
         deployment.objects.push(Object { place: root.place(), text });
     }
 
+    if !refusals.is_empty() {
+        return Err(Vec::from_iter(refusals.iter().map(|why| deployment.secrets.mask_error(why))).join("\n"));
+    }
     if deployment.images.is_empty() {
         return Err("the manifests have no container; name those of a StatefulSet or a Deployment too".into());
     }
     Ok(deployment)
+}
+
+/// The node at a path of keys and indexes, or the last one on the way that exists.
+fn nearest<'n>(mut node: &'n Node, path: &[String]) -> &'n Node {
+    for step in path {
+        let item = || node.items().ok()?.get(step.parse::<usize>().ok()?);
+        match node.get(step).or_else(item) {
+            Some(inner) => node = inner,
+            None => break,
+        }
+    }
+    node
 }
 
 /// As `helm install --create-namespace` does.
@@ -138,6 +159,11 @@ fn collect(deployment: &mut Deployment, node: &Node) -> Result<(), String> {
         return collect_data(deployment, node, metadata.required("name")?.text()?, kind == "Secret");
     }
 
+    // Pods and volumes get their names from these.
+    if let Some(name) = node.get("metadata").and_then(|metadata| metadata.get("name")) {
+        deployment.secrets.spare_name(name.text()?);
+    }
+
     for container in node.items_at("containers").iter().chain(node.items_at("initContainers")) {
         if let Some(image) = container.get("image") {
             deployment.images.entry(image.text()?.into()).or_insert(ImageUse { place: image.place(), build: None });
@@ -177,6 +203,7 @@ fn collect_data(deployment: &mut Deployment, object: &Node, name: &str, is_secre
             } else if !value.contains('\n') {
                 deployment.secrets.add_if_credential(key, &value);
             }
+            deployment.secrets.add_configuration(key, &value);
             deployment.environments.entry(name.into()).or_default().insert(key.into(), value);
         }
     }

@@ -5,7 +5,9 @@
 pub mod compose;
 pub mod manifests;
 mod command_passwords;
+mod configuration_passwords;
 mod outline;
+mod plain_values;
 mod secrets;
 mod yaml;
 

@@ -44,7 +44,7 @@ fn of_service(container: &Container, all: &[Container]) -> Outline {
         match &mount.source {
             Source::Bind(path) => settings.extend(texts_at(path)),
             Source::Text { content, .. } => settings.push(content.clone()),
-            Source::Volume { .. } | Source::Memory => {}
+            Source::Volume { .. } | Source::Memory(_) => {}
         }
     }
 

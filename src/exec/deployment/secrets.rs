@@ -4,18 +4,15 @@ use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
 use serde::{Deserialize, Serialize};
-use stormglass_lab::__private::{keep_secret, masked, may_name_credential};
+use stormglass_lab::__private::{keep_secret, masked};
 
-use super::command_passwords;
+use super::plain_values::{is_credential, is_plain, is_switch};
+use super::{command_passwords, configuration_passwords};
 
 /// A shorter value, such as `1` or `on`, is masked only under the name of a credential.
 const SHORTEST: usize = 4;
-/// The values of switches such as `ALLOW_EMPTY_PASSWORD`, and log levels. A mask would only garble the logs.
-const SWITCHES: [&str; 15] = [
-    "true", "false", "yes", "no", "on", "off", "0", "1", "trace", "debug", "info", "warn", "warning", "error", "fatal",
-];
 
-/// The name of each value.
+/// The name of each value. A value without a name is public.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Secrets(BTreeMap<String, String>);
 
@@ -41,7 +38,7 @@ fn credentials_within(text: &str) -> Vec<&str> {
         found.extend(
             words
                 .windows(2)
-                .filter(|pair| may_name_credential(pair[0]) && pair[1].len() >= SHORTEST)
+                .filter(|pair| is_credential(pair[0], pair[1]) && pair[1].len() >= SHORTEST)
                 .map(|pair| pair[1]),
         );
     }
@@ -49,9 +46,16 @@ fn credentials_within(text: &str) -> Vec<&str> {
 }
 
 impl Secrets {
+    /// A variable from a file or from the environment. Such a file mixes secrets with plain settings.
+    pub fn add_variable(&mut self, name: &str, value: &str) {
+        if is_credential(name, value) || !is_plain(value) {
+            self.add(name, value);
+        }
+    }
+
     /// A value from a source of secrets.
     pub fn add(&mut self, name: &str, value: &str) {
-        if value.len() >= SHORTEST || may_name_credential(name) {
+        if value.len() >= SHORTEST || is_credential(name, value) {
             self.add_spellings(name, value);
         }
 
@@ -64,7 +68,7 @@ impl Secrets {
 
     /// A value that stands in the deployment's own file. It is a secret only if it looks like one.
     pub fn add_if_credential(&mut self, name: &str, value: &str) {
-        if may_name_credential(name) {
+        if is_credential(name, value) {
             self.add(name, value);
         }
         for part in credentials_within(value) {
@@ -79,20 +83,17 @@ impl Secrets {
         }
     }
 
-    /// The passwords in the configuration file of a database.
-    pub fn add_settings(&mut self, text: &str) {
-        const NAMES: [&str; 5] = ["requirepass", "masterauth", "password", "pass", "token"];
-
-        for (name, value) in text.lines().filter_map(|line| line.trim().split_once([' ', '\t', ':', '='])) {
-            let value = value.trim_start_matches([' ', ':', '=']).trim_matches(['"', '\'']);
-            if NAMES.contains(&name) && !value.starts_with('$') && value.len() >= SHORTEST {
-                self.add_spellings("PASSWORD", value);
+    /// The passwords in a configuration file or a script.
+    pub fn add_configuration(&mut self, file_name: &str, text: &str) {
+        for password in configuration_passwords::find(file_name, text) {
+            if password.len() >= SHORTEST {
+                self.add_spellings("PASSWORD", &password);
             }
         }
     }
 
     fn add_spellings(&mut self, name: &str, value: &str) {
-        if value.trim().is_empty() || SWITCHES.contains(&value.to_lowercase().as_str()) {
+        if value.trim().is_empty() || is_switch(value) {
             return;
         }
 
@@ -106,8 +107,8 @@ impl Secrets {
     }
 
     /// A report names its hosts. A mask in such a name would tell the value, not hide it.
-    pub fn forget_name(&mut self, host: &str) {
-        self.0.retain(|value, _| value != host);
+    pub fn spare_name(&mut self, host: &str) {
+        self.0.insert(host.into(), String::new());
     }
 
     /// Masks the error of a load, outside of any run. The file and the line at its start stay.

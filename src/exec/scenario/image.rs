@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use stormglass_kernel::{Image, runtime};
+use stormglass_kernel::Image;
+use stormglass_kernel::runtime::{self, Wanted};
 
 use super::{Text, User, is_default};
 
@@ -95,18 +96,16 @@ impl Sources {
         self.archive.is_some() || self.entrypoint.is_some() || self.command.is_some()
     }
 
-    /// Of several images in an archive, `name` picks one.
-    pub fn build(&self, name: Option<&str>) -> io::Result<Image> {
-        self.build_with(name, &BTreeMap::new())
+    pub fn build(&self, wanted: Wanted<'_>) -> io::Result<Image> {
+        self.build_with(wanted, &BTreeMap::new())
     }
 
     /// With more files, which come before the users because one may be `/etc/passwd`.
-    #[expect(clippy::disallowed_types, reason = "an archive is a file of the real machine")]
-    pub fn build_with(&self, name: Option<&str>, files: &BTreeMap<String, Text>) -> io::Result<Image> {
+    pub fn build_with(&self, wanted: Wanted<'_>, files: &BTreeMap<String, Text>) -> io::Result<Image> {
         let root = match (&self.directory, &self.archive) {
             (Some(directory), _) => Image::from_directory(directory)?,
             (None, Some(archive)) => {
-                let read = std::fs::File::open(archive).and_then(|file| runtime::read_archive(file, name));
+                let read = runtime::read_archive_file(archive, wanted);
                 read.map_err(|error| io::Error::other(format!("{}: {error}", archive.display())))?
             }
             (None, None) => Image::default(),
@@ -135,6 +134,7 @@ impl Sources {
         config.directory = self.workdir.clone().unwrap_or(config.directory);
         config.environment.extend(self.env.iter().map(|(name, value)| format!("{name}={value}")));
 
+        config.names_group &= self.user.is_none();
         match &self.user {
             Some(User::Number(id)) => config.user = [*id; 2],
             Some(User::Name(name)) => {

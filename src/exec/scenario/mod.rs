@@ -93,6 +93,9 @@ pub struct Scenario {
     /// Decides what a power loss can undo. Default: posix.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) filesystem: FileSystemKind,
+    /// File permissions refuse what Linux refuses, and a new claim has `lost+found`. Without it, a run only warns.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) strict_files: bool,
     /// Text files that are added to the images of the programs, by path.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) files: BTreeMap<String, Text>,

@@ -154,14 +154,14 @@ impl Scenario {
                 secrets.add_if_credential(name, value);
             }
             for file in self.files.values().chain(server.files.values()) {
-                secrets.add_settings(file.text());
+                secrets.add_configuration("", file.text());
             }
         }
         for outline in outlines {
-            secrets.add_settings(&outline.settings);
+            secrets.add_configuration("", &outline.settings);
         }
         for host in hosts {
-            secrets.forget_name(&host);
+            secrets.spare_name(&host);
         }
     }
 

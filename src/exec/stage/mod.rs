@@ -3,9 +3,11 @@
 mod commands;
 mod damage;
 mod health;
+mod names;
 mod pods;
 mod programs;
 mod roles;
+mod service;
 mod services;
 mod volumes;
 mod wipe;
@@ -80,9 +82,9 @@ impl Place {
 }
 
 impl Stage {
-    pub fn new(scenario: Scenario) -> Result<Rc<Self>, String> {
-        Ok(Rc::new(Self {
-            images: Images::build(&scenario)?,
+    pub fn new(scenario: Scenario, images: Images) -> Rc<Self> {
+        Rc::new(Self {
+            images,
             secrets: scenario.deployment.secrets.clone().into(),
             workloads: RefCell::default(),
             scenario,
@@ -93,7 +95,7 @@ impl Stage {
             upgrades: RefCell::default(),
             damaged: RefCell::default(),
             failed_commands: RefCell::default(),
-        }))
+        })
     }
 
     /// Starts all that is under test.
@@ -183,11 +185,6 @@ impl Stage {
     pub fn keep_password(&self, password: &str) {
         let mut secrets = self.secrets.borrow_mut();
         secrets.add("PASSWORD", password);
-
-        for container in &self.scenario.deployment.containers {
-            secrets.forget_name(&container.service);
-            secrets.forget_name(&container.host);
-        }
         keep_secret(secrets.all());
     }
 
@@ -243,8 +240,20 @@ impl Stage {
             Detail::Admin { command, may_fail } => self.start_admin(sim, target, command, *may_fail),
             Detail::Kubectl { command, may_fail } => self.start_kubectl(sim, command, *may_fail),
             Detail::UpgradeImage { image } => self.upgrade(sim, target, image, act.lasting.unwrap_or_default().0),
+            Detail::OutOfMemory {} if !self.may_be_pod(target) => self.run_out_of_memory(sim, target),
             _ => return false,
         }
         true
+    }
+
+    fn run_out_of_memory(&self, sim: &Sim, host: &str) {
+        if !kernel(sim).run_out_of_memory(sim.machine(host).0) {
+            return sim.note_miss(format!("no server ran on `{host}`, so `out_of_memory` killed nothing"));
+        }
+
+        sim.note_out_of_memory(host);
+        if let Some(services) = self.services.get() {
+            services.note_out_of_memory(host, sim.now());
+        }
     }
 }

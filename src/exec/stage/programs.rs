@@ -79,6 +79,9 @@ impl Stage {
         for call in &self.scenario.allow_unsupported {
             executable = executable.allow_unsupported(call);
         }
+        if self.scenario.strict_files {
+            executable = executable.strict_files();
+        }
         if let Some(limit) = self.scenario.spin_limit {
             executable = executable.spin_limit(limit.0);
         }

@@ -1,27 +1,27 @@
 //! The services of a compose file. Each container is a host, and this module does the work of Docker's daemon for them.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
-use stormglass_kernel::container::{Container as View, time_to_recover};
+use stormglass_kernel::container::{Outages, time_to_recover};
 use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_kernel::{Exit, report_end_of_server, runtime};
 use stormglass_lab::__private::{EndCause, Excuse, ProcessEnd, Staging};
 use stormglass_lab::Sim;
+use stormglass_lab::base::HostId;
+use stormglass_lab::rt::backend::world_now;
 use stormglass_lab::rt::time::sleep;
 use stormglass_lab::sim::{Reporter, mistake};
-use stormglass_lab::world::disk::{DiskId, Disks};
+use stormglass_lab::world::disk::Disks;
 
-use super::health::Monitor;
+use super::names::Directory;
+use super::service::{Service, State};
 use super::volumes::Volumes;
 use super::{Place, Stage, kernel};
-use crate::deployment::compose::{Condition, Container, Restart};
+use crate::deployment::compose::{Condition, Container};
 
 /// Between two looks at the containers.
 const TICK: Duration = Duration::from_millis(50);
@@ -30,37 +30,14 @@ const RESTART_DELAYS: [Duration; 2] = [Duration::from_millis(100), Duration::fro
 /// A container that has run for so long gets the first delay again.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
-    /// For its dependencies.
-    Waiting,
-    Down,
-    /// Since this time.
-    Running(Duration),
-    /// Its restart policy does not start it again.
-    Ended(Exit),
-}
-
-struct Service {
-    spec: Container,
-    settings: RefCell<Settings>,
-    /// Its `tmpfs` mounts, which each start finds empty.
-    memory: RefCell<Vec<DiskId>>,
-    may_crash: bool,
-    /// Whether it is meant to exit with 0.
-    is_job: Cell<bool>,
-    /// Whether a fault has ended it.
-    was_hit: Cell<bool>,
-    /// How it last ended by itself, and after how long.
-    last_life: Cell<Option<(Exit, Duration)>>,
-    state: Cell<State>,
-    health: Option<RefCell<Monitor>>,
-}
-
 pub struct Services {
     all: Vec<Service>,
     /// Until the setup has ended, a container may use its restart policy to wait for others.
     pub is_booting: Cell<bool>,
+    /// In the order of `all`.
+    hosts: RefCell<Vec<HostId>>,
+    names: Rc<Directory>,
+    outages: RefCell<Outages>,
     kernel: Rc<Kernel>,
     disks: Rc<Disks>,
     reporter: Reporter,
@@ -72,97 +49,6 @@ struct Alive<'s>(&'s Cell<State>);
 impl Drop for Alive<'_> {
     fn drop(&mut self) {
         self.0.set(State::Down);
-    }
-}
-
-impl Service {
-    fn new(stage: &Stage, spec: &Container) -> Result<Self, String> {
-        let image = &stage.images.named[&spec.image];
-        let config = runtime::config(image);
-        let mut settings = stage.defaults_of(image);
-
-        // An entry point of the service drops the image's arguments too.
-        let usual = if spec.entrypoint.is_some() { &[][..] } else { &config.arguments };
-        settings.args.clear();
-        settings.add_args(spec.entrypoint.as_ref().unwrap_or(&config.entrypoint));
-        settings.add_args(spec.command.as_deref().unwrap_or(usual));
-        if settings.args.first().is_some_and(String::is_empty) {
-            settings.args.remove(0);
-        }
-        if settings.args.first().is_none_or(|program| program.starts_with('-')) {
-            return Err(format!(
-                "it has no program; give the image `{}` an `entrypoint` in the scenario's `images`",
-                spec.image
-            ));
-        }
-
-        if let Some(user) = &spec.user {
-            settings.user = runtime::ids_of(image, user)?;
-        }
-        settings.environment.entry("HOME".into()).or_insert(runtime::home_of(image, settings.user[0]));
-        for (name, value) in &spec.environment {
-            match value {
-                Some(value) => settings.set_variable(name.clone(), value.clone()),
-                None => _ = settings.environment.remove(name),
-            }
-        }
-
-        settings.directory = spec.directory.clone().unwrap_or(settings.directory);
-        settings.hostname.clone_from(&spec.network.hostname);
-        settings.stop_signal = spec.stop_signal.unwrap_or(settings.stop_signal);
-        settings.init = !spec.has_init;
-
-        let mut all = stage.scenario.deployment.containers.iter();
-        let is_awaited = all.any(|other| other.depends_on.get(&spec.service) == Some(&Condition::Completed));
-        let may_crash = stage.scenario.may_crash.contains(&spec.service);
-        Ok(Self {
-            spec: spec.clone(),
-            is_job: Cell::new(is_awaited || stage.scenario.jobs.contains(&spec.service)),
-            was_hit: Cell::new(false),
-            last_life: Cell::new(None),
-            settings: settings.into(),
-            memory: RefCell::default(),
-            may_crash,
-            state: State::Waiting.into(),
-            health: Monitor::new(&spec.healthcheck, &config.healthcheck, may_crash).map(RefCell::new),
-        })
-    }
-
-    fn mount(&self, sim: &Sim, volumes: &mut Volumes<'_>) -> Result<(), String> {
-        let mut settings = self.settings.borrow_mut();
-        let mounted = volumes.mount(sim, &self.spec, settings.user)?;
-        let network = &self.spec.network;
-
-        self.memory.replace(mounted.memory);
-        settings.container = Some(Rc::new(View {
-            read_only: self.spec.is_read_only,
-            mounts: mounted.mounts,
-            aliases: Vec::from_iter(network.full_name.clone()),
-            extra_hosts: network.extra_hosts.clone(),
-            search: network.search.clone(),
-            ..View::default()
-        }));
-        Ok(())
-    }
-
-    fn place(&self) -> Place {
-        Place { host: self.spec.host.clone(), settings: Settings { init: false, ..self.settings.borrow().clone() } }
-    }
-
-    fn meets(&self, condition: Condition) -> bool {
-        match condition {
-            Condition::Started => self.state.get() != State::Waiting,
-            Condition::Healthy => self.health.as_ref().is_some_and(|health| health.borrow().problem().is_none()),
-            Condition::Completed => self.state.get() == State::Ended(Exit::Code(0)),
-        }
-    }
-
-    fn restarts_after(&self, exit: Exit, restarts: u32) -> bool {
-        match self.spec.restart {
-            Restart::No => false,
-            Restart::Always => true,
-            Restart::OnFailure(most) => exit != Exit::Code(0) && most.is_none_or(|most| restarts < most),
-        }
     }
 }
 
@@ -179,6 +65,9 @@ impl Services {
                 .map(|spec| Service::new(stage, spec).unwrap_or_else(|why| refuse(spec, &why)))
                 .collect(),
             is_booting: Cell::new(true),
+            hosts: RefCell::default(),
+            names: Rc::default(),
+            outages: RefCell::default(),
             kernel: kernel(sim),
             disks: sim.lab().disks.clone(),
             reporter: sim.reporter(),
@@ -187,7 +76,6 @@ impl Services {
             containers.iter().filter_map(|spec| Some((spec.host.clone(), spec.network.address?))).collect(),
         );
 
-        let mut volumes = Volumes::new(containers, &stage.images);
         for (index, service) in services.all.iter().enumerate() {
             let never_healthy =
                 |(other, condition): &(&Service, _)| *condition == Condition::Healthy && other.health.is_none();
@@ -200,39 +88,33 @@ impl Services {
 
             let own = services.clone();
             sim.host(&service.spec.host, move || own.clone().supervise(index));
-            service.mount(sim, &mut volumes).unwrap_or_else(|why| refuse(&service.spec, &why));
+            services.hosts.borrow_mut().push(sim.machine(&service.spec.host).0);
         }
 
-        services.connect(sim);
+        // Docker fills a volume from the first container that it creates with that volume.
+        let mut volumes = Volumes::new(containers, &stage.images);
+        for service in services.in_order_of_creation() {
+            service.contain(sim, &mut volumes, &services.names).unwrap_or_else(|why| refuse(&service.spec, &why));
+        }
+
+        services.names.connect(sim, &services.all);
         services.clone().tick(sim);
         services
     }
 
-    /// Publishes the names, and keeps containers without a common network apart.
-    fn connect(&self, sim: &Sim) {
-        let world = &sim.lab().world;
-        let Some(glass) = world.as_glass() else { return };
+    /// Each comes after those that it depends on.
+    fn in_order_of_creation(&self) -> Vec<&Service> {
+        let mut ordered = Vec::new();
+        let mut waiting = Vec::from_iter(&self.all);
 
-        let mut records: BTreeMap<&str, Vec<IpAddr>> = BTreeMap::new();
-        let mut networks = BTreeMap::new();
-        for Service { spec, .. } in &self.all {
-            let host = sim.machine(&spec.host).0;
-            let Some(address) = glass.network(|net, _| net.address(host)) else { continue };
-
-            networks.insert(address, spec.network.networks.clone());
-            for name in &spec.network.names {
-                records.entry(name).or_default().push(address.into());
-            }
+        while !waiting.is_empty() {
+            let waits = |service: &Service| {
+                waiting.iter().any(|other| service.spec.depends_on.contains_key(&other.spec.service))
+            };
+            let next = waiting.iter().position(|service| !waits(service)).unwrap_or(0);
+            ordered.push(waiting.remove(next));
         }
-        for (name, addresses) in records {
-            world.set_dns(name, &addresses);
-        }
-
-        // The scenario's own programs are on every network.
-        let allows = move |from: Ipv4Addr, to: SocketAddrV4| {
-            networks.get(&from).zip(networks.get(to.ip())).is_none_or(|(own, other)| !own.is_disjoint(other))
-        };
-        glass.network(|net, _| net.set_policy(Some(Arc::new(allows))));
+        ordered
     }
 
     /// The containers that a service still waits for.
@@ -251,14 +133,14 @@ impl Services {
 
         service.was_hit.set(service.state.get() != State::Waiting);
 
-        let now = || stormglass_lab::rt::backend::world_now().elapsed();
+        let now = || world_now().elapsed();
         let mut delay = RESTART_DELAYS[0];
         for restarts in 0.. {
             if matches!(service.state.get(), State::Ended(_)) {
                 break;
             }
             let began = now();
-            let (exit, end) = self.run_once(service, began).await;
+            let (exit, end) = self.run_once(index, began).await;
 
             // The end of the fault that has asked it to stop starts it again.
             if end.is_after_sigterm {
@@ -269,7 +151,9 @@ impl Services {
             }
 
             service.last_life.set(Some((exit, now() - began)));
-            let starts_again = service.restarts_after(exit, restarts);
+            // Whoever runs the container starts it again after `out_of_memory`, as after any other fault.
+            let was_killed = service.lacked_memory.get() && exit != Exit::Code(0);
+            let starts_again = was_killed || service.restarts_after(exit, restarts);
             if !self.judge_exit(service, end, starts_again) {
                 break;
             }
@@ -286,10 +170,22 @@ impl Services {
         }
     }
 
-    async fn run_once(&self, service: &Service, began: Duration) -> (Exit, ProcessEnd) {
-        for disk in service.memory.borrow().iter() {
-            let _ = self.disks.wipe(*disk);
+    /// A tmpfs loses its content when the last container that has it stops.
+    fn empty_unused_memory(&self, service: &Service) {
+        for memory in service.memory.borrow().iter() {
+            let has_it = |other: &Service| other.memory.borrow().iter().any(|own| own.disk == memory.disk);
+            if !self.all.iter().any(|other| other.is_running() && has_it(other)) {
+                memory.empty(&self.disks);
+            }
         }
+    }
+
+    async fn run_once(&self, index: usize, began: Duration) -> (Exit, ProcessEnd) {
+        let service = &self.all[index];
+        self.empty_unused_memory(service);
+        self.kernel.renew_network(self.hosts.borrow()[index]);
+        service.lacked_memory.set(false);
+
         let child_crashes = if service.may_crash { ChildCrashes::Excused } else { ChildCrashes::Fail };
         let capture = Rc::new(Capture { child_crashes, ..Capture::default() });
         let settings = Settings { capture: Some(capture.clone()), ..service.settings.borrow().clone() };
@@ -331,6 +227,13 @@ impl Services {
                 self.reporter.warn(format!("`{host}` restarted while it booted: {}", end.status));
                 self.report(service, end, Some(Excuse::FirstBoot));
             }
+            // The lab excuses the end, unless it is a crash.
+            EndCause::Killed | EndCause::Deliberate if service.lacked_memory.get() => {
+                self.report(service, end, service.may_crash.then_some(Excuse::MayCrash));
+            }
+            _ if starts_again && self.has_lost_peer(service, &end) => {
+                self.report(service, end, Some(Excuse::PeerDown));
+            }
             _ => {
                 self.report(service, end, service.may_crash.then_some(Excuse::MayCrash));
                 return service.may_crash;
@@ -339,8 +242,27 @@ impl Services {
         true
     }
 
+    /// Whether a fault has kept from the container what it has tried to reach.
+    fn has_lost_peer(&self, service: &Service, end: &ProcessEnd) -> bool {
+        let tried = service.settings.borrow().container.as_ref().map(|view| view.take_peers()).unwrap_or_default();
+        let mut peers = self.names.hosts_of(&tried);
+        peers.extend(service.spec.network.owner.clone());
+
+        self.outages.borrow().explain(end, &service.spec.host, &peers, world_now().elapsed())
+    }
+
+    pub fn note_out_of_memory(&self, host: &str, now: Duration) {
+        if let Some(service) = self.named(host) {
+            service.lacked_memory.set(true);
+            self.outages.borrow_mut().note_down(host, now);
+        }
+    }
+
     fn tick(self: Rc<Self>, sim: &Sim) {
         for service in &self.all {
+            let is_ready = self.why_unready(service, sim.now()).is_none();
+            self.outages.borrow_mut().observe(sim, &service.spec.host, None, is_ready);
+
             let state = service.state.get();
             if matches!(state, State::Ended(_)) {
                 sim.retire(&service.spec.host);

@@ -4,13 +4,15 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 
+use stormglass_kernel::container::volumes::{self, OPEN_TO_ALL, SHARED_MEMORY, SHARED_MEMORY_SIZE};
 use stormglass_kernel::container::{self, Source as Backing};
 use stormglass_kernel::{Image, runtime};
 use stormglass_lab::__private::{PageCache, Staging};
 use stormglass_lab::Sim;
-use stormglass_lab::world::disk::{DiskConfig, DiskId, Timing};
+use stormglass_lab::base::HostId;
+use stormglass_lab::world::disk::{DiskConfig, DiskId, Disks};
 
-use crate::deployment::compose::{Container, Mount, Source};
+use crate::deployment::compose::{Container, Mount, Source, Tmpfs};
 use crate::images::{BOUND, Images};
 
 pub struct Volumes<'a> {
@@ -23,8 +25,25 @@ pub struct Volumes<'a> {
 #[derive(Default)]
 pub struct Mounted {
     pub mounts: Vec<container::Mount>,
-    /// The disks that are in memory.
-    pub memory: Vec<DiskId>,
+    pub memory: Vec<Memory>,
+}
+
+/// A tmpfs, and how its root looks when it is new.
+pub struct Memory {
+    pub disk: DiskId,
+    host: HostId,
+    path: String,
+    owner: [u32; 2],
+    mode: u32,
+}
+
+impl Memory {
+    pub fn empty(&self, disks: &Disks) {
+        let _ = disks.wipe(self.disk);
+        let _ = disks
+            .find(self.host, &self.path)
+            .and_then(|root| volumes::claim_directory(disks, root, self.owner, self.mode));
+    }
 }
 
 /// The same for all mounts of one volume. None for a volume that only one mount can have.
@@ -32,7 +51,8 @@ fn identity(source: &Source) -> Option<String> {
     match source {
         Source::Volume { name, .. } => name.clone(),
         Source::Bind(path) => Some(path.display().to_string()),
-        Source::Memory | Source::Text { .. } => None,
+        Source::Memory(tmpfs) => tmpfs.name.clone(),
+        Source::Text { .. } => None,
     }
 }
 
@@ -51,7 +71,9 @@ impl<'a> Volumes<'a> {
     /// The content of a mount that no container can change.
     fn fixed_content(&self, source: &Source) -> Option<Image> {
         match source {
-            Source::Text { content, mode } => Some(Image::default().with_mode(BOUND, content.as_bytes(), *mode)),
+            Source::Text { content, mode, owner } => {
+                Some(runtime::single_file(BOUND, content.as_bytes(), *mode, *owner))
+            }
             Source::Bind(path) if self.users(source).all(|(_, mount)| mount.is_read_only) => {
                 self.images.bound.get(path).cloned()
             }
@@ -63,8 +85,13 @@ impl<'a> Volumes<'a> {
         let image = &self.images.named[&spec.image];
         let anonymous = Mount { source: Source::Volume { name: None, copies_image: true }, is_read_only: false };
         let of_image = runtime::config(image).volumes.iter().map(|target| (target, &anonymous));
-        let all =
+        let mut all =
             BTreeMap::from_iter(of_image.chain(&spec.mounts).map(|(target, mount)| (image.resolve(target), mount)));
+
+        let size = spec.limits.shared_memory.or(Some(SHARED_MEMORY_SIZE));
+        let tmpfs = Tmpfs { size, mode: Some(OPEN_TO_ALL), ..Tmpfs::default() };
+        let shared_memory = Mount { source: Source::Memory(tmpfs), is_read_only: false };
+        all.entry(SHARED_MEMORY.into()).or_insert(&shared_memory);
 
         let mut mounted = Mounted::default();
         for (at, mount) in all {
@@ -74,7 +101,13 @@ impl<'a> Volumes<'a> {
                 let (disk, path) = self
                     .attach(sim, spec, (&at, &mount.source), user)
                     .map_err(|error| format!("cannot mount {at}: {error}"))?;
-                mounted.memory.extend((mount.source == Source::Memory).then_some(disk));
+                if let Source::Memory(tmpfs) = &mount.source {
+                    // runc gives a tmpfs the mode of the directory that it covers.
+                    let covered = runtime::directory_at(image, &at).filter(|_| tmpfs.name.is_none());
+                    let mode = tmpfs.mode.or(covered.map(|(_, mode)| mode)).unwrap_or(OPEN_TO_ALL);
+                    let host = sim.machine(&spec.host).0;
+                    mounted.memory.push(Memory { disk, host, path: path.clone(), owner: tmpfs.owner, mode });
+                }
                 Backing::Disk(path)
             };
             mounted.mounts.push(container::Mount { at, source, read_only: mount.is_read_only });
@@ -92,12 +125,11 @@ impl<'a> Volumes<'a> {
     ) -> io::Result<(DiskId, String)> {
         let disks = &sim.lab().disks;
         let host = sim.machine(&spec.host).0;
-        let config = match source {
-            Source::Memory => DiskConfig { volatile: true, timing: Timing::NONE, ..DiskConfig::default() },
-            _ => DiskConfig { shared: true, ..DiskConfig::default() },
-        };
         let known = identity(source).and_then(|name| self.disks.get(&name).copied());
-        let disk = known.unwrap_or_else(|| disks.add_disk(config));
+        let disk = known.unwrap_or_else(|| match source {
+            Source::Memory(tmpfs) => volumes::add_memory(disks, tmpfs.size),
+            _ => disks.add_disk(DiskConfig { shared: true, ..DiskConfig::default() }),
+        });
         self.disks.extend(identity(source).map(|name| (name, disk)));
 
         // The root of a disk is a directory, so a single file needs a mount point of its own.
@@ -118,11 +150,15 @@ impl<'a> Volumes<'a> {
             _ => {}
         }
 
+        if matches!(source, Source::Memory(_)) {
+            return Ok((disk, path));
+        }
+
         let is_shared = self.users(source).any(|(other, _)| other != spec.host);
         if is_shared && !is_file {
             sim.reporter()
                 .warn(format!("several containers share the volume at {at}, so no disk fault or power loss hits it"));
-        } else if !is_shared && *source != Source::Memory {
+        } else if !is_shared {
             sim.own_disk(&spec.host, disk);
         }
         Ok((disk, path))

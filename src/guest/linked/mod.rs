@@ -80,7 +80,7 @@ impl Linked {
         let name = name.unwrap_or_else(|| self.hostname());
         let path = if name.starts_with('/') { name.clone() } else { format!("/usr/local/bin/{name}") };
         let args: Vec<String> = [name].into_iter().chain(self.settings.args.iter().cloned()).collect();
-        self.program.replace(Program { path, args: args.clone() });
+        self.program.replace(Program { path, args: args.clone(), ..Program::default() });
         let texts = |all: Vec<String>| all.into_iter().filter_map(|text| CString::new(text).ok()).collect();
         let backtraces = std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0");
         let start = Start { args: texts(args), environment: texts(environment), backtraces, main };

@@ -10,6 +10,7 @@ use stormglass_lab::base::{SimTime, lock};
 use super::Trap;
 use super::panics::{Panic, Report};
 use super::survived::{Death, announced_death, recovered_go_error, without_border};
+use crate::Exit;
 
 /// The lines that are kept, and the bytes of each.
 const LINES: usize = 1000;
@@ -84,6 +85,8 @@ struct State {
     recovered: Option<Panic>,
     exited: SimTime,
     trap: Option<Trap>,
+    /// Whether a disk fault has failed a read through a mapping.
+    has_failed_mapping: bool,
 }
 
 /// The last lines of a program and its children, without stack frames.
@@ -128,6 +131,21 @@ impl State {
 }
 
 impl LastWords {
+    /// A disk fault has failed a read through a mapping, which Linux reports with SIGBUS.
+    pub fn note_failed_mapping(&self) {
+        lock(&self.0).has_failed_mapping = true;
+    }
+
+    /// Whether that signal has ended the process, either by itself or through the handler of a runtime.
+    pub(super) fn has_died_of_failed_mapping(&self, exit: Exit) -> bool {
+        let state = lock(&self.0);
+        let is_signal = [Exit::Signal(libc::SIGBUS), Exit::Code(128 + libc::SIGBUS as u8)].contains(&exit);
+        let is_reported = state.trap.as_ref().is_some_and(|trap| trap.signal == libc::SIGBUS)
+            || state.lines.iter().any(|(_, line)| line.contains("SIGBUS"));
+
+        state.has_failed_mapping && exit != Exit::Code(0) && (is_signal || is_reported)
+    }
+
     /// A line of standard output or standard error.
     pub fn push(&self, at: SimTime, line: &str) {
         self.push_unlogged(at, line);

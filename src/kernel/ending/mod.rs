@@ -110,6 +110,12 @@ impl LastWords {
             end.cause = EndCause::Clean;
         }
 
+        // No program can survive that signal in general, so it counts as a stop with the error of the disk.
+        if self.has_died_of_failed_mapping(exit) {
+            end.cause = EndCause::Deliberate;
+            end.names_disk_error = true;
+        }
+
         // A runtime knows the line of the source, and the kernel only the instruction.
         end.site = panic.as_ref().and_then(|panic| panic.site.clone()).or_else(|| {
             let trap = trap?;

@@ -26,11 +26,11 @@ pub fn memory_file() -> io::Result<File> {
 pub struct Data {
     pub len: u64,
     pub digest: Digest,
-    place: Place,
+    pub(super) place: Place,
 }
 
 #[derive(Clone)]
-enum Place {
+pub(super) enum Place {
     Memory(Arc<[u8]>),
     /// With what tells whether it has changed.
     Machine(Arc<Path>, [i64; 4]),
@@ -99,6 +99,19 @@ pub enum Opened {
     File { file: Arc<File>, start: u64, len: u64 },
 }
 
+struct Reader {
+    from: Opened,
+    at: u64,
+}
+
+impl Read for Reader {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let count = self.from.read_at(self.at, into)?;
+        self.at += count as u64;
+        Ok(count)
+    }
+}
+
 impl Opened {
     pub fn len(&self) -> u64 {
         match self {
@@ -122,6 +135,10 @@ impl Opened {
     pub fn bytes(&self, at: u64, len: u64) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; self.len().saturating_sub(at).min(len) as usize];
         self.read_at(at, &mut bytes).map(|_| bytes)
+    }
+
+    pub fn reader(self) -> impl Read {
+        Reader { from: self, at: 0 }
     }
 
     /// A real file to map, and where this begins in it.

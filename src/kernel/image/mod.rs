@@ -1,14 +1,20 @@
-//! The files that an executable sees below its host's disk. An image is an index in memory; nothing of it is written to the machine.
+//! The files that an executable sees below its host's disk. An image is an index in memory.
+//!
+//! The content of its files stays where it is on the machine, or in the `cache` of unpacked layers.
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "an image is read from the real machine")]
 
 mod archive;
+mod cache;
 mod compression;
 mod data;
 pub(crate) mod elf;
+mod layer;
+mod manifest;
 mod packages;
 mod paths;
 #[doc(hidden)]
 pub mod runtime;
+mod shared;
 pub(crate) mod symbols;
 pub(crate) mod tree;
 pub(crate) mod users;
@@ -43,6 +49,10 @@ impl fmt::Debug for Image {
     }
 }
 
+fn invalid(why: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why.into())
+}
+
 /// Adds the path to an error.
 fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
@@ -74,12 +84,12 @@ impl Image {
     }
 
     /// The archive of an OCI image or of `docker save`: a tar file. It and its layers may be compressed with gzip or zstd.
-    /// It is unpacked into memory.
+    /// Each layer is unpacked once, into the cache that `STORMGLASS_CACHE` names.
     ///
     /// # Errors
     /// If it is no such archive, has no image for x86-64, or is too large.
     pub fn from_archive(archive: impl AsRef<Path>) -> io::Result<Self> {
-        std::fs::File::open(&archive).and_then(|file| archive::read(file, None)).map_err(at(archive.as_ref()))
+        archive::read_file(archive.as_ref(), runtime::Wanted::Only).map_err(at(archive.as_ref()))
     }
 
     /// Adds what [`Self::from_paths`] takes.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::time::Duration;
 
 use super::tree::Tree;
 use super::users::Account;
@@ -18,11 +19,20 @@ const LEFT_OUT: [&str; 5] =
     ["/usr/share/doc/", "/usr/share/info/", "/usr/share/lintian/", "/usr/share/locale/", "/usr/share/man/"];
 /// The numbers that `adduser --system` gives out.
 const SYSTEM_USERS: std::ops::Range<u32> = 100..1000;
+/// A package in one of these states has all its files. It stays in the last two for seconds after any installation.
+const COMPLETE: [&str; 3] = ["installed", "triggers-awaited", "triggers-pending"];
+const UNFINISHED: [&str; 3] = ["half-installed", "unpacked", "half-configured"];
+/// How often the database is read again while dpkg works on a package of the image, and the pause before each time.
+const WAITS: u32 = 120;
+const PAUSE: Duration = Duration::from_secs(1);
+/// dpkg counts as working if it has changed its journal within this time.
+const WORKS_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct Package<'a> {
     /// Debian's packages use these without naming them.
     is_essential: bool,
+    is_unfinished: bool,
     /// Each dependency, as its alternatives.
     needs: Vec<Vec<&'a str>>,
     provides: Vec<&'a str>,
@@ -43,13 +53,20 @@ impl<'a> Installed<'a> {
         for paragraph in status.split("\n\n") {
             let fields: BTreeMap<&str, &str> = paragraph.lines().filter_map(|line| line.split_once(": ")).collect();
             let field = |name| fields.get(name).copied().unwrap_or_default();
-            if !field("Status").ends_with(" installed") || !["amd64", "all"].contains(&field("Architecture")) {
+            if !["amd64", "all"].contains(&field("Architecture")) {
+                continue;
+            }
+
+            let state = field("Status").rsplit(' ').next().unwrap_or_default();
+            if !COMPLETE.contains(&state) && !UNFINISHED.contains(&state) {
+                all.remove(field("Package"));
                 continue;
             }
 
             let relations = field("Pre-Depends").split_terminator(',').chain(field("Depends").split_terminator(','));
             let package = Package {
                 is_essential: field("Essential") == "yes",
+                is_unfinished: UNFINISHED.contains(&state),
                 needs: relations.map(|relation| relation.split('|').map(name_in).collect()).collect(),
                 provides: field("Provides").split_terminator(',').map(name_in).collect(),
             };
@@ -83,8 +100,50 @@ impl<'a> Installed<'a> {
                 }
             }
         }
-        Ok(all)
+
+        match all.iter().find(|name| self.0[*name].is_unfinished) {
+            Some(name) => {
+                let why =
+                    format!("dpkg has not finished the package {name}; wait for it, or run `dpkg --configure -a`");
+                Err(io::Error::new(ErrorKind::ResourceBusy, why))
+            }
+            None => Ok(all),
+        }
     }
+}
+
+/// The states of all packages. Those in dpkg's journal come last, since they are newer.
+fn read_status() -> io::Result<String> {
+    let mut status = fs::read(format!("{DATABASE}/status")).map_err(|error| {
+        let why = format!("a list of packages needs dpkg's database ({error}); list their paths instead");
+        io::Error::new(error.kind(), why)
+    })?;
+
+    let is_record = |path: &&std::path::PathBuf| path.extension().is_none();
+    for record in paths::children(&Path::new(DATABASE).join("updates")).unwrap_or_default().iter().filter(is_record) {
+        status.extend(b"\n\n");
+        status.extend(fs::read(record).unwrap_or_default());
+    }
+    Ok(String::from_utf8_lossy(&status).into())
+}
+
+/// The closure of these packages, once no installation is changing it.
+fn settled_closure(names: &[String]) -> io::Result<BTreeSet<String>> {
+    let closure = || Ok(Installed::parse(&read_status()?).closure(names)?.into_iter().map(String::from).collect());
+    let is_dpkg_working = || {
+        let changed = fs::metadata(format!("{DATABASE}/updates")).and_then(|status| status.modified());
+        changed.is_ok_and(|time| time.elapsed().is_ok_and(|age| age < WORKS_WITHIN))
+    };
+
+    for _ in 0..WAITS {
+        match closure() {
+            Err::<_, io::Error>(error) if error.kind() == ErrorKind::ResourceBusy && is_dpkg_working() => {
+                std::thread::sleep(PAUSE)
+            }
+            other => return other,
+        }
+    }
+    closure()
 }
 
 /// A package's list of files, or one of its scripts.
@@ -131,7 +190,7 @@ fn add_alternatives(tree: &mut Tree) -> io::Result<()> {
 }
 
 /// The system users of this machine that the packages' scripts have added, by name.
-fn users_of(packages: &BTreeSet<&str>) -> BTreeMap<String, String> {
+fn users_of(packages: &BTreeSet<String>) -> BTreeMap<String, String> {
     let machine = fs::read_to_string("/etc/passwd").unwrap_or_default();
     let system: Vec<Account> =
         machine.lines().filter_map(Account::parse).filter(|user| SYSTEM_USERS.contains(&user.ids[0])).collect();
@@ -158,14 +217,7 @@ impl Image {
     /// # Errors
     /// `NotFound` if a package is not installed, or the machine has no dpkg; or as [`Self::from_directory`].
     pub fn with_packages(mut self, names: impl IntoIterator<Item: Into<String>>) -> io::Result<Self> {
-        let status = fs::read(format!("{DATABASE}/status")).map_err(|error| {
-            io::Error::new(
-                error.kind(),
-                format!("a list of packages needs dpkg's database ({error}); list their paths instead"),
-            )
-        })?;
-        let status = String::from_utf8_lossy(&status);
-        let packages = Installed::parse(&status).closure(&Vec::from_iter(names.into_iter().map(Into::into)))?;
+        let packages = settled_closure(&Vec::from_iter(names.into_iter().map(Into::into)))?;
 
         let tree = self.change();
         for package in &packages {
@@ -203,5 +255,18 @@ mod tests {
         assert_eq!(Vec::from_iter(installed.closure(&["db".into()]).unwrap()), ["dash", "db", "libc", "mawk"]);
         let error = installed.closure(&["gone".into(), "db".into(), "other".into()]).unwrap_err();
         assert!(error.to_string().contains("`apt-get install gone other`"), "{error}");
+    }
+
+    #[test]
+    fn a_package_with_pending_triggers_is_complete_and_a_half_installed_one_is_refused() {
+        let with_state = |state: &str| {
+            let libc = "Package: libc\nArchitecture: all\nEssential: yes\nStatus: install ok";
+            let status = format!("{libc} installed\n\n{libc} {state}\n");
+            Installed::parse(&status).closure(&[]).map(|all| all.len()).map_err(|error| error.kind())
+        };
+
+        assert_eq!(with_state("triggers-pending"), Ok(1));
+        assert_eq!(with_state("unpacked"), Err(ErrorKind::ResourceBusy));
+        assert_eq!(with_state("not-installed"), Ok(0));
     }
 }

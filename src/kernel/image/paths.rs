@@ -8,6 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use super::elf::Elf;
 use super::tree::{Content, Entry, MOST_LINKS, Tree};
 use super::{Data, at};
+use crate::container::volumes::OPEN_TO_ALL;
 
 /// Where glibc's loader looks without its cache, on Debian and on Fedora.
 const LIBRARIES: [&str; 6] =
@@ -21,6 +22,11 @@ fn text(path: &Path) -> io::Result<&str> {
     path.to_str().ok_or_else(|| at(path)(io::Error::other("a path in an image must be UTF-8")))
 }
 
+/// Only a directory such as `/tmp`, which is open to all, keeps its mode.
+fn directory(status: &fs::Metadata) -> Entry {
+    Entry::new(Content::Directory, if status.mode() & 0o7777 == OPEN_TO_ALL { OPEN_TO_ALL } else { 0o755 })
+}
+
 /// What is at a path, or none for a socket, a pipe or a device. Owners, times and umasks differ between machines, so they are left out.
 fn entry(path: &Path) -> io::Result<Option<Entry>> {
     let status = fs::symlink_metadata(path)?;
@@ -28,9 +34,13 @@ fn entry(path: &Path) -> io::Result<Option<Entry>> {
         return Ok(Some(Entry::link(text(&fs::read_link(path)?)?.into())));
     }
     if !status.is_file() {
-        return Ok(status.is_dir().then(Entry::directory));
+        return Ok(status.is_dir().then(|| directory(&status)));
     }
     let mut entry = Entry::file(Data::on_machine(path)?, if status.mode() & 0o111 == 0 { 0o644 } else { 0o755 });
+    // Entry points rely on programs such as `sudo`.
+    if status.uid() == 0 {
+        entry.permissions |= status.mode() & libc::S_ISUID;
+    }
     // Python compares it with its compiled files.
     if path.extension().is_some_and(|end| end == "py") && path.with_file_name("__pycache__").exists() {
         entry.modified = status.mtime().max(0) as u64;
@@ -118,7 +128,7 @@ fn follow(tree: &mut Tree, path: &Path, links: usize) -> io::Result<PathBuf> {
                         tree.insert(text(&reached)?, Entry::link(text(&target)?.into()));
                         reached = follow(tree, &reached.with_file_name("").join(target), links + 1)?;
                     }
-                    _ if reached.is_dir() => tree.insert(text(&reached)?, Entry::directory()),
+                    _ if reached.is_dir() => tree.insert(text(&reached)?, directory(&reached.metadata()?)),
                     _ => {}
                 }
             }

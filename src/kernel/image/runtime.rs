@@ -1,6 +1,6 @@
 //! What a container runtime needs of an image, beyond its released methods.
 
-use std::io::{self, Read};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,20 +10,27 @@ use stormglass_lab::base::HostId;
 use stormglass_lab::rt::backend::Files;
 use stormglass_lab::world::disk::{Attributes, Disks};
 
+pub use super::archive::{cached as cached_archive, read as read_archive, read_file as read_archive_file};
+pub use super::shared::SharedImage;
 use super::tree::{Content, EPOCH, Entry};
-use super::{Image, archive, paths};
+use super::{Data, Image, paths};
+use crate::container::volumes::mode_for_group;
 
 /// Bytes that a volume may start with. A simulated disk is in memory.
 const LARGEST_VOLUME: u64 = 1 << 30;
+/// The type of a directory in `st_mode`.
+pub(crate) const DIRECTORY: u32 = 0o040_000;
 
 /// What an image says about its program.
-#[derive(Default, Clone)]
+#[derive(Default, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Config {
     pub entrypoint: Vec<String>,
     pub arguments: Vec<String>,
     pub environment: Vec<String>,
     pub directory: String,
     pub user: [u32; 2],
+    /// Whether its `USER` has a group too.
+    pub names_group: bool,
     /// As Docker stores it.
     pub healthcheck: Value,
     pub stop_signal: Option<String>,
@@ -35,18 +42,30 @@ pub struct Config {
 pub struct Reference<'a> {
     pub repository: &'a str,
     pub tag: Option<&'a str>,
+    /// With its algorithm, as in `sha256:0a1b`.
+    pub digest: Option<&'a str>,
+}
+
+/// Which image of an archive is meant.
+#[derive(Debug, Clone, Copy)]
+pub enum Wanted<'a> {
+    Only,
+    /// A name picks one of several images. If it has a digest, no image with a tag can stand for it.
+    Named(&'a str),
+    /// The same, where the user has said that the archive has this digest. Older archives do not keep one.
+    Vouched(&'a str),
 }
 
 impl<'a> Reference<'a> {
     pub fn parse(name: &'a str) -> Self {
-        let mut name = name.split('@').next().unwrap_or_default();
-        for prefix in ["docker.io/", "library/", "localhost/"] {
+        let (mut name, digest) = name.split_once('@').map_or((name, None), |(name, digest)| (name, Some(digest)));
+        for prefix in ["index.docker.io/", "registry-1.docker.io/", "docker.io/", "library/", "localhost/"] {
             name = name.strip_prefix(prefix).unwrap_or(name);
         }
 
         match name.rsplit_once(':') {
-            Some((repository, tag)) if !tag.contains('/') => Self { repository, tag: Some(tag) },
-            _ => Self { repository: name, tag: None },
+            Some((repository, tag)) if !tag.contains('/') => Self { repository, tag: Some(tag), digest },
+            _ => Self { repository: name, tag: None, digest },
         }
     }
 
@@ -55,16 +74,45 @@ impl<'a> Reference<'a> {
     }
 }
 
-/// As [`Image::from_archive`], from a stream. Of several images, `name` picks one.
-pub fn read_archive(from: impl Read, name: Option<&str>) -> io::Result<Image> {
-    archive::read(from, name)
-}
-
 /// An image that has only this file or directory of the machine, as `at`.
 pub fn snapshot(source: &std::path::Path, at: &str) -> io::Result<Image> {
     let mut image = Image::default();
     paths::copy(image.change(), source, at)?;
     Ok(image)
+}
+
+/// The files of a volume that the kubelet provides, as its atomic writer lays them out. Each has its path and its mode.
+///
+/// They are in a directory whose name has the `version`, behind the link `..data`. So a new version has new inodes.
+pub fn projected(files: &[(String, Vec<u8>, u32)], version: u64, modified: u64, group: Option<u32>) -> Image {
+    let mut image = Image::default();
+    let tree = image.change();
+    let owned = |entry: Entry| Entry { modified, owner: [0, group.unwrap_or(0)], ..entry };
+
+    let directory = format!("..{modified}.{version}");
+    tree.insert(&format!("/{directory}"), owned(Entry::directory()));
+    tree.insert("/..data", owned(Entry::link(directory.clone())));
+
+    for (path, content, mode) in files {
+        let mode = if group.is_some() { mode_for_group(*mode, true) } else { *mode };
+        tree.insert(&format!("/{directory}{path}"), owned(Entry::file(Data::of(content), mode)));
+
+        let first = path.split('/').nth(1).unwrap_or_default();
+        tree.insert(&format!("/{first}"), owned(Entry::link(format!("..data/{first}"))));
+    }
+    image
+}
+
+/// An image that has only one file, with this mode and this owner.
+pub fn single_file(path: &str, content: &[u8], mode: u32, owner: [u32; 2]) -> Image {
+    let mut image = Image::default();
+    image.change().insert(path, Entry { owner, ..Entry::file(Data::of(content), mode) });
+    image
+}
+
+/// The owner and the mode of a directory of an image.
+pub fn directory_at(image: &Image, path: &str) -> Option<([u32; 2], u32)> {
+    image.tree.get(path).filter(|entry| entry.is_directory()).map(|entry| (entry.owner, entry.permissions))
 }
 
 pub fn config(image: &Image) -> &Config {
@@ -125,6 +173,7 @@ pub fn fill_volume(
                 left.extend(image.tree.names_in(&source).map(|name| format!("{below}/{name}")));
             }
             Content::Link(leads_to) => disks.create_node(host, &target, attributes, leads_to.as_bytes()).result?,
+            Content::Pipe => disks.create_node(host, &target, attributes, &[]).result?,
             Content::File(data) => {
                 size += data.len;
                 if size > LARGEST_VOLUME {
@@ -133,7 +182,12 @@ pub fn fill_volume(
                 disks.create_node(host, &target, attributes, &data.open()?.bytes(0, data.len)?).result?;
             }
         }
-        disks.set_attributes(disks.find(host, &target)?, attributes)?;
+
+        let id = disks.find(host, &target)?;
+        disks.set_attributes(id, attributes)?;
+        if let Some(extended) = &entry.extended {
+            PageCache(disks).put_extended_attributes(id, (**extended).clone())?;
+        }
     }
     PageCache(disks).make_all_durable(disks.find(host, to)?.disk)
 }
@@ -141,7 +195,8 @@ pub fn fill_volume(
 fn attributes_of(entry: &Entry, owner: Option<[u32; 2]>) -> Attributes {
     // The types of `st_mode` on Linux.
     let kind = match entry.content {
-        Content::Directory => 0o040_000,
+        Content::Directory => DIRECTORY,
+        Content::Pipe => 0o010_000,
         Content::Link(_) => 0o120_000,
         Content::File(_) => 0o100_000,
     };

@@ -1,8 +1,10 @@
 //! The index of an image. A path has no links and no final `/`, so the root's is empty.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use stormglass_lab::trace::Rolling;
+use stormglass_lab::world::disk::ExtendedAttributes;
 
 use super::Data;
 
@@ -10,12 +12,13 @@ use super::Data;
 pub const EPOCH: u64 = 1_577_836_800;
 /// Linux's `MAXSYMLINKS`.
 pub const MOST_LINKS: usize = 40;
-const MOST_ENTRIES: usize = 500_000;
+pub const MOST_ENTRIES: usize = 500_000;
 
 #[derive(Clone)]
 pub enum Content {
     Directory,
     Link(String),
+    Pipe,
     File(Data),
 }
 
@@ -26,11 +29,12 @@ pub struct Entry {
     /// In seconds.
     pub modified: u64,
     pub owner: [u32; 2],
+    pub extended: Option<Arc<ExtendedAttributes>>,
 }
 
 impl Entry {
     pub const fn new(content: Content, permissions: u32) -> Self {
-        Self { content, permissions, modified: EPOCH, owner: [0; 2] }
+        Self { content, permissions, modified: EPOCH, owner: [0; 2], extended: None }
     }
 
     pub const fn directory() -> Self {
@@ -67,6 +71,15 @@ fn within(path: &str) -> std::ops::Range<String> {
 impl Tree {
     pub fn get(&self, path: &str) -> Option<&Entry> {
         self.0.get(path.trim_end_matches('/'))
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = (&String, &Entry)> {
+        self.0.iter()
+    }
+
+    /// From the entries of another tree.
+    pub fn of(entries: impl IntoIterator<Item = (String, Entry)>) -> Self {
+        Self(entries.into_iter().collect())
     }
 
     pub fn names_in(&self, path: &str) -> impl Iterator<Item = &str> {
@@ -131,7 +144,7 @@ impl Tree {
     }
 
     pub fn feed(&self, hash: &mut Rolling) {
-        for (path, Entry { content, permissions, modified, owner }) in &self.0 {
+        for (path, Entry { content, permissions, modified, owner, extended }) in &self.0 {
             hash.bytes(path.as_bytes());
             [(*permissions).into(), *modified, owner[0].into(), owner[1].into()]
                 .into_iter()
@@ -139,7 +152,12 @@ impl Tree {
             match content {
                 Content::Directory => hash.word(0),
                 Content::Link(target) => hash.bytes(target.as_bytes()),
+                Content::Pipe => hash.word(1),
                 Content::File(data) => hash.bytes(&data.digest.0.to_le_bytes()),
+            }
+            for (name, value) in extended.iter().flat_map(|all| all.iter()) {
+                hash.bytes(name.as_bytes());
+                hash.bytes(value);
             }
         }
     }

@@ -19,7 +19,7 @@ const STANDARD: [(&str, u32, &str); 8] = [
     ("nobody", 65_534, "/nonexistent"),
 ];
 
-#[derive(Clone)]
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub struct Account {
     pub name: String,
     /// The user and the group.
@@ -82,7 +82,7 @@ impl Image {
     }
 
     /// The IDs of `USER[:GROUP]`, each a number or a name.
-    pub(super) fn ids_of(&self, text: &str) -> Result<[u32; 2], String> {
+    pub(crate) fn ids_of(&self, text: &str) -> Result<[u32; 2], String> {
         let (user, group) = text.split_once(':').unwrap_or((text, ""));
         let all = self.all_accounts();
 
@@ -94,11 +94,35 @@ impl Image {
             return Ok(ids);
         }
 
-        let groups = self.text_at("/etc/group").unwrap_or_else(|| group_file(&all));
+        Ok([ids[0], self.group_named(group)?])
+    }
+
+    fn groups(&self) -> String {
+        self.text_at("/etc/group").unwrap_or_else(|| group_file(&self.all_accounts()))
+    }
+
+    /// The ID of a group, which is a number or a name.
+    pub(crate) fn group_named(&self, group: &str) -> Result<u32, String> {
+        let groups = self.groups();
         let listed = groups.lines().find_map(|line| line.strip_prefix(group)?.strip_prefix(':')?.split(':').nth(1));
-        let id =
-            listed.unwrap_or(group).parse().map_err(|_| format!("/etc/group of the image does not have {group:?}"))?;
-        Ok([ids[0], id])
+        listed.unwrap_or(group).parse().map_err(|_| format!("/etc/group of the image does not have {group:?}"))
+    }
+
+    /// The groups that list a user as a member.
+    pub(crate) fn groups_of(&self, user: u32) -> Vec<u32> {
+        let Some(account) = self.all_accounts().into_iter().find(|account| account.ids[0] == user) else {
+            return Vec::new();
+        };
+
+        let mut found = Vec::new();
+        for line in self.groups().lines() {
+            if let [_, _, id, members] = Vec::from_iter(line.split(':'))[..]
+                && members.split(',').any(|member| member.trim() == account.name)
+            {
+                found.extend(id.parse::<u32>());
+            }
+        }
+        found
     }
 
     /// Adds an account and its home directory, unless the image has it.

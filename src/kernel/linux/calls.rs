@@ -170,9 +170,7 @@ impl Process {
             SYS_chdir => self.chdir(path(a)),
             SYS_fchdir => self.chdir(Place::fd(a)),
             SYS_umask => Ok(self.umask.replace(a.int() as u32 & 0o777) as usize),
-            // `ls` and `cp` ask for them in passing.
-            SYS_getxattr..=SYS_flistxattr if self.settings.image.is_some() => Err(gaps::missing(number)),
-            SYS_setxattr..=SYS_fremovexattr => self.lacks("extended attributes", EOPNOTSUPP),
+            SYS_setxattr..=SYS_fremovexattr => self.extended_call(number, args).await,
             SYS_mmap => self.mmap(args),
             SYS_munmap => self.memory().unmap(Mapping::named(a, b)),
             SYS_mremap => self.mremap(args),

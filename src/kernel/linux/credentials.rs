@@ -2,7 +2,9 @@
 
 use super::process::Process;
 use super::{Result, require};
+use crate::container::Capability;
 use crate::real::{Arg, Ptr};
+use crate::settings::Settings;
 
 /// `NGROUPS_MAX`.
 const MOST_GROUPS: usize = 65_536;
@@ -23,23 +25,34 @@ pub struct Ids {
 #[derive(Clone)]
 pub struct Credentials {
     /// By [`Identity`].
-    ids: [Ids; 2],
-    groups: Vec<u32>,
+    pub ids: [Ids; 2],
+    pub groups: Vec<u32>,
     /// `PR_SET_KEEPCAPS`, as `setpriv` uses it to change its group after its user.
     keeps_privileges: bool,
+    pub has_no_new_privileges: bool,
+    /// Whether the harness acts in the process's name, as a container runtime does. No permission applies then.
+    pub is_runtime: bool,
 }
 
 impl Credentials {
-    pub fn new(user_and_group: [u32; 2]) -> Self {
-        let ids = user_and_group.map(|id| Ids { real: id, effective: id, saved: id });
-        Self { ids, groups: Vec::new(), keeps_privileges: false }
+    pub fn new(settings: &Settings) -> Self {
+        Self {
+            ids: settings.user.map(|id| Ids { real: id, effective: id, saved: id }),
+            groups: settings.groups.clone(),
+            keeps_privileges: false,
+            has_no_new_privileges: settings.has_no_new_privileges,
+            is_runtime: false,
+        }
     }
 
-    pub fn at_exec(&mut self) {
-        self.keeps_privileges = false;
-        for ids in &mut self.ids {
+    /// Those of the process once it runs a program whose set-ID bits name this user and this group.
+    pub fn after_exec(&self, set_ids: [Option<u32>; 2]) -> Self {
+        let mut new = Self { keeps_privileges: false, ..self.clone() };
+        for (ids, set_id) in new.ids.iter_mut().zip(set_ids) {
+            ids.effective = set_id.filter(|_| !self.has_no_new_privileges).unwrap_or(ids.effective);
             ids.saved = ids.effective;
         }
+        new
     }
 }
 
@@ -74,7 +87,10 @@ impl Process {
     fn change_ids(&self, identity: Identity, [real, effective, saved]: [Option<u32>; 3]) -> Result {
         let old = self.ids(identity);
         let has = |id: u32| [old.real, old.effective, old.saved].contains(&id);
-        require(self.is_privileged() || [real, effective, saved].into_iter().flatten().all(has), libc::EPERM)?;
+        if ![real, effective, saved].into_iter().flatten().all(has) {
+            let capability = if identity == Identity::User { Capability::SetUser } else { Capability::SetGroup };
+            self.require_privilege(capability, "change its user or its group")?;
+        }
 
         self.credentials.borrow_mut().ids[identity as usize] = Ids {
             real: real.unwrap_or(old.real),
@@ -116,7 +132,7 @@ impl Process {
     }
 
     pub(super) fn setgroups(&self, count: i32, list: Ptr) -> Result {
-        require(self.is_privileged(), libc::EPERM)?;
+        self.require_privilege(Capability::SetGroup, "change its groups")?;
         require(count as usize <= MOST_GROUPS, libc::EINVAL)?;
 
         let mut groups = list.read_all::<u32>(count as usize)?;

@@ -10,9 +10,11 @@ use std::time::Duration;
 use super::fs::FuseDevice;
 use super::output::Output;
 use super::process::Process;
+use super::terminal::IdleInput;
 use super::{Absent, Errno, INVALID, Result, require};
 use crate::real::{Arg, Ptr};
 use crate::reports::{self, Topic};
+use crate::settings::{Input, Settings};
 
 /// `RLIMIT_NOFILE`.
 pub const LIMIT: i32 = 65_536;
@@ -111,14 +113,18 @@ pub struct Table {
 }
 
 impl Table {
-    pub fn new(of_executable: bool, last_inode: Rc<Cell<u32>>) -> Self {
-        let first = if of_executable { 0 } else { FIRST };
-        let table = Self { open: RefCell::default(), first, limit: Cell::new(LIMIT), last_inode };
+    pub fn new(settings: &Settings, last_inode: Rc<Cell<u32>>) -> Self {
+        let first = if settings.image.is_some() { 0 } else { FIRST };
+        let limit =
+            settings.limits.get(&libc::RLIMIT_NOFILE).map_or(LIMIT, |[soft, _]| (*soft).min(LIMIT as u64) as i32);
+        let table = Self { open: RefCell::default(), first, limit: Cell::new(limit), last_inode };
 
-        let standard: [Box<dyn Object>; 3] =
-            [Box::new(Device::Null), Box::new(Output::Standard), Box::new(Output::Error)];
+        let has_input = settings.input != Input::Empty;
+        let input: Box<dyn Object> =
+            if has_input { Box::new(IdleInput(settings.input)) } else { Box::new(Device::Null) };
+        let standard: [Box<dyn Object>; 3] = [input, Box::new(Output::Standard), Box::new(Output::Error)];
         for (fd, object) in (0..).zip(standard) {
-            let path = (fd == 0).then(|| "/dev/null".into());
+            let path = (fd == 0 && !has_input).then(|| "/dev/null".into());
             table.open.borrow_mut().insert(fd, (table.describe(object, libc::O_RDWR, path), false));
         }
         table
@@ -165,12 +171,19 @@ impl Table {
     }
 
     fn insert(&self, description: Rc<Description>, lowest: i32, close_on_exec: bool) -> Result {
-        let (mut table, lowest) = (self.open.borrow_mut(), lowest.clamp(self.first, LIMIT));
-        let fd =
-            lowest + table.range(lowest..).zip(lowest..).take_while(|((used, _), next)| *used == next).count() as i32;
-        require(fd < self.limit.get(), libc::EMFILE)?;
-        table.insert(fd, (description, close_on_exec));
+        let fd = self.next_free(lowest)?;
+        self.open.borrow_mut().insert(fd, (description, close_on_exec));
         Ok(fd as usize)
+    }
+
+    /// The lowest free descriptor from this one on.
+    pub fn next_free(&self, lowest: i32) -> Result<i32> {
+        let lowest = lowest.clamp(self.first, LIMIT);
+        let table = self.open.borrow();
+
+        let taken = table.range(lowest..).zip(lowest..).take_while(|((used, _), next)| *used == next).count();
+        let fd = lowest + taken as i32;
+        require(fd < self.limit.get(), libc::EMFILE).map(|()| fd)
     }
 
     pub fn clear(&self) {
@@ -193,7 +206,7 @@ impl Device {
     pub fn open(self, process: &Process, flags: i32, path: String) -> Result {
         if matches!(self, Self::Fuse) {
             process.kernel.fuse.is_in_use.set(true);
-            return process.files.add_at(FuseDevice::default(), flags, Some(path));
+            return process.files.add_at(FuseDevice::new(process.files.next_inode()), flags, Some(path));
         }
 
         let Self::Report(topic) = self else { return process.files.add_at(self, flags, Some(path)) };
@@ -357,7 +370,7 @@ impl Process {
             libc::FIONREAD => argument.write(description.object.available()? as i32).map(|()| 0),
             request @ (libc::FIOCLEX | libc::FIONCLEX) => self.set_close_on_exec(fd, request == libc::FIOCLEX),
             libc::FICLONE => Err(Errno(libc::EOPNOTSUPP)),
-            request if request >> 8 & 0xff == TERMINAL => Err(Errno(libc::ENOTTY)),
+            request if request >> 8 & 0xff == TERMINAL => self.terminal_request(&description, request, argument),
             request if request >> 8 == INTERFACE => self.interface_request(request, argument),
             _ => Err(Absent("", libc::ENOTTY)),
         }

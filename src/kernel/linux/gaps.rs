@@ -24,8 +24,8 @@ pub fn missing(number: i64) -> Error {
         // As in a container without the capability.
         SYS_pivot_root | SYS_unshare | SYS_setns | SYS_ptrace | SYS_reboot | SYS_settimeofday | SYS_clock_settime
         | SYS_sethostname | SYS_setdomainname | SYS_swapon | SYS_swapoff => Absent("", EPERM),
-        // As on a file system without them.
-        SYS_setxattr..=SYS_fremovexattr | SYS_name_to_handle_at => Absent("", EOPNOTSUPP),
+        // As on a file system without handles.
+        SYS_name_to_handle_at => Absent("", EOPNOTSUPP),
         SYS_clone | SYS_fork | SYS_vfork | SYS_execve => Unsupported("a child process"),
         // A linked guest would wait for these in vain.
         SYS_alarm | SYS_setitimer | SYS_pause | SYS_rt_sigsuspend | SYS_rt_sigtimedwait => Unsupported(""),

@@ -10,18 +10,21 @@ mod exe;
 mod fs;
 mod futex;
 mod gaps;
+mod hosts;
 mod io;
 mod ipc;
 mod limits;
 mod memory;
 mod names;
 mod output;
+mod permissions;
 mod pipe;
 mod process;
 mod schedule;
 mod socket;
 mod system;
 mod temper;
+mod terminal;
 mod time;
 mod wait;
 
@@ -101,6 +104,8 @@ pub struct Kernel {
     last_inode: Rc<Cell<u32>>,
     /// Seeds the order of names in directories, and the boot IDs.
     salt: u64,
+    hosts: hosts::Hosts,
+    refusals: permissions::Refusals,
     ipc: ipc::Namespaces,
     named_pipes: pipe::NamedPipes,
     watchers: fs::Watchers,
@@ -160,6 +165,8 @@ impl Kernel {
             last_id: Cell::new(1),
             last_inode: Rc::default(),
             salt: sim.chance("kernel").bits(),
+            hosts: hosts::Hosts::default(),
+            refusals: permissions::Refusals::default(),
             ipc: ipc::Namespaces::default(),
             named_pipes: pipe::NamedPipes::default(),
             watchers: fs::Watchers::default(),

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Poll, Waker};
 
 use stormglass_lab::base::{HostId, ProcessId, SimTime, Stream};
 use stormglass_lab::trace::Kind;
@@ -15,6 +15,7 @@ use stormglass_lab::world::engine::glass::net::Owner;
 use super::credentials::Credentials;
 use super::descriptor::Table;
 use super::fs::{Caller, Location};
+use super::hosts::Host;
 use super::memory::Memory;
 use super::names::call_name;
 use super::output::Lines;
@@ -25,7 +26,7 @@ use crate::Exit;
 use crate::container::Container;
 use crate::ending::LastWords;
 use crate::real::Arg;
-use crate::settings::Settings;
+use crate::settings::{Input, Settings};
 
 /// The code of a process: that of a linked guest, or an executable.
 pub trait Body: Any {
@@ -46,6 +47,11 @@ pub trait Body: Any {
     fn is_interrupted(&self) -> bool {
         false
     }
+
+    /// Whether a stop signal keeps the call of the thread that runs from going on. If so, `waker` is woken at the next signal.
+    fn is_held(&self, _waker: &Waker) -> bool {
+        false
+    }
 }
 
 /// What a process runs.
@@ -53,12 +59,18 @@ pub trait Body: Any {
 pub struct Program {
     pub path: String,
     pub args: Vec<String>,
+    /// Each variable, with a NUL after it.
+    pub environment: Rc<[u8]>,
 }
 
 pub struct Process {
     pub kernel: Rc<Kernel>,
     pub settings: Rc<Settings>,
     pub container: Rc<Container>,
+    host: HostId,
+    /// What it shares with the other processes of that host.
+    pub(super) machine: Rc<Host>,
+    /// Of its sockets. A container may use the network of another host.
     pub(super) owner: Owner,
     /// No other process of the simulation has it.
     pub id: u32,
@@ -73,8 +85,6 @@ pub struct Process {
     pub(super) root: RefCell<String>,
     pub(super) umask: Cell<u32>,
     pub(super) credentials: RefCell<Credentials>,
-    /// The host's monotonic time at its boot.
-    pub(super) booted: SimTime,
     /// Since when its shared mappings may have stores that the disk has not seen.
     pub(super) stores_since: Cell<Option<SimTime>>,
     /// The absent features that its log has named.
@@ -98,31 +108,50 @@ impl Process {
     pub fn new(
         kernel: Rc<Kernel>,
         settings: Rc<Settings>,
+        stream: impl FnMut(&str) -> Stream,
+        body: impl Body,
+    ) -> Self {
+        let host = kernel.world.host().unwrap_or(HostId(0));
+        Self::on_host(kernel, host, settings, stream, body)
+    }
+
+    pub(super) fn on_host(
+        kernel: Rc<Kernel>,
+        host: HostId,
+        settings: Rc<Settings>,
         mut stream: impl FnMut(&str) -> Stream,
         body: impl Body,
     ) -> Self {
-        let world = &kernel.world;
-        let owner = Owner { host: world.host().unwrap_or(HostId(0)), process: world.process().unwrap_or(ProcessId(0)) };
-        let (id, container) = (kernel.next_id(), settings.container.clone());
+        let id = kernel.next_id();
+        let of_host = || kernel.containers.borrow_mut().entry(host).or_default().clone();
+        let container = settings.container.clone().unwrap_or_else(of_host);
+
+        let network_host = container.runtime.as_ref().and_then(|runtime| runtime.network_host).unwrap_or(host);
+        let owner = Owner { host: network_host, process: kernel.world.process().unwrap_or(ProcessId(0)) };
+
+        let machine = kernel.host(host);
+        let reading = machine.reading.clone();
+        let scheduler =
+            Scheduler::new(stream("guest/schedule"), stream("guest/temper"), settings.image.is_some(), reading);
         Self {
+            host,
+            machine,
             owner,
             id,
             pid: if settings.init { 1 } else { id },
-            container: container
-                .unwrap_or_else(|| kernel.containers.borrow_mut().entry(owner.host).or_default().clone()),
-            scheduler: Scheduler::new(stream("guest/schedule"), stream("guest/temper"), settings.image.is_some()),
-            files: Table::new(settings.image.is_some(), kernel.last_inode.clone()),
+            container,
+            scheduler,
+            files: Table::new(&settings, kernel.last_inode.clone()),
             memory: RefCell::default(),
             directory: Location::new(settings.directory.clone(), None),
             fuse: Caller::default(),
             root: RefCell::default(),
             umask: Cell::new(0o022),
-            credentials: RefCell::new(Credentials::new(settings.user)),
-            booted: kernel.clocks_of(owner.host).map(|clocks| clocks.booted()).unwrap_or_default(),
+            credentials: RefCell::new(Credentials::new(&settings)),
             stores_since: Cell::new(None),
             reported_gaps: RefCell::default(),
             nice: Cell::new(0),
-            limits: RefCell::default(),
+            limits: RefCell::new(settings.limits.clone()),
             program: RefCell::default(),
             entropy: RefCell::new(stream("guest/entropy")),
             lines: Lines::default(),
@@ -137,13 +166,21 @@ impl Process {
 
     /// Puts its files in place, and returns its environment. None if that has ended it.
     pub fn prepare(&self) -> Option<Vec<String>> {
-        if let Err(error) = self.preload() {
+        if let Err(error) = self.as_runtime(|| self.preload()) {
             self.tell("error", format!("cannot write the guest's files: {}", std::io::Error::from(error)));
             self.end(Exit::Code(127));
             return None;
         }
+
+        // A container runtime looks the home directory up in the image.
+        let image = self.settings.image.as_ref().filter(|_| self.container.runtime.is_some());
+        let home = image.map_or_else(|| "/root".into(), |image| crate::runtime::home_of(image, self.user()[0]));
+
         let mut environment = self.settings.environment.clone();
-        for (name, value) in [("HOME", "/root".into()), ("HOSTNAME", self.hostname())] {
+        if self.settings.input == Input::Terminal {
+            environment.entry("TERM".into()).or_insert("xterm".into());
+        }
+        for (name, value) in [("HOME", home), ("HOSTNAME", self.hostname())] {
             environment.entry(name.into()).or_insert(value);
         }
         Some(environment.iter().map(|(name, value)| format!("{name}={value}")).collect())
@@ -167,7 +204,7 @@ impl Process {
     }
 
     pub const fn host(&self) -> HostId {
-        self.owner.host
+        self.host
     }
 
     pub fn host_name(&self) -> String {
@@ -193,12 +230,19 @@ impl Process {
         self.body.in_world(&mut || event.take().into_iter().for_each(|event| self.kernel.world.tell(event)));
     }
 
-    /// Fails with `EINTR` if a signal comes while `work` waits.
+    /// Fails with `EINTR` if a signal comes while `work` waits. A stopped process does no work.
     pub(super) async fn interruptible<T>(&self, work: impl Future<Output = T>) -> Result<T> {
         let mut work = pin!(work);
-        poll_fn(|cx| match work.as_mut().poll(cx) {
-            Poll::Pending if self.body.is_interrupted() => Poll::Ready(Err(Errno(libc::EINTR))),
-            other => other.map(Ok),
+        poll_fn(|cx| {
+            if self.body.is_held(cx.waker()) {
+                self.kernel.world.waiting_for("SIGCONT");
+                return Poll::Pending;
+            }
+
+            match work.as_mut().poll(cx) {
+                Poll::Pending if self.body.is_interrupted() => Poll::Ready(Err(Errno(libc::EINTR))),
+                other => other.map(Ok),
+            }
         })
         .await
     }

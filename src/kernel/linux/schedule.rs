@@ -1,6 +1,7 @@
 //! When a thread gives way to the others, and how much simulated time its work takes.
 
 use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_lab::__private::Reporting;
@@ -23,20 +24,20 @@ pub struct Scheduler {
     /// One turn in so many is cut short.
     calm: u64,
     pub temper: Temper,
-    /// The latest reading of the monotonic clock, in nanoseconds.
-    pub reading: Cell<u64>,
+    /// The latest reading of the monotonic clock on its host, in nanoseconds.
+    pub reading: Rc<Cell<u64>>,
     /// How late its timeouts end.
     pub(super) slack: Duration,
     busy_until: Cell<SimTime>,
 }
 
 impl Scheduler {
-    pub(super) fn new(mut chance: Stream, temper: Stream, has_slack: bool) -> Self {
+    pub(super) fn new(mut chance: Stream, temper: Stream, has_slack: bool, reading: Rc<Cell<u64>>) -> Self {
         Self {
             calm: 2 << chance.below(6),
             chance: chance.into(),
             temper: Temper::new(temper),
-            reading: Cell::new(0),
+            reading,
             slack: if has_slack { SLACK } else { Duration::ZERO },
             busy_until: Cell::default(),
         }
@@ -87,6 +88,12 @@ impl Scheduler {
 }
 
 impl Process {
+    /// Counts the readings of the host's other processes as its own work, so that their sum cannot outrun the clock.
+    pub(super) fn owe_lead(&self) {
+        let until = self.kernel.world.now() + self.lead();
+        self.scheduler.busy_until.update(|own| own.max(until));
+    }
+
     /// Waits for as long as `slow_cpu` adds to a call. Returns whether its host is slow.
     pub async fn wait_if_slow(&self) -> bool {
         let mean = self.kernel.reporter.slowness_of_call(self.host());

@@ -7,8 +7,6 @@ use crate::real::{Arg, Ptr};
 
 pub const MEMORY: u64 = 8 << 30;
 pub const RELEASE: &str = "6.1.0";
-/// Those that Docker grants to root.
-pub const CAPABILITIES: u32 = 0xa804_25fb;
 /// `CAP_LAST_CAP`.
 const LAST_CAPABILITY: usize = 40;
 const PR_GET_AUXV: i32 = 0x4155_5856;
@@ -80,15 +78,20 @@ impl Process {
         state.add(72).give([now.as_secs(), now.subsec_micros().into(), 10_000])
     }
 
-    /// Root has the capabilities that Docker grants. None is checked.
+    /// Root has its container's capabilities, and no other user has any.
     pub(super) fn capget(&self, header: Ptr, into: Ptr) -> Result {
         const VERSION: u32 = 0x2008_0522;
         if header.read::<u32>()? != VERSION {
             header.write(VERSION)?;
             return require(into.given().is_none(), libc::EINVAL).map(|()| 0);
         }
-        let own = if self.is_privileged() { CAPABILITIES } else { 0 };
-        into.give([own, own, 0, 0, 0, 0])
+        let own = self.capabilities();
+        let [low, high] = [own as u32, (own >> 32) as u32];
+        into.give([low, low, 0, high, high, 0])
+    }
+
+    pub(super) fn capabilities(&self) -> u64 {
+        if self.is_privileged() { self.settings.capabilities.0 } else { 0 }
     }
 
     pub fn sysinfo(&self, into: Ptr) -> Result {
@@ -103,21 +106,24 @@ impl Process {
             libc::PR_SET_TIMERSLACK
             | libc::PR_SET_DUMPABLE
             | libc::PR_SET_THP_DISABLE
-            | libc::PR_SET_NO_NEW_PRIVS
             | libc::PR_CAPBSET_DROP
             | PR_SET_VMA => self.ignore_call(libc::SYS_prctl, args),
             libc::PR_SET_KEEPCAPS => {
                 self.keep_privileges(value != Arg::ZERO);
                 Ok(0)
             }
-            libc::PR_GET_THP_DISABLE | libc::PR_GET_NO_NEW_PRIVS | libc::PR_GET_SECUREBITS | libc::PR_GET_SECCOMP => {
+            libc::PR_SET_NO_NEW_PRIVS => {
+                require(value.size() == 1, libc::EINVAL)?;
+                self.credentials.borrow_mut().has_no_new_privileges = true;
                 Ok(0)
             }
+            libc::PR_GET_NO_NEW_PRIVS => Ok(self.credentials.borrow().has_no_new_privileges.into()),
+            libc::PR_GET_THP_DISABLE | libc::PR_GET_SECUREBITS | libc::PR_GET_SECCOMP => Ok(0),
             libc::PR_GET_DUMPABLE => Ok(1),
             libc::PR_GET_KEEPCAPS => Ok(self.keeps_privileges().into()),
             libc::PR_CAPBSET_READ => {
                 require(value.size() <= LAST_CAPABILITY, libc::EINVAL)?;
-                Ok(CAPABILITIES as usize >> value.size() & 1)
+                Ok(self.settings.capabilities.0 as usize >> value.size() & 1)
             }
             libc::PR_GET_NAME => into.write(*b"guest\0\0\0\0\0\0\0\0\0\0\0").map(|()| 0),
             // Without the vDSO, so that rustix asks the kernel for the time.

@@ -88,13 +88,13 @@ impl Drop for StepWatch {
 }
 
 impl Process {
-    /// How far the process's readings are ahead of its host's clock: each is later than the last, as on Linux.
-    fn lead(&self) -> Duration {
+    /// How far the readings on its host are ahead of that host's clock: each is later than the last, as on Linux.
+    pub(super) fn lead(&self) -> Duration {
         Duration::from_nanos(self.scheduler.reading.get()).saturating_sub(self.uptime())
     }
 
     pub(super) fn uptime(&self) -> Duration {
-        UPTIME + self.kernel.world.now().since(self.booted)
+        UPTIME + self.kernel.world.now().since(self.machine.booted)
     }
 
     /// The monotonic clock and the wall clock, in nanoseconds.

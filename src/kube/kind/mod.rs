@@ -104,6 +104,8 @@ pub struct Kind {
     pub columns: Vec<Column>,
     /// Whether decoding fills in defaults of its status.
     status_has_defaults: bool,
+    /// Whether the containers of its cluster run real programs, for which more fields act.
+    pub(crate) has_programs: bool,
     decode: Decode,
     decode_own: DecodeOwn,
     /// Whether its type is known to have written a text.
@@ -216,6 +218,7 @@ impl Kind {
             fields: Vec::new(),
             columns: Vec::new(),
             status_has_defaults: false,
+            has_programs: false,
             decode: Box::new(decode),
             decode_own: Box::new(decode_own),
             wrote: own::wrote::<K>,
@@ -298,6 +301,10 @@ impl Kinds {
     pub fn of_charts() -> Self {
         let mut kinds = Self::builtin();
         builtin::of_charts().into_iter().for_each(|kind| kinds.add(kind));
+
+        for kind in &mut kinds.all {
+            kind.has_programs = true;
+        }
         kinds
     }
 

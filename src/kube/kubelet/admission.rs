@@ -28,7 +28,7 @@ impl Refusal {
     }
 }
 
-fn amount(resources: Option<&ResourceRequirements>, name: &str, limit: bool) -> Option<u64> {
+pub(super) fn amount(resources: Option<&ResourceRequirements>, name: &str, limit: bool) -> Option<u64> {
     let resources = resources?;
     let of = |list: &Option<BTreeMap<String, _>>| list.as_ref().and_then(|l| l.get(name)).cloned();
     // A limit without a request is its own request.

@@ -48,6 +48,9 @@ pub struct Capacity {
     pub pods: u64,
 }
 
+pub(super) const USUAL_CAPACITY: Capacity =
+    Capacity { cpu_milli: 4000, memory: 16 << 30, ephemeral_storage: 100 << 30, pods: 110 };
+
 impl Capacity {
     /// Nothing.
     pub const NONE: Self = Self { cpu_milli: 0, memory: 0, ephemeral_storage: 0, pods: 0 };
@@ -74,7 +77,7 @@ impl NodeConfig {
             zone: None,
             region: None,
             taints: Vec::new(),
-            capacity: Capacity { cpu_milli: 4000, memory: 16 << 30, ephemeral_storage: 100 << 30, pods: 110 },
+            capacity: USUAL_CAPACITY,
             reserved: Capacity::NONE,
             kubelet_version: format!("v1.{}.0", Release::default().0),
             os_image: "Stormglass".into(),

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Container, EnvVarSource, Pod, Secret};
 
+use super::config::{Capacity, USUAL_CAPACITY};
+use super::downward::resource_value;
 use crate::kube::runtime::EnvValue;
 
 /// The objects that a pod's containers refer to, by name; those that are missing are absent.
@@ -58,6 +60,17 @@ pub fn environment(
     refs: &References,
     facts: &Facts,
 ) -> Result<Vec<EnvValue>, String> {
+    environment_on(container, pod, refs, facts, &USUAL_CAPACITY)
+}
+
+/// As [`environment`], on a node of this size.
+pub(super) fn environment_on(
+    container: &Container,
+    pod: &Pod,
+    refs: &References,
+    facts: &Facts,
+    capacity: &Capacity,
+) -> Result<Vec<EnvValue>, String> {
     let mut env: Vec<EnvValue> = Vec::new();
     for from in container.env_from.iter().flatten() {
         let prefix = from.prefix.clone().unwrap_or_default();
@@ -84,7 +97,10 @@ pub fn environment(
     }
     for var in container.env.iter().flatten() {
         let value = match (&var.value, &var.value_from) {
-            (_, Some(source)) => from_source(source, container, pod, refs, facts)?,
+            (_, Some(EnvVarSource { resource_field_ref: Some(field), .. })) => {
+                Some((resource_value(field, Some(container), pod, capacity)?, false))
+            }
+            (_, Some(source)) => from_source(source, pod, refs, facts)?,
             (Some(text), None) => Some(expand(text, &env)),
             (None, None) => Some((String::new(), false)),
         };
@@ -104,7 +120,6 @@ fn secret_values(secret: &Secret) -> impl Iterator<Item = (String, String)> + '_
 /// The value and whether it is secret; `None` for an optional one that is missing.
 fn from_source(
     source: &EnvVarSource,
-    container: &Container,
     pod: &Pod,
     refs: &References,
     facts: &Facts,
@@ -113,17 +128,6 @@ fn from_source(
     if let Some(field) = &source.field_ref {
         let value = field_value(&field.field_path, pod, facts);
         return value.map(|v| Some((v, false))).ok_or_else(|| format!("unsupported fieldPath: {}", field.field_path));
-    }
-    if let Some(field) = &source.resource_field_ref {
-        let resources = super::admission::resources(container);
-        let value = match field.resource.as_str() {
-            "limits.cpu" => resources.cpu_milli_limit.map(|m| m.div_ceil(1000)),
-            "requests.cpu" => resources.cpu_milli_request.map(|m| m.div_ceil(1000)),
-            "limits.memory" => resources.memory_limit,
-            "requests.memory" => resources.memory_request,
-            other => return Err(format!("unsupported container resource : {other}")),
-        };
-        return Ok(Some((value.unwrap_or(0).to_string(), false)));
     }
     if let Some(key) = &source.config_map_key_ref {
         let optional = key.optional == Some(true);

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::admission::resources;
 use super::config::KubeletConfig;
-use super::environment::{Facts, References, environment, expand, referred};
+use super::environment::{Facts, References, environment_on, expand, referred};
 use super::pod::{PullFailure, StartFailure, pod_id};
 use super::probe::{ProbeAction, ProbeSpec, Probed};
 use super::volumes::manager::VolumeManager;
@@ -108,7 +108,8 @@ impl Launcher {
             host_ip: self.config.node.ip.to_string(),
             node: self.config.node.name.clone(),
         };
-        let env = environment(container, pod, &refs, &facts).map_err(StartFailure::Config)?;
+        let env =
+            environment_on(container, pod, &refs, &facts, &self.config.node.capacity).map_err(StartFailure::Config)?;
         let words = |list: &Option<Vec<String>>| list.iter().flatten().map(|w| expand(w, &env).0).collect();
         let mounts: Result<Vec<_>, _> =
             container.volume_mounts.iter().flatten().map(|mount| self.mount(&id.uid, mount, &env)).collect();
@@ -177,8 +178,9 @@ impl Launcher {
         let ask = async {
             match &spec.action {
                 ProbeAction::Exec(exec) => {
-                    let output = self.runtime.exec(container, exec.command.clone().unwrap_or_default()).await;
-                    match output {
+                    let literal = literal_variables(of);
+                    let command = exec.command.iter().flatten().map(|word| expand(word, &literal).0).collect();
+                    match self.runtime.exec(container, command).await {
                         Ok(output) if output.code == 0 => Probed::Success,
                         Ok(output) => Probed::Failure(format!("{}{}", output.stdout, output.stderr)),
                         Err(_) => Probed::Unknown,
@@ -209,7 +211,15 @@ impl Launcher {
     async fn http_get(&self, get: &HTTPGetAction, of: &Container, ip: IpAddr) -> Result<u16, String> {
         let port = port(&get.port, of).ok_or("couldn't find port")?;
         let to = get.host.as_ref().and_then(|host| host.parse().ok()).unwrap_or(ip);
-        let path = get.path.clone().filter(|p| !p.is_empty()).unwrap_or_else(|| "/".into());
+
+        // Differs: there is no TLS, so a connection is all that is asked of such a port.
+        if get.scheme.as_deref() == Some("HTTPS") {
+            let connected = self.runtime.tcp_connect(to, port).await;
+            return connected.map(|()| 200).map_err(|error| format!("dial tcp {to}:{port}: {error}"));
+        }
+
+        let written = get.path.as_deref().unwrap_or_default().split('#').next().unwrap_or_default();
+        let path = format!("/{}", written.strip_prefix('/').unwrap_or(written)).replace(' ', "%20");
         let headers = get.http_headers.iter().flatten().map(|h| (h.name.clone(), h.value.clone())).collect();
         let url = format!("http://{to}:{port}{path}");
         let answer = self.runtime.http_get(HttpGet { ip: to, port, path, headers }).await;
@@ -235,10 +245,8 @@ impl Launcher {
             };
         }
         if let (Some(get), Some(of), Some(ip)) = (&hook.http_get, of, ip) {
-            return match self.http_get(get, of, ip).await? {
-                200..400 => Ok(()),
-                status => Err(format!("HTTP hook failed with statuscode: {status}")),
-            };
+            // The kubelet does not look at the status of the answer.
+            return self.http_get(get, of, ip).await.map(drop);
         }
         if let Some(pause) = &hook.sleep {
             sleep(Duration::from_secs(u64::try_from(pause.seconds).unwrap_or(0))).await;
@@ -246,6 +254,13 @@ impl Launcher {
         }
         Err("invalid handler".into())
     }
+}
+
+/// The variables that the command of a probe can name: each with its `value`, as that is written.
+fn literal_variables(container: &Container) -> Vec<EnvValue> {
+    let all = container.env.iter().flatten();
+    all.map(|own| EnvValue { name: own.name.clone(), value: own.value.clone().unwrap_or_default(), secret: false })
+        .collect()
 }
 
 /// A port by number or by the container's name for it.

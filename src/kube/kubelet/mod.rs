@@ -25,6 +25,8 @@ pub mod pod;
 
 pub mod admission;
 
+#[doc(hidden)]
+pub mod downward;
 pub mod environment;
 
 pub mod volumes;

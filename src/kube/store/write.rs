@@ -269,10 +269,12 @@ impl Store {
         // Of a built-in kind, controllers may have written what no user may.
         let parts = decode(kind, &patched, Validation::Warn)?;
         let judged = match patch {
-            Patch::Merge(body) | Patch::Strategic(body) => fields::judge(&kind.kind, body),
+            Patch::Merge(body) | Patch::Strategic(body) => fields::judge_for(&kind.kind, body, kind.has_programs),
             Patch::Json(_) => {
-                let (before, mut after) =
-                    (fields::judge(&kind.kind, &old.to_value()), fields::judge(&kind.kind, &patched));
+                let (before, mut after) = (
+                    fields::judge_for(&kind.kind, &old.to_value(), kind.has_programs),
+                    fields::judge_for(&kind.kind, &patched, kind.has_programs),
+                );
                 after.refused.retain(|field| !before.refused.contains(field));
                 after
             }
@@ -360,7 +362,7 @@ pub(super) fn decode(kind: &Kind, value: &Value, validation: Validation) -> Resu
         ))
     };
     let strict = validation == Validation::Strict;
-    let mut judged = if strict { fields::judge(&kind.kind, value) } else { Judged::default() };
+    let mut judged = if strict { fields::judge_for(&kind.kind, value, kind.has_programs) } else { Judged::default() };
     let (decoded, mut unknown) = match kind.decode(value) {
         Ok((parts, unknown)) => (Ok(parts), unknown),
         Err(misfit) => {

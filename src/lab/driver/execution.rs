@@ -2,11 +2,13 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::folder::Folders;
 use super::repeat::repeat;
 use super::system::{Ending, Input, Run, Start, SystemUnderTest};
+use crate::base::lock;
 use crate::harness::search::child;
 use crate::harness::search::guide::Novelty;
 
@@ -85,6 +87,7 @@ pub(super) fn execute<S: SystemUnderTest, Ticket: Send>(
         Some((next, is_repeated))
     });
 
+    let folders = execution.failures.map(|folder| Mutex::new(Folders::new(folder, execution.replaces_plans)));
     let carry_out = |(due, is_repeated): (Due<Ticket>, bool)| {
         let mut run = system.run(&due.input, &Start::default());
         if is_repeated && run.ending == Ending::Passed {
@@ -97,25 +100,27 @@ pub(super) fn execute<S: SystemUnderTest, Ticket: Send>(
         if let Some(variation) = input.variation.as_mut().filter(|_| !system.can_vary(input.scenario)) {
             variation.clear();
         }
-        Finished { number: due.number, input, run, new, unsaved: None, unrepeatable: None }
+
+        // The folder takes a replay. On this thread, that replay counts as one of the jobs and holds up no other result.
+        let mut finished = Finished { number: due.number, input, run, new, unsaved: None, unrepeatable: None };
+        let has_folder = finished.run.ending.signature().is_some() && !finished.input.is_canary;
+        if let Some(folders) = folders.as_ref().filter(|_| has_folder) {
+            match lock(folders).keep(system, &finished.input, &finished.run) {
+                Ok(unrepeatable) => finished.unrepeatable = unrepeatable,
+                Err(unsaved) => finished.unsaved = Some(unsaved),
+            }
+        }
+        finished
     };
 
-    let mut folders = execution.failures.map(|folder| Folders::new(folder, execution.replaces_plans));
     let mut void: Option<Finished<S::Outcome>> = None;
-    child::each(queue, execution.jobs, carry_out, |mut finished| {
+    child::each(queue, execution.jobs, carry_out, |finished| {
         if matches!(finished.run.ending, Ending::Void(_)) {
             // The lowest seed, so that the result does not depend on the number of cores.
             if void.as_ref().is_none_or(|other| finished.input.seed < other.input.seed) {
                 void = Some(finished);
             }
             return;
-        }
-
-        if let Some(folders) = folders.as_mut().filter(|_| !finished.input.is_canary) {
-            match folders.keep(system, &finished.input, &finished.run) {
-                Ok(unrepeatable) => finished.unrepeatable = unrepeatable,
-                Err(unsaved) => finished.unsaved = Some(unsaved),
-            }
         }
         done(finished);
     });

@@ -29,6 +29,10 @@ pub enum Excuse {
     MayCrash,
     /// A container waits for its peers by restarting.
     FirstBoot,
+    /// A container has stopped with an error while a fault kept a peer from it, and its restart policy starts it again.
+    PeerDown,
+    /// `out_of_memory` has just killed it, or one of its children.
+    OutOfMemory,
 }
 
 impl fmt::Display for Excuse {
@@ -38,6 +42,8 @@ impl fmt::Display for Excuse {
             Self::DiskError => "after a disk error",
             Self::MayCrash => "by `may_crash`",
             Self::FirstBoot => "in the first boot",
+            Self::PeerDown => "while a peer was down",
+            Self::OutOfMemory => "after `out_of_memory`",
         })
     }
 }
@@ -193,9 +199,19 @@ impl Sim {
             ended.excuse
         } else if self.with(&ended.host, |host| host.may_crash) {
             Some(Excuse::MayCrash)
+        } else if self.follows_out_of_memory(ended) {
+            Some(Excuse::OutOfMemory)
         } else {
             self.has_disk_error_caused(ended.process, &ended.end).then_some(Excuse::DiskError)
         }
+    }
+
+    /// A supervisor may stop when it loses a child, but it may not crash.
+    fn follows_out_of_memory(&self, ended: &Ended) -> bool {
+        let killed_at = self.with(&ended.host, |host| host.out_of_memory_at);
+        let is_stop = [EndCause::Clean, EndCause::Deliberate, EndCause::Killed].contains(&ended.end.cause);
+
+        is_stop && killed_at.is_some_and(|at| ended.at <= at + EXITS_WITHIN)
     }
 
     /// Fails the run for the crashed children that their parents have outlived, or for all of them once the run is over.

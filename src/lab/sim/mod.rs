@@ -97,6 +97,8 @@ struct Host {
     crashed: BTreeSet<ProcessId>,
     streak: crash_loop::CrashStreak,
     power_losses: u64,
+    /// When `out_of_memory` has last killed one of its processes.
+    out_of_memory_at: Option<SimTime>,
 }
 
 impl Host {
@@ -426,6 +428,7 @@ impl Sim {
             crashed,
             streak: crash_loop::CrashStreak::default(),
             power_losses: 0,
+            out_of_memory_at: None,
         };
         self.hosts.borrow_mut().insert(name.to_owned(), host);
         self.reach_new_host(name);

@@ -13,6 +13,7 @@ use super::storm::Spared;
 use super::volumes::Volumes;
 use super::{Client, Fault, Sim};
 use crate::base::ProcessId;
+use crate::harness::inject::ledger::Layer;
 use crate::world::disk::DiskId;
 
 /// The name of a process beside a host's program. The log leaves out its start, which would look like a restart.
@@ -40,6 +41,12 @@ pub trait Staging {
 
     /// The faults that block something now.
     fn faults_in_force(&self) -> Vec<String>;
+
+    /// Whether a fault blocks one of these layers of a host now.
+    fn is_blocked(&self, host: &str, layers: &[Layer]) -> bool;
+
+    /// Notes that `out_of_memory` has just killed a process of this host.
+    fn note_out_of_memory(&self, host: &str);
 
     /// Sets what carries out the steps that need an image, and what resolves their roles and patterns.
     fn set_stage(&self, stage: Carrier, resolver: Resolver);
@@ -147,6 +154,16 @@ impl Staging for Sim {
 
     fn faults_in_force(&self) -> Vec<String> {
         self.in_force()
+    }
+
+    fn is_blocked(&self, host: &str, layers: &[Layer]) -> bool {
+        let id = self.hosts.borrow().get(host).map(|own| own.id);
+        id.is_some_and(|id| self.injector.blocks(id.0 as usize, layers))
+    }
+
+    fn note_out_of_memory(&self, host: &str) {
+        self.with(host, |own| own.out_of_memory_at = Some(self.lab.now()));
+        self.fault("out_of_memory", &[host], |_| 1).end();
     }
 
     fn set_stage(&self, stage: Carrier, resolver: Resolver) {

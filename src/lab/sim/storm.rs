@@ -134,6 +134,7 @@ impl Sim {
                 let damage = match kind {
                     "flip_bit" => Detail::FlipBit(Damage::default()),
                     "truncate" => Detail::Truncate(Damage::default()),
+                    "out_of_memory" => Detail::OutOfMemory {},
                     "restore_volumes" => Detail::RestoreVolumes { name: None },
                     _ => return draw(kind, rng, lasting),
                 };

@@ -15,6 +15,7 @@ thread_local! {
 }
 
 /// Sets the secrets of this thread's simulation: each value, with its name.
+/// A value without a name is public, such as the name of a host. A mask within it would tell the secret, not hide it.
 #[cfg(feature = "sim")]
 pub fn keep_secret(values: impl IntoIterator<Item = (String, String)>) {
     SECRETS.set(values.into_iter().filter(|(value, _)| !value.is_empty()).collect());
@@ -29,7 +30,7 @@ pub fn masked(text: &str) -> Cow<'_, str> {
 /// None if the text has no secret.
 fn replace(text: &str, secrets: &[(String, String)]) -> Option<String> {
     let mut found = Vec::new();
-    for (value, name) in secrets {
+    for (value, name) in secrets.iter().filter(|(_, name)| !name.is_empty()) {
         for (start, _) in text.match_indices(value.as_str()) {
             let end = start + value.len();
             // As in `mysql -proot`.
@@ -41,6 +42,13 @@ fn replace(text: &str, secrets: &[(String, String)]) -> Option<String> {
             }
         }
     }
+
+    let is_public = |start: usize, end: usize| {
+        let public = secrets.iter().filter(|(_, name)| name.is_empty());
+        let mut places = public.flat_map(|(value, _)| text.match_indices(value.as_str()));
+        places.any(|(at, value)| at <= start && end <= at + value.len())
+    };
+    found.retain(|(start, Reverse(end), _)| !is_public(*start, *end));
     if found.is_empty() {
         return None;
     }
@@ -83,7 +91,7 @@ mod tests {
 
     #[test]
     fn no_part_of_a_secret_stays() {
-        let secrets = [("hunter2", "A"), ("er2-more", "B"), ("hunter", "C"), ("4711", "PIN")];
+        let secrets = [("hunter2", "A"), ("er2-more", "B"), ("hunter", "C"), ("4711", "PIN"), ("db-hunter", "")];
         let secrets = secrets.map(|(value, name)| (value.to_owned(), name.to_owned()));
 
         for (text, want) in [
@@ -92,6 +100,8 @@ mod tests {
             ("pin=4711, port 47110", Some("pin=${PIN}, port 47110")),
             ("-p4711", Some("-p${PIN}")),
             ("hunt", None),
+            ("db-hunter-0 has hunter", Some("db-hunter-0 has ${C}")),
+            ("db-hunter2", Some("db-${A}")),
         ] {
             assert_eq!(replace(text, &secrets).as_deref(), want);
         }

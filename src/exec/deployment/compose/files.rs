@@ -44,7 +44,7 @@ impl Variables {
 
         let mut values = Values::new();
         for path in files.env_files.iter().chain(&default) {
-            self.read_file(path, false, &mut values)?;
+            self.read_file(path, false, &mut values, &Values::new())?;
         }
         values.append(&mut self.from_files);
         self.from_files = values;
@@ -164,7 +164,7 @@ fn to_long_syntax(service: &mut Node) -> Result<(), String> {
         node.content = Content::Map(entries);
     }
 
-    for key in ["env_file", "tmpfs", "dns_search"] {
+    for key in ["env_file", "tmpfs", "dns_search", "dns_opt"] {
         if let Some(node) = service.get_mut(key).filter(|node| node.text().is_ok()) {
             node.content = Content::List(vec![node.clone()]);
         }

@@ -20,14 +20,14 @@ const REMOVE: &str = "remove it with `!reset` in a second compose file";
 
 pub const PROJECT: Keys = keys("configs include name networks secrets services volumes", "models version");
 pub const SERVICE: Keys = Keys {
-    acting: "command configs container_name depends_on deploy dns_search domainname entrypoint env_file environment expose extends \
-        extra_hosts healthcheck hostname image init links network_mode networks ports profiles read_only restart scale secrets stop_signal \
-        tmpfs user volumes working_dir",
-    idle: "annotations attach blkio_config build cap_add cap_drop cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota \
-        cpu_rt_period cpu_rt_runtime cpu_shares cpus cpuset credential_spec develop device_cgroup_rules devices dns dns_opt \
-        external_links group_add ipc isolation label_file labels logging mac_address mem_limit mem_reservation mem_swappiness \
-        memswap_limit oom_kill_disable oom_score_adj pid pids_limit platform privileged pull_policy pull_refresh_after runtime \
-        security_opt shm_size stdin_open stop_grace_period storage_opt sysctls tty ulimits userns_mode uts",
+    acting: "cap_add cap_drop command configs container_name cpu_period cpu_quota cpus depends_on deploy dns_opt dns_search \
+        domainname entrypoint env_file environment expose extends extra_hosts group_add healthcheck hostname image init links \
+        mem_limit network_mode networks pids_limit ports privileged profiles read_only restart scale secrets security_opt shm_size \
+        stdin_open stop_signal tmpfs tty ulimits user volumes working_dir",
+    idle: "annotations attach blkio_config build cgroup cgroup_parent cpu_count cpu_percent cpu_rt_period cpu_rt_runtime \
+        cpu_shares cpuset credential_spec develop device_cgroup_rules devices dns external_links ipc isolation label_file labels \
+        logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj pid platform pull_policy \
+        pull_refresh_after runtime stop_grace_period storage_opt sysctls userns_mode uts",
     refused: &[
         ("gpus", REMOVE),
         ("models", REMOVE),
@@ -40,7 +40,9 @@ pub const SERVICE: Keys = Keys {
     ],
 };
 pub const DEPLOY: Keys =
-    keys("replicas restart_policy", "endpoint_mode labels mode placement resources rollback_config update_config");
+    keys("replicas resources restart_policy", "endpoint_mode labels mode placement rollback_config update_config");
+pub const RESOURCES: Keys = keys("limits", "reservations");
+pub const LIMITS: Keys = keys("cpus memory pids", "");
 pub const RESTART_POLICY: Keys = keys("condition max_attempts", "delay window");
 pub const HEALTHCHECK: Keys = keys("disable interval retries start_interval start_period test timeout", "");
 pub const DEPENDENCY: Keys = keys("condition required", "restart");
@@ -52,28 +54,33 @@ pub const ATTACHMENT: Keys = keys(
 pub const NETWORK: Keys =
     keys("name", "attachable driver driver_opts enable_ipv4 enable_ipv6 external internal ipam labels");
 pub const VOLUME: Keys = keys("driver_opts name", "driver external labels");
-pub const MOUNT: Keys = keys("read_only source target type volume", "bind consistency image tmpfs");
+pub const MOUNT: Keys = keys("read_only source target tmpfs type volume", "bind consistency image");
+pub const MOUNT_TMPFS: Keys = keys("mode size", "");
 pub const MOUNT_VOLUME: Keys =
     Keys { refused: &[("subpath", "mount a volume of its own")], ..keys("nocopy", "labels") };
 pub const FILE: Keys = keys("content environment file", "driver driver_opts external labels name template_driver");
-pub const FILE_MOUNT: Keys = keys("mode source target", "gid uid");
+pub const FILE_MOUNT: Keys = keys("gid mode source target uid", "");
 
-/// The keys without effect: by file and by key, their lines.
 #[derive(Default)]
-pub struct Idle(BTreeMap<String, BTreeMap<String, BTreeSet<usize>>>);
+pub struct Idle {
+    /// The keys without effect: by file and by key, their lines.
+    lines: BTreeMap<String, BTreeMap<String, BTreeSet<usize>>>,
+    /// All that cannot run, so that a user can change it in one go.
+    pub refusals: BTreeSet<String>,
+}
 
 impl Idle {
-    /// Fails for a key that is unknown or refused.
+    /// Notes each key that has no effect, or is unknown or refused. Fails if the node is no mapping.
     pub fn check(&mut self, mapping: &Node, keys: &Keys) -> Result<(), String> {
         for (key, value) in mapping.entries()? {
             let is_among = |all: &str| all.split_whitespace().any(|own| own == key);
 
             if let Some((_, advice)) = keys.refused.iter().find(|(own, _)| *own == key) {
-                return Err(value.error(format_args!("`{key}` is not simulated; {advice}")));
+                self.refusals.insert(value.error(format_args!("`{key}` is not simulated; {advice}")));
             } else if is_among(keys.idle) {
                 self.add(key, value);
             } else if !is_among(keys.acting) && !key.starts_with("x-") {
-                return Err(value.error(format_args!(
+                self.refusals.insert(value.error(format_args!(
                     "the Compose Specification has no key `{key}` here; check its spelling and indentation"
                 )));
             }
@@ -81,9 +88,17 @@ impl Idle {
         Ok(())
     }
 
+    /// Notes an error as a refusal, and goes on with the default.
+    pub fn or_refuse<T: Default>(&mut self, result: Result<T, String>) -> T {
+        result.unwrap_or_else(|why| {
+            self.refusals.insert(why);
+            T::default()
+        })
+    }
+
     pub fn add(&mut self, key: &str, at: &Node) {
         let file = at.file.path.file_name().unwrap_or_default().to_string_lossy();
-        self.0.entry(file.into()).or_default().entry(key.into()).or_default().insert(at.line);
+        self.lines.entry(file.into()).or_default().entry(key.into()).or_default().insert(at.line);
     }
 
     /// One for each file.
@@ -92,7 +107,7 @@ impl Idle {
             let word = if lines.len() == 1 { "line" } else { "lines" };
             format!("`{key}` ({word} {})", Vec::from_iter(lines.iter().map(usize::to_string)).join(", "))
         };
-        self.0.iter().map(move |(file, keys)| {
+        self.lines.iter().map(move |(file, keys)| {
             format!("{file}: without effect: {}", Vec::from_iter(keys.iter().map(entry)).join(", "))
         })
     }

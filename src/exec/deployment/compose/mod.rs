@@ -5,13 +5,15 @@
 //! | `variables` | interpolation, and files of variables |
 //! | `files` | one tree from several files, with `include` and `extends` |
 //! | `keys` | which keys act, have no effect, or are refused |
-//! | `project`, `service`, `mounts`, `ports` | the containers of that tree |
+//! | `project`, `service`, `mounts`, `network`, `ports`, `resources` | the containers of that tree |
 
 mod files;
 mod keys;
 mod mounts;
+mod network;
 mod ports;
 mod project;
+mod resources;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -24,6 +26,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use stormglass_kernel::container::Identity;
+use stormglass_kernel::settings::Input;
 
 pub use self::project::load;
 pub use self::service::signal_number;
@@ -54,7 +58,9 @@ pub struct Container {
     pub command: Option<Vec<String>>,
     /// A variable without a value is removed from the image's.
     pub environment: BTreeMap<String, Option<String>>,
-    pub user: Option<String>,
+    pub identity: Identity,
+    pub input: Input,
+    pub limits: Limits,
     pub directory: Option<String>,
     pub network: Network,
     /// The TCP ports of `ports` and `expose`, within the container.
@@ -71,17 +77,34 @@ pub struct Container {
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Limits {
+    pub memory: Option<u64>,
+    /// Thousandths of a CPU.
+    pub cpu: Option<u64>,
+    pub processes: Option<u64>,
+    /// The size of `/dev/shm`.
+    pub shared_memory: Option<u64>,
+    /// By resource: the soft and the hard limit of each process.
+    pub of_processes: BTreeMap<u32, [u64; 2]>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Network {
     pub hostname: Option<String>,
     /// With its `domainname`.
     pub full_name: Option<String>,
-    /// What resolves to it.
+    /// What resolves to it on any of its networks.
     pub names: BTreeSet<String>,
+    /// Those of the names that hold only on some networks, each with these networks.
+    pub local_names: BTreeMap<String, BTreeSet<String>>,
+    /// The service whose network it uses in place of its own.
+    pub owner: Option<String>,
     pub address: Option<Ipv4Addr>,
     pub networks: BTreeSet<String>,
     /// Lines of `/etc/hosts`.
     pub extra_hosts: String,
     pub search: Vec<String>,
+    pub resolver_options: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -98,11 +121,21 @@ pub enum Source {
         copies_image: bool,
     },
     Bind(PathBuf),
-    Memory,
+    Memory(Tmpfs),
     Text {
         content: String,
         mode: u32,
+        owner: [u32; 2],
     },
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Tmpfs {
+    /// The name of the volume, under which containers share it.
+    pub name: Option<String>,
+    pub size: Option<u64>,
+    pub mode: Option<u32>,
+    pub owner: [u32; 2],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

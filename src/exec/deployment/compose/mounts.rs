@@ -6,12 +6,18 @@ use std::path::Path;
 use stormglass_kernel::settings::absolute;
 
 use super::project::Project;
-use super::{Mount, Source, keys};
+use super::resources::{bytes_at, parse_bytes};
+use super::{Mount, Source, Tmpfs, keys};
+use crate::deployment::configuration_passwords::texts_below;
 use crate::deployment::yaml::Node;
 use crate::scenario::read_bytes;
 
 /// Options of the short syntax that have no effect.
 const IDLE_OPTIONS: &str = "z Z cached delegated consistent shared slave private rshared rslave rprivate";
+
+fn parse_mode(text: &str) -> Option<u32> {
+    u32::from_str_radix(text.trim_start_matches("0o"), 8).ok().map(|mode| mode & 0o7777)
+}
 
 impl Project<'_> {
     /// By target. Of two mounts with one target, the later one counts.
@@ -19,12 +25,14 @@ impl Project<'_> {
         let mut all = BTreeMap::new();
         for key in ["volumes", "tmpfs", "configs", "secrets"] {
             for entry in service.items_at(key) {
-                let (target, mount) = match key {
-                    "volumes" if entry.is_map() => self.long_volume(entry)?,
-                    "volumes" => self.short_volume(entry)?,
-                    "tmpfs" => self.tmpfs(entry)?,
-                    _ => self.file(key, entry)?,
+                let read = match key {
+                    "volumes" if entry.is_map() => self.long_volume(entry),
+                    "volumes" => self.short_volume(entry),
+                    "tmpfs" => self.tmpfs(entry),
+                    _ => self.file(key, entry),
                 };
+                let Some((target, mount)) = self.idle.or_refuse(read.map(Some)) else { continue };
+                self.add_passwords_in(&target, &mount.source);
 
                 let target = absolute(&target).ok().filter(|target| target != "/");
                 all.insert(
@@ -38,10 +46,50 @@ impl Project<'_> {
 
     fn tmpfs(&mut self, entry: &Node) -> Result<(String, Mount), String> {
         let (target, options) = entry.text()?.split_once(':').unwrap_or((entry.text()?, ""));
-        if !options.is_empty() {
-            self.idle.add("options of tmpfs", entry);
+        let source = Source::Memory(self.tmpfs_options(entry, options)?);
+        Ok((target.into(), Mount { source, is_read_only: options.split(',').any(|option| option == "ro") }))
+    }
+
+    /// The options are those of `mount -t tmpfs`.
+    fn tmpfs_options(&mut self, entry: &Node, options: &str) -> Result<Tmpfs, String> {
+        let mut tmpfs = Tmpfs::default();
+
+        for option in options.split_terminator(',') {
+            let invalid = || entry.error(format_args!("`{option}` is no valid option of tmpfs"));
+            match option.split_once('=').unwrap_or((option, "")) {
+                ("size", size) if !size.ends_with('%') => {
+                    tmpfs.size = Some(parse_bytes(size).ok_or_else(invalid)?).filter(|size| *size > 0);
+                }
+                ("mode", mode) => tmpfs.mode = Some(parse_mode(mode).ok_or_else(invalid)?),
+                ("uid", user) => tmpfs.owner[0] = user.parse().map_err(|_| invalid())?,
+                ("gid", group) => tmpfs.owner[1] = group.parse().map_err(|_| invalid())?,
+                ("rw" | "ro" | "exec", _) => {}
+                (other, _) => self.idle.add(other, entry),
+            }
         }
-        Ok((target.into(), Mount { source: Source::Memory, is_read_only: false }))
+        Ok(tmpfs)
+    }
+
+    fn long_tmpfs(&mut self, entry: &Node) -> Result<Tmpfs, String> {
+        let Some(options) = entry.get("tmpfs") else { return Ok(Tmpfs::default()) };
+        self.idle.check(options, &keys::MOUNT_TMPFS)?;
+
+        // This mode is a number of YAML, so it is octal only with a leading zero.
+        let mode = options.text_at("mode")?;
+        let mode = mode.and_then(|mode| if mode.starts_with('0') { parse_mode(mode) } else { mode.parse().ok() });
+        Ok(Tmpfs { size: bytes_at(options, "size")?, mode: mode.map(|mode| mode & 0o7777), ..Tmpfs::default() })
+    }
+
+    fn add_passwords_in(&mut self, target: &str, source: &Source) {
+        let texts = match source {
+            Source::Bind(path) => texts_below(path),
+            Source::Text { content, .. } => vec![(target.into(), content.clone())],
+            Source::Volume { .. } | Source::Memory(_) => Vec::new(),
+        };
+
+        for (name, text) in texts {
+            self.variables.deployment.secrets.add_configuration(&name, &text);
+        }
     }
 
     fn short_volume(&mut self, entry: &Node) -> Result<(String, Mount), String> {
@@ -77,7 +125,7 @@ impl Project<'_> {
         let source = match entry.text_at("type")?.unwrap_or("volume") {
             "volume" => self.volume(entry, entry.text_at("source")?, copies_image)?,
             "bind" => self.bind(entry, entry.required("source")?.text()?)?,
-            "tmpfs" => Source::Memory,
+            "tmpfs" => Source::Memory(self.long_tmpfs(entry)?),
             _ => return Err(entry.error("this `type` is not simulated; use volume, bind or tmpfs")),
         };
         let is_read_only = entry.flag_at("read_only")?.unwrap_or_default();
@@ -87,10 +135,12 @@ impl Project<'_> {
     fn volume(&mut self, entry: &Node, key: Option<&str>, copies_image: bool) -> Result<Source, String> {
         let Some(key) = key else { return Ok(Source::Volume { name: None, copies_image }) };
         let definition = self.definition("volumes", key, entry)?;
+        let name = definition.text_at("name")?.map_or_else(|| format!("{}_{key}", self.name), String::from);
 
         if let Some(options) = definition.get("driver_opts") {
             if options.text_at("type")? == Some("tmpfs") {
-                return Ok(Source::Memory);
+                let tmpfs = self.tmpfs_options(options, options.text_at("o")?.unwrap_or_default())?;
+                return Ok(Source::Memory(Tmpfs { name: Some(name), ..tmpfs }));
             }
             if options.text_at("o")?.is_some_and(|list| list.split(',').any(|option| option == "bind")) {
                 return self.bind(options, options.required("device")?.text()?);
@@ -98,7 +148,6 @@ impl Project<'_> {
             self.idle.add("driver_opts", options);
         }
 
-        let name = definition.text_at("name")?.map_or_else(|| format!("{}_{key}", self.name), String::from);
         Ok(Source::Volume { name: Some(name), copies_image })
     }
 
@@ -137,8 +186,9 @@ impl Project<'_> {
         }
         let name = entry.get("source").unwrap_or(entry).text()?;
         let definition = self.definition(section, name, entry)?;
-        let mode = u32::from_str_radix(entry.text_at("mode")?.unwrap_or("444").trim_start_matches("0o"), 8);
-        let mode = mode.map_err(|_| entry.error("`mode` is an octal number, such as 0440"))? & 0o7777;
+        let mode = parse_mode(entry.text_at("mode")?.unwrap_or("444"));
+        let mode = mode.ok_or_else(|| entry.error("`mode` is an octal number, such as 0440"))?;
+        let owner = [entry.number_at("uid")?.unwrap_or(0), entry.number_at("gid")?.unwrap_or(0)];
 
         let source = if let Some(file) = definition.get("file") {
             let path = self.variables.path(file, file.text()?);
@@ -154,9 +204,12 @@ impl Project<'_> {
                 .variables
                 .get(variable)
                 .ok_or_else(|| definition.error(format_args!("set the variable `{variable}`")))?;
-            Source::Text { content, mode }
+            if section == "secrets" {
+                self.variables.deployment.secrets.add(variable, &content);
+            }
+            Source::Text { content, mode, owner }
         } else if let Some(content) = definition.text_at("content")?.filter(|_| section == "configs") {
-            Source::Text { content: content.into(), mode }
+            Source::Text { content: content.into(), mode, owner }
         } else {
             return Err(
                 definition.error(format_args!("`{name}` needs `file` or `environment`; nothing external is read"))

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::files::{Files, Reader, folder_of};
 use super::keys::{self, Idle};
 use super::variables::{Values, Variables};
-use super::{Container, Options};
+use super::{Container, Network, Options};
 use crate::deployment::Deployment;
 use crate::deployment::yaml::{self, Node};
 
@@ -27,10 +27,14 @@ pub fn load(options: &Options, environment: Values) -> Result<Deployment, String
     let read = read_containers(options, &mut variables);
 
     let mut deployment = variables.deployment;
-    deployment.containers = read.map_err(|error| deployment.secrets.mask_error(&error))?;
+    deployment.containers = read.map_err(|errors| {
+        Vec::from_iter(errors.lines().map(|error| deployment.secrets.mask_error(error))).join("\n")
+    })?;
+
     for container in &deployment.containers {
-        deployment.secrets.forget_name(&container.service);
-        deployment.secrets.forget_name(&container.host);
+        for name in [&container.service, &container.host] {
+            deployment.secrets.spare_name(name);
+        }
     }
     Ok(deployment)
 }
@@ -54,7 +58,11 @@ fn read_containers(options: &Options, variables: &mut Variables) -> Result<Vec<C
 
     let mut containers = Vec::new();
     for (name, service) in project.services.clone() {
-        containers.extend(project.containers(name, service)?);
+        let replicas = project.containers(name, service);
+        containers.extend(project.idle.or_refuse(replicas));
+    }
+    if !project.idle.refusals.is_empty() {
+        return Err(Vec::from_iter(project.idle.refusals).join("\n"));
     }
     if containers.is_empty() {
         return Err(
@@ -63,6 +71,7 @@ fn read_containers(options: &Options, variables: &mut Variables) -> Result<Vec<C
     }
     check_unique(&containers)?;
     check_order(&containers)?;
+    share_networks(&mut containers)?;
 
     project.variables.deployment.warnings.extend(project.idle.warnings());
     Ok(containers)
@@ -153,6 +162,29 @@ fn check_order(containers: &[Container]) -> Result<(), String> {
                 first.place,
                 Vec::from_iter(services).join(", ")
             ));
+        }
+    }
+    Ok(())
+}
+
+/// A container on the network of another has that one's hostname and name server. Its `owner` becomes a host.
+fn share_networks(containers: &mut [Container]) -> Result<(), String> {
+    for index in 0..containers.len() {
+        // The owner may use the network of a third service. `check_order` has ruled out a cycle.
+        let mut owner = &containers[index];
+        while let Some(name) = &owner.network.owner {
+            let found = containers.iter().find(|other| other.service == *name || other.host == *name);
+            owner = found.ok_or_else(|| format!("{}: the service `{name}` has no replica", owner.place))?;
+        }
+
+        if owner.host != containers[index].host {
+            containers[index].network = Network {
+                owner: Some(owner.host.clone()),
+                hostname: owner.network.hostname.clone().or_else(|| Some(owner.host.clone())),
+                names: [containers[index].service.clone()].into(),
+                address: None,
+                ..owner.network.clone()
+            };
         }
     }
     Ok(())

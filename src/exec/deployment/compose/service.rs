@@ -1,22 +1,19 @@
 //! The containers of one service.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use stormglass_kernel::settings::absolute;
+use stormglass_kernel::settings::{Input, absolute};
 use stormglass_lab::__private::driver::shell_word;
 
 use super::project::Project;
 use super::variables::Values;
-use super::{Condition, Container, Healthcheck, Network, Restart, keys, ports};
+use super::{Condition, Container, Healthcheck, Restart, keys, ports};
 use crate::deployment::ImageUse;
 use crate::deployment::yaml::{Content, Node};
 use crate::scenario::parse_time;
 
 const MOST_REPLICAS: u32 = 100;
-/// The simulator's own host has this address, and the name `test`.
-const TAKEN: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 /// In the order of their numbers on Linux, from 1.
 const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG \
     XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
@@ -151,7 +148,9 @@ impl Project<'_> {
             entrypoint: self.command(service, "entrypoint")?,
             command: self.command(service, "command")?,
             environment: self.environment(name, service)?,
-            user: service.text_at("user")?.filter(|user| !user.is_empty()).map(String::from),
+            identity: self.identity(service)?,
+            input: Input::of(service.flag_at("stdin_open")? == Some(true), service.flag_at("tty")? == Some(true)),
+            limits: self.limits(service)?,
             directory: directory.transpose()?,
             network: self.network(service)?,
             ports: ports::declared(service),
@@ -219,7 +218,8 @@ impl Project<'_> {
         }
 
         // A file may refer to those variables.
-        let mut from_files = with_values(&own);
+        let fixed = with_values(&own);
+        let mut from_files = fixed.clone();
         for entry in service.items_at("env_file") {
             if entry.is_map() {
                 self.idle.check(entry, &keys::ENV_FILE)?;
@@ -227,7 +227,7 @@ impl Project<'_> {
             let path = self.variables.path(entry, entry.get("path").unwrap_or(entry).text()?);
             if entry.flag_at("required")? != Some(false) || path.exists() {
                 let is_raw = entry.text_at("format")? == Some("raw");
-                self.variables.read_file(&path, is_raw, &mut from_files).map_err(|why| entry.error(why))?;
+                self.variables.read_file(&path, is_raw, &mut from_files, &fixed).map_err(|why| entry.error(why))?;
             }
         }
 
@@ -237,91 +237,11 @@ impl Project<'_> {
         Ok(all)
     }
 
-    fn network(&mut self, service: &Node) -> Result<Network, String> {
-        let mut network = Network {
-            hostname: service.text_at("hostname")?.filter(|name| !name.is_empty()).map(String::from),
-            search: service.texts_at("dns_search")?.into_iter().map(String::from).collect(),
-            extra_hosts: self.extra_hosts(service)?,
-            ..Network::default()
-        };
-
-        if let Some(mode) = service.get("network_mode") {
-            match mode.text()? {
-                "none" => return Ok(network),
-                "bridge" | "default" => self.idle.add("network_mode", mode),
-                _ => {
-                    return Err(mode.error(
-                        "this `network_mode` is not simulated; give each service an address of its own on a network",
-                    ));
-                }
-            }
-        }
-
-        for (name, attachment) in service.entries_at("networks")? {
-            self.idle.check(attachment, &keys::ATTACHMENT)?;
-            network.networks.insert(self.network_name(name, attachment)?);
-            network.names.extend(attachment.texts_at("aliases")?.into_iter().map(String::from));
-
-            if let Some(node) = attachment.get("ipv4_address") {
-                let address = node.text()?.parse().ok().filter(|address| *address != TAKEN);
-                let address =
-                    address.ok_or_else(|| node.error(format_args!("expected an IPv4 address other than {TAKEN}")))?;
-                if network.address.replace(address).is_some() {
-                    return Err(node.error("a simulated host has one address; keep one `ipv4_address`"));
-                }
-            }
-        }
-        if network.networks.is_empty() {
-            network.networks.insert(self.network_name("default", service)?);
-        }
-        Ok(network)
-    }
-
-    /// As Docker knows it.
-    fn network_name(&self, key: &str, user: &Node) -> Result<String, String> {
-        let written = match self.definition("networks", key, user) {
-            Err(_) if key == "default" => None,
-            definition => definition?.text_at("name")?,
-        };
-        Ok(written.map_or_else(|| format!("{}_{key}", self.name), String::from))
-    }
-
-    fn extra_hosts(&mut self, service: &Node) -> Result<String, String> {
-        let mut lines = String::new();
-        for entry in service.items_at("extra_hosts") {
-            let (name, address) = entry.text()?.split_once(['=', ':']).unwrap_or_default();
-            match address.trim_matches(['[', ']', ' ']).parse::<IpAddr>() {
-                Ok(address) => lines += &format!("{address}\t{name}\n"),
-                Err(_) if address == "host-gateway" => self.idle.add("host-gateway", entry),
-                Err(_) => return Err(entry.error("expected `NAME=ADDRESS`")),
-            }
-        }
-        Ok(lines)
-    }
-
-    /// The names under which Docker's DNS server knows a replica.
-    fn add_names(&self, container: &mut Container, service: &Node, number: u32) -> Result<(), String> {
-        let Container { host, service: name, network, .. } = container;
-        let hostname = network.hostname.as_ref().unwrap_or(host);
-        network.full_name = service.text_at("domainname")?.map(|domain| format!("{hostname}.{domain}"));
-
-        let own =
-            service.text_at("container_name")?.map_or_else(|| format!("{}-{name}-{number}", self.name), String::from);
-        network.names.extend([name.clone(), hostname.clone(), own].into_iter().chain(network.full_name.clone()));
-
-        for other in self.services.values() {
-            let links = other.texts_at("links")?.into_iter().filter_map(|link| link.split_once(':'));
-            network.names.extend(links.filter(|(linked, _)| linked == name).map(|(_, alias)| alias.to_owned()));
-        }
-
-        for short in network.names.clone() {
-            network.names.extend(network.networks.iter().map(|domain| format!("{short}.{domain}")));
-        }
-        Ok(())
-    }
-
     fn dependencies(&mut self, service: &Node) -> Result<BTreeMap<String, Condition>, String> {
         let mut named = Vec::new();
+        if let Some(mode) = service.get("network_mode") {
+            named.extend(self.network_owner(mode)?.map(|owner| (owner, mode)));
+        }
         for link in service.items_at("links") {
             named.push((link.text()?.split(':').next().unwrap_or_default(), link));
         }

@@ -67,7 +67,7 @@ impl Variables {
             self.deployment.variables.insert(name.into());
         }
 
-        self.deployment.secrets.add(name, value);
+        self.deployment.secrets.add_variable(name, value);
         Some(value.clone())
     }
 
@@ -128,7 +128,8 @@ impl Variables {
     }
 
     /// Adds the variables of a file to `values`. A raw file has no quotes and no interpolation.
-    pub fn read_file(&mut self, path: &Path, is_raw: bool, values: &mut Values) -> Result<(), String> {
+    /// The file cannot change the variables in `fixed`, so its references see those.
+    pub fn read_file(&mut self, path: &Path, is_raw: bool, values: &mut Values, fixed: &Values) -> Result<(), String> {
         // Its comments may have any encoding.
         let text = read_text(path).or_else(|_| read_bytes(path).map(|bytes| String::from_utf8_lossy(&bytes).into()))?;
         let text = text.replace("\r\n", "\n") + "\n";
@@ -139,6 +140,7 @@ impl Variables {
             let after =
                 self.read_entry(rest, is_raw, values).map_err(|why| format!("{}:{}: {why}", path.display(), line()))?;
             rest = after.trim_start();
+            values.extend(fixed.clone());
         }
         Ok(())
     }
@@ -176,7 +178,7 @@ impl Variables {
         if value.contains(char::REPLACEMENT_CHARACTER) {
             return Err("this value is not valid UTF-8; save the file in that encoding".into());
         }
-        self.deployment.secrets.add(name, &value);
+        self.deployment.secrets.add_variable(name, &value);
         values.insert(name.into(), value);
         Ok(rest)
     }

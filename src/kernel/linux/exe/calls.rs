@@ -96,6 +96,14 @@ impl Process {
                 Ok(0)
             }
             SYS_prctl if a.int() == PR_SET_PDEATHSIG => self.set_parent_death_signal(b.int()),
+            SYS_prctl if a.int() == PR_GET_PDEATHSIG => b.ptr().give(self.exe().family.parent_death_signal.get()),
+            SYS_prctl if a.int() == PR_SET_CHILD_SUBREAPER => {
+                self.exe().family.is_subreaper.set(b != Arg::ZERO);
+                Ok(0)
+            }
+            SYS_prctl if a.int() == PR_GET_CHILD_SUBREAPER => {
+                b.ptr().give(i32::from(self.exe().family.is_subreaper.get()))
+            }
             SYS_set_robust_list => {
                 thread.robust_list.set(a.ptr().given());
                 Ok(0)

@@ -11,7 +11,7 @@ use std::time::Duration;
 use stormglass_lab::rt::time::sleep;
 
 use super::signal::Info;
-use super::thread::Thread;
+use super::thread::{AtStop, Thread};
 use crate::Exit;
 use crate::linux::process::Process;
 use crate::linux::{Absent, Errno, INVALID, Result, Unsupported, require};
@@ -34,12 +34,14 @@ pub struct Family {
     children: RefCell<Vec<Rc<Process>>>,
     group: Cell<u32>,
     session: Cell<u32>,
-    parent_death_signal: Cell<i32>,
+    pub(super) parent_death_signal: Cell<i32>,
     /// What its parent gets at its end; 0 for no signal.
     exit_signal: Cell<i32>,
     /// Whether a program has started it, and not the harness.
     is_child: Cell<bool>,
-    is_stopped: Cell<bool>,
+    pub(super) is_stopped: Cell<bool>,
+    /// Whether it adopts the orphans among its descendants.
+    pub(super) is_subreaper: Cell<bool>,
     /// A stop or a continuation that no wait has told yet.
     change: Cell<Option<Info>>,
 }
@@ -86,7 +88,6 @@ impl Process {
         self.nice = parent.nice.clone();
         self.reported_gaps = parent.reported_gaps.clone();
         self.program = parent.program.clone();
-        self.scheduler.reading.set(parent.scheduler.reading.get());
         self.exe().signals.inherit(&parent.exe().signals);
     }
 
@@ -107,7 +108,10 @@ impl Process {
             let related = |other: &Rc<Self>| self.pid == 1 || other.family().root.borrow().ptr_eq(&own.root.borrow());
             self.neighbours().into_iter().filter(related).for_each(|other| other.end(Exit::Signal(libc::SIGKILL)));
         }
-        let init = root.filter(|root| root.pid == 1 && !root.has_ended());
+
+        let mut ancestors = std::iter::successors(self.parent(), |ancestor| ancestor.parent());
+        let subreaper = ancestors.find(|ancestor| ancestor.family().is_subreaper.get());
+        let init = subreaper.or(root.filter(|root| root.pid == 1)).filter(|init| !init.has_ended());
         for child in own.children.take() {
             child.family().exit_signal.set(libc::SIGCHLD);
             child.family().parent.replace(init.as_ref().map(Rc::downgrade).unwrap_or_default());
@@ -115,7 +119,7 @@ impl Process {
             if child.fuse.is_released() {
                 child.tell_parent();
             } else {
-                child.raise(None, Info::sent(child.family().parent_death_signal.get(), libc::SI_USER, self.pid));
+                child.raise(None, self.signal_from(child.family().parent_death_signal.get(), libc::SI_USER));
             }
         }
     }
@@ -135,8 +139,13 @@ impl Process {
             return;
         }
 
+        for thread in self.exe().threads.borrow().values().filter(|thread| thread.at_stop.get() == AtStop::Fails) {
+            thread.at_stop.set(AtStop::HasFailed);
+            thread.wake();
+        }
+
         let code = if is_stopped { libc::CLD_STOPPED } else { libc::CLD_CONTINUED };
-        let info = Info { value: signal as u64, ..Info::sent(libc::SIGCHLD, code, self.pid) };
+        let info = Info { value: signal as u64, ..self.signal_from(libc::SIGCHLD, code) };
         self.family().change.set(Some(info));
 
         let Some(parent) = self.family().parent.borrow().upgrade() else { return };
@@ -146,13 +155,18 @@ impl Process {
         }
     }
 
-    /// Differs: a call that was waiting when the process stopped is completed first.
-    pub(in crate::linux) async fn while_stopped(&self) {
+    /// Its state in `/proc`, its process group and its session.
+    pub(in crate::linux) fn job_status(&self) -> (&'static str, u32, u32) {
+        let Some(family) = self.as_exe().map(|exe| &exe.family) else { return ("S (sleeping)", self.pid, self.pid) };
+        let state = if family.is_stopped.get() { "T (stopped)" } else { "S (sleeping)" };
+        (state, family.group.get(), family.session.get())
+    }
+
+    pub(super) async fn while_stopped(&self) {
         poll_fn(|cx| {
-            if self.as_exe().is_none_or(|exe| !exe.family.is_stopped.get()) {
+            if !self.body.is_held(cx.waker()) {
                 return Poll::Ready(());
             }
-            self.exe().signals.changes.add(cx.waker());
             self.kernel.world.waiting_for("SIGCONT");
             Poll::Pending
         })
@@ -175,7 +189,7 @@ impl Process {
             Some(Exit::Code(code)) => (libc::CLD_EXITED, code.into()),
             None => (0, 0),
         };
-        Info { value: status, ..Info::sent(libc::SIGCHLD, code, self.pid) }
+        Info { value: status, ..self.signal_from(libc::SIGCHLD, code) }
     }
 
     pub(super) fn set_parent_death_signal(&self, signal: i32) -> Result {
@@ -283,7 +297,6 @@ impl Process {
         [args, environment]: [Ptr; 2],
     ) -> Result {
         *context = self.load(&path, texts(args)?, texts(environment)?).await?;
-        self.credentials.borrow_mut().at_exec();
 
         let exe = self.exe();
         let others = exe.threads.replace([(self.pid, thread.clone())].into());
@@ -348,7 +361,7 @@ impl Process {
             libc::CLD_CONTINUED => 0xffff,
             _ => value,
         } as u32)?;
-        usage.give([0u64; 18]).map(|_| source as usize)
+        usage.give([0u64; 18]).map(|_| source as u32 as usize)
     }
 
     pub(super) async fn waitid(&self, [kind, id]: [i32; 2], info: Ptr, options: i32, usage: Ptr) -> Result {

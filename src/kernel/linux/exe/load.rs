@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use libc::{PROT_READ, PROT_WRITE};
+use stormglass_lab::world::disk::Attributes;
 
 use crate::image::Opened;
 use crate::image::elf::Elf;
@@ -28,10 +29,12 @@ const NO_PROGRAM: Error = Errno(libc::ENOEXEC);
 struct File {
     path: String,
     data: Opened,
+    /// The user and the group that its set-ID bits give to its process.
+    set_ids: [Option<u32>; 2],
 }
 
 /// Maps the segments, and returns what was added to their addresses.
-fn map(memory: &Memory, space: &Space, File { path, data }: &File, elf: &Elf, at: usize) -> Result<u64> {
+fn map(memory: &Memory, space: &Space, File { path, data, .. }: &File, elf: &Elf, at: usize) -> Result<u64> {
     let base = if elf.movable { at } else { 0 };
     let (file, start) = data.mappable()?;
     let data = Opened::File { file, start, len: data.len() };
@@ -80,13 +83,18 @@ fn write_stack(
 impl Process {
     async fn open_program(&self, path: &[u8]) -> Result<File> {
         if let Some((path, data)) = self.program_on_mount(path).await? {
-            return Ok(File { path, data });
+            return Ok(File { path, data, set_ids: [None; 2] });
         }
 
         let path = self.resolve_at(libc::AT_FDCWD, path, true)?;
         let node = self.node_at(&path)?;
         require(node.kind() == libc::S_IFREG && node.attributes.mode & 0o111 != 0, libc::EACCES)?;
-        Ok(File { data: self.content(&node)?, path })
+        self.check_access(&node, &path, libc::X_OK)?;
+
+        let Attributes { mode, owner: [user, group], .. } = node.attributes;
+        let sets_group = mode & libc::S_ISGID != 0 && mode & libc::S_IXGRP != 0;
+        let set_ids = [(mode & libc::S_ISUID != 0).then_some(user), sets_group.then_some(group)];
+        Ok(File { data: self.content(&node)?, path, set_ids })
     }
 
     /// The program that runs a file, and its arguments. Those of a script are its interpreter's.
@@ -114,7 +122,7 @@ impl Process {
             Some(path) => Some(read(self.open_program(path.as_bytes()).await?)?),
             None => None,
         };
-        let vdso = read(File { path: "[vdso]".into(), data: Opened::Memory(VDSO.into()) })?;
+        let vdso = read(File { path: "[vdso]".into(), data: Opened::Memory(VDSO.into()), set_ids: [None; 2] })?;
 
         let (space, mut context) = self.on_machine(Space::new())?;
         let memory = Memory::new(space);
@@ -131,7 +139,10 @@ impl Process {
         let holder =
             elf.loaded().find(|segment| (segment.offset..segment.offset + segment.stored).contains(&elf.headers));
         let headers = holder.map_or(0, |segment| base + segment.address + elf.headers - segment.offset);
-        let ([user, group], entry, mut random) = (self.user().map(u64::from), base.wrapping_add(elf.entry), [0; 16]);
+        let entry = base.wrapping_add(elf.entry);
+        let credentials = self.credentials.borrow().after_exec(file.set_ids);
+        let [user, group] = credentials.ids;
+        let mut random = [0; 16];
         self.entropy.borrow_mut().fill(&mut random);
         let auxiliary = vec![
             [libc::AT_SYSINFO_EHDR, VDSO_AT as u64],
@@ -142,11 +153,11 @@ impl Process {
             [libc::AT_PHNUM, elf.segments.len() as u64],
             [libc::AT_BASE, loader_base],
             [libc::AT_ENTRY, entry],
-            [libc::AT_UID, user],
-            [libc::AT_EUID, user],
-            [libc::AT_GID, group],
-            [libc::AT_EGID, group],
-            [libc::AT_SECURE, 0],
+            [libc::AT_UID, user.real.into()],
+            [libc::AT_EUID, user.effective.into()],
+            [libc::AT_GID, group.real.into()],
+            [libc::AT_EGID, group.effective.into()],
+            [libc::AT_SECURE, (user.real != user.effective || group.real != group.effective).into()],
         ];
         memory.auxiliary.replace(
             auxiliary.iter().chain(&[[libc::AT_NULL, 0]]).flatten().flat_map(|word| word.to_ne_bytes()).collect(),
@@ -156,7 +167,9 @@ impl Process {
         context.registers[RIP] = loader.map_or(entry, |(_, elf)| loader_base.wrapping_add(elf.entry));
         context.registers[FLAGS] = FIRST_FLAGS;
         let args = args.iter().map(|arg| String::from_utf8_lossy(arg).into()).collect();
-        self.program.replace(Program { path: file.path, args });
+        let environment = environment.iter().flat_map(|entry| entry.iter().copied().chain([0])).collect();
+        self.program.replace(Program { path: file.path, args, environment });
+        self.credentials.replace(credentials);
         self.release_all_robust_futexes();
         self.memory.replace(Rc::new(memory));
         Ok(context)

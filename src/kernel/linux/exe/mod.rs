@@ -21,17 +21,19 @@ use std::collections::BTreeMap;
 use std::io;
 use std::process::ExitStatus;
 use std::rc::{Rc, Weak};
+use std::task::Waker;
 
-use stormglass_lab::base::{Seed, Stream};
+use stormglass_lab::base::{HostId, Seed, Stream};
 
 use self::family::Family;
 use self::signal::Signals;
 use self::stopping::Stopping;
 pub use self::supervised::Supervised;
-use self::thread::Thread;
+use self::thread::{AtStop, Thread};
 use self::timers::Timers;
 use super::process::{Body, Process};
 use super::{Errno, Kernel};
+use crate::ending::ChildCrashes;
 use crate::settings::Settings;
 use crate::{Exit, real};
 
@@ -88,6 +90,7 @@ struct Exe {
 impl Body for Exe {
     fn stop(&self, process: &Process) {
         process.leave_remains();
+        process.machine.executables.update(|count| count - 1);
         let own = process.kernel.executables.all.borrow_mut().remove(&process.id).unwrap_or_default();
         process.fuse.when_released(move || {
             if let Some(process) = own.upgrade() {
@@ -104,7 +107,16 @@ impl Body for Exe {
     }
 
     fn is_interrupted(&self) -> bool {
-        self.signals.deliverable(&self.current.borrow())
+        let thread = self.current.borrow();
+        self.signals.deliverable(&thread) || thread.at_stop.get() == AtStop::HasFailed
+    }
+
+    fn is_held(&self, waker: &Waker) -> bool {
+        let is_stopped = self.family.is_stopped.get();
+        if is_stopped {
+            self.signals.changes.add(waker);
+        }
+        is_stopped
     }
 }
 
@@ -141,8 +153,23 @@ impl Kernel {
         }
         let process = Rc::new(process);
         process.join_family(parent);
+        process.machine.executables.update(|count| count + 1);
         self.executables.all.borrow_mut().insert(process.id, Rc::downgrade(&process));
         process
+    }
+
+    /// Kills that process of a host's server which has the most private memory, as Linux does at a memory limit.
+    /// Returns whether there was one.
+    pub fn run_out_of_memory(&self, host: HostId) -> bool {
+        let is_of_server = |process: &Rc<Process>| {
+            let crashes = process.settings.capture.as_ref().map(|capture| capture.child_crashes);
+            process.host() == host && matches!(crashes, Some(ChildCrashes::Fail | ChildCrashes::Excused))
+        };
+        let candidates = self.executables.living().into_iter().filter(is_of_server);
+        let Some(victim) = candidates.max_by_key(|process| process.memory().private_size()) else { return false };
+
+        victim.end(Exit::Signal(libc::SIGKILL));
+        true
     }
 
     /// From now on another seed schedules the executables, and gives their entropy.
@@ -194,8 +221,9 @@ impl Process {
         self.container.state.last_pid.get()
     }
 
-    pub(super) fn executables_on_host(&self) -> Vec<Rc<Self>> {
-        self.kernel.executables.living().into_iter().filter(|other| other.host() == self.host()).collect()
+    /// The executables that have its network.
+    pub(super) fn executables_on_network(&self) -> Vec<Rc<Self>> {
+        self.kernel.executables.living().into_iter().filter(|other| other.owner.host == self.owner.host).collect()
     }
 
     /// The executables in its container.

@@ -9,6 +9,7 @@ use libc::{SIGCHLD, SIGKILL, SIGSTOP};
 
 use super::thread::Thread;
 use crate::Exit;
+use crate::linux::credentials::Identity;
 use crate::linux::descriptor::Object;
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
@@ -33,7 +34,7 @@ pub const fn bit(signal: i32) -> u64 {
 pub struct Info {
     pub signal: i32,
     pub code: i32,
-    /// The sender's ID, or the address of a fault.
+    /// The sender's process ID and above it its user, or the address of a fault.
     pub source: u64,
     /// A child's status, or a timer's value.
     pub value: u64,
@@ -166,6 +167,12 @@ impl Signals {
 }
 
 impl Process {
+    /// A signal that this process sends.
+    pub(super) fn signal_from(&self, signal: i32, code: i32) -> Info {
+        let source = u64::from(self.pid) | u64::from(self.ids(Identity::User).real) << 32;
+        Info { signal, code, source, value: 0 }
+    }
+
     /// Sends a signal to one thread, or to the first that does not block it. Signal 0 does nothing.
     pub(super) fn raise(&self, thread: Option<&Rc<Thread>>, info: Info) {
         let (exe, signal) = (self.exe(), info.signal);
@@ -204,12 +211,20 @@ impl Process {
         targets.retain(|other| self.means(number, other) && (number != -1 || ![1, self.pid].contains(&other.pid)));
         require(!targets.is_empty() || self.has_ended_child(number), libc::ESRCH)?;
         require((0..=LAST).contains(&signal), libc::EINVAL)?;
-        targets.iter().for_each(|target| target.raise(None, Info::sent(signal, libc::SI_USER, self.pid)));
+
+        // A signal to a group fails only if it reaches nobody.
+        let has_targets = !targets.is_empty();
+        targets.retain(|target| self.check_signal(target).is_ok());
+        require(!has_targets || !targets.is_empty(), libc::EPERM)?;
+
+        for target in targets {
+            target.raise(None, self.signal_from(signal, libc::SI_USER));
+        }
         Ok(0)
     }
 
     pub(super) fn tgkill(self: &Rc<Self>, pid: i32, thread: i32, signal: i32) -> Result {
-        self.send_signal(pid, Some(thread), Info::sent(signal, libc::SI_TKILL, self.pid))
+        self.send_signal(pid, Some(thread), self.signal_from(signal, libc::SI_TKILL))
     }
 
     pub(super) fn sigqueue(self: &Rc<Self>, pid: i32, thread: Option<i32>, signal: i32, info: Ptr) -> Result {
@@ -222,6 +237,7 @@ impl Process {
         let find = |id: i32| target.exe().threads.borrow().get(&(id as u32)).cloned().ok_or(Errno(libc::ESRCH));
         let thread = thread.map(find).transpose()?;
         require((0..=LAST).contains(&info.signal), libc::EINVAL)?;
+        self.check_signal(&target)?;
 
         target.raise(thread.as_ref(), info);
         Ok(0)
@@ -319,8 +335,11 @@ impl Object for SignalFd {
         let Info { signal, code, source, value } =
             exe.signals.take(&exe.current.borrow(), self.set.get()).ok_or(AGAIN)?;
         into.fill(0);
-        // `ssi_signo`, `ssi_code`, `ssi_pid` and `ssi_status`.
-        for (at, field) in [(0, signal), (8, code), (12, source as i32), (40, value as i32)] {
+        // `ssi_signo`, `ssi_code`, `ssi_pid`, `ssi_uid`, and `ssi_status` or `ssi_int`.
+        let value_at = if signal == SIGCHLD { 40 } else { 44 };
+        for (at, field) in
+            [(0, signal), (8, code), (12, source as i32), (16, (source >> 32) as i32), (value_at, value as i32)]
+        {
             into[at..at + 4].copy_from_slice(&field.to_ne_bytes());
         }
         Ok(into.len())

@@ -262,7 +262,7 @@ impl Process {
             cpu.space.shortcuts().withdraw();
 
             // Only another thread, process or timer can end a loop.
-            let has_company = self.has_rivals() || self.neighbours().len() > 1 || self.exe().timers.any();
+            let has_company = self.has_rivals() || self.exe().timers.any();
             let may_cut = has_company && spins.rounds.is_none();
             let last = if may_cut { CUT_AFTER.max(limit / 5).min(limit) } else { limit };
             match cpu.probe()? {

@@ -113,7 +113,7 @@ impl Process {
         let faults = Vec::from_iter(self.kernel.reporter.past_faults().into_iter().filter(|own| own.until >= asked_at));
         let is_orderly = |fault: &PastFault| ORDERLY_STEPS.contains(&fault.kind);
         let mut family =
-            self.executables_on_host().into_iter().filter(|other| other.owner.process == self.owner.process);
+            self.executables_on_network().into_iter().filter(|other| other.owner.process == self.owner.process);
 
         if !self.exe().signals.action(self.settings.stop_signal).get().is_handled() {
             Some("it has no handler for that signal")

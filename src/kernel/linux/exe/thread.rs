@@ -1,4 +1,5 @@
 //! A thread of an executable: it runs until a system call or a fault, and the seed may preempt it there.
+#![expect(non_upper_case_globals, reason = "the calls have libc's names")]
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -11,7 +12,7 @@ use stormglass_lab::rt::time::sleep;
 use super::core_file::Registers;
 use super::crash::Handled;
 use super::shortcuts::Habits;
-use super::signal::{Info, Pending};
+use super::signal::Pending;
 use super::spin::{Spins, Stop, Throttle};
 use crate::Exit;
 use crate::linux::process::Process;
@@ -37,6 +38,19 @@ pub struct Thread {
     pub robust_list: Cell<Option<Ptr>>,
     pub registers: Cell<Registers>,
     pub handled_crash: Cell<Option<Handled>>,
+    pub at_stop: Cell<AtStop>,
+}
+
+/// What a stop signal does to the call in which a thread waits.
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+pub enum AtStop {
+    /// The call goes on when the process does.
+    #[default]
+    Waits,
+    /// The call fails with `EINTR`.
+    Fails,
+    /// The signal has come, and the call has yet to fail.
+    HasFailed,
 }
 
 impl Thread {
@@ -89,6 +103,9 @@ impl Process {
                 return std::future::pending().await;
             }
 
+            self.refresh_mappings().await;
+            self.owe_lead();
+
             // A stub would answer several calls at the full speed.
             let is_slow = self.wait_if_slow().await;
             if !spins.is_in_loop() && !is_slow {
@@ -112,7 +129,11 @@ impl Process {
                     return self.end_thread(&thread, &context);
                 }
                 Stop::Call => self.serve(&thread, &mut context, &mut habits).await,
-                Stop::Fault => self.fault(&thread, &mut context, &turn),
+                Stop::Fault => match self.read_guarded_page(&turn).await {
+                    Some(Ok(())) => {}
+                    Some(Err(_)) => self.fail_mapped_read(&thread, &mut context, &turn),
+                    None => self.fault(&thread, &mut context, &turn),
+                },
                 Stop::Pause(time) => sleep(time).await,
                 Stop::Broken(why) => {
                     self.kernel.reporter.mistake(format!("`{}` {why}", self.host_name()));
@@ -136,8 +157,18 @@ impl Process {
         }
     }
 
+    /// Whether another thread could race with one of its own. The processes of a host share files, and may share memory.
     pub(super) fn has_rivals(&self) -> bool {
-        self.exe().threads.borrow().len() > 1
+        self.exe().threads.borrow().len() > 1 || self.machine.executables.get() > 1
+    }
+
+    /// Delivers the SIGBUS of a page that the disk could not read.
+    fn fail_mapped_read(&self, thread: &Thread, context: &mut Context, turn: &Turn) {
+        self.own_words.note_failed_mapping();
+        if let Some(capture) = &self.settings.capture {
+            capture.recent.note_failed_mapping();
+        }
+        self.fault(thread, context, &Turn { signal: libc::SIGBUS as u64, code: libc::BUS_ADRERR as u64, ..*turn });
     }
 
     /// Names a thread in the whole simulation, above the IDs of linked guests.
@@ -158,7 +189,15 @@ impl Process {
         let (number, args) =
             (context.registers[RAX] as i64, ARGUMENTS.map(|register| Arg::of(context.registers[register])));
         self.kernel.names.calls(self.thread_key(thread), number);
-        let result = self.exe_call(thread, context, number, args).await;
+        if self.fails_at_stop(number, args) {
+            thread.at_stop.set(AtStop::Fails);
+        }
+        let mut result = self.exe_call(thread, context, number, args).await;
+        // The call may have met a page that is only closed to make its reader stop.
+        if result == Err(Errno(libc::EFAULT)) && self.memory().lift_guard() {
+            result = Box::pin(self.exe_call(thread, context, number, args)).await;
+        }
+        thread.at_stop.take();
         self.end_run_at_limit_of_machine();
 
         if result == Err(Errno(libc::EINTR))
@@ -170,10 +209,10 @@ impl Process {
             return;
         }
         if result == Err(Errno(libc::EPIPE)) && raises_sigpipe(number, args) {
-            self.raise(Some(thread), Info::sent(libc::SIGPIPE, libc::SI_USER, self.pid));
+            self.raise(Some(thread), self.signal_from(libc::SIGPIPE, libc::SI_USER));
         }
         if result == Err(Errno(libc::EFBIG)) && self.limit(libc::RLIMIT_FSIZE)[0] != libc::RLIM_INFINITY {
-            self.raise(Some(thread), Info::sent(libc::SIGXFSZ, libc::SI_USER, self.pid));
+            self.raise(Some(thread), self.signal_from(libc::SIGXFSZ, libc::SI_USER));
         }
         if result != Err(Errno(libc::EINTR)) {
             thread.usual_mask.take().inspect(|mask| thread.mask.set(*mask));
@@ -185,14 +224,29 @@ impl Process {
     /// Whether an interrupted call begins again, as signal(7) lists them.
     fn restarts(&self, thread: &Thread, number: i64, [fd, _, _, limit, ..]: [Arg; 6]) -> bool {
         use libc::*;
-        let reading =
-            [SYS_read, SYS_readv, SYS_accept, SYS_accept4, SYS_recvfrom, SYS_recvmsg, SYS_recvmmsg].contains(&number);
-        let writing =
-            [SYS_write, SYS_writev, SYS_connect, SYS_sendto, SYS_sendmsg, SYS_sendmmsg, SYS_sendfile].contains(&number);
         let may = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl, SYS_open, SYS_openat].contains(&number)
             || number == SYS_futex && limit == Arg::ZERO
-            || (reading || writing) && self.files.get(fd).is_ok_and(|open| open.object.timeout(writing).is_none());
+            || self.has_timeout(number, fd) == Some(false);
         may && self.exe().signals.next_restarts(thread)
+    }
+
+    /// Whether a stop signal ends a call even without a handler, as signal(7) lists them.
+    fn fails_at_stop(&self, number: i64, [fd, ..]: [Arg; 6]) -> bool {
+        use libc::*;
+        matches!(number, SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 | SYS_semop | SYS_semtimedop)
+            || number == SYS_rt_sigtimedwait
+            || self.has_timeout(number, fd) == Some(true)
+    }
+
+    /// Of a call that reads or writes a descriptor: whether that descriptor limits the wait.
+    fn has_timeout(&self, number: i64, fd: Arg) -> Option<bool> {
+        use libc::*;
+        let is_writing = match number {
+            SYS_read | SYS_readv | SYS_accept | SYS_accept4 | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg => false,
+            SYS_write | SYS_writev | SYS_connect | SYS_sendto | SYS_sendmsg | SYS_sendmmsg | SYS_sendfile => true,
+            _ => return None,
+        };
+        Some(self.files.get(fd).ok()?.object.timeout(is_writing).is_some())
     }
 
     /// Clears the futex on which a thread is joined.

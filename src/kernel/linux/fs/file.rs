@@ -102,6 +102,21 @@ impl File {
         self.kernel.page_cache().is_volatile(self.id.disk)
     }
 
+    /// Whether a page of it may have to come from a disk that fails reads now.
+    pub fn may_fail_reads(&self) -> bool {
+        let cache = self.kernel.page_cache();
+        cache.fails_reads(self.id.disk) && cache.is_cold(self.id)
+    }
+
+    pub fn is_cold(&self) -> bool {
+        self.kernel.page_cache().is_cold(self.id)
+    }
+
+    /// Asks the disk for the page at this offset, as a fault in a mapping does.
+    pub async fn read_page(&self, offset: usize) -> Result<()> {
+        self.kernel.finish(self.kernel.disks.read_at(self.key, offset as u64, &mut [0])).await.map(drop)
+    }
+
     /// Its content or its length has changed.
     pub(super) fn note_modified(&self) -> Result<()> {
         self.kernel.touch(self.id);
@@ -291,6 +306,7 @@ impl Process {
     pub async fn truncate(&self, place: Place, len: i64) -> Result {
         let path = self.resolve(place, true)?;
         let on_disk = self.to_change(&path)?;
+        self.check_access(&self.node_at(&path)?, &path, libc::W_OK)?;
         self.copy_up(&path)?;
         self.kernel.finish(self.open_file(&on_disk, 0)).await?.set_len(self, len).await
     }

@@ -6,11 +6,11 @@ use stormglass_lab::base::Seed;
 
 use super::layers::{Fixed, Node};
 use crate::container::below;
-use crate::image::tree::{EPOCH, Entry};
+use crate::container::volumes::OPEN_TO_ALL;
+use crate::image::tree::{Content, EPOCH, Entry};
 use crate::image::{Data, users};
 use crate::linux::descriptor::{Device, Object};
 use crate::linux::process::Process;
-use crate::linux::socket::NAME_SERVER;
 use crate::linux::system::{MEMORY, RELEASE};
 use crate::reports::Topic;
 
@@ -19,7 +19,8 @@ enum Made {
     Of(fn(&Process) -> String),
     Link(&'static str),
     Device(Device),
-    Directory,
+    /// With its permissions.
+    Directory(u32),
 }
 
 fn cpus(process: &Process) -> String {
@@ -43,7 +44,8 @@ fn uuid([high, low]: [u64; 2]) -> String {
 }
 
 fn boot_id(process: &Process) -> String {
-    let mut chance = Seed(process.kernel.salt).fork("host", process.host().0.into()).stream("boot", process.booted.0);
+    let mut chance =
+        Seed(process.kernel.salt).fork("host", process.host().0.into()).stream("boot", process.machine.booted.0);
     uuid([chance.bits(), chance.bits()])
 }
 
@@ -58,7 +60,7 @@ const MACHINE: &[(&str, Made)] = &[
     ("/dev/fuse", Made::Device(Device::Fuse)),
     ("/dev/null", Made::Device(Device::Null)),
     ("/dev/random", Made::Device(Device::Random)),
-    ("/dev/shm", Made::Directory),
+    ("/dev/shm", Made::Directory(OPEN_TO_ALL)),
     ("/dev/stderr", Made::Link("/proc/self/fd/2")),
     ("/dev/stdin", Made::Link("/proc/self/fd/0")),
     ("/dev/stdout", Made::Link("/proc/self/fd/1")),
@@ -69,9 +71,10 @@ const MACHINE: &[(&str, Made)] = &[
     ("/etc/hostname", Made::Of(|process| process.hostname() + "\n")),
     ("/etc/hosts", Made::Of(Process::hosts)),
     ("/etc/resolv.conf", Made::Of(Process::resolver)),
+    ("/proc/cgroups", Made::Of(|_| super::cgroup::controller_table())),
     ("/proc/cpuinfo", Made::Of(cpu_info)),
     ("/proc/diskstats", Made::Text("")),
-    ("/proc/filesystems", Made::Text("nodev\tproc\nnodev\ttmpfs\n\text4\nnodev\tfuse\n")),
+    ("/proc/filesystems", Made::Text("nodev\tsysfs\nnodev\tproc\nnodev\tcgroup2\nnodev\ttmpfs\n\text4\nnodev\tfuse\n")),
     ("/proc/loadavg", Made::Text("0.00 0.00 0.00 1/1 1\n")),
     (
         "/proc/meminfo",
@@ -102,16 +105,26 @@ const MACHINE: &[(&str, Made)] = &[
     ("/proc/sys/kernel/cap_last_cap", Made::Text("40\n")),
     ("/proc/sys/kernel/hostname", Made::Of(|process| process.hostname() + "\n")),
     ("/proc/sys/kernel/osrelease", Made::Of(|_| format!("{RELEASE}\n"))),
+    ("/proc/sys/kernel/ostype", Made::Text("Linux\n")),
     ("/proc/sys/kernel/overflowgid", Made::Text("65534\n")),
     ("/proc/sys/kernel/overflowuid", Made::Text("65534\n")),
     ("/proc/sys/kernel/pid_max", Made::Text("4194304\n")),
     ("/proc/sys/kernel/random/boot_id", Made::Of(boot_id)),
     ("/proc/sys/kernel/random/uuid", Made::Of(|process| uuid([(); 2].map(|()| process.entropy.borrow_mut().bits())))),
+    ("/proc/sys/kernel/threads-max", Made::Text("65536\n")),
     ("/proc/sys/net/core/somaxconn", Made::Text("4096\n")),
     ("/proc/sys/net/ipv4/ip_local_port_range", Made::Text("32768\t60999\n")),
+    ("/proc/sys/net/ipv4/ip_unprivileged_port_start", Made::Text("0\n")),
     ("/proc/sys/vm/max_map_count", Made::Text("1048576\n")),
+    ("/proc/sys/vm/swappiness", Made::Text("60\n")),
     ("/proc/uptime", Made::Of(|process| format!("{:.2} 0.00\n", process.clock(false).as_secs_f64()))),
     ("/proc/version", Made::Of(|_| format!("Linux version {RELEASE} #1 SMP\n"))),
+    ("/sys/class/net/eth0/address", Made::Of(Process::hardware_address)),
+    ("/sys/class/net/eth0/mtu", Made::Text("1500\n")),
+    ("/sys/class/net/eth0/operstate", Made::Text("up\n")),
+    ("/sys/class/net/lo/address", Made::Text("00:00:00:00:00:00\n")),
+    ("/sys/class/net/lo/mtu", Made::Text("65536\n")),
+    ("/sys/class/net/lo/operstate", Made::Text("unknown\n")),
     ("/sys/devices/system/cpu/online", Made::Of(cpus)),
     ("/sys/devices/system/cpu/possible", Made::Of(cpus)),
     ("/sys/devices/system/cpu/present", Made::Of(cpus)),
@@ -125,10 +138,10 @@ const USUAL: &[(&str, Made)] = &[
     ("/etc/passwd", Made::Of(|process| users::password_file(&accounts(process)))),
     // mimalloc would read it at each start of a linked guest.
     ("/proc/sys/vm/overcommit_memory", Made::Text("1\n")),
-    ("/root", Made::Directory),
-    ("/run", Made::Directory),
+    ("/root", Made::Directory(0o700)),
+    ("/run", Made::Directory(0o755)),
     ("/var/run", Made::Link("/run")),
-    ("/var/tmp", Made::Directory),
+    ("/var/tmp", Made::Directory(OPEN_TO_ALL)),
 ];
 
 impl Process {
@@ -139,10 +152,19 @@ impl Process {
     }
 
     fn resolver(&self) -> String {
-        match self.container.search.join(" ") {
-            search if search.is_empty() => format!("nameserver {}\n", NAME_SERVER.ip()),
-            search => format!("search {search}\nnameserver {}\noptions ndots:5\n", NAME_SERVER.ip()),
+        let mut text = String::new();
+        let search = self.container.search.join(" ");
+        if !search.is_empty() {
+            text += &format!("search {search}\n");
         }
+        text += &format!("nameserver {}\n", self.name_server().ip());
+
+        let options = match &self.container.runtime {
+            Some(runtime) => runtime.resolver_options.join(" "),
+            None if search.is_empty() => String::new(),
+            None => "ndots:5".into(),
+        };
+        if options.is_empty() { text } else { format!("{text}options {options}\n") }
     }
 
     pub(super) fn text(&self, path: &str, text: &str) -> Node {
@@ -156,6 +178,7 @@ impl Process {
             Made::Of(make) if rest.is_empty() => self.text(path, &make(self)),
             Made::Link(target) if rest.is_empty() => self.node_of(path, &Entry::link((*target).into())),
             Made::Device(device) if rest.is_empty() => self.fixed(path, Fixed::Device(*device), device.mode(), EPOCH),
+            Made::Directory(mode) if rest.is_empty() => self.node_of(path, &Entry::new(Content::Directory, *mode)),
             _ => self.node_of(path, &Entry::directory()),
         })
     }
@@ -170,13 +193,21 @@ impl Process {
     }
 
     pub(super) fn generated(&self, path: &str) -> Option<Node> {
+        if path == "/.dockerenv" && self.container.runtime.as_ref().is_some_and(|runtime| runtime.is_docker) {
+            return Some(self.text(path, ""));
+        }
         if !["/dev", "/etc", "/proc", "/sys"].iter().any(|directory| path.starts_with(directory)) {
             return None;
         }
         if path == "/proc/self" {
             return Some(self.node_of(path, &Entry::link(self.pid.to_string())));
         }
-        self.in_table(MACHINE, path).or_else(|| self.of_process(path, |process, rest| process.own_node(path, rest)))
+        if path == "/proc/thread-self" {
+            return Some(self.node_of(path, &Entry::link(format!("{0}/task/{0}", self.pid))));
+        }
+
+        let of_process = || self.of_process(path, |process, rest| process.own_node(path, rest));
+        self.in_table(MACHINE, path).or_else(|| self.cgroup_node(path)).or_else(of_process)
     }
 
     /// Calls `look` with the process of a path below `/proc/PID`, and the names after that.
@@ -198,6 +229,6 @@ impl Process {
             pids.map(|pid| pid.to_string()).chain(["self".into()]).collect()
         });
         let own = self.of_process(path, Self::own_names);
-        listed.chain(processes.or(own).into_iter().flatten()).collect()
+        listed.chain(processes.or(own).into_iter().flatten()).chain(self.cgroup_names(path)).collect()
     }
 }

@@ -31,8 +31,8 @@ impl Kernel {
         settings.container.get_or_insert_with(|| self.containers.borrow_mut().entry(host).or_default().clone());
         settings.init = false;
 
-        let mut process = Process::new(self.clone(), Rc::new(settings), |name| Seed(0).stream(name, 0), Idle);
-        process.owner.host = host;
+        let process = Process::on_host(self.clone(), host, Rc::new(settings), |name| Seed(0).stream(name, 0), Idle);
+        process.credentials.borrow_mut().is_runtime = true;
         Box::new(Onlooker(process))
     }
 }
@@ -44,7 +44,7 @@ impl Onlooker {
 
     /// A file with all that was stored into its mappings.
     fn file(&self, path: &str) -> Result<Node> {
-        for process in self.0.executables_on_host() {
+        for process in self.0.executables_on_network() {
             process.collect_stores();
         }
         self.0.node_at(&self.path(path, true)?)

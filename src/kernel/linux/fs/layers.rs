@@ -12,6 +12,7 @@ use stormglass_lab::trace::Rolling;
 use stormglass_lab::world::disk::{Attributes, DiskConfig, DiskId, FileId, Timing};
 
 use super::path::parent;
+use crate::container::volumes::{OPEN_TO_ALL, SHARED_MEMORY, claim_directory};
 use crate::container::{Source, below};
 use crate::image::tree::{Content, EPOCH, Entry};
 use crate::image::{Data, Opened};
@@ -21,12 +22,12 @@ use crate::linux::system::MEMORY;
 use crate::linux::{Errno, Error, Kernel, Result, require};
 
 pub const MISSING: Error = Errno(libc::ENOENT);
-pub const SHARED_MEMORY: &str = "/dev/shm";
 
 /// What is not on a disk.
 pub enum Fixed {
     Directory,
     Link(String),
+    Pipe,
     File(Data),
     Device(Device),
     /// A descriptor that has no path.
@@ -102,6 +103,7 @@ impl Process {
             let config =
                 DiskConfig { capacity: MEMORY / 2, timing: Timing::NONE, volatile: true, ..DiskConfig::default() };
             disks.mount(self.host(), at, disks.add_disk(config)).map_err(|_| Errno(libc::EBUSY))?;
+            claim_directory(disks, disks.find(self.host(), at)?, [0; 2], OPEN_TO_ALL)?;
         }
         Ok(())
     }
@@ -110,6 +112,7 @@ impl Process {
         let (fixed, kind) = match &entry.content {
             Content::Directory => (Fixed::Directory, S_IFDIR),
             Content::Link(target) => (Fixed::Link(target.clone()), S_IFLNK),
+            Content::Pipe => (Fixed::Pipe, libc::S_IFIFO),
             Content::File(data) => (Fixed::File(data.clone()), S_IFREG),
         };
         let mut node = self.fixed(path, fixed, kind | entry.permissions, entry.modified);
@@ -133,6 +136,10 @@ impl Process {
         }
     }
 
+    pub(super) fn is_read_only(&self, path: &str) -> bool {
+        self.on_disk(path).is_none_or(|(_, read_only)| read_only)
+    }
+
     fn disk_node(&self, path: &str) -> Result<Node> {
         self.kernel.node(self.kernel.disks.find(self.host(), &self.on_disk(path).ok_or(MISSING)?.0)?)
     }
@@ -142,7 +149,10 @@ impl Process {
         let found = match self.container.mount_of(path) {
             Some((mount, rest)) => match &mount.source {
                 Source::Files(files, at) => {
-                    files.borrow().tree().get(&format!("{at}{rest}")).map(|entry| self.node_of(path, entry))
+                    // A `subPath` names what its link led to when it was mounted.
+                    let files = files.borrow();
+                    let within = format!("{}{rest}", files.resolve(at));
+                    files.tree().get(&within).map(|entry| self.node_of(path, entry))
                 }
                 Source::Disk(_) => None,
             },
@@ -169,7 +179,8 @@ impl Process {
         match self.container.mount_of(path) {
             Some((mount, rest)) => {
                 if let Source::Files(files, at) = &mount.source {
-                    names.extend(files.borrow().tree().names_in(&format!("{at}{rest}")).map(String::from));
+                    let files = files.borrow();
+                    names.extend(files.tree().names_in(&format!("{}{rest}", files.resolve(at))).map(String::from));
                 }
             }
             None => {
@@ -207,13 +218,20 @@ impl Process {
             None => return Ok(node),
             Some(Fixed::Directory) => None,
             Some(Fixed::Link(target)) => Some(target.clone().into_bytes()),
+            Some(Fixed::Pipe) => Some(Vec::new()),
             Some(Fixed::File(data)) => Some(self.open_data(data)?.bytes(0, data.len)?),
             Some(Fixed::Device(_) | Fixed::Open(_)) => return Err(Errno(libc::EPERM)),
         };
         if path != "/" && self.container.mount_of(path).is_none() {
             self.copy_up(parent(path))?;
         }
-        self.put(path, node.attributes, content.as_deref())
+
+        let extended = self.extended_attributes(&node, Some(path));
+        let copy = self.put(path, node.attributes, content.as_deref())?;
+        if !extended.is_empty() {
+            self.kernel.page_cache().put_extended_attributes(copy.id, extended)?;
+        }
+        Ok(copy)
     }
 
     /// Makes a file, or without content a directory, durably and in no time.

@@ -136,6 +136,43 @@ impl Mirror {
         }
         self.memory.borrow().set_len(len as u64)
     }
+
+    fn is_clean(&self, at: usize, page: &[u8]) -> bool {
+        self.clean.borrow().get(&at).map_or(&ZEROS, |clean| clean).starts_with(page)
+    }
+
+    /// Calls `take` with the offset and the bytes of each page of a range that was stored to since the last call.
+    pub(super) fn take_stores(
+        &self,
+        range: Range<usize>,
+        mut take: impl FnMut(usize, &[u8]) -> io::Result<()>,
+    ) -> io::Result<()> {
+        if !self.stored_to.get() {
+            return Ok(());
+        }
+
+        self.visit(range, |at, page| {
+            if !self.is_clean(at, page) {
+                take(at, page)?;
+                self.note_clean(at, page);
+            }
+            Ok(())
+        })
+    }
+
+    /// As [`Self::write`] from the start of a page on, without the pages that were stored to.
+    pub(super) fn update_clean_pages(&self, start: usize, bytes: &[u8]) -> io::Result<()> {
+        let mut current = [0; PAGE];
+        for (at, page) in (start..self.len.get()).step_by(PAGE).zip(bytes.chunks(PAGE)) {
+            let page = &page[..page.len().min(self.len.get() - at)];
+            self.memory.borrow().read_exact_at(&mut current[..page.len()], at as u64)?;
+
+            if self.is_clean(at, &current[..page.len()]) {
+                self.write(at, page)?;
+            }
+        }
+        Ok(())
+    }
 }
 
 impl File {
@@ -198,14 +235,11 @@ impl File {
 
     /// Puts the pages of this range that were changed through a mapping into the page cache. With `is_overdue` they are durable too.
     pub fn collect_mapped(&self, range: Range<usize>, is_overdue: bool) -> Result<()> {
-        let Some(mirror) = self.mirror()?.filter(|mirror| mirror.stored_to.get()) else { return Ok(()) };
+        let Some(mirror) = self.mirror()? else { return Ok(()) };
 
-        Ok(mirror.visit(range, |at, page| {
-            if !mirror.clean.borrow().get(&at).map_or(&ZEROS, |clean| clean).starts_with(page) {
-                self.kernel.page_cache().store(self.key, at, page, is_overdue)?;
-                self.kernel.touch(self.id);
-                mirror.note_clean(at, page);
-            }
+        Ok(mirror.take_stores(range, |at, page| {
+            self.kernel.page_cache().store(self.key, at, page, is_overdue)?;
+            self.kernel.touch(self.id);
             Ok(())
         })?)
     }

@@ -1,6 +1,8 @@
-//! Files, on the simulated disks. Modes and owners are kept, and never refuse anything.
+//! Files, on the simulated disks. `../permissions.rs` says what modes and owners refuse.
 
+mod cgroup;
 mod directory;
+mod extended;
 mod file;
 mod fuse;
 mod generated;
@@ -9,6 +11,7 @@ mod inspector;
 mod layers;
 mod locks;
 mod mirror;
+mod mount_table;
 mod names;
 mod open;
 mod path;
@@ -27,6 +30,7 @@ pub use self::directory::Directory;
 pub use self::file::{File, FixedFile};
 pub use self::fuse::{Caller, Filesystems, FuseDevice, FuseFile, MountList};
 pub use self::inotify::Watchers;
+pub use self::layers::Node;
 pub use self::locks::Locks;
 pub use self::mirror::{Mirror, Mirrors};
 pub use self::path::{Location, Place};

@@ -6,6 +6,7 @@ use stormglass_lab::world::disk::FileId;
 use super::fuse::ON_A_MOUNT;
 use super::layers::Node;
 use super::path::{Ending, Place, parent};
+use crate::container::volumes::OPEN_TO_ALL;
 use crate::linux::process::Process;
 use crate::linux::{Absent, Errno, Result, require};
 use crate::real::{Arg, Ptr};
@@ -54,12 +55,42 @@ impl Process {
         // A linked guest does not see the generated directories in `/`, so it may make its own.
         let hidden =
             |node: &Node| node.is_directory() && self.settings.image.is_none() && self.container.mounts.is_empty();
-        let read_only = self.on_disk(path).is_none_or(|(_, read_only)| read_only);
+        let read_only = self.is_read_only(path);
         require(
             !self.node_at(path).is_ok_and(|node| read_only || node.fixed.is_some() && !hidden(&node)),
             libc::EEXIST,
         )?;
+
+        if self.node_at(path).is_err() {
+            self.check_new_name(path)?;
+        }
         self.to_change(path)
+    }
+
+    /// A name is added and removed by a write to its directory. A read-only file system refuses that first.
+    pub(super) fn check_new_name(&self, path: &str) -> Result<()> {
+        if self.is_read_only(path) {
+            return Ok(());
+        }
+        let may_write = self.grants(self.user(), &self.node_at(parent(path))?, libc::W_OK | libc::X_OK);
+        self.refuse_unless(may_write, libc::EACCES, || format!("create {path}"))
+    }
+
+    /// In a directory with the sticky bit, only the owners of the file and of the directory may remove a name.
+    fn check_removal(&self, node: &Node, path: &str) -> Result<()> {
+        if self.is_read_only(path) {
+            return Ok(());
+        }
+        let directory = self.node_at(parent(path))?;
+        let action = || format!("remove or rename {path}");
+        self.refuse_unless(self.grants(self.user(), &directory, libc::W_OK | libc::X_OK), libc::EACCES, action)?;
+
+        let is_sticky = directory.attributes.mode & libc::S_ISVTX != 0;
+        self.refuse_unless(
+            !is_sticky || self.acts_as_owner(node) || self.acts_as_owner(&directory),
+            libc::EPERM,
+            action,
+        )
     }
 
     pub async fn mkdir(&self, place: Place, mode: Arg) -> Result {
@@ -79,7 +110,7 @@ impl Process {
         };
 
         let path = self.resolve_new_file(place)?;
-        let attributes = self.new_attributes(kind | mode & !libc::S_IFMT & !self.umask.get());
+        let attributes = self.attributes_at(&path, kind | mode & !libc::S_IFMT & !self.umask.get());
         self.add_name(&path, self.kernel.disks.create_node(self.host(), &self.to_create(&path)?, attributes, &[])).await
     }
 
@@ -104,6 +135,7 @@ impl Process {
             Ending::Slash => require(node.is_directory(), libc::ENOTDIR)?,
             _ => {}
         }
+        self.check_removal(&node, &path)?;
         require(removes_directory || !node.is_directory(), libc::EISDIR)?;
 
         let disks = &self.kernel.disks;
@@ -143,6 +175,16 @@ impl Process {
         let is_mount = moved.fixed.is_none() && above.fixed.is_none() && moved.id.disk != above.id.disk;
         require(!is_mount, libc::EBUSY)?;
 
+        self.check_removal(&moved, &from)?;
+        match &replaced {
+            Some(node) => self.check_removal(node, &to)?,
+            None => self.check_new_name(&to)?,
+        }
+        // Its entry `..` changes.
+        if moved.is_directory() && parent(&from) != parent(&to) {
+            self.check_access(&moved, &from, libc::W_OK)?;
+        }
+
         // As in overlayfs; `mv` then copies it.
         require(!self.lower(&from).is_some_and(|node| node.is_directory()), libc::EXDEV)?;
         // ext4 writes a file back when it replaces another, with the stores into its mappings.
@@ -163,7 +205,14 @@ impl Process {
     }
 
     pub async fn link(&self, from: Place, to: Place, flags: i32) -> Result {
-        let file = self.copy_up(&self.resolve(from, flags & libc::AT_SYMLINK_FOLLOW != 0)?)?.id;
+        let from = self.resolve(from, flags & libc::AT_SYMLINK_FOLLOW != 0)?;
+        let node = self.node_at(&from)?;
+
+        // `fs.protected_hardlinks`, which the usual distributions switch on.
+        let is_open = node.kind() == libc::S_IFREG && self.grants(self.user(), &node, libc::R_OK | libc::W_OK);
+        self.refuse_unless(is_open || self.acts_as_owner(&node), libc::EPERM, || format!("link to {from}"))?;
+
+        let file = self.copy_up(&from)?.id;
         let to = self.resolve_new_file(to)?;
         self.add_name(&to, self.kernel.disks.link(self.host(), file, &self.to_create(&to)?)).await
     }
@@ -172,7 +221,7 @@ impl Process {
         let target = target.c_string()?;
         let path = self.resolve_new_file(place)?;
         require(!target.is_empty(), libc::ENOENT)?;
-        let attributes = self.new_attributes(libc::S_IFLNK | 0o777);
+        let attributes = self.attributes_at(&path, libc::S_IFLNK | 0o777);
         self.add_name(&path, self.kernel.disks.create_node(self.host(), &self.to_create(&path)?, attributes, &target))
             .await
     }
@@ -188,7 +237,8 @@ impl Process {
     pub fn create_socket_file(&self, path: &[u8]) -> Result<FileId> {
         let path = self.resolve_at(libc::AT_FDCWD, path, false)?;
         require(self.node_at(&path).is_err(), libc::EADDRINUSE)?;
-        let attributes = self.new_attributes(libc::S_IFSOCK | 0o777 & !self.umask.get());
+        self.check_new_name(&path)?;
+        let attributes = self.attributes_at(&path, libc::S_IFSOCK | 0o777 & !self.umask.get());
         self.kernel.disks.create_node(self.host(), &self.to_change(&path)?, attributes, &[]).result?;
         self.notify_name(&path, libc::IN_CREATE, 0);
         Ok(self.node_at(&path)?.id)
@@ -199,11 +249,35 @@ impl Process {
         path.split('/').filter(|name| !name.is_empty()).try_fold(String::from("/"), |above, name| {
             let path = self.resolve_from(&above, name.as_bytes(), true)?;
             if self.node_at(&path).is_err() {
+                let mut attributes = self.new_attributes(libc::S_IFDIR | 0o755);
+                if path == "/tmp" {
+                    attributes.mode |= OPEN_TO_ALL;
+                    attributes.owner = [0; 2];
+                }
+
                 self.copy_up(&above)?;
-                self.put(&path, self.new_attributes(libc::S_IFDIR | 0o755), None)?;
+                self.put(&path, attributes, None)?;
             }
             Ok(path)
         })
+    }
+
+    /// A new disk belongs to the first user of its host. A container runtime leaves it to root, as `strict_files` does.
+    fn take_new_disks(&self) -> Result<()> {
+        let is_container = self.container.runtime.is_some();
+        if !self.container.root.is_empty() || is_container && self.settings.strict_files {
+            return Ok(());
+        }
+
+        let disks = &self.kernel.disks;
+        for (at, _) in disks.mounts(self.host()).iter().filter(|(at, _)| at != "/") {
+            let root = disks.find(self.host(), at)?;
+            if disks.status(root)?.attributes.is_none() {
+                disks.set_attributes(root, self.new_attributes(libc::S_IFDIR | 0o755))?;
+                self.kernel.refusals.lent.borrow_mut().extend(is_container.then_some(root));
+            }
+        }
+        Ok(())
     }
 
     /// Puts the guest's directories and files on its disk, durably and in no time, where they are missing.
@@ -216,15 +290,7 @@ impl Process {
             other => _ = self.enter(other?)?,
         }
 
-        // A new disk belongs to the first user of its host.
-        for (at, _) in
-            self.kernel.disks.mounts(self.host()).iter().filter(|(at, _)| at != "/" && self.container.root.is_empty())
-        {
-            let root = self.kernel.disks.find(self.host(), at)?;
-            if self.kernel.disks.status(root)?.attributes.is_none() {
-                self.kernel.disks.set_attributes(root, self.new_attributes(libc::S_IFDIR | 0o755))?;
-            }
-        }
+        self.take_new_disks()?;
 
         for (path, content) in &self.settings.files {
             let (directory, name) = (self.make_directories(parent(path))?, path.rsplit('/').next().unwrap_or_default());

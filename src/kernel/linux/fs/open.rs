@@ -9,9 +9,10 @@ use stormglass_lab::trace::Kind;
 
 use super::directory::Directory;
 use super::file::{File, FixedFile};
-use super::layers::{Fixed, MISSING, SHARED_MEMORY};
+use super::layers::{Fixed, MISSING, Node};
 use super::locks::Lockable;
 use super::path::Place;
+use crate::container::volumes::SHARED_MEMORY;
 use crate::linux::descriptor::{Description, Device};
 use crate::linux::process::Process;
 use crate::linux::{Absent, Errno, Result, require};
@@ -55,6 +56,7 @@ impl Process {
             Err(MISSING) if path == "/dev/tty" => return Err(Errno(libc::ENXIO)),
             Err(MISSING) if flags & O_CREAT != 0 => {
                 require(!self.asks_for_directory(place)?, libc::EISDIR)?;
+                self.check_new_name(&path)?;
                 return self.open_on_disk(path, flags, Some(mode)).await;
             }
             other => other?,
@@ -63,9 +65,11 @@ impl Process {
 
         if node.is_directory() {
             require(flags & (libc::O_ACCMODE | O_CREAT) == libc::O_RDONLY, libc::EISDIR)?;
+            self.check_open(&node, &path, flags)?;
             return self.files.add_at(Directory::new(&self.kernel, &node, path.clone()), flags, Some(path));
         }
         require(flags & O_DIRECTORY == 0, libc::ENOTDIR)?;
+        self.check_open(&node, &path, flags)?;
 
         match (&node.fixed, node.kind()) {
             (Some(Fixed::Device(device)), _) => device.open(self, flags, path),
@@ -83,6 +87,11 @@ impl Process {
                 self.ignore("a write to `/proc/PID/comm`")?;
                 self.files.add_at(Device::Null, flags, Some(path))
             }
+            // Runtimes such as PostgreSQL's lower the chance that they are picked at a memory limit.
+            (Some(_), _) if path.starts_with("/proc/") && path.ends_with("/oom_score_adj") => {
+                self.ignore("a write to `/proc/PID/oom_score_adj`")?;
+                self.files.add_at(Device::Null, flags, Some(path))
+            }
             (_, libc::S_IFREG) => self.open_on_disk(path, flags, None).await,
             // Only its path is used.
             _ if flags & libc::O_PATH != 0 => self.files.add_at(Device::Null, flags, Some(path)),
@@ -90,6 +99,18 @@ impl Process {
             (_, libc::S_IFIFO) => self.open_named_pipe(node.id, flags, path).await,
             _ => Err(Errno(libc::ENXIO)),
         }
+    }
+
+    fn check_open(&self, node: &Node, path: &str, flags: i32) -> Result<()> {
+        // A read-only file system refuses a write first, with an error of its own.
+        let is_refused_anyway = changes_content(flags) && node.kind() == libc::S_IFREG && self.is_read_only(path);
+        if flags & libc::O_PATH != 0 || is_refused_anyway {
+            return Ok(());
+        }
+
+        let reading = if flags & libc::O_ACCMODE == libc::O_WRONLY { 0 } else { libc::R_OK };
+        let writing = if changes_content(flags) { libc::W_OK } else { 0 };
+        self.check_access(node, path, reading | writing)
     }
 
     /// With `new_mode`, the file does not exist yet.
@@ -157,9 +178,12 @@ impl Process {
         if flags & !(libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING) != 0 {
             return Err(Absent("huge pages or a newer flag", libc::EINVAL));
         }
-        self.mount_memory(SHARED_MEMORY)?;
 
-        let path = format!("{SHARED_MEMORY}/memfd:{}", self.kernel.next_id());
+        // The size of a container's `/dev/shm` does not limit such a file.
+        let directory = if self.container.runtime.is_some() { "/.memory" } else { SHARED_MEMORY };
+        self.mount_memory(directory)?;
+
+        let path = format!("{directory}/memfd:{}", self.kernel.next_id());
         let file = self.open_file(&path, O_CREAT | O_EXCL).result?;
         self.kernel.disks.set_attributes(file.id, self.new_attributes(libc::S_IFREG | 0o777))?;
         self.kernel.disks.remove_file(self.host(), &path).result?;

@@ -8,7 +8,7 @@ use stormglass_lab::world::disk::FileId;
 use super::directory::Directory;
 use super::fuse::{Mount, ON_A_MOUNT};
 use super::layers::{MISSING, Node};
-use crate::container::{Source, below};
+use crate::container::{Capability, Source, below};
 use crate::image::tree::MOST_LINKS;
 use crate::linux::process::Process;
 use crate::linux::{Errno, Result, require};
@@ -246,7 +246,12 @@ impl Process {
     /// Walks to the end of the path, or to the first FUSE mount on it.
     pub(super) fn advance(&self, walk: &mut Walk, follow: bool) -> Result<Option<Rc<Mount>>> {
         let mounts = self.fuse_mounts();
+        let may_enter_all = self.has_capability(Capability::OverrideModes);
+
         while let Some(name) = walk.left.pop() {
+            if !may_enter_all && !name.is_empty() {
+                self.check_search(&walk.at)?;
+            }
             require(name.len() <= NAME_MAX || bytes_of(&name).len() <= NAME_MAX, libc::ENAMETOOLONG)?;
             match name.as_str() {
                 "" | "." => continue,
@@ -286,6 +291,12 @@ impl Process {
         Ok(None)
     }
 
+    /// A name can be looked up only in a directory that the user may enter.
+    fn check_search(&self, directory: &str) -> Result<()> {
+        let directory = if directory.is_empty() { "/" } else { directory };
+        self.node_at(directory).map_or(Ok(()), |node| self.check_access(&node, directory, libc::X_OK))
+    }
+
     /// Whether a name is that of a descriptor in its own `/proc/PID/fd`, which is on no FUSE mount.
     fn is_descriptor_off_mounts(&self, directory: &str, name: &str) -> bool {
         let process = directory.strip_prefix("/proc/").and_then(|rest| rest.strip_suffix("/fd"));
@@ -315,6 +326,13 @@ impl Process {
         Ok(self.node_at(&self.resolve_at(libc::AT_FDCWD, path, true)?)?.id)
     }
 
+    /// The same for a Unix socket that the process connects or sends to.
+    pub fn find_socket(&self, path: &[u8]) -> Result<FileId> {
+        let path = self.resolve_at(libc::AT_FDCWD, path, true)?;
+        let node = self.node_at(&path)?;
+        self.check_access(&node, &path, libc::W_OK).map(|()| node.id)
+    }
+
     pub fn getcwd(&self, into: Ptr, len: usize) -> Result {
         let whole = self.working_directory()?;
         let path = bytes_of(&match whole.strip_prefix(self.root.borrow().as_str()) {
@@ -330,7 +348,7 @@ impl Process {
     pub fn chroot(&self, place: Place) -> Result {
         let path = self.resolve(place, true)?;
         require(self.node_at(&path)?.is_directory(), libc::ENOTDIR)?;
-        require(self.is_privileged(), libc::EPERM)?;
+        self.require_privilege(Capability::Chroot, "call `chroot`")?;
 
         self.root.replace(path.trim_end_matches('/').into());
         Ok(0)
@@ -344,6 +362,7 @@ impl Process {
     pub(super) fn enter(&self, path: String) -> Result {
         let node = self.node_at(&path)?;
         require(node.is_directory(), libc::ENOTDIR)?;
+        self.check_access(&node, &path, libc::X_OK)?;
 
         self.fuse.leave_directory();
         self.directory.path.replace(path);

@@ -5,18 +5,19 @@ use std::rc::Rc;
 
 use super::layers::{Fixed, Node};
 use super::path::Location;
+use crate::image::Data;
 use crate::image::tree::{EPOCH, Entry};
 use crate::linux::credentials::Identity;
 use crate::linux::descriptor::Description;
 use crate::linux::process::Process;
 use crate::linux::socket::NET_TABLES;
-use crate::linux::system::CAPABILITIES;
 
-const NAMES: [&str; 17] = [
+const NAMES: [&str; 20] = [
     "cgroup",
     "cmdline",
     "comm",
     "cwd",
+    "environ",
     "exe",
     "fd",
     "io",
@@ -25,11 +26,32 @@ const NAMES: [&str; 17] = [
     "mountinfo",
     "mounts",
     "net",
+    "oom_score",
+    "oom_score_adj",
     "root",
     "stat",
     "statm",
     "status",
     "task",
+];
+/// The name and the unit of each resource, in the order of their numbers.
+const LIMITS: [(&str, &str); 16] = [
+    ("cpu time", "seconds"),
+    ("file size", "bytes"),
+    ("data size", "bytes"),
+    ("stack size", "bytes"),
+    ("core file size", "bytes"),
+    ("resident set", "bytes"),
+    ("processes", "processes"),
+    ("open files", "files"),
+    ("locked memory", "bytes"),
+    ("address space", "bytes"),
+    ("file locks", "locks"),
+    ("pending signals", "signals"),
+    ("msgqueue size", "bytes"),
+    ("nice priority", ""),
+    ("realtime priority", ""),
+    ("realtime timeout", "us"),
 ];
 
 /// The target of a descriptor's link if it has no path. That name leads to the description from within `fd`.
@@ -68,6 +90,7 @@ impl Process {
             ["exe"] => link(self.program.borrow().path.clone()),
             ["cwd"] => link(self.working_directory().ok()?),
             ["root"] => link("/".into()),
+            ["environ"] => self.node_of(path, &Entry::file(Data::of(&self.program.borrow().environment), 0o400)),
             ["fd", name] => return self.descriptor_node(path, name),
             ["net", table] => self.text(path, &self.net_table(table)?),
             [name] => self.text(path, &self.own_text(name)?),
@@ -104,19 +127,19 @@ impl Process {
             "comm" => format!("{name}\n"),
             "io" => "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\ncancelled_write_bytes: 0\n"
                 .into(),
-            "limits" => {
-                let [soft, hard] = self.limit(libc::RLIMIT_NOFILE);
-                format!("Limit Soft Limit Hard Limit Units\nMax open files            {soft}  {hard}  files\n")
-            }
+            "limits" => self.limits_text(),
+            "oom_score" | "oom_score_adj" => "0\n".into(),
             "maps" => self.maps(),
             "mounts" => self.mount_table(false),
             "mountinfo" => self.mount_table(true),
             "stat" => {
                 let pid = self.pid;
+                let (state, group, session) = self.job_status();
                 let before = " 0".repeat(9);
                 let after = " 0".repeat(32);
                 format!(
-                    "{pid} ({name}) S {} {pid} {pid} 0 -1{before} 20 0 {}{after}\n",
+                    "{pid} ({name}) {} {} {group} {session} 0 -1{before} 20 0 {}{after}\n",
+                    &state[..1],
                     self.parent_pid(),
                     self.thread_ids().len()
                 )
@@ -130,7 +153,9 @@ impl Process {
     fn status_text(&self, name: &str) -> String {
         let pid = self.pid;
         let mut text = format!(
-            "Name:\t{name}\nState:\tS (sleeping)\nTgid:\t{pid}\nPid:\t{pid}\nPPid:\t{}\nTracerPid:\t0\n",
+            "Name:\t{name}\nUmask:\t{:04o}\nState:\t{}\nTgid:\t{pid}\nPid:\t{pid}\nPPid:\t{}\nTracerPid:\t0\n",
+            self.umask.get(),
+            self.job_status().0,
             self.parent_pid()
         );
 
@@ -140,38 +165,31 @@ impl Process {
         }
 
         let groups: String = self.groups().iter().map(|group| format!("{group} ")).collect();
-        let capabilities = if self.is_privileged() { CAPABILITIES } else { 0 };
         let threads = self.thread_ids().len();
-        let signals = self.signal_status();
-        text + &format!(
-            "Groups:\t{groups}\nVmSize:\t0 kB\nVmRSS:\t0 kB\nThreads:\t{threads}\n{signals}CapEff:\t{capabilities:016x}\n"
-        )
+        let _ = write!(
+            text,
+            "Groups:\t{groups}\nVmSize:\t0 kB\nVmRSS:\t0 kB\nThreads:\t{threads}\n{}",
+            self.signal_status()
+        );
+
+        let own = self.capabilities();
+        for (title, set) in [("Inh", 0), ("Prm", own), ("Eff", own), ("Bnd", self.settings.capabilities.0), ("Amb", 0)]
+        {
+            let _ = writeln!(text, "Cap{title}:\t{set:016x}");
+        }
+        let no_new_privileges = u8::from(self.credentials.borrow().has_no_new_privileges);
+        text + &format!("NoNewPrivs:\t{no_new_privileges}\nCpus_allowed_list:\t0-{}\n", self.settings.cpus - 1)
     }
 
-    /// The text of `mounts`, or with IDs that of `mountinfo`.
-    fn mount_table(&self, has_ids: bool) -> String {
-        let mut paths = vec!["/".to_owned()];
-        paths.extend(self.container.mounts.iter().map(|mount| mount.at.clone()));
-        if self.container.root.is_empty() {
-            paths.extend(
-                self.kernel.disks.mounts(self.host()).into_iter().rev().map(|(at, _)| at).filter(|at| at != "/"),
-            );
-        }
+    fn limits_text(&self) -> String {
+        let row =
+            |name: &str, soft: &str, hard: &str, unit: &str| format!("{name:<26}{soft:<21}{hard:<21}{unit:<10}\n");
+        let shown = |value: u64| if value == libc::RLIM_INFINITY { "unlimited".into() } else { value.to_string() };
 
-        let mut text = String::new();
-        for (at, id) in paths.iter().zip(1..) {
-            let disk = self.node_at(at).ok().filter(|node| node.fixed.is_none()).map(|node| node.id.disk);
-            let kind =
-                if disk.is_none_or(|disk| self.kernel.page_cache().is_volatile(disk)) { "tmpfs" } else { "ext4" };
-            let device = disk.map_or(0, |disk| disk.0 + 1);
-            let _ = if has_ids {
-                writeln!(text, "{id} 1 0:{device} / {at} rw - {kind} /dev/disk{device} rw")
-            } else {
-                writeln!(text, "/dev/disk{device} {at} {kind} rw 0 0")
-            };
-        }
-        for (mount, id) in self.fuse_mounts().iter().zip(paths.len() + 1..) {
-            text += &mount.line(has_ids.then_some(id));
+        let mut text = row("Limit", "Soft Limit", "Hard Limit", "Units");
+        for ((name, unit), resource) in LIMITS.iter().zip(0..) {
+            let [soft, hard] = self.limit(resource).map(shown);
+            text += &row(&format!("Max {name}"), &soft, &hard, unit);
         }
         text
     }

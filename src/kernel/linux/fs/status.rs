@@ -6,7 +6,9 @@ use stormglass_lab::rt::backend::Files;
 use stormglass_lab::world::disk::{Attributes, FileId};
 
 use super::layers::{Fixed, Node};
-use super::path::Place;
+use super::path::{Place, parent};
+use crate::container::{Capability, below};
+use crate::linux::credentials::Identity;
 use crate::linux::process::Process;
 use crate::linux::time::{read_span, timespec};
 use crate::linux::{Errno, INVALID, Kernel, Result, require};
@@ -106,7 +108,7 @@ impl NewTime {
 }
 
 impl Kernel {
-    fn update(&self, node: &Node, change: impl FnOnce(&mut Attributes)) -> Result {
+    pub(super) fn update(&self, node: &Node, change: impl FnOnce(&mut Attributes)) -> Result {
         let mut attributes = node.attributes;
         attributes.changed = self.world.wall();
         change(&mut attributes);
@@ -129,9 +131,24 @@ impl Process {
         new
     }
 
+    /// Those of a new name. A directory with the set-group-ID bit passes its group on, and the bit to directories.
+    pub(super) fn attributes_at(&self, path: &str, mode: u32) -> Attributes {
+        let mut new = self.new_attributes(mode);
+
+        if let Ok(above) = self.node_at(parent(path))
+            && above.attributes.mode & libc::S_ISGID != 0
+        {
+            new.owner[1] = above.attributes.owner[1];
+            if mode & libc::S_IFMT == libc::S_IFDIR {
+                new.mode |= libc::S_ISGID;
+            }
+        }
+        new
+    }
+
     pub(super) fn note_created(&self, path: &str, kind: u32, mode: u32) -> Result<()> {
         self.touch_parent(path);
-        let attributes = self.new_attributes(kind | mode & PERMISSIONS & !self.umask.get());
+        let attributes = self.attributes_at(path, kind | mode & PERMISSIONS & !self.umask.get());
         Ok(self.kernel.disks.set_attributes(self.node_at(path)?.id, attributes)?)
     }
 
@@ -158,16 +175,35 @@ impl Process {
         })
     }
 
-    /// Changes the attributes of what a place names. Those of devices and pipes stay.
-    fn change_attributes(&self, place: Place, flags: i32, change: impl FnOnce(&mut Attributes)) -> Result {
-        let node = match self.find(place, flags)? {
-            (Node { fixed: Some(Fixed::Device(_) | Fixed::Open(_)), .. }, _) => return Ok(0),
-            (node, None) => node,
-            (_, Some(path)) => self.to_change(&path).and_then(|_| self.copy_up(&path))?,
-        };
+    /// Changes the attributes of what a place names, if `check` lets the process. Those of devices and pipes stay.
+    fn change_attributes(
+        &self,
+        place: Place,
+        flags: i32,
+        check: impl FnOnce(&Node, &str) -> Result<()>,
+        change: impl FnOnce(&mut Attributes),
+    ) -> Result<FileId> {
+        let (mut node, path) = self.find(place, flags)?;
+        if matches!(node.fixed, Some(Fixed::Device(_) | Fixed::Open(_))) {
+            return Ok(node.id);
+        }
+
+        if let Some(path) = &path {
+            self.to_change(path)?;
+        }
+        check(&node, &self.name_of(place, path.as_deref()))?;
+        if let Some(path) = &path {
+            node = self.copy_up(path)?;
+        }
 
         self.kernel.notify(node.id, libc::IN_ATTRIB | node.event_flag());
-        self.kernel.update(&node, change)
+        self.kernel.update(&node, change).map(|_| node.id)
+    }
+
+    /// For messages and for the trace: the path of a place, or the one with which its descriptor was opened.
+    pub(super) fn name_of(&self, place: Place, path: Option<&str>) -> String {
+        let opened_as = || self.files.by_number(place.fd).ok()?.path.clone();
+        path.map(String::from).or_else(opened_as).unwrap_or_default()
     }
 
     pub fn stat(&self, place: Place, flags: i32, into: Ptr) -> Result {
@@ -180,8 +216,14 @@ impl Process {
 
     pub fn statfs(&self, place: Place, into: Ptr) -> Result {
         let (node, path) = self.find(place, 0)?;
-        if path.is_some_and(|path| crate::container::below("/proc", &path).is_some()) {
-            into.write([libc::PROC_SUPER_MAGIC as u64, BLOCK, 0, 0, 0, 0, 0, 0, 255, BLOCK, 0x20, 0, 0, 0, 0])?;
+        let generated = [
+            ("/proc", libc::PROC_SUPER_MAGIC),
+            ("/sys/fs/cgroup", libc::CGROUP2_SUPER_MAGIC),
+            ("/sys", libc::SYSFS_MAGIC),
+        ];
+        let holds_path = |(at, _): &&(&str, _)| path.as_ref().is_some_and(|path| below(at, path).is_some());
+        if let Some((_, kind)) = generated.iter().find(holds_path) {
+            into.write([*kind as u64, BLOCK, 0, 0, 0, 0, 0, 0, 255, BLOCK, 0x20, 0, 0, 0, 0])?;
             return Ok(0);
         }
 
@@ -206,30 +248,67 @@ impl Process {
         require(flags & !FLAGS == 0 && wanted & !0o7 == 0, libc::EINVAL)?;
 
         let (node, path) = self.find(place, flags)?;
-        let read_only = path.is_some_and(|path| self.on_disk(&path).is_none_or(|(_, read_only)| read_only));
+        let read_only = path.as_ref().is_some_and(|path| self.is_read_only(path));
         require(wanted & libc::W_OK == 0 || !read_only, libc::EROFS)?;
-        require(wanted & libc::X_OK == 0 || node.attributes.mode & 0o111 != 0, libc::EACCES).map(|()| 0)
+        require(wanted & libc::X_OK == 0 || node.is_directory() || node.attributes.mode & 0o111 != 0, libc::EACCES)?;
+
+        let real_ids = [Identity::User, Identity::Group].map(|identity| self.ids(identity).real);
+        let ids = if flags & libc::AT_EACCESS == 0 { real_ids } else { self.user() };
+        self.check_access_as(ids, &node, &self.name_of(place, path.as_deref()), wanted).map(|()| 0)
     }
 
     pub fn chmod(&self, place: Place, mode: Arg) -> Result {
-        self.change_attributes(place, 0, |own| own.mode = own.mode & !PERMISSIONS | mode.int() as u32 & PERMISSIONS)
+        let check = |node: &Node, path: &str| self.check_owner(node, path, "change the mode of");
+        let change = |own: &mut Attributes| {
+            own.mode = own.mode & !PERMISSIONS | mode.int() as u32 & PERMISSIONS;
+            if !self.is_in_group(own.owner[1]) && !self.has_capability(Capability::KeepSetId) {
+                own.mode &= !libc::S_ISGID;
+            }
+        };
+
+        let id = self.change_attributes(place, 0, check, change)?;
+        self.kernel.refusals.lent.borrow_mut().remove(&id);
+        Ok(0)
     }
 
     pub fn chown(&self, place: Place, flags: i32, owner: [Arg; 2]) -> Result {
-        self.change_attributes(place, flags, |own| {
-            own.owner
-                .iter_mut()
-                .zip(owner)
-                .filter(|(_, new)| new.int() != -1)
-                .for_each(|(id, new)| *id = new.int() as u32);
-        })
+        let [user, group] = owner.map(|id| (id.int() != -1).then_some(id.int() as u32));
+
+        // An owner may only pass the file to another of their own groups.
+        let check = |node: &Node, path: &str| {
+            let [old_user, old_group] = self.owner_of(node);
+            let is_harmless = user.is_none_or(|user| user == old_user)
+                && group.is_none_or(|group| group == old_group || self.is_in_group(group));
+            let is_allowed = is_harmless && (old_user == self.user()[0] || user.or(group).is_none());
+            self.refuse_unless(is_allowed || self.has_capability(Capability::Chown), libc::EPERM, || {
+                format!("change the owner of {path}")
+            })
+        };
+        let change = |own: &mut Attributes| {
+            own.owner = [user.unwrap_or(own.owner[0]), group.unwrap_or(own.owner[1])];
+            if own.mode & libc::S_IFMT != libc::S_IFDIR {
+                own.mode &=
+                    if own.mode & libc::S_IXGRP == 0 { !libc::S_ISUID } else { !(libc::S_ISUID | libc::S_ISGID) };
+            }
+        };
+
+        let id = self.change_attributes(place, flags, check, change)?;
+        self.kernel.refusals.lent.borrow_mut().remove(&id);
+        Ok(0)
     }
 
-    pub fn set_times(&self, place: Place, flags: i32, [accessed, modified]: [NewTime; 2]) -> Result {
+    pub fn set_times(&self, place: Place, flags: i32, times: [NewTime; 2]) -> Result {
+        let check = |node: &Node, path: &str| match times {
+            [NewTime::Unchanged, NewTime::Unchanged] => Ok(()),
+            [NewTime::Now, NewTime::Now] if !self.acts_as_owner(node) => self.check_access(node, path, libc::W_OK),
+            _ => self.check_owner(node, path, "set the times of"),
+        };
+
         let now = self.kernel.world.wall();
-        self.change_attributes(place, flags, |own| {
-            own.accessed = accessed.replacing(own.accessed, now);
-            own.modified = modified.replacing(own.modified, now);
-        })
+        let change = |own: &mut Attributes| {
+            own.accessed = times[0].replacing(own.accessed, now);
+            own.modified = times[1].replacing(own.modified, now);
+        };
+        self.change_attributes(place, flags, check, change).map(|_| 0)
     }
 }

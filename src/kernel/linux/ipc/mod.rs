@@ -138,8 +138,8 @@ impl Process {
     fn ipc(&self) -> Rc<Namespace> {
         let mut all = self.kernel.ipc.0.borrow_mut();
         let own = all.entry(self.host()).or_default();
-        if own.booted != self.booted {
-            *own = Rc::new(Namespace { booted: self.booted, ..Namespace::default() });
+        if own.booted != self.machine.booted {
+            *own = Rc::new(Namespace { booted: self.machine.booted, ..Namespace::default() });
         }
         own.clone()
     }

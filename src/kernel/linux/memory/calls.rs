@@ -1,6 +1,6 @@
 //! The system calls on mappings, and the writeback of what a program stores into them.
 
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use libc::{MAP_ANONYMOUS, MAP_PRIVATE, MAP_SHARED, PROT_WRITE};
@@ -9,7 +9,7 @@ use stormglass_lab::world::disk::DiskConfig;
 
 use super::{Backing, Memory, PAGE, Region};
 use crate::linux::descriptor::{Description, Device};
-use crate::linux::fs::{File, FixedFile, Mirror};
+use crate::linux::fs::{File, FixedFile, FuseFile, Mirror};
 use crate::linux::process::Process;
 use crate::linux::{Absent, Errno, Result, require};
 use crate::real::{self, Arg, LIMIT, Mapping, Ptr};
@@ -38,6 +38,16 @@ impl Process {
         });
     }
 
+    /// A thread is about to run, and no call will tell which of its mapped pages it reads.
+    pub(in crate::linux) async fn refresh_mappings(&self) {
+        self.memory.borrow().update_guard();
+
+        let on_mounts = Vec::from_iter(self.memory.borrow().on_mounts.borrow().iter().filter_map(Weak::upgrade));
+        for file in on_mounts.iter().filter_map(|open| open.object_as::<FuseFile>()) {
+            Box::pin(file.refresh_mapping(self)).await;
+        }
+    }
+
     pub(in crate::linux) fn collect_stores(&self) {
         let Some(since) = self.stores_since.take() else { return };
         // A freeze stops the timer too, and Linux's flusher would have gone on.
@@ -47,7 +57,7 @@ impl Process {
         let is_overdue = self.kernel.world.world_now().since(since) > longest;
 
         for region in self.memory().regions() {
-            if region.shared_file().is_some_and(|(file, _)| !file.is_in_memory()) {
+            if region.outlasts_memory() {
                 region.collect(is_overdue);
             }
         }
@@ -155,6 +165,9 @@ impl Process {
         let bases =
             region.backing.iter_mut().map(|own| &mut own.base).chain(region.label.iter_mut().map(|(_, base)| base));
         bases.for_each(|base| *base = base.wrapping_add(new.start).wrapping_sub(old.start));
+        if let Some((backing, file)) = region.backing.as_ref().zip(region.on_mount()) {
+            file.extend_mapping(backing.offsets(new).end);
+        }
         memory.insert(Region { range: new, ..region });
         Ok(new.start)
     }
@@ -225,6 +238,9 @@ impl Process {
             part.range = part.range.within(range);
             if let Some((file, offsets)) = part.shared_file() {
                 file.sync_range(offsets).await?;
+            }
+            if let Some(file) = part.on_mount() {
+                file.sync(self, true).await?;
             }
         }
         Ok(0)

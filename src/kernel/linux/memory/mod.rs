@@ -1,16 +1,17 @@
 //! The address space of a process. For an executable the simulator chooses every address; a linked guest maps into the simulator's own.
 
 mod calls;
+mod guard;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, MAP_SHARED};
 
 use super::descriptor::Description;
-use super::fs::{File, Mirror};
+use super::fs::{File, FuseFile, Mirror};
 use super::futex::PrivateWaiters;
 use super::{Errno, INVALID, Result, require};
 use crate::image::Opened;
@@ -36,6 +37,10 @@ struct Backing {
 
 impl Backing {
     fn file(&self) -> Option<&File> {
+        self.description.as_ref()?.object_as()
+    }
+
+    fn on_mount(&self) -> Option<&FuseFile> {
         self.description.as_ref()?.object_as()
     }
 
@@ -74,6 +79,18 @@ impl Region {
         if let Some((file, offsets)) = self.shared_file() {
             let _disk_may_be_gone = file.collect_mapped(offsets, is_overdue);
         }
+        if let Some(file) = self.on_mount() {
+            file.begin_writeback();
+        }
+    }
+
+    fn on_mount(&self) -> Option<&FuseFile> {
+        self.backing.as_ref()?.on_mount()
+    }
+
+    /// Whether stores into it have to be written back.
+    fn outlasts_memory(&self) -> bool {
+        self.on_mount().is_some() || self.shared_file().is_some_and(|(file, _)| !file.is_in_memory())
     }
 }
 
@@ -88,6 +105,9 @@ pub struct Memory {
     pub auxiliary: RefCell<Vec<u8>>,
     /// Whether it has ever had a writable, shared mapping of a file on a disk.
     stores_to_disk: Cell<bool>,
+    /// The files on FUSE mounts that it has mapped as shared.
+    on_mounts: RefCell<Vec<Weak<Description>>>,
+    guard: guard::Guard,
     pub(super) futex_waiters: Rc<PrivateWaiters>,
 }
 
@@ -108,6 +128,8 @@ impl Memory {
             heap_end: Cell::new(0),
             auxiliary: RefCell::default(),
             stores_to_disk: Cell::new(false),
+            on_mounts: RefCell::default(),
+            guard: guard::Guard::default(),
             futex_waiters: Rc::default(),
         }
     }
@@ -120,6 +142,8 @@ impl Memory {
             heap_end: self.heap_end.clone(),
             auxiliary: self.auxiliary.clone(),
             stores_to_disk: self.stores_to_disk.clone(),
+            on_mounts: self.on_mounts.clone(),
+            guard: self.guard.clone(),
             futex_waiters: Rc::default(),
         })
     }
@@ -203,11 +227,11 @@ impl Memory {
 
     fn insert(&self, region: Region) {
         self.remove(region.range);
-        if region.protection & libc::PROT_WRITE != 0
-            && region.shared_file().is_some_and(|(file, _)| !file.is_in_memory())
-        {
+        if region.protection & libc::PROT_WRITE != 0 && region.outlasts_memory() {
             self.stores_to_disk.set(true);
         }
+        self.note_if_cold(&region);
+
         let mut regions = self.regions.borrow_mut();
         // Heaps grow in small steps.
         let plain = |own: &Region| own.label.is_none() && own.backing.is_none() && own.protection == region.protection;
@@ -285,6 +309,33 @@ impl Memory {
         let label = label.map(|label| (label.into(), backing.base));
         self.insert(Region { range, protection, label, backing: Some(backing) });
         Ok(range.start)
+    }
+
+    /// Maps the mirror of a file on a FUSE mount, from an offset on. Returns its address.
+    pub fn map_on_mount(
+        &self,
+        open: &Rc<Description>,
+        mirror: Rc<Mirror>,
+        offset: usize,
+        wanted: Mapping,
+        protection: i32,
+        flags: i32,
+    ) -> Result {
+        let range = self.place(wanted, flags)?;
+        let mut on_mounts = self.on_mounts.take();
+        on_mounts.retain(|other| other.strong_count() > 0 && other.as_ptr() != Rc::as_ptr(open));
+        on_mounts.push(Rc::downgrade(open));
+        self.on_mounts.replace(on_mounts);
+
+        let backing =
+            Backing { mirror, description: Some(open.clone()), shared: true, base: range.start.wrapping_sub(offset) };
+        self.map_backed(range, protection, backing, open.path.as_deref())
+    }
+
+    /// The bytes of its writable mappings that are its own. It stands for the memory in use, which would differ between runs.
+    pub fn private_size(&self) -> usize {
+        let is_own = |region: &&Region| region.backing.is_none() && region.protection & libc::PROT_WRITE != 0;
+        self.regions.borrow().values().filter(is_own).map(|region| region.range.len()).sum()
     }
 
     /// Maps shared memory that has no file. Returns its address.

@@ -31,11 +31,45 @@ impl Interface {
     fn mac(&self) -> Vec<u8> {
         if self.address.is_loopback() { vec![0; 6] } else { [&[2, 0], &self.address.octets()[..]].concat() }
     }
+
+    const fn mask(&self) -> Ipv4Addr {
+        Ipv4Addr::from_bits(u32::MAX << (32 - self.prefix))
+    }
+
+    fn subnet(&self) -> Ipv4Addr {
+        self.address & self.mask()
+    }
+
+    /// The last address of the subnet, since a host may have the first. Nothing answers there.
+    fn gateway(&self) -> Ipv4Addr {
+        Ipv4Addr::from_bits((self.address | !self.mask()).to_bits() - 1)
+    }
+
+    /// The default route and the route to the subnet, as the bodies of netlink messages.
+    fn routes(&self) -> [Vec<u8>; 2] {
+        let head = |prefix, protocol, scope| {
+            vec![libc::AF_INET as u8, prefix, 0, 0, libc::RT_TABLE_MAIN, protocol, scope, libc::RTN_UNICAST, 0, 0, 0, 0]
+        };
+        let device = attribute(libc::RTA_OIF, &self.index.to_ne_bytes());
+
+        let default = [
+            head(0, libc::RTPROT_BOOT, libc::RT_SCOPE_UNIVERSE),
+            attribute(libc::RTA_GATEWAY, &self.gateway().octets()),
+            device.clone(),
+        ];
+        let local = [
+            head(self.prefix, libc::RTPROT_KERNEL, libc::RT_SCOPE_LINK),
+            attribute(libc::RTA_DST, &self.subnet().octets()),
+            attribute(libc::RTA_PREFSRC, &self.address.octets()),
+            device,
+        ];
+        [default.concat(), local.concat()]
+    }
 }
 
 impl Process {
     pub(in crate::linux) fn address(&self) -> Result<Ipv4Addr> {
-        self.kernel.net(|net, _| net.address(self.host()).ok_or(Errno(libc::ENETDOWN)))
+        self.kernel.net(|net, _| net.address(self.owner.host).ok_or(Errno(libc::ENETDOWN)))
     }
 
     fn interfaces(&self) -> Result<[Interface; 2]> {
@@ -43,7 +77,28 @@ impl Process {
         let (address, hardware, flags) = (Ipv4Addr::LOCALHOST, libc::ARPHRD_LOOPBACK, up | libc::IFF_LOOPBACK);
         let loopback = Interface { index: 1, name: "lo", address, prefix: 8, hardware, flags, mtu: 65536 };
         let (address, hardware, flags) = (self.address()?, libc::ARPHRD_ETHER, up | libc::IFF_MULTICAST);
-        Ok([loopback, Interface { index: 2, name: "eth0", address, prefix: 8, hardware, flags, mtu: 1500 }])
+        let prefix = self.container.runtime.as_ref().map_or(8, |runtime| runtime.subnet_prefix);
+        Ok([loopback, Interface { index: 2, name: "eth0", address, prefix, hardware, flags, mtu: 1500 }])
+    }
+
+    /// The text of `/sys/class/net/eth0/address`.
+    pub(in crate::linux) fn hardware_address(&self) -> String {
+        let bytes = self.interfaces().map(|[_, own]| own.mac()).unwrap_or_default();
+        Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).join(":") + "\n"
+    }
+
+    /// The text of `/proc/net/route`.
+    pub(super) fn route_table(&self) -> String {
+        let mut text =
+            "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n".to_owned();
+        let Ok([_, own]) = self.interfaces() else { return text };
+
+        let any = Ipv4Addr::UNSPECIFIED;
+        for (addresses, flags) in [([any, own.gateway(), any], 3), ([own.subnet(), any, own.mask()], 1)] {
+            let [destination, gateway, mask] = addresses.map(|address| u32::from_ne_bytes(address.octets()));
+            text += &format!("eth0\t{destination:08X}\t{gateway:08X}\t{flags:04}\t0\t0\t0\t{mask:08X}\t0\t0\t0\n");
+        }
+        text
     }
 
     /// The `SIOCGIF*` requests.
@@ -75,7 +130,7 @@ impl Process {
             libc::SIOCGIFMTU => own.mtu.to_ne_bytes().into(),
             libc::SIOCGIFADDR => inet(own.address),
             libc::SIOCGIFBRDADDR => inet(Ipv4Addr::UNSPECIFIED),
-            libc::SIOCGIFNETMASK => inet((u32::MAX << (32 - own.prefix)).into()),
+            libc::SIOCGIFNETMASK => inet(own.mask()),
             libc::SIOCGIFHWADDR => [own.hardware.to_ne_bytes().into(), own.mac()].concat(),
             _ => return Err(Absent("", libc::EOPNOTSUPP)),
         };
@@ -143,24 +198,7 @@ impl Protocol for Netlink {
                 libc::RTM_GETROUTE if own.address.is_loopback() || request.get(16) == Some(&(libc::AF_INET6 as u8)) => {
                     Vec::new()
                 }
-                // The default route.
-                libc::RTM_GETROUTE => {
-                    let head = vec![
-                        libc::AF_INET as u8,
-                        0,
-                        0,
-                        0,
-                        libc::RT_TABLE_MAIN,
-                        libc::RTPROT_BOOT,
-                        0,
-                        libc::RTN_UNICAST,
-                        0,
-                        0,
-                        0,
-                        0,
-                    ];
-                    message(libc::RTM_NEWROUTE, [head, attribute(libc::RTA_OIF, &index)].concat())
-                }
+                libc::RTM_GETROUTE => own.routes().map(|route| message(libc::RTM_NEWROUTE, route)).concat(),
                 _ => {
                     return Err(Absent(
                         "a netlink request for other than links, addresses and routes",

@@ -5,6 +5,7 @@ mod dns;
 mod interfaces;
 mod messages;
 mod options;
+mod ports;
 mod tables;
 mod tcp;
 mod udp;
@@ -21,9 +22,9 @@ use stormglass_lab::world::engine::glass::net::{Ctx, Net};
 
 use self::address::Address;
 pub use self::address::encode_address;
-pub use self::dns::NAME_SERVER;
 use self::messages::Control;
 use self::options::Options;
+pub use self::ports::UsedPorts;
 pub use self::tables::NET_TABLES;
 pub use self::udp::Groups;
 pub use self::unix::UnixNames;
@@ -231,6 +232,9 @@ impl Process {
     pub async fn accept(&self, fd: Arg, address: Ptr, len: Ptr, flags: i32) -> Result {
         let description = self.files.get(fd)?;
         let socket = description.socket()?;
+
+        // Without a free descriptor the connection stays in the queue, which is why some servers then spin.
+        self.files.next_free(0)?;
         let wait = Wait { what: "a connection", ..Wait::READ };
         let (protocol, peer) = self.block_on(&description, wait, || socket.protocol.accept()).await?;
         peer.write(address, len, socket.domain)?;

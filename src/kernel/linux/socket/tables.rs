@@ -22,10 +22,6 @@ Inter-|   Receive                                                |  Transmit
     lo: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0
   eth0: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0
 ";
-const ROUTES: &str = "\
-Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
-eth0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0
-";
 
 impl Socket {
     fn inet_address(&self, of_peer: bool) -> SocketAddr {
@@ -55,7 +51,7 @@ impl Kernel {
     pub fn listeners(&self, host: HostId) -> Vec<Listener> {
         let mut by_port = BTreeMap::new();
 
-        for process in self.executables.living().into_iter().filter(|process| process.host() == host) {
+        for process in self.executables.living().into_iter().filter(|process| process.owner.host == host) {
             for open in process.files.descriptions() {
                 let Some(socket) = open.socket().ok().filter(|socket| socket.protocol.is_listening()) else { continue };
                 let address = socket.inet_address(false);
@@ -80,7 +76,7 @@ impl Process {
     pub(in crate::linux) fn net_table(&self, name: &str) -> Option<String> {
         Some(match name {
             "dev" => DEVICES.into(),
-            "route" => ROUTES.into(),
+            "route" => self.route_table(),
             "tcp" => self.inet_table(AF_INET, SOCK_STREAM),
             "tcp6" => self.inet_table(AF_INET6, SOCK_STREAM),
             "udp" => self.inet_table(AF_INET, SOCK_DGRAM),
@@ -100,7 +96,7 @@ impl Process {
 
     /// Calls `look` with each socket of a domain on this host, its inode and its user.
     fn visit_sockets(&self, domain: i32, mut look: impl FnMut(&Socket, u32, u32)) {
-        let others = self.executables_on_host();
+        let others = self.executables_on_network();
         let mut all = BTreeMap::new();
         for process in others.iter().map(|other| &**other).chain([self]) {
             for open in process.files.descriptions() {

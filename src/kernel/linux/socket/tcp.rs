@@ -1,6 +1,6 @@
 //! TCP sockets, on the engine's connections.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::mem::offset_of;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
@@ -14,7 +14,9 @@ use stormglass_lab::rt::backend::SocketKey;
 use stormglass_lab::world::engine::glass::net::{Ctx, Net, Owner, Readiness, TcpOptions};
 
 use super::address::{Address, wildcard};
+use super::ports::UsedPort;
 use super::{Options, Protocol, Received};
+use crate::container::Peer;
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
@@ -84,6 +86,13 @@ pub struct Tcp {
     state: Cell<State>,
     /// The address that the program bound.
     bound: Cell<Option<IpAddr>>,
+    /// Of a socket that the program bound, and of the connections that it accepts.
+    port: RefCell<Option<Rc<UsedPort>>>,
+    is_accepted: bool,
+    /// Whether it has sent its FIN before the peer's came.
+    has_closed_first: Cell<bool>,
+    /// Whether `SO_LINGER` turns its close into a reset.
+    aborts: Cell<bool>,
     read_shut: Cell<bool>,
     tuned: Cell<bool>,
     /// A `connect` has begun, and no later one has told how it ended.
@@ -107,6 +116,10 @@ impl Tcp {
             domain,
             state,
             bound,
+            port: RefCell::default(),
+            is_accepted: false,
+            has_closed_first: Cell::new(false),
+            aborts: Cell::new(false),
             read_shut,
             tuned,
             connecting: Cell::new(false),
@@ -144,6 +157,12 @@ impl Tcp {
 
 impl Drop for Tcp {
     fn drop(&mut self) {
+        if let Some((port, key)) = self.port.take().filter(|_| self.is_accepted).zip(self.key()) {
+            // A close with unread bytes resets the connection, which leaves nothing behind.
+            let now = self.readiness(key);
+            let is_first = self.has_closed_first.get() || !now.read_closed && now.waiting == 0;
+            port.note_closed(self.kernel.world.world_now(), is_first && !now.dead && !self.aborts.get());
+        }
         let _ = self.kernel.net(|net, cx| Ok(self.key().map(|key| net.close(cx, key))));
     }
 }
@@ -168,15 +187,25 @@ impl Protocol for Tcp {
     fn bind(&self, _: &Process, address: Address, options: &Options) -> Result<()> {
         require(self.key().is_none(), libc::EINVAL)?;
         let address = address.inet(libc::EADDRNOTAVAIL)?;
-        let bind =
-            |net: &mut Net| Ok(SocketDetails(net).bind(self.owner, options.binding(address), options.reuse())?);
-        self.state.set(State::Bound(self.kernel.net(|net, _| bind(net))?));
+        let binding = options.binding(address);
+        let ports = &self.kernel.host(self.owner.host).ports;
+        let now = self.kernel.world.world_now();
+        ports.require_free(binding, options.reuse(), now)?;
+
+        let key = self.kernel.net(|net, _| Ok(SocketDetails(net).bind(self.owner, binding, options.reuse())?))?;
+        let port = self.kernel.net(|net, _| Ok(net.local(key)?))?.port();
+        self.port.replace(Some(ports.add(SocketAddr::new(binding.ip(), port), options.reuse())));
+        self.state.set(State::Bound(key));
         self.bound.set(Some(address.ip()));
         Ok(())
     }
 
-    fn connect(&self, _: &Process, address: Address, _: &Options) -> Result<()> {
+    fn connect(&self, process: &Process, address: Address, _: &Options) -> Result<()> {
         let to = address.inet(libc::ENETUNREACH)?;
+        if let IpAddr::V4(ip) = to.ip().to_canonical() {
+            process.container.note_peer(Peer::Address(ip));
+        }
+
         match self.state.get() {
             State::New | State::Bound(_) => {}
             State::Stream(key) if self.readiness(key).connecting => return Err(Errno(libc::EALREADY)),
@@ -227,7 +256,14 @@ impl Protocol for Tcp {
     fn accept(&self) -> Result<(Rc<dyn Protocol>, Address)> {
         let State::Listening(key) = self.state.get() else { return Err(INVALID) };
         let (key, peer) = self.poll(|net, cx, context| net.poll_accept(cx, key, context))?;
-        Ok((Rc::new(Self::with(self.kernel.clone(), self.owner, self.domain, State::Stream(key))), Address::Inet(peer)))
+
+        let mut accepted = Self::with(self.kernel.clone(), self.owner, self.domain, State::Stream(key));
+        accepted.is_accepted = true;
+        accepted.port = self.port.clone();
+        if let Some(port) = &*self.port.borrow() {
+            port.note_accepted();
+        }
+        Ok((Rc::new(accepted), Address::Inet(peer)))
     }
 
     fn send(&self, _: &Process, bytes: &[u8], _: Option<Address>) -> Result {
@@ -306,6 +342,7 @@ impl Protocol for Tcp {
         require(!self.readiness(key).dead, libc::ENOTCONN)?;
         self.read_shut.update(|shut| shut || reading);
         if writing {
+            self.has_closed_first.update(|first| first || !self.readiness(key).read_closed);
             self.kernel.net(|net, cx| Ok(net.shutdown(cx, key)?))?;
         }
         self.queue.wake();
@@ -332,6 +369,7 @@ impl Protocol for Tcp {
 
     fn apply(&self, options: &Options) {
         let (Ok(key), options) = (self.stream(0), options.tcp()) else { return };
+        self.aborts.set(options.abort);
         if self.tuned.get() || options != TcpOptions::default() {
             self.tuned.set(true);
             let _ = self.kernel.tell_net(|net, cx| net.set_options(cx, key, options));

@@ -12,7 +12,7 @@ use stormglass_lab::base::HostId;
 use stormglass_lab::world::engine::glass::net::{Owner, UdpKey, UdpState};
 
 use super::address::{Address, wildcard};
-use super::{NAME_SERVER, Options, Protocol, Received, dns};
+use super::{Options, Protocol, Received, dns};
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
@@ -21,6 +21,9 @@ use crate::linux::{AGAIN, Errno, Kernel, Result, require};
 /// The members of multicast groups: how many sockets of a host have joined.
 #[derive(Default)]
 pub struct Groups(RefCell<BTreeMap<(Ipv4Addr, HostId), usize>>);
+
+/// The address of the DNS server, and what it has answered.
+type Answer = (SocketAddr, Vec<u8>);
 
 pub struct Udp {
     kernel: Rc<Kernel>,
@@ -31,8 +34,7 @@ pub struct Udp {
     /// The address that the program bound.
     bound: Cell<Option<IpAddr>>,
     queue: WaitQueue,
-    /// The answers of the DNS server.
-    answers: Rc<RefCell<VecDeque<Vec<u8>>>>,
+    answers: Rc<RefCell<VecDeque<Answer>>>,
     groups: RefCell<BTreeSet<Ipv4Addr>>,
     read_shut: Cell<bool>,
     write_shut: Cell<bool>,
@@ -69,11 +71,12 @@ impl Udp {
         self.key.get().ok_or(AGAIN)
     }
 
-    fn ask_name_server(&self, query: Vec<u8>) {
+    fn ask_name_server(&self, process: &Process, server: SocketAddr, query: Vec<u8>) {
+        let container = process.container.clone();
         let (answers, queue) = (self.answers.clone(), self.queue.clone());
         crate::real::spawn(&*self.kernel.world, "dns", async move {
-            let answer = dns::answer(query).await;
-            answers.borrow_mut().extend(answer);
+            let answer = dns::answer(&container, query).await;
+            answers.borrow_mut().extend(answer.map(|answer| (server, answer)));
             queue.wake();
         });
     }
@@ -137,7 +140,7 @@ impl Protocol for Udp {
         require(!self.write_shut.get(), libc::EPIPE)?;
         let (to, key) = (to.map(|to| to.inet(libc::ENETUNREACH)).transpose()?, self.bound_key(process)?);
         match to.or_else(|| self.state()?.peer) {
-            Some(to) if to == NAME_SERVER.into() => self.ask_name_server(bytes.to_vec()),
+            Some(to) if process.is_name_server(to) => self.ask_name_server(process, to, bytes.to_vec()),
             Some(group) if group.ip().is_multicast() => self.multicast(key, group, bytes)?,
             _ => self.kernel.net(|net, cx| Ok(net.udp_send(cx, key, to, bytes.to_vec())?))?,
         }
@@ -152,14 +155,14 @@ impl Protocol for Udp {
         let key = self.key.get().ok_or(AGAIN)?;
         let answer = if peek { self.answers.borrow().front().cloned() } else { self.answers.borrow_mut().pop_front() };
         let (from, payload) = match answer {
-            Some(answer) => (NAME_SERVER.into(), answer),
+            Some(answer) => answer,
             None => self.kernel.net(|net, _| net.udp_receive(key, peek)?.ok_or(AGAIN))?,
         };
         Ok(Received::datagram(&payload, into, Some(Address::Inet(from))))
     }
 
     fn available(&self) -> usize {
-        self.answers.borrow().front().map(Vec::len).or_else(|| self.state()?.next).unwrap_or(0)
+        self.answers.borrow().front().map(|(_, answer)| answer.len()).or_else(|| self.state()?.next).unwrap_or(0)
     }
 
     fn join(&self, group: Ipv4Addr, joins: bool) -> Result<()> {

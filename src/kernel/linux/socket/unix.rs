@@ -119,8 +119,8 @@ impl Unix {
 
     fn find(&self, process: &Process, address: Address) -> Result<Rc<Self>> {
         let name = match address {
-            Address::Unix(name) if name.first() == Some(&0) => Name::Abstract(process.host(), name),
-            Address::Unix(path) => Name::File(process.find_path(&path)?),
+            Address::Unix(name) if name.first() == Some(&0) => Name::Abstract(process.owner.host, name),
+            Address::Unix(path) => Name::File(process.find_socket(&path)?),
             _ => return Err(INVALID),
         };
 
@@ -215,7 +215,7 @@ impl Protocol for Unix {
         }
         require(self.name.borrow().is_empty(), libc::EINVAL)?;
         let name = match text.first() {
-            Some(0) => Name::Abstract(process.host(), text.clone()),
+            Some(0) => Name::Abstract(process.owner.host, text.clone()),
             _ => Name::File(process.create_socket_file(&text)?),
         };
         let mut names = process.kernel.unix_sockets.0.borrow_mut();

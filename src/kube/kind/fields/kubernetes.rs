@@ -1,6 +1,6 @@
 //! The lists of Kubernetes' own kinds.
 
-use super::Rule::{Acts, Beside, Idle, In, Only};
+use super::Rule::{Acts, ActsAs, Beside, ByPods, Idle, In, Only};
 use super::{Fields, Rule};
 
 /// By kind. Nodes register themselves; what else is missing here is written by programs only.
@@ -28,6 +28,14 @@ pub(super) const KINDS: &[(&str, &Fields)] = &[
 /// A status in a manifest is dropped, as upstream.
 pub(super) const OBJECT: (&str, Rule) = ("apiVersion kind status", Acts);
 const METADATA: (&str, Rule) = ("metadata", Acts);
+
+/// The cache's pods have no users and no real files, so such a field has no effect on them.
+const FOR_PROGRAMS: Rule = ByPods(&Idle, &Acts);
+const ONLY_FOR_PROGRAMS: Rule = ByPods(&Only("", super::NOT_BUILT), &Acts);
+/// It only tunes the cluster. A run of real programs warns of it.
+const TUNING: Rule = ByPods(&Only("false 0", super::NOT_BUILT), &Idle);
+const IDENTITY: &str = "allowPrivilegeEscalation capabilities fsGroup fsGroupChangePolicy runAsGroup runAsNonRoot runAsUser \
+    supplementalGroups supplementalGroupsPolicy";
 
 const POD_METADATA: &Fields = &[
     (
@@ -59,38 +67,42 @@ const POD: &Fields = &[
     ("containers", In(&container(Only("", "only the pod has a policy; a sidecar is one of `initContainers`")))),
     ("initContainers", In(&container(Only("Always", "only sidecars have a policy of their own")))),
     ("volumes", In(POD_VOLUME)),
-    ("dnsPolicy", Only("ClusterFirst ClusterFirstWithHostNet", "every name is resolved by the cluster")),
+    ("dnsPolicy", ByPods(&Only("ClusterFirst ClusterFirstWithHostNet", BY_CLUSTER), &ActsAs("ClusterFirst*"))),
     (
         "dnsConfig",
-        In(&[("nameservers searches", Only("", "every name is resolved by the cluster")), ("options", Idle)]),
+        In(&[
+            ("nameservers", ByPods(&Only("", BY_CLUSTER), &Idle)),
+            ("searches", ByPods(&Only("", BY_CLUSTER), &Acts)),
+            ("options", FOR_PROGRAMS),
+        ]),
     ),
-    ("hostAliases", Only("", "names are resolved by the cluster alone; a Service can have that name")),
+    ("hostAliases", ByPods(&Only("", "names are resolved by the cluster alone; a Service can have that name"), &Acts)),
     (
         "securityContext",
-        In(&[
-            ("windowsOptions", Only("", "no node runs Windows")),
-            // Files have no owners, processes no users.
-            ("*", Idle),
-        ]),
+        In(&[("windowsOptions", Only("", "no node runs Windows")), (IDENTITY, FOR_PROGRAMS), ("*", Idle)]),
     ),
     // There are no accounts, no registries with passwords, no processes that see each other.
     (
-        "automountServiceAccountToken enableServiceLinks hostIPC hostPID hostUsers imagePullSecrets os runtimeClassName \
-         serviceAccount serviceAccountName setHostnameAsFQDN shareProcessNamespace",
+        "hostIPC hostPID hostUsers imagePullSecrets os runtimeClassName serviceAccount serviceAccountName shareProcessNamespace",
         Idle,
     ),
+    ("automountServiceAccountToken enableServiceLinks setHostnameAsFQDN", FOR_PROGRAMS),
+    ("resources", TUNING),
 ];
 
-const fn container(restart_policy: Rule) -> [(&'static str, Rule); 11] {
+const fn container(restart_policy: Rule) -> [(&'static str, Rule); 12] {
     [
         ("args command envFrom image imagePullPolicy name workingDir", Acts),
         ("env", In(&[("name value", Acts), ("valueFrom", In(VALUE_FROM))])),
-        ("lifecycle", In(&[("postStart preStop", In(&[("exec httpGet sleep", Acts)]))])),
+        ("lifecycle", In(&[("postStart preStop", In(&[("exec httpGet sleep", Acts)])), ("stopSignal", TUNING)])),
         ("livenessProbe readinessProbe startupProbe", In(PROBE)),
         ("ports", In(&[("containerPort hostIP hostPort name protocol", Acts)])),
         (
             "resources",
-            In(&[("requests", Acts), ("limits", In(&[("ephemeral-storage", Only("", NO_EVICTION)), ("*", Acts)]))]),
+            In(&[
+                ("requests", Acts),
+                ("limits", In(&[("ephemeral-storage", ByPods(&Only("", NO_EVICTION), &Idle)), ("*", Acts)])),
+            ]),
         ),
         ("restartPolicy", restart_policy),
         (
@@ -98,38 +110,59 @@ const fn container(restart_policy: Rule) -> [(&'static str, Rule); 11] {
             In(&[
                 ("privileged readOnlyRootFilesystem", Acts),
                 ("windowsOptions", Only("", "no node runs Windows")),
+                (IDENTITY, FOR_PROGRAMS),
                 ("*", Idle),
             ]),
         ),
-        ("volumeMounts", In(&[("mountPath mountPropagation name readOnly subPath subPathExpr", Acts)])),
-        ("stdin", Only("false", "nobody types at a container; give it a command that lasts")),
-        ("resizePolicy stdinOnce terminationMessagePath terminationMessagePolicy tty", Idle),
+        (
+            "volumeMounts",
+            In(&[
+                ("mountPath mountPropagation name readOnly subPath subPathExpr", Acts),
+                ("recursiveReadOnly", TUNING),
+            ]),
+        ),
+        ("stdin", ByPods(&Only("false", "nobody types at a container; give it a command that lasts"), &Acts)),
+        ("resizePolicy stdinOnce terminationMessagePath terminationMessagePolicy", Idle),
+        ("tty", FOR_PROGRAMS),
     ]
 }
 
+const BY_CLUSTER: &str = "every name is resolved by the cluster";
 /// Why a bound of a disk is refused.
 const NO_EVICTION: &str = "no pod is evicted for what it writes; leave the bound out";
 
 const VALUE_FROM: &Fields = &[
     ("configMapKeyRef fieldRef secretKeyRef", Acts),
-    ("resourceFieldRef", In(&[("resource", Acts), ("divisor", Only("0 1", "amounts are told in whole units"))])),
+    ("resourceFieldRef", In(&[("containerName divisor resource", Acts)])),
 ];
 
 const PROBE: &Fields = &[
     ("exec failureThreshold grpc initialDelaySeconds periodSeconds successThreshold tcpSocket", Acts),
     ("terminationGracePeriodSeconds timeoutSeconds", Acts),
-    ("httpGet", In(&[("host httpHeaders path port", Acts), ("scheme", Only("HTTP", "nothing here speaks TLS"))])),
+    (
+        "httpGet",
+        In(&[
+            ("host httpHeaders path port", Acts),
+            ("scheme", ByPods(&Only("HTTP", "nothing here speaks TLS"), &ActsAs("HTTP"))),
+        ]),
+    ),
 ];
 
 const POD_VOLUME: &Fields = &[
     ("hostPath name persistentVolumeClaim", Acts),
     ("configMap secret", In(FILES)),
-    ("emptyDir", In(&[("medium", Acts), ("sizeLimit", Beside("medium", "Memory", NO_EVICTION))])),
-    ("projected", In(&[("sources", In(&[("configMap secret", In(FILES))])), ("defaultMode", Idle)])),
+    ("emptyDir", In(&[("medium", Acts), ("sizeLimit", ByPods(&Beside("medium", "Memory", NO_EVICTION), &Idle))])),
+    ("projected", In(&[("sources", In(PROJECTION)), ("defaultMode", FOR_PROGRAMS)])),
+    ("downwardAPI", ONLY_FOR_PROGRAMS),
 ];
 
-const FILES: &Fields =
-    &[("items", In(&[("key path", Acts), ("mode", Idle)])), ("name optional secretName", Acts), ("defaultMode", Idle)];
+const PROJECTION: &Fields = &[("configMap secret", In(FILES)), ("downwardAPI serviceAccountToken", ONLY_FOR_PROGRAMS)];
+
+const FILES: &Fields = &[
+    ("items", In(&[("key path", Acts), ("mode", FOR_PROGRAMS)])),
+    ("name optional secretName", Acts),
+    ("defaultMode", FOR_PROGRAMS),
+];
 
 const DEPLOYMENT: &Fields = &[
     ("minReadySeconds paused progressDeadlineSeconds replicas revisionHistoryLimit selector strategy", Acts),
@@ -140,7 +173,10 @@ const REPLICA_SET: &Fields = &[("minReadySeconds replicas selector", Acts), ("te
 
 const STATEFUL_SET: &Fields = &[
     ("minReadySeconds ordinals podManagementPolicy replicas revisionHistoryLimit selector serviceName", Acts),
-    ("persistentVolumeClaimRetentionPolicy", In(&[("*", Only("Retain", "claims stay when their pods go"))])),
+    (
+        "persistentVolumeClaimRetentionPolicy",
+        In(&[("*", ByPods(&Only("Retain", "claims stay when their pods go"), &ActsAs("Retain")))]),
+    ),
     ("template", In(TEMPLATE)),
     (
         "updateStrategy",
@@ -148,7 +184,10 @@ const STATEFUL_SET: &Fields = &[
             ("type", Acts),
             (
                 "rollingUpdate",
-                In(&[("partition", Acts), ("maxUnavailable", Only("1", "members are replaced one by one"))]),
+                In(&[
+                    ("partition", Acts),
+                    ("maxUnavailable", ByPods(&Only("1", "members are replaced one by one"), &ActsAs("1"))),
+                ]),
             ),
         ]),
     ),
@@ -166,7 +205,10 @@ const DAEMON_SET: &Fields = &[
                 "rollingUpdate",
                 In(&[
                     ("maxUnavailable", Acts),
-                    ("maxSurge", Only("0 0%", "a node's new pod comes when the old one has gone")),
+                    (
+                        "maxSurge",
+                        ByPods(&Only("0 0%", "a node's new pod comes when the old one has gone"), &ActsAs("0 0%")),
+                    ),
                 ]),
             ),
         ]),
@@ -180,15 +222,22 @@ const JOB: &Fields = &[
         Acts,
     ),
     ("completionMode", Only("NonIndexed", "indexed Jobs are not simulated: no pod would know its index")),
-    ("podReplacementPolicy", Only("TerminatingOrFailed", "a pod is replaced as soon as it is told to go")),
+    (
+        "podReplacementPolicy",
+        ByPods(
+            &Only("TerminatingOrFailed", "a pod is replaced as soon as it is told to go"),
+            &ActsAs("TerminatingOrFailed"),
+        ),
+    ),
     ("template", In(TEMPLATE)),
 ];
 
 const SERVICE: &Fields = &[
     ("clusterIP clusterIPs ports publishNotReadyAddresses selector", Acts),
     ("type", Only("ClusterIP LoadBalancer NodePort", "a Service is no name for a host outside of the cluster")),
-    ("sessionAffinity", Only("None", "clients choose among all addresses")),
-    ("internalTrafficPolicy", Only("Cluster", "clients choose among all addresses")),
+    ("sessionAffinity", ByPods(&Only("None", "clients choose among all addresses"), &ActsAs("None"))),
+    ("internalTrafficPolicy", ByPods(&Only("Cluster", "clients choose among all addresses"), &ActsAs("Cluster"))),
+    ("externalIPs sessionAffinityConfig", TUNING),
     // Nobody comes from outside of the cluster.
     (
         "allocateLoadBalancerNodePorts externalTrafficPolicy healthCheckNodePort ipFamilies ipFamilyPolicy \
@@ -201,6 +250,7 @@ const CLAIM: &Fields = &[
     ("accessModes selector storageClassName volumeName", Acts),
     ("dataSource dataSourceRef", Only("", RESTORE)),
     ("resources", In(&[("requests", Acts), ("limits", Idle)])),
+    ("volumeAttributesClassName", TUNING),
     ("volumeMode", Only("Filesystem", BLOCK)),
 ];
 

@@ -27,6 +27,8 @@ enum Rule {
     In(&'static Fields),
     /// It is taken, and has no effect.
     Idle,
+    /// It acts if it says one of these words, and has no effect otherwise.
+    ActsAs(&'static str),
     /// It is refused unless it says one of these words; why.
     Only(&'static str, &'static str),
     /// It acts if it has this text in it, and has no effect otherwise.
@@ -35,6 +37,8 @@ enum Rule {
     Beside(&'static str, &'static str, &'static str),
     /// Options of a JVM. One that sets a property of the cache counts as that property; the others have no effect.
     JvmOptions,
+    /// The first rule is for the pods of the cache. The second is for pods whose containers run real programs.
+    ByPods(&'static Rule, &'static Rule),
 }
 
 /// Names, separated by spaces, and what becomes of them; the first that fits counts. `*` stands for any text.
@@ -106,7 +110,7 @@ impl Judged {
     pub fn settle(&mut self, kind: &str, unknown: &mut Vec<String>) {
         unknown.retain(|field| {
             let (fields, name) = list_at(kind, field);
-            matches!(rule(fields, name), None | Some(Rule::Acts))
+            matches!(rule(fields, name).map(|rule| rule.for_pods(false)), None | Some(Rule::Acts))
         });
         self.refused.retain(|field| !unknown.contains(&field.place.to_string()));
     }
@@ -114,11 +118,33 @@ impl Judged {
 
 /// Judges what a user wrote: an object of that kind, or a merge patch of one. A kind without a list is its programs' own.
 pub fn judge(kind: &str, object: &Value) -> Judged {
+    judge_for(kind, object, false)
+}
+
+/// As [`judge`]. With `has_programs`, the containers of the pods run real programs.
+#[doc(hidden)]
+pub fn judge_for(kind: &str, object: &Value, has_programs: bool) -> Judged {
     let mut judged = Judged::default();
     if let Some(fields) = fields_of(kind) {
-        walk(kind, object, fields, &mut Vec::new(), &mut judged);
+        walk(Subject { kind, has_programs }, object, fields, &mut Vec::new(), &mut judged);
     }
     judged
+}
+
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    kind: &'a str,
+    has_programs: bool,
+}
+
+impl Rule {
+    const fn for_pods(&self, has_programs: bool) -> &Self {
+        match self {
+            Self::ByPods(_, own) if has_programs => own,
+            Self::ByPods(own, _) => own,
+            other => other,
+        }
+    }
 }
 
 /// The names that a list has beside a field, by the path of that.
@@ -133,7 +159,7 @@ fn list_at<'p>(kind: &str, path: &'p str) -> (&'static Fields, &'p str) {
     let mut steps = steps.filter(|step| !step.is_empty() && !step.starts_with(|c: char| c.is_ascii_digit()));
     let (mut fields, mut name) = (fields_of(kind).unwrap_or_default(), steps.next().unwrap_or_default());
     for step in steps {
-        fields = match rule(fields, name) {
+        fields = match rule(fields, name).map(|rule| rule.for_pods(false)) {
             Some(Rule::In(inner)) => inner,
             _ => &[],
         };
@@ -151,12 +177,12 @@ fn fields_of(kind: &str) -> Option<&'static Fields> {
     all.find(|(name, _)| *name == kind).map(|(_, fields)| *fields)
 }
 
-fn walk(kind: &str, value: &Value, fields: &'static Fields, at: &mut Vec<String>, judged: &mut Judged) {
+fn walk(subject: Subject<'_>, value: &Value, fields: &'static Fields, at: &mut Vec<String>, judged: &mut Judged) {
     match value {
         Value::Array(items) => {
             for (i, item) in items.iter().enumerate() {
                 at.push(i.to_string());
-                walk(kind, item, fields, at, judged);
+                walk(subject, item, fields, at, judged);
                 at.pop();
             }
         }
@@ -164,15 +190,16 @@ fn walk(kind: &str, value: &Value, fields: &'static Fields, at: &mut Vec<String>
             // A patch gives orders in fields such as `$patch`.
             for (name, value) in own.iter().filter(|(name, value)| !is_nothing(value) && !name.starts_with('$')) {
                 at.push(name.clone());
-                let why = match rule(fields, name) {
-                    Some(Rule::Acts) => None,
+                let why = match rule(fields, name).map(|rule| rule.for_pods(subject.has_programs)) {
+                    Some(Rule::Acts | Rule::ByPods(..)) => None,
                     Some(Rule::In(inner)) => {
-                        walk(kind, value, inner, at, judged);
+                        walk(subject, value, inner, at, judged);
                         None
                     }
                     Some(Rule::Only(words, why)) => (!says(words, &text(value))).then_some(*why),
                     Some(Rule::ActsWith(word)) if text(value).contains(word) => None,
-                    Some(Rule::Idle | Rule::ActsWith(_)) => {
+                    Some(Rule::ActsAs(words)) if says(words, &text(value)) => None,
+                    Some(Rule::Idle | Rule::ActsWith(_) | Rule::ActsAs(_)) => {
                         judged.idle.push(Place(at.clone()));
                         None
                     }
@@ -180,7 +207,7 @@ fn walk(kind: &str, value: &Value, fields: &'static Fields, at: &mut Vec<String>
                         own.get(*other).is_none_or(|other| text(other) != *word).then_some(*why)
                     }
                     Some(Rule::JvmOptions) => {
-                        jvm::judge(kind, value, at, judged);
+                        jvm::judge(subject.kind, value, at, judged);
                         None
                     }
                     // What is switched off asks for nothing.

@@ -46,13 +46,6 @@ fn lines(at: &str, fields: &Fields, known: &mut Vec<(Vec<Line>, String)>) -> Vec
         for name in names.split_whitespace() {
             let field = format!("{at}.{name}");
             let what = match rule {
-                Rule::Acts => "acts".to_owned(),
-                Rule::Idle => "no effect".to_owned(),
-                Rule::Only("", why) => format!("refused: {why}"),
-                Rule::Only(words, why) => format!("refused unless {}: {why}", words.replace(' ', " or ")),
-                Rule::ActsWith(word) => format!("acts with `{word}` in it, and has no effect otherwise"),
-                Rule::Beside(other, word, why) => format!("refused unless beside `{other}: {word}`: {why}"),
-                Rule::JvmOptions => "`-Dname=value` as in `properties`; other options have no effect".to_owned(),
                 Rule::In(inner) => {
                     let own = lines("", inner, &mut Vec::new());
                     match known.iter().find(|(lines, _)| *lines == own) {
@@ -66,9 +59,27 @@ fn lines(at: &str, fields: &Fields, known: &mut Vec<(Vec<Line>, String)>) -> Vec
                         }
                     }
                 }
+                other => describe(other),
             };
             all.push((field, what));
         }
     }
     all
+}
+
+fn describe(rule: &Rule) -> String {
+    match rule {
+        Rule::Acts => "acts".to_owned(),
+        Rule::In(_) => "acts in part".to_owned(),
+        Rule::Idle => "no effect".to_owned(),
+        Rule::Only("", why) => format!("refused: {why}"),
+        Rule::Only(words, why) => format!("refused unless {}: {why}", words.replace(' ', " or ")),
+        Rule::ActsWith(word) => format!("acts with `{word}` in it, and has no effect otherwise"),
+        Rule::ActsAs(words) => format!("no effect unless {}", words.replace(' ', " or ")),
+        Rule::Beside(other, word, why) => format!("refused unless beside `{other}: {word}`: {why}"),
+        Rule::JvmOptions => "`-Dname=value` as in `properties`; other options have no effect".to_owned(),
+        Rule::ByPods(of_cache, of_programs) => {
+            format!("{}; with your own programs: {}", describe(of_cache), describe(of_programs))
+        }
+    }
 }

@@ -89,6 +89,8 @@ pub fn kind(volume: &Volume, namespace: &str, found: &Found) -> Result<VolumeKin
     if let Some(claim) = &volume.persistent_volume_claim {
         return claimed(volume, claim.read_only == Some(true), found);
     }
+
+    // The machine itself writes the files of the downward API and of tokens, since only real programs read them.
     let mut files = BTreeMap::new();
     let mut secret = false;
     if let Some(map) = &volume.config_map {
@@ -116,11 +118,11 @@ pub fn kind(volume: &Volume, namespace: &str, found: &Found) -> Result<VolumeKin
                     namespace,
                 )?;
                 secret = true;
-            } else {
+            } else if source.downward_api.is_none() && source.service_account_token.is_none() {
                 return Err(format!("projected volume {} has a source that is not simulated", volume.name));
             }
         }
-    } else {
+    } else if volume.downward_api.is_none() {
         return Err(format!("no volume plugin matched: volume {} is of a kind that is not simulated", volume.name));
     }
     Ok(VolumeKind::Files { files, secret })

@@ -93,7 +93,7 @@ pub enum Detail {
     },
     /// Delete a pod, with its grace period.
     DeletePod {},
-    /// Kill a pod's main container, as Linux does at its memory limit.
+    /// Kill a pod's main container, or the largest process of a server or a service, as Linux does at a memory limit.
     OutOfMemory {},
     /// Restart the pods of a set, such as statefulset/db.
     RollingUpdate {},

@@ -86,7 +86,7 @@ static ALL: LazyLock<Vec<StepKind>> = LazyLock::new(|| {
         kind("upgrade_image", Needs::Servers, Targets::Host, FOR, "the server must run from another image"),
         kind("kubectl", Needs::Cluster, Targets::Nothing, None, "the command must start"),
         kind("delete_pod", Needs::Cluster, Targets::Pod, None, "the pod must be deleted"),
-        kind("out_of_memory", Needs::Cluster, Targets::Pod, None, "a container must run"),
+        kind("out_of_memory", Needs::Files, Targets::Host, None, "a process must run"),
         kind("rolling_update", Needs::Cluster, Targets::Set, None, "a pod must be replaced"),
         kind("drain", Needs::Cluster, Targets::Node, FOR, "a pod must be evicted"),
         kind("taint", Needs::Cluster, Targets::Node, FOR, "a pod must be evicted, or a new pod kept off the node"),
@@ -150,7 +150,7 @@ impl StepKind {
     pub fn is_on_request(&self) -> bool {
         self.fault.is_some_and(|fault| fault.on_request)
             || self.is_damage()
-            || ["clock_step", "restore_volumes"].contains(&self.name)
+            || ["clock_step", "restore_volumes", "out_of_memory"].contains(&self.name)
     }
 
     /// Whether it damages a file. A storm draws such a kind only if it names that kind.

@@ -175,6 +175,10 @@ impl Faults {
         .is_some()
     }
 
+    pub(super) fn fails_reads(&self) -> bool {
+        self.active.iter().any(|injected| matches!(injected.fault, DiskFault::ReadError { .. }))
+    }
+
     /// The errno of a write or of a change of names.
     pub(super) fn write_fails(&mut self, path: &str, chance: &mut Stream) -> Option<i32> {
         self.first(|fault, hits| match fault {

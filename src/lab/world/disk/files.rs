@@ -186,6 +186,25 @@ impl Disks {
         })
     }
 
+    /// A change of an inode's metadata. `path` names it to faults and in the trace.
+    pub(super) fn change_inode(
+        &self,
+        file: FileId,
+        path: &str,
+        call: impl FnOnce(&mut FileSystem) -> io::Result<()>,
+    ) -> Timed<()> {
+        let mut state = self.state.borrow_mut();
+        let Some(disk) = state.disk(file.disk) else { return refused(errno(libc::ENODEV)) };
+        disk.write_back((self.now)());
+
+        let stalled = stall(file.disk, disk);
+        let result = writable(disk, path).and_then(|()| call(&mut disk.fs));
+        if result.is_ok() {
+            told("attribute", &path.into(), 0);
+        }
+        Timed { result, takes: Duration::ZERO, stalled }
+    }
+
     fn open_now(&self, host: HostId, path: &str, flags: OpenFlags) -> io::Result<(DiskId, Inode)> {
         let mut state = self.state.borrow_mut();
         let (id, within) = state.resolve(host, path)?;

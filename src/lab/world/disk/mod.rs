@@ -42,6 +42,8 @@ mod model;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use self::fs::ExtendedAttributes;
 pub use crash::{ByStream, CrashStates, FileSystemKind, Newest, Oldest, Survival};
 pub use device::Timing;
 pub use disks::{DiskConfig, DiskError, DiskId, DiskImage, Disks};

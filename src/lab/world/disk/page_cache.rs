@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::PAGE;
 use super::disks::{DiskId, Disks};
-use super::fs::{FileSystem, Scope, Subject, byte_range, errno};
+use super::fs::{ExtendedAttributes, FileSystem, Scope, Subject, byte_range, errno};
 use super::ranges::{Ranges, units};
 use super::status::FileId;
 use crate::base::HostId;
@@ -102,6 +102,35 @@ impl PageCache<'_> {
             fs.persist_names(Subject::NamesOf(file.inode), fs.seq());
             Ok(())
         })
+    }
+
+    /// The extended attributes of a file or a directory.
+    pub fn extended_attributes(&self, file: FileId) -> ExtendedAttributes {
+        self.on(file.disk, |fs| Ok(fs.extended_attributes(file.inode))).unwrap_or_default()
+    }
+
+    /// Replaces all of them. `path` names the file to faults and in the trace.
+    pub fn set_extended_attributes(&self, file: FileId, path: &str, all: ExtendedAttributes) -> Timed<()> {
+        self.0.change_inode(file, path, |fs| fs.set_extended_attributes(file.inode, all))
+    }
+
+    /// The same for a file that stands for a part of the image: durably, and in no time.
+    pub fn put_extended_attributes(&self, file: FileId, all: ExtendedAttributes) -> io::Result<()> {
+        self.on(file.disk, |fs| {
+            fs.set_extended_attributes(file.inode, all)?;
+            fs.persist_extended(file.inode, fs.seq());
+            Ok(())
+        })
+    }
+
+    /// Whether a file has bytes that no process has read or written since its disk was mounted.
+    pub fn is_cold(&self, file: FileId) -> bool {
+        self.on(file.disk, |fs| Ok(fs.file(file.inode)?.cold > 0)).unwrap_or_default()
+    }
+
+    /// Whether a fault makes reads of this disk fail now.
+    pub fn fails_reads(&self, disk: DiskId) -> bool {
+        self.0.with(disk, |disk| disk.faults.fails_reads()).unwrap_or_default()
     }
 
     /// The names in a directory. It takes no time, and no fault hits it.

@@ -1,6 +1,8 @@
 //! Picks out the system calls that lead into a mount. Each function gives none for a call that does not.
 #![expect(non_upper_case_globals, reason = "the calls have libc's names")]
 
+use std::rc::Rc;
+
 use libc::*;
 
 use super::names::New;
@@ -112,7 +114,7 @@ impl Process {
 
     async fn open_file_call(
         &self,
-        open: &Description,
+        open: &Rc<Description>,
         file: &FuseFile,
         number: i64,
         args: [Arg; 6],
@@ -122,6 +124,11 @@ impl Process {
 
         let result = match number {
             SYS_lseek | SYS_getdents64 | SYS_fsync | SYS_fdatasync | SYS_flock if open.has(O_PATH) => Err(Errno(EBADF)),
+            // Linux writes the stores into a mapping back before it flushes the file.
+            SYS_close => {
+                file.write_back(self).await;
+                return Ok(None);
+            }
             SYS_lseek => file.lseek(self, b.long(), c.int()).await,
             SYS_getdents64 => file.list(self, b.ptr(), c.size()).await,
             SYS_fsync | SYS_fdatasync => file.sync(self, number == SYS_fdatasync).await,

@@ -17,6 +17,8 @@ pub type Answer = Result<Vec<u8>>;
 struct Exchange {
     request: Request,
     is_interrupted: bool,
+    /// The description of the device through which the daemon has read it.
+    reader: u32,
     on_answer: Box<dyn FnOnce(Answer)>,
 }
 
@@ -54,7 +56,7 @@ impl Connection {
         } else if self.has_ended() {
             on_answer(Err(Errno(libc::ENOTCONN)));
         } else {
-            let exchange = Exchange { request, is_interrupted: false, on_answer: Box::new(on_answer) };
+            let exchange = Exchange { request, is_interrupted: false, reader: 0, on_answer: Box::new(on_answer) };
             self.unread.borrow_mut().insert(unique, exchange);
             self.readers.wake();
         }
@@ -96,7 +98,7 @@ impl Connection {
     }
 
     /// The next message for a daemon whose buffer has so much room.
-    pub fn next_request(&self, room: usize) -> Result<Vec<u8>> {
+    pub fn next_request(&self, reader: u32, room: usize) -> Result<Vec<u8>> {
         require(!self.has_ended(), libc::ENODEV)?;
 
         if let Some(unique) = self.interrupts.borrow_mut().pop_front() {
@@ -116,17 +118,17 @@ impl Connection {
                 self.queue_interrupt(unique);
             }
             if exchange.request.opcode != Opcode::Forget {
-                self.unanswered.borrow_mut().insert(unique, exchange);
+                self.unanswered.borrow_mut().insert(unique, Exchange { reader, ..exchange });
             }
             return Ok(message);
         }
         Err(AGAIN)
     }
 
-    /// Takes the daemon's answer to a request or to an interrupt.
-    pub fn answer(&self, unique: u64, answer: Answer) -> Result<()> {
+    /// Takes the daemon's answer to a request or to an interrupt. `len` counts the bytes after its header.
+    pub fn answer(&self, reader: u32, unique: u64, answer: Answer, len: usize) -> Result<()> {
         let request = unique & !INTERRUPT_BIT;
-        require(self.unanswered.borrow().contains_key(&request), libc::ENOENT)?;
+        require(self.unanswered.borrow().get(&request).is_some_and(|own| own.reader == reader), libc::ENOENT)?;
 
         if unique != request {
             match answer {
@@ -139,11 +141,25 @@ impl Connection {
 
         let exchange = self.unanswered.borrow_mut().remove(&request).ok_or(Errno(libc::ENOENT))?;
         self.interrupts.borrow_mut().retain(|other| *other != request);
+
+        if len > if answer.is_ok() { exchange.request.longest_answer() } else { 0 } {
+            (exchange.on_answer)(Err(Errno(libc::EIO)));
+            return Err(Errno(libc::EINVAL));
+        }
         if answer == Err(UNIMPLEMENTED) && exchange.request.opcode.is_optional() {
             self.unimplemented.borrow_mut().insert(exchange.request.opcode);
         }
         (exchange.on_answer)(answer);
         Ok(())
+    }
+
+    /// The daemon has closed one description of the device. No other can answer the requests that it has read.
+    pub fn abort_requests_of(&self, reader: u32) {
+        let aborted = Vec::from_iter(self.unanswered.borrow_mut().extract_if(.., |_, own| own.reader == reader));
+        for (unique, exchange) in aborted {
+            self.interrupts.borrow_mut().retain(|other| *other != unique);
+            (exchange.on_answer)(Err(Errno(libc::ECONNABORTED)));
+        }
     }
 
     /// The daemon has closed the device, or the last mount has gone.

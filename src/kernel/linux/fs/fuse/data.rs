@@ -7,19 +7,19 @@ use super::inode::WHOLE_FILE;
 use super::open::{DIRECT_IO, FuseFile, told_flags};
 use super::wire::{Body, Feature, Fields, MALFORMED, Opcode, UNIMPLEMENTED};
 use crate::image::Opened;
-use crate::linux::descriptor::{Description, Object};
+use crate::linux::descriptor::Object;
 use crate::linux::fs::file::position;
 use crate::linux::io::Buffers;
 use crate::linux::memory::PAGE;
 use crate::linux::process::Process;
-use crate::linux::{Absent, Errno, Result, Unsupported, require};
-use crate::real::{Arg, Mapping};
+use crate::linux::{Errno, Result, Unsupported, require};
+use crate::real::Arg;
 
 /// A mapping or a program is copied into memory.
-const LONGEST_COPY: usize = 1 << 30;
+pub(super) const LONGEST_COPY: usize = 1 << 30;
 
 impl FuseFile {
-    fn is_direct(&self, flags: i32) -> bool {
+    pub(super) fn is_direct(&self, flags: i32) -> bool {
         self.handle.options & DIRECT_IO != 0 || flags & libc::O_DIRECT != 0
     }
 
@@ -68,6 +68,8 @@ impl FuseFile {
     pub async fn read_at(&self, process: &Process, at: usize, len: usize, flags: i32) -> Result<Vec<u8>> {
         require(!self.spot.inode.is_directory(), libc::EISDIR)?;
 
+        self.write_back(process).await;
+
         let mut bytes = Vec::new();
         let result = if self.is_direct(flags) {
             self.read_directly(process, at, len, flags, &mut bytes).await
@@ -100,7 +102,7 @@ impl FuseFile {
         Ok(())
     }
 
-    async fn read_cached(
+    pub(super) async fn read_cached(
         &self,
         process: &Process,
         at: usize,
@@ -189,6 +191,7 @@ impl FuseFile {
 
     pub async fn write_at(&self, process: &Process, bytes: &[u8], offset: Option<Arg>, flags: i32) -> Result {
         process.note_written(bytes, bytes.len());
+        self.write_back(process).await;
         let _offset = self.lock_offset(process, offset.is_none()).await;
         let locked = self.spot.inode.lock(process, true).await;
         let at = if flags & libc::O_APPEND == 0 { position(&self.offset, offset)? } else { self.len() } as usize;
@@ -244,6 +247,7 @@ impl FuseFile {
         if written == Ok(bytes.len()) && !self.is_direct(flags) {
             filesystem.make_room(bytes.len());
             inode.pages.write(at, bytes);
+            inode.mapped.note_write(at, bytes, inode.len())?;
         } else {
             inode.pages.invalidate(at..at + bytes.len());
         }
@@ -254,8 +258,11 @@ impl FuseFile {
         Ok(count)
     }
 
-    pub(super) async fn sync(&self, process: &Process, data_only: bool) -> Result {
+    pub async fn sync(&self, process: &Process, data_only: bool) -> Result {
         let opcode = if self.spot.inode.is_directory() { Opcode::SyncDir } else { Opcode::Sync };
+        self.write_back(process).await;
+        self.spot.inode.mapped.take_error()?;
+
         let _locked = self.spot.inode.lock(process, true).await;
         unless_unimplemented(self.ask(process, opcode, self.body().ints([data_only.into(), 0])).await)
     }
@@ -312,25 +319,5 @@ impl FuseFile {
         let mut bytes = Vec::new();
         self.read_cached(process, at, len.min(LONGEST_COPY), libc::O_RDONLY, &mut bytes).await?;
         Ok(Opened::Memory(bytes.into()))
-    }
-
-    /// Differs: a mapping is a copy. A shared mapping of a writable descriptor fails, as on a mount with `direct_io`.
-    pub(super) async fn map(&self, process: &Process, open: &Description, args: [Arg; 6]) -> Result {
-        let [at, len, protection, flags, _, offset] = args;
-        let is_shared = flags.int() & libc::MAP_SHARED != 0;
-        require((1..crate::real::LIMIT).contains(&len.size()) && offset.size().is_multiple_of(PAGE), libc::EINVAL)?;
-        require(open.allows(false), libc::EACCES)?;
-        require(!self.spot.inode.is_directory() && (!is_shared || !self.is_direct(0)), libc::ENODEV)?;
-        if is_shared && open.allows(true) || process.memory().space.is_none() {
-            return Err(Absent("this mapping of a file on a FUSE mount", libc::ENODEV));
-        }
-        require(!is_shared || protection.int() & libc::PROT_WRITE == 0, libc::EACCES)?;
-
-        process.ignore("`mmap` of a file on a FUSE mount, which does not follow later changes")?;
-        let copy = self.copy(process, offset.size(), len.size().next_multiple_of(PAGE)).await?;
-        let memory = process.memory();
-        let range = memory.place(Mapping::named(at, len), flags.int())?;
-        memory.map_private(range, protection.int(), Some((&copy, 0)), open.path.as_deref())?;
-        Ok(range.start)
     }
 }

@@ -11,10 +11,12 @@ use crate::linux::descriptor::{Description, Object};
 use crate::linux::io::{Buffers, Wait};
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
-use crate::linux::{AGAIN, Errno, INVALID, Result, require};
+use crate::linux::{Errno, INVALID, Result, require};
 use crate::real::Arg;
 
 const SMALLEST_BUFFER: usize = 8192;
+/// What comes before the data in a request to write.
+const WRITE_HEADERS: usize = 80;
 /// `FUSE_DEV_IOC_CLONE`.
 const CLONE: u32 = 0x8004_e500;
 /// The errors from here on are the kernel's own.
@@ -32,18 +34,33 @@ impl Drop for Attachment {
     }
 }
 
-#[derive(Default)]
-pub struct FuseDevice(OnceCell<Rc<Attachment>>);
+/// One description of the device.
+pub struct FuseDevice {
+    id: u32,
+    attachment: OnceCell<Rc<Attachment>>,
+}
+
+impl Drop for FuseDevice {
+    fn drop(&mut self) {
+        if let Some(attachment) = self.attachment.get().filter(|shared| Rc::strong_count(shared) > 1) {
+            attachment.connection.abort_requests_of(self.id);
+        }
+    }
+}
 
 impl FuseDevice {
+    pub const fn new(id: u32) -> Self {
+        Self { id, attachment: OnceCell::new() }
+    }
+
     pub(super) fn attach(&self, filesystem: &Rc<Filesystem>) -> Result<()> {
         let attachment =
             Attachment { connection: filesystem.connection.clone(), filesystem: Rc::downgrade(filesystem) };
-        self.0.set(Rc::new(attachment)).or(Err(INVALID))
+        self.attachment.set(Rc::new(attachment)).or(Err(INVALID))
     }
 
     fn attachment(&self) -> Result<&Rc<Attachment>> {
-        self.0.get().ok_or(Errno(libc::EPERM))
+        self.attachment.get().ok_or(Errno(libc::EPERM))
     }
 
     fn receive(&self, message: &[u8]) -> Result {
@@ -63,14 +80,16 @@ impl FuseDevice {
             errno @ 1..FIRST_INTERNAL_ERRNO => Err(Errno(errno)),
             _ => return Err(INVALID),
         };
-        attachment.connection.answer(unique, answer)?;
+        attachment.connection.answer(self.id, unique, answer, fields.0.len())?;
         Ok(message.len())
     }
 }
 
 impl Object for FuseDevice {
     fn events(&self, waker: &Waker) -> i32 {
-        let Some(attachment) = self.0.get().filter(|own| !own.connection.has_ended()) else { return libc::EPOLLERR };
+        let Some(attachment) = self.attachment.get().filter(|own| !own.connection.has_ended()) else {
+            return libc::EPOLLERR;
+        };
         attachment.connection.readers.add(waker);
         libc::EPOLLOUT | when(attachment.connection.has_request(), libc::EPOLLIN)
     }
@@ -95,8 +114,9 @@ impl Process {
             }
             libc::SYS_ioctl if b.int() as u32 == CLONE => {
                 let original = self.files.by_number(c.ptr().read()?)?;
-                let attachment = original.object_as::<FuseDevice>().and_then(|own| own.0.get()).ok_or(INVALID)?;
-                device.0.set(attachment.clone()).map(|()| 0).or(Err(INVALID))
+                let attachment =
+                    original.object_as::<FuseDevice>().and_then(|own| own.attachment.get()).ok_or(INVALID)?;
+                device.attachment.set(attachment.clone()).map(|()| 0).or(Err(INVALID))
             }
             _ => return Ok(None),
         };
@@ -109,18 +129,10 @@ impl Process {
 
     async fn next_request(&self, open: &Description, device: &FuseDevice, room: usize) -> Result<Vec<u8>> {
         let connection = &device.attachment()?.connection;
-        require(room >= SMALLEST_BUFFER, libc::EINVAL)?;
+        let longest_write = connection.agreement.get().map_or(0, |agreement| agreement.longest_write);
+        require(room >= SMALLEST_BUFFER.max(WRITE_HEADERS + longest_write), libc::EINVAL)?;
 
-        loop {
-            let is_ready = || require(connection.has_request() || connection.has_ended(), libc::EAGAIN);
-            self.block_on(open, Wait { what: "a FUSE request", ..Wait::READ }, is_ready).await?;
-
-            // A stopped daemon takes no request, so its callers can still be killed.
-            self.while_stopped().await;
-            match connection.next_request(room) {
-                Err(AGAIN) => {}
-                other => return other,
-            }
-        }
+        let wait = Wait { what: "a FUSE request", ..Wait::READ };
+        self.block_on(open, wait, || connection.next_request(device.id, room)).await
     }
 }

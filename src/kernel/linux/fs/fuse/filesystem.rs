@@ -186,7 +186,7 @@ impl Filesystem {
         let inodes = self.all_inodes();
         if inodes.iter().map(|inode| inode.pages.count() * PAGE).sum::<usize>() > MOST_CACHED {
             for inode in inodes {
-                inode.pages.invalidate(WHOLE_FILE);
+                inode.pages.evict(WHOLE_FILE);
             }
         }
     }

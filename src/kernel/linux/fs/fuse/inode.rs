@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::connection::Connection;
+use super::mapping::Mapped;
 use super::turns::{Locked, Turns};
 use super::wire::{Body, Entry, Opcode, ROOT, Request, Status};
 use crate::linux::memory::PAGE;
@@ -46,6 +47,7 @@ pub struct Inode {
     pub children: RefCell<BTreeMap<Vec<u8>, Child>>,
     pub link_target: RefCell<Option<Vec<u8>>>,
     pub pages: Pages,
+    pub mapped: Rc<Mapped>,
 
     /// Linux's `i_rwsem`.
     turns: Rc<Turns>,
@@ -76,6 +78,7 @@ impl Inode {
             children: RefCell::default(),
             link_target: RefCell::default(),
             pages: Pages::default(),
+            mapped: Rc::default(),
             turns: Rc::default(),
         }
     }
@@ -161,12 +164,14 @@ impl Inode {
     }
 }
 
-/// The cached pages of a file. None is dirty: each write goes to the daemon before it returns.
+/// The cached pages of a file. None is dirty: each write goes to the daemon before it returns, and a mapping has its own.
 #[derive(Default)]
 pub struct Pages {
     by_index: RefCell<BTreeMap<usize, Vec<u8>>>,
     /// Counts writes and invalidations. A read that one of them has overtaken must not fill the cache.
     pub changes: Cell<u64>,
+    /// Counts the invalidations alone, after which a mapping must be read again.
+    pub invalidations: Cell<u64>,
 }
 
 impl Pages {
@@ -210,6 +215,12 @@ impl Pages {
 
     /// Drops the pages that hold any of these bytes.
     pub fn invalidate(&self, bytes: Range<usize>) {
+        self.invalidations.update(|count| count + 1);
+        self.evict(bytes);
+    }
+
+    /// The same for pages that are not out of date.
+    pub fn evict(&self, bytes: Range<usize>) {
         self.changes.update(|changes| changes + 1);
 
         let indexes = bytes.start / PAGE..bytes.end.div_ceil(PAGE);

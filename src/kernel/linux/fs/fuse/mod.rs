@@ -22,6 +22,7 @@ mod filesystem;
 mod inode;
 mod listing;
 mod locks;
+mod mapping;
 mod mounts;
 mod names;
 mod open;

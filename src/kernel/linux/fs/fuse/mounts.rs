@@ -201,7 +201,7 @@ impl Process {
 
         let list = &self.container.state.fuse_mounts;
         // Mounts go with the power, even if no process runs then.
-        if list.booted.replace(self.booted) != self.booted {
+        if list.booted.replace(self.machine.booted) != self.machine.booted {
             list.clear();
             list.received.take();
         }

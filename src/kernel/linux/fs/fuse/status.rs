@@ -126,10 +126,6 @@ impl Process {
         require(wanted as u32 & !granted == 0, libc::EACCES)
     }
 
-    fn is_in_group(&self, group: u32) -> bool {
-        self.user()[1] == group || self.groups().contains(&group)
-    }
-
     pub(super) async fn access_on_mount(&self, spot: &Spot, wanted: i32) -> Result {
         require(wanted & !0o7 == 0, libc::EINVAL)?;
         if wanted & libc::W_OK != 0 {

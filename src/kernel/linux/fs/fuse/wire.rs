@@ -195,6 +195,30 @@ impl Request {
         Self { opcode, node, caller: [0; 3], body }
     }
 
+    /// The most bytes that its answer may have after the header.
+    pub fn longest_answer(&self) -> usize {
+        use Opcode::*;
+        let size_at = |at: usize| {
+            let field = self.body.0.get(at..).and_then(<[u8]>::first_chunk);
+            field.map_or(0, |bytes| u32::from_ne_bytes(*bytes) as usize)
+        };
+
+        match self.opcode {
+            Read | ReadDir | ReadDirPlus => size_at(16),
+            GetXattr | ListXattr if size_at(0) > 0 => size_at(0),
+            ReadLink => 4095,
+            Create => 144,
+            Lookup | Symlink | MakeNode | MakeDir | Link => 128,
+            GetAttr | SetAttr => 104,
+            StatFs => 80,
+            Init => 64,
+            GetLock => 24,
+            Open | OpenDir => 16,
+            Write | Seek | GetXattr | ListXattr => 8,
+            _ => 0,
+        }
+    }
+
     pub fn encode(&self, unique: u64) -> Vec<u8> {
         let len = (REQUEST_HEADER + self.body.0.len()) as u32;
         let header = Body::default().ints([len, self.opcode as u32]).longs([unique, self.node]).ints(self.caller);

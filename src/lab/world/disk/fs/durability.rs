@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::{FileSystem, Inode, Kind, ROOT};
+use super::{ExtendedAttributes, FileSystem, Inode, Kind, ROOT};
 use crate::world::disk::crash::{FileSystemKind, Oldest, Survival};
 use crate::world::disk::file::Ordering;
 
@@ -53,6 +53,8 @@ pub(super) enum Change {
     Flush(Inode),
     /// On ext4: the new blocks of a write with `O_DIRECT`, whose data the device has already.
     DirectBlocks(Inode, Range<usize>),
+    /// All extended attributes of an inode, after a change of one.
+    Extended(Inode, ExtendedAttributes),
 }
 
 #[derive(Debug, Clone)]
@@ -123,7 +125,7 @@ impl FileSystem {
     fn name_changes(&self) -> impl DoubleEndedIterator<Item = (u64, &NameChange)> {
         self.pending.iter().filter_map(|pending| match &pending.change {
             Change::Names(change) => Some((pending.seq, change)),
-            Change::Resize(_) | Change::Flush(_) | Change::DirectBlocks(..) => None,
+            Change::Resize(_) | Change::Flush(_) | Change::DirectBlocks(..) | Change::Extended(..) => None,
         })
     }
 
@@ -145,6 +147,8 @@ impl FileSystem {
         }
         if commits {
             self.commit(seq);
+        } else if *scope == Scope::All {
+            self.persist_extended(inode, seq);
         }
     }
 
@@ -180,7 +184,9 @@ impl FileSystem {
         let mut names = self.name_changes().map(|(_, change)| change);
 
         if *scope == Scope::All {
-            file.history().needs_commit(true) || names.any(|change| change.inodes().any(|own| own == inode))
+            file.history().needs_commit(true)
+                || !self.unsynced_extended(inode).is_empty()
+                || names.any(|change| change.inodes().any(|own| own == inode))
         } else {
             file.history().needs_commit(false) || names.any(|change| change.creates(inode))
         }
@@ -219,7 +225,7 @@ impl FileSystem {
         self.make_durable(|own| own <= seq);
     }
 
-    fn make_durable(&mut self, is_chosen: impl Fn(u64) -> bool) {
+    pub(super) fn make_durable(&mut self, is_chosen: impl Fn(u64) -> bool) {
         let chosen: Vec<Pending> = self.pending.extract_if(.., |pending| is_chosen(pending.seq)).collect();
 
         // A flush covers the earlier truncations of its file, which then need no work.
@@ -238,7 +244,10 @@ impl FileSystem {
                 Change::DirectBlocks(inode, bytes) if let Ok(file) = self.file_mut(inode) => {
                     file.commit_direct(&bytes, seq);
                 }
-                Change::Resize(_) | Change::Flush(_) | Change::DirectBlocks(..) => {}
+                Change::Extended(inode, all) if let Some(node) = self.node_mut(inode) => {
+                    node.extended.get_or_insert_default().durable = all;
+                }
+                Change::Resize(_) | Change::Flush(_) | Change::DirectBlocks(..) | Change::Extended(..) => {}
             }
         }
     }
@@ -346,6 +355,12 @@ impl FileSystem {
                 lost.extend(change.affects());
             }
         }
+
+        for Pending { seq, change } in &self.pending {
+            if matches!(change, Change::Extended(..)) && survival.pick(&[0, *seq]) > 0 {
+                kept.insert(*seq);
+            }
+        }
         kept
     }
 
@@ -366,7 +381,11 @@ impl FileSystem {
                 continue;
             };
 
-            let mut node = super::Node { attributes: node.attributes, ..super::Node::new(node.kind, 1) };
+            let mut node =
+                super::Node { attributes: node.attributes, extended: node.extended, ..super::Node::new(node.kind, 1) };
+            if let Some(extended) = &mut node.extended {
+                extended.forget_cache();
+            }
             match &mut node.kind {
                 Kind::Dir(dir) => {
                     dir.entries = dir.durable.clone();

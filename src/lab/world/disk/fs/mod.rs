@@ -3,6 +3,7 @@
 //! `durability.rs` decides which of its changes are on the platter.
 
 mod durability;
+mod extended;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -10,6 +11,7 @@ use std::ops::Range;
 
 use self::durability::{Binding, Change, NameChange, Pending};
 pub(super) use self::durability::{Scope, Subject};
+pub use self::extended::ExtendedAttributes;
 use super::crash::FileSystemKind;
 use super::file::FileData;
 use super::status::Attributes;
@@ -50,11 +52,21 @@ struct Node {
     is_rewritten: bool,
     /// Only guests set them.
     attributes: Option<Box<Attributes>>,
+    extended: Option<Box<extended::Extended>>,
 }
 
 impl Node {
     const fn new(kind: Kind, names: u32) -> Self {
-        Self { kind, links: names, opens: 0, memory: names, charged: true, is_rewritten: false, attributes: None }
+        Self {
+            kind,
+            links: names,
+            opens: 0,
+            memory: names,
+            charged: true,
+            is_rewritten: false,
+            attributes: None,
+            extended: None,
+        }
     }
 }
 

@@ -46,6 +46,8 @@ pub struct Tuning {
     timer: u32,
     unanswered: u32,
     answered: SimTime,
+    /// The timers of an earlier `TCP_USER_TIMEOUT` may come before this time.
+    no_timeout_before: SimTime,
 }
 
 /// What a socket can do now.
@@ -124,14 +126,26 @@ impl Net {
                 cx.at(cx.now + keepalive.idle, NetEvent::new(Kind::Keepalive, key, side, tuning.timer));
             }
         }
-        if let Some(limit) = options.user_timeout.filter(|_| end.phase == Phase::SynSent) {
-            cx.at(cx.now + limit, NetEvent::new(Kind::UserTimeout, key, side, u32::MAX));
+
+        let Some(limit) = options.user_timeout else { return };
+        let flow = &conn.flow[side];
+        let is_stuck = end.phase == Phase::SynSent || flow.attempts > 0 || flow.stalled;
+
+        // Differs: a new limit counts from now, and on Linux from when the connection got stuck.
+        if is_stuck && before.user_timeout != options.user_timeout {
+            tuning.no_timeout_before = cx.now + limit;
+            cx.at(cx.now + limit, NetEvent::new(Kind::UserTimeout, key, side, flow.acked as u32));
         }
     }
 
     /// `acked` is what had been acknowledged when the timer started.
     pub(super) fn on_user_timeout(&mut self, cx: &mut Ctx<'_>, key: SlabKey, side: Side, acked: u32) {
         let Some(conn) = self.conns.get(key) else { return };
+        let tuning = conn.end[side].tuning.as_ref();
+        if tuning.is_none_or(|tuning| tuning.options.user_timeout.is_none() || cx.now < tuning.no_timeout_before) {
+            return;
+        }
+
         let (phase, flow) = (conn.end[side].phase, &conn.flow[side]);
         if phase == Phase::SynSent
             || phase == Phase::Up && (flow.attempts > 0 || flow.is_shut()) && flow.acked as u32 == acked

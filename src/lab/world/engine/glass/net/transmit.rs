@@ -1,7 +1,7 @@
 //! Segments on their way: sending, arrival, loss, retransmission, reset.
 //!
 //! Follows Linux: what is lost is sent again after the retransmission timeout, which doubles from 200 ms to 120 s; the
-//! fifteenth failure in a row ends the connection with `TimedOut`, without a RST. Differs: after a loss the sender goes
+//! fifteenth failure in a row ends the connection with `TimedOut`, without a RST. A closed socket has eight tries. Differs: after a loss the sender goes
 //! back to what arrived (no selective acknowledgement); a segment of several packets is repaired within a round trip
 //! (fast retransmit), a small one by the timeout (no tail loss probe); zero-window probes are sent only after a window
 //! update was lost or the reader's machine died.
@@ -20,6 +20,8 @@ use crate::base::SimTime;
 const PACKET: u32 = 1448;
 /// Four packets: the loss of the first leaves three to answer with duplicate acknowledgements.
 const FAST_BYTES: u64 = 4 * PACKET as u64;
+/// `tcp_orphan_retries`: Linux gives up the data of a closed socket after about 100 s.
+const ORPHAN_RETRIES: u32 = 8;
 
 impl Cause {
     /// As the trace calls it.
@@ -205,7 +207,10 @@ impl Net {
             let left = limit.saturating_sub(self.config.tcp.rto(0, flow.round_trip));
             cx.at(cx.now + left, NetEvent::new(Kind::UserTimeout, key, side, flow.acked as u32));
         }
-        if flow.attempts > self.config.tcp.retries && limit.is_none() {
+
+        let is_orphan = conn.end[side].holder == Holder::Nobody;
+        let retries = if is_orphan { ORPHAN_RETRIES.min(self.config.tcp.retries) } else { self.config.tcp.retries };
+        if flow.attempts > retries && limit.is_none() {
             cx.note(conn.line(NetWhat::TimedOut, side, 0));
             conn.kill(side, Some(libc::ETIMEDOUT));
             return self.reap(key);

@@ -1,13 +1,29 @@
 //! What a group of processes sees of its host: a root, mounts, names and process IDs. The processes of a plain host share the default.
+//!
+//! Compose services and pods are both built from this module, so a rule of the container runtimes stands here once.
+//!
+//! | module | job |
+//! |---|---|
+//! | `identity` | the user, the groups and the capabilities of a container's processes |
+//! | `volumes` | the disks that a runtime makes for a container |
+//! | `peers` | whether a container has exited because a fault kept a peer from it |
+
+mod identity;
+mod peers;
+pub mod volumes;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use std::panic::RefUnwindSafe;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_lab::base::HostId;
 pub use stormglass_lab::rt::mounts::{FuseMount, Propagation};
 
+pub use self::identity::{Capabilities, Capability, Identity};
+pub use self::peers::{Outages, Peer};
 use crate::Image;
 
 #[derive(Default)]
@@ -24,7 +40,9 @@ pub struct Container {
     pub extra_hosts: String,
     /// For `/etc/resolv.conf`.
     pub search: Vec<String>,
-    /// Bytes that a linked guest may allocate.
+    /// None outside of a container runtime.
+    pub runtime: Option<Runtime>,
+    /// Bytes that a linked guest may allocate. An executable only sees the limit, in its cgroup.
     pub memory_limit: Option<u64>,
     /// Whether that limit has killed a process.
     pub out_of_memory: Cell<bool>,
@@ -32,6 +50,36 @@ pub struct Container {
 }
 
 impl RefUnwindSafe for Container {}
+
+/// What a container runtime sets up beside the mounts.
+pub struct Runtime {
+    /// Scripts tell Docker by the file `/.dockerenv`.
+    pub is_docker: bool,
+    /// Thousandths of a CPU, as the cgroup shows them.
+    pub cpu_limit: Option<u64>,
+    pub process_limit: Option<u64>,
+    /// The length of the prefix of its address on `eth0`.
+    pub subnet_prefix: u8,
+    /// The host whose network it uses in place of its own.
+    pub network_host: Option<HostId>,
+    pub name_server: Ipv4Addr,
+    /// For `/etc/resolv.conf`, such as `ndots:5`.
+    pub resolver_options: Vec<String>,
+    pub names: Rc<dyn Names>,
+}
+
+/// What the DNS server of a container runtime tells one container.
+pub trait Names {
+    /// Whether the container may learn this address of a name.
+    fn shows(&self, _name: &str, _address: Ipv4Addr) -> bool {
+        true
+    }
+
+    /// The port and the target of each SRV record of a name.
+    fn services(&self, _name: &str) -> Vec<(u16, String)> {
+        Vec::new()
+    }
+}
 
 /// What the kernel keeps.
 #[derive(Default)]
@@ -41,6 +89,8 @@ pub struct State {
     pub(crate) removed: RefCell<BTreeSet<String>>,
     pub(crate) last_pid: Cell<u32>,
     pub(crate) fuse_mounts: crate::linux::MountList,
+    /// What its processes have tried to reach.
+    pub(crate) peers: RefCell<BTreeSet<Peer>>,
 }
 
 pub struct Mount {
@@ -68,6 +118,17 @@ pub fn below<'p>(directory: &str, path: &'p str) -> Option<&'p str> {
 }
 
 impl Container {
+    pub(crate) fn note_peer(&self, peer: Peer) {
+        if self.runtime.is_some() {
+            self.state.peers.borrow_mut().insert(peer);
+        }
+    }
+
+    /// What its processes have tried to reach since the last call of this.
+    pub fn take_peers(&self) -> BTreeSet<Peer> {
+        self.state.peers.take()
+    }
+
     /// The innermost mount that holds a path, and the rest of the path.
     pub fn mount_of<'p>(&self, path: &'p str) -> Option<(&Mount, &'p str)> {
         self.mounts.iter().filter_map(|mount| Some((mount, below(&mount.at, path)?))).min_by_key(|(_, rest)| rest.len())

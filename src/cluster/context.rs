@@ -1,0 +1,139 @@
+//! What the kubelet and the runtime make of a pod's spec for one container: its identity, its names and its limits.
+
+use std::rc::Rc;
+
+use serde_json::Value;
+use stormglass_kernel::container::{Capabilities, Container as View, Identity, Names, Runtime};
+use stormglass_kernel::settings::{Input, Settings};
+use stormglass_kube::kube::runtime::ContainerSpec;
+use stormglass_lab::Sim;
+use stormglass_lab::sim::mistake;
+
+use crate::network::NAME_SERVER;
+use crate::plane::{list, text};
+
+/// Each node has a subnet of this size for its pods.
+const SUBNET_PREFIX: u8 = 24;
+
+pub struct Context<'a> {
+    pod: &'a Value,
+    container: &'a Value,
+    spec: &'a ContainerSpec,
+}
+
+fn id(value: &Value) -> Option<u32> {
+    value.as_u64()?.try_into().ok()
+}
+
+fn texts(value: &Value) -> Vec<&str> {
+    list(value).iter().map(text).collect()
+}
+
+/// The group that gets the volumes of a pod.
+pub fn volume_group(pod: &Value) -> Option<u32> {
+    id(&pod["spec"]["securityContext"]["fsGroup"])
+}
+
+impl<'a> Context<'a> {
+    pub fn new(pod: &'a Value, spec: &'a ContainerSpec) -> Self {
+        let mut all = list(&pod["spec"]["initContainers"]).iter().chain(list(&pod["spec"]["containers"]));
+        Self { pod, container: all.find(|own| own["name"] == *spec.name).unwrap_or(&Value::Null), spec }
+    }
+
+    /// A field of the container's `securityContext`, or else of the pod's.
+    fn security(&self, key: &str) -> &'a Value {
+        let own = &self.container["securityContext"][key];
+        if own.is_null() { &self.pod["spec"]["securityContext"][key] } else { own }
+    }
+
+    fn identity(&self) -> Identity {
+        let changed = self.security("capabilities");
+        // containerd ignores a name that it does not know.
+        let [added, dropped] = ["add", "drop"].map(|key| {
+            let is_known = |name: &&str| Capabilities::adjusted(&[name], &[]).is_ok();
+            Vec::from_iter(texts(&changed[key]).into_iter().filter(is_known))
+        });
+        let adjusted = Capabilities::adjusted(&added, &dropped).unwrap_or_default();
+        let added_groups =
+            list(self.security("supplementalGroups")).iter().filter_map(id).chain(volume_group(self.pod));
+
+        Identity {
+            user: id(self.security("runAsUser")).map(|user| user.to_string()),
+            group: id(self.security("runAsGroup")),
+            added_groups: added_groups.map(|group| group.to_string()).collect(),
+            ignores_listed_groups: *self.security("supplementalGroupsPolicy") == "Strict",
+            capabilities: if self.spec.privileged { Capabilities::ALL } else { adjusted },
+            has_no_new_privileges: *self.security("allowPrivilegeEscalation") == false,
+        }
+    }
+
+    pub fn set_identity(&self, sim: &Sim, settings: &mut Settings) {
+        let name = &self.spec.name;
+        self.identity().apply(settings).unwrap_or_else(|why| mistake(&format!("container `{name}`: {why}")));
+
+        if *self.security("runAsNonRoot") == true && settings.user[0] == 0 && settings.image.is_some() {
+            let why = format!("container `{name}` has `runAsNonRoot` and would run as root, which the kubelet refuses");
+            if settings.strict_files {
+                mistake(&format!("{why}; give its image a `user`, or the container a `runAsUser`"));
+            }
+            sim.reporter().warn(why);
+        }
+    }
+
+    /// Of its first process.
+    pub fn input(&self) -> Input {
+        Input::of(self.container["stdin"] == true, self.container["tty"] == true)
+    }
+
+    /// The name of a pod with a `subdomain`.
+    pub fn full_name(&self, hostname: &str) -> Option<String> {
+        let domain = self.pod["spec"]["subdomain"].as_str()?;
+        Some(format!("{hostname}.{domain}.{}.svc.cluster.local", self.spec.pod.namespace))
+    }
+
+    fn resolver_options(&self) -> Vec<String> {
+        let mut options = Vec::new();
+        for option in list(&self.pod["spec"]["dnsConfig"]["options"]) {
+            let value = option["value"].as_str().map(|value| format!(":{value}")).unwrap_or_default();
+            options.push(format!("{}{value}", text(&option["name"])));
+        }
+
+        if !options.iter().any(|option| option.starts_with("ndots")) {
+            options.insert(0, "ndots:5".into());
+        }
+        options
+    }
+
+    /// All that the container sees, apart from its root and its mounts.
+    pub fn view(&self, hostname: &str, names: Rc<dyn Names>) -> View {
+        let own = &self.pod["spec"];
+        let mut search = vec![format!("{}.svc.cluster.local", self.spec.pod.namespace)];
+        search.extend(
+            ["svc.cluster.local", "cluster.local"]
+                .into_iter()
+                .chain(texts(&own["dnsConfig"]["searches"]))
+                .map(String::from),
+        );
+
+        let line = |alias: &Value| format!("{}\t{}\n", text(&alias["ip"]), texts(&alias["hostnames"]).join("\t"));
+        let runtime = Runtime {
+            is_docker: false,
+            cpu_limit: self.spec.resources.cpu_milli_limit.filter(|limit| *limit > 0),
+            process_limit: None,
+            subnet_prefix: SUBNET_PREFIX,
+            network_host: None,
+            name_server: NAME_SERVER,
+            resolver_options: self.resolver_options(),
+            names,
+        };
+        View {
+            read_only: self.spec.read_only_root,
+            aliases: Vec::from_iter(self.full_name(hostname)),
+            extra_hosts: list(&own["hostAliases"]).iter().map(line).collect(),
+            search,
+            memory_limit: self.spec.resources.memory_limit,
+            runtime: Some(runtime),
+            ..View::default()
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Docker's networks: which containers reach each other, and what its name server tells each.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use stormglass_kernel::container::{Names, Peer};
+use stormglass_lab::Sim;
+
+use super::service::{Service, State};
+use crate::deployment::compose::Network;
+
+pub const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
+
+struct Endpoint {
+    host: String,
+    network: Network,
+    state: Rc<Cell<State>>,
+}
+
+/// The containers that have a network of their own, by address.
+#[derive(Default)]
+pub struct Directory(RefCell<BTreeMap<Ipv4Addr, Endpoint>>);
+
+/// The directory as a container on these networks sees it.
+struct Resolver {
+    directory: Rc<Directory>,
+    networks: BTreeSet<String>,
+}
+
+impl Names for Resolver {
+    fn shows(&self, name: &str, address: Ipv4Addr) -> bool {
+        // The scenario's own programs are on every network.
+        let endpoints = self.directory.0.borrow();
+        let Some(Endpoint { network, state, .. }) = endpoints.get(&address) else { return true };
+
+        let local = network.local_names.iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
+        let holds_on = local.map_or(&network.networks, |(_, networks)| networks);
+        matches!(state.get(), State::Running(_)) && !holds_on.is_disjoint(&self.networks)
+    }
+}
+
+impl Directory {
+    pub fn seen_from(self: &Rc<Self>, network: &Network) -> Rc<dyn Names> {
+        Rc::new(Resolver { directory: self.clone(), networks: network.networks.clone() })
+    }
+
+    /// Publishes the names, and keeps containers without a common network apart.
+    pub fn connect(&self, sim: &Sim, services: &[Service]) {
+        let world = &sim.lab().world;
+        let Some(glass) = world.as_glass() else { return };
+
+        let mut records: BTreeMap<&str, Vec<IpAddr>> = BTreeMap::new();
+        let mut networks = BTreeMap::new();
+        for Service { spec, state, .. } in services {
+            let host = sim.machine(spec.network.owner.as_ref().unwrap_or(&spec.host)).0;
+            let Some(address) = glass.network(|net, _| net.address(host)) else { continue };
+
+            for name in &spec.network.names {
+                records.entry(name).or_default().push(address.into());
+            }
+            if spec.network.owner.is_none() {
+                networks.insert(address, spec.network.networks.clone());
+                let endpoint =
+                    Endpoint { host: spec.host.clone(), network: spec.network.clone(), state: state.clone() };
+                self.0.borrow_mut().insert(address, endpoint);
+            }
+        }
+        for (name, addresses) in records {
+            world.set_dns(name, &addresses);
+        }
+
+        let allows = move |from: Ipv4Addr, to: SocketAddrV4| {
+            networks.get(&from).zip(networks.get(to.ip())).is_none_or(|(own, other)| !own.is_disjoint(other))
+        };
+        glass.network(|net, _| net.set_policy(Some(Arc::new(allows))));
+    }
+
+    pub fn hosts_of(&self, peers: &BTreeSet<Peer>) -> Vec<String> {
+        let mut hosts = Vec::new();
+        for (address, endpoint) in self.0.borrow().iter() {
+            let is_named = |name: &String| peers.contains(&Peer::Name(name.clone()));
+            if peers.contains(&Peer::Address(*address)) || endpoint.network.names.iter().any(is_named) {
+                hosts.push(endpoint.host.clone());
+            }
+        }
+        hosts
+    }
+}
