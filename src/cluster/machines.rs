@@ -34,14 +34,16 @@ pub fn host_of(namespace: &str, pod: &str) -> String {
     if namespace == "default" { pod.into() } else { format!("{pod}.{namespace}") }
 }
 
-/// A pod that is being deleted counts as down, since only a step deletes pods after the boot.
+/// A lasting pod that is being deleted counts as down, since only a step deletes one after the boot.
 fn observe_outages(sim: &Sim, plane: &Plane, exits: &Exits) {
     let mut outages = exits.outages.borrow_mut();
 
     for pod in plane.objects("pods") {
         let host = host_of(&pod.namespace, &pod.name);
         outages.observe(sim, &host, pod.value["spec"]["nodeName"].as_str(), has_condition(&pod.value, "Ready"));
-        if pod.is_terminating() {
+
+        // The controller of a Job deletes pods by itself.
+        if pod.is_terminating() && pod.value["spec"]["restartPolicy"] == "Always" {
             outages.note_down(&host, sim.now());
         }
     }

@@ -25,7 +25,7 @@ const FIRST: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 11);
 pub struct Directory {
     /// By name: the port and the target of each SRV record.
     services: RefCell<BTreeMap<String, Vec<(u16, String)>>>,
-    /// The pods that have ever been behind an address, or behind the first label of a name.
+    /// The pods that have ever been behind an address, or behind a full name.
     pods: RefCell<BTreeMap<Peer, BTreeSet<String>>>,
 }
 
@@ -41,11 +41,7 @@ impl Directory {
     }
 
     pub fn hosts_of(&self, peers: &BTreeSet<Peer>) -> Vec<String> {
-        let key = |peer: &Peer| match peer {
-            Peer::Name(name) => Peer::Name(name.split('.').next().unwrap_or_default().into()),
-            Peer::Address(_) => peer.clone(),
-        };
-        peers.iter().filter_map(|peer| self.pods.borrow().get(&key(peer)).cloned()).flatten().collect()
+        peers.iter().filter_map(|peer| self.pods.borrow().get(peer).cloned()).flatten().collect()
     }
 
     /// `address` is none for a headless Service, whose SRV records name its pods.
@@ -55,7 +51,10 @@ impl Directory {
         let endpoints = Vec::from_iter(slices_of(service, slices).flat_map(|slice| list(&slice["endpoints"])));
 
         for pod in endpoints.iter().filter_map(|endpoint| endpoint["targetRef"]["name"].as_str()) {
-            let peers = [name, pod].map(|label| Peer::Name(label.into())).into_iter().chain(address.map(Peer::Address));
+            let peers = [domain.clone(), format!("{pod}.{domain}")]
+                .map(Peer::Name)
+                .into_iter()
+                .chain(address.map(Peer::Address));
             for peer in peers {
                 self.note_pod(peer, host_of(namespace, pod));
             }
@@ -205,6 +204,8 @@ impl Network {
     fn set_services(&mut self, sim: &Sim, services: Vec<Value>) {
         let before = std::mem::take(&mut self.names);
         self.services.clear();
+        self.names.insert("kubernetes.default.svc.cluster.local".into(), API);
+
         for service in services
             .into_iter()
             .filter(|own| own["spec"]["clusterIP"] != "None" && own["spec"]["type"] != "ExternalName" && is_tcp(own))

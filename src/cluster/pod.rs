@@ -292,7 +292,7 @@ impl Pod {
         let starts_again = is_retried || self.object["spec"]["restartPolicy"] != "Never";
 
         let peers = self.exits.directory.hosts_of(&container.view.take_peers());
-        starts_again && self.exits.outages.borrow().explain(end, &self.name, &peers, sim.now())
+        starts_again && self.exits.outages.borrow().explain(&*sim.lab().world, end, &self.name, &peers)
     }
 
     /// Kills its main container, as Linux does at the memory limit. Returns whether that container ran.

@@ -245,7 +245,8 @@ fn from_local_tool(name: &str) -> io::Result<Option<Image>> {
         let mut command = Command::new(tool);
         let mut child =
             command.args(["save", name]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-        let image = runtime::read_archive(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?, Wanted::Only, id);
+        let image =
+            runtime::read_archive(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?, Wanted::Vouched(name), id);
 
         let status = child.wait()?;
         let failed = |why: String| io::Error::other(format!("`{tool} save {name}` ended with {status}{why}"));

@@ -15,8 +15,12 @@ use super::kind::{ApiObject, Misfit, strict};
 /// The text is no YAML.
 #[inline(never)]
 pub fn documents(text: &str) -> Result<Vec<Value>, serde_saphyr::Error> {
-    // As in YAML 1.1, `defaultMode: 0755` is octal.
-    serde_saphyr::from_multiple_with_options(text, serde_saphyr::options! { legacy_octal_numbers: true })
+    // As in YAML 1.1, `defaultMode: 0755` is octal. Public charts repeat keys, and kubectl takes the later value.
+    let options = serde_saphyr::options! {
+        legacy_octal_numbers: true,
+        duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
+    };
+    serde_saphyr::from_multiple_with_options(text, options)
 }
 
 /// A kind whose decoders are compiled in this package.

@@ -7,10 +7,11 @@ const PARTS: &str = "secret password passwd passphrase token credential accesske
                      sharedkey encryptionkey keyid authorization connectionstring signature cookie bearer";
 /// These mark a credential only as whole words.
 const WORDS: &str = "pwd pass sas sig ak sk jwt";
-/// These often mark a credential at the end of a word, as in `PGPASS` and `masterauth`.
-const WEAK_ENDS: &str = "pass pw key keys keystore auth";
-/// Words with such an end that name no credential.
-const HARMLESS: &str = "valkey monkey hotkey bypass compass";
+/// These also occur in harmless names.
+const WEAK_PARTS: &str = "pass _pwd key auth _pin";
+/// Words that have such a part, and name no credential.
+const HARMLESS: &str = "valkey keycloak keydb keystone keyspace keyspaces keyword keywords keyboard monkey hotkey bypass compass \
+                        passive passthrough passenger author authors authority ping";
 
 /// Whether a name says that its value is a credential.
 pub fn names_credential(name: &str) -> bool {
@@ -33,10 +34,10 @@ pub fn may_name_credential(name: &str) -> bool {
         return false;
     }
 
-    let words = lower_case.split(|letter: char| !letter.is_ascii_alphabetic());
-    let mut words = words.filter(|word| !HARMLESS.split(' ').any(|harmless| harmless == *word));
-    let is_weak = |word: &str| word == "pin" || WEAK_ENDS.split(' ').any(|end| word.ends_with(end));
-    names_credential(name) && !lower_case.ends_with("valkey") || words.any(is_weak)
+    let is_separator = |letter: char| !letter.is_ascii_alphabetic();
+    let is_harmless = |word: &&str| HARMLESS.split(' ').any(|own| own == word.trim_end_matches(is_separator));
+    let rest: String = lower_case.split_inclusive(is_separator).filter(|word| !is_harmless(word)).collect();
+    names_credential(&rest) || WEAK_PARTS.split(' ').any(|part| rest.contains(part))
 }
 
 #[cfg(test)]
@@ -48,7 +49,7 @@ mod tests {
         for name in ["SERVICE_JWT", "AZURE_SAS", "BEARER", "fs.oss.accessKeyId", "DB_PWD"] {
             assert!(names_credential(name) && may_name_credential(name), "{name}");
         }
-        for name in ["PGPASS", "KEYSTORE", "CARD_PIN"] {
+        for name in ["PGPASS", "KEYSTORE", "CARD_PIN", "PASSCODE", "MASTERKEYHEX", "VALKEY_PASSCODE"] {
             assert!(!names_credential(name) && may_name_credential(name), "{name}");
         }
         for name in ["PWD", "TASK_COUNT", "DISK", "VALKEY_MODE", "KEYCLOAK_ADMIN", "AUTHOR", "PASSIVE", "KEYSPACE"] {

@@ -238,10 +238,10 @@ fn the_released_types_hold_a_whole_plan() {
 #[test]
 fn the_final_scan_waits_for_requests_that_tcp_still_sends() {
     let dir = tempfile::tempdir().unwrap();
-    // The load ends within the partition, so nothing else delays the scan.
+    // The load ends within the partition, so nothing else delays the scan. A closed socket still retransmits after 35 s.
     let steps = "workload: {operations: 30}
 parameters: {client: {retry_budget: 5s}}
-steps: [{wait: 5s}, {partition: {from: fuses, to: masters}}, {wait: 60s}]";
+steps: [{wait: 5s}, {partition: {from: fuses, to: masters}}, {wait: 35s}]";
     let (plan, trace) = (plan(&dir, steps), dir.path().join("trace").display().to_string());
     assert_eq!(run(&[&plan, "--trace", &trace]).violations, []);
     let trace = fs::read_to_string(trace).unwrap();

@@ -14,9 +14,11 @@ use crate::cli::{program, text};
 
 mod antithesis;
 mod compose;
+mod containers;
 mod crashes;
 mod databases;
 mod evidence;
+mod excuses;
 mod faults;
 mod files;
 mod hunts;

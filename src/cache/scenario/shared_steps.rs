@@ -204,6 +204,7 @@ mod tests {
             let (on_cache, on_hosts) = match kind.needs {
                 _ if !is_own && !is_respelled => ("no", "yes"),
                 Needs::Cluster => ("on Kubernetes", "no"),
+                _ if kind.name == "out_of_memory" => ("on Kubernetes", "yes"),
                 Needs::Hosts | Needs::Files | Needs::Servers => ("yes", "yes"),
             };
             let on_pods = if kind.needs == Needs::Servers { "no" } else { "yes" };

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use stormglass_lab::__private::may_name_credential;
 
 use super::command_passwords;
-use super::plain_values::{is_address, is_credential, is_path};
+use super::plain_values::{is_address, is_path, is_word};
 use super::secrets::passwords_in_addresses;
 use crate::scenario::read_text;
 
@@ -41,23 +41,37 @@ pub fn find(file_name: &str, text: &str) -> Vec<String> {
     let extension = file_name.rsplit_once('.').map_or("", |(_, extension)| extension);
     let is_code = SOURCE_CODE.split(' ').any(|own| own == extension);
 
+    // A login module of Java has its users as `user_NAME="password"`.
+    let is_jaas = text.contains("LoginModule");
+
     let mut found = private_key_lines(text);
     for line in text.split(['\n', '\r']).map(str::trim) {
         found.extend(passwords_in_addresses(line).map(String::from));
         found.extend(assigned(line, is_code));
 
         let words = Vec::from_iter(line.split_whitespace().map(String::from));
+        if is_jaas {
+            let users = words.iter().filter(|word| word.starts_with("user_"));
+            found.extend(users.filter_map(|word| word.split('"').nth(1)).map(String::from));
+        }
         if words.first().is_some_and(|first| first == "user") {
             // Redis writes the passwords of a user as `>password`.
             found.extend(words.iter().filter_map(|word| word.strip_prefix('>')).map(String::from));
         }
         if !is_code && !line.starts_with('#') && line.contains(" -") {
-            found.extend(command_passwords::find(&[line.into()]));
+            found.extend(command_passwords::find(&[line.into()]).into_iter().filter(|value| !is_path(value)));
         }
     }
 
-    found.retain(|value| !value.starts_with(['$', '{', '%', '<']) && !is_path(value) && !is_address(value));
+    found.retain(|value| !is_placeholder(value));
     found
+}
+
+/// A shell or a template engine puts the real value in its place.
+fn is_placeholder(value: &str) -> bool {
+    let is_variable = |name: &str| name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+    ["${", "$(", "{{", "%("].iter().any(|start| value.starts_with(start))
+        || value.strip_prefix('$').is_some_and(is_variable)
 }
 
 fn private_key_lines(text: &str) -> Vec<String> {
@@ -65,14 +79,24 @@ fn private_key_lines(text: &str) -> Vec<String> {
     keys.flat_map(|key| key.lines().map(str::trim).filter(|line| !line.starts_with('-'))).map(String::from).collect()
 }
 
-/// Whether the last word of a name is that of a credential. A bare `key` is that of any map.
-fn ends_with_credential(name: &str) -> bool {
-    let name = name.to_lowercase();
-    let last_word = name.rsplit(['_', '-', '.']).next().unwrap_or_default();
-    let ends =
-        ["pass", "password", "passwd", "passphrase", "pwd", "pw", "secret", "token", "auth", "key", "credentials"];
+/// Whether a setting is a credential. A name such as `sort_key` or `auth` says little, so its value must look generated.
+fn is_secret_setting(name: &str, value: &str) -> bool {
+    const CLEAR_ENDS: &str = "password passwd passphrase pwd pw secret token credentials masterauth primaryauth apikey secretkey \
+        accesskey privatekey masterkey encryptionkey licensekey";
 
-    name != "key" && may_name_credential(&name) && ends.iter().any(|end| last_word.ends_with(end))
+    let joined = name.to_lowercase().replace(['_', '-', '.'], "");
+    let is_location = is_path(value) || value.contains(':') && is_address(value, true);
+
+    if joined.starts_with("existing") || !may_name_credential(name) {
+        false
+    } else if joined.ends_with("pass") {
+        // nginx has `proxy_pass` and its like.
+        !(name.ends_with("_pass") && is_location)
+    } else if joined.ends_with("key") && joined != "key" || joined.ends_with("auth") {
+        CLEAR_ENDS.split(' ').any(|end| joined.ends_with(end)) && !is_location || !is_word(&value.replace('/', "."))
+    } else {
+        CLEAR_ENDS.split(' ').any(|end| joined.ends_with(end))
+    }
 }
 
 /// The values that follow the name of a credential in a line.
@@ -90,7 +114,7 @@ fn assigned(line: &str, is_code: bool) -> Vec<String> {
 
         // SQL has `IDENTIFIED BY 'password'`.
         let is_sql = name.eq_ignore_ascii_case("by") && line.to_lowercase().contains("identified");
-        if !is_sql && !ends_with_credential(name) {
+        if !is_sql && !may_name_credential(name) {
             continue;
         }
 
@@ -102,12 +126,15 @@ fn assigned(line: &str, is_code: bool) -> Vec<String> {
             Some((quote @ ("\"" | "'"), inner)) => inner.split(quote).next(),
             _ if is_code || is_sql || separator.is_empty() => None,
             _ if separator == ">" => written.split('<').next(),
+            // The value of a whole line may have spaces.
+            _ if is_first && separator.contains(['=', ':']) => written.split(" #").next().map(str::trim_end),
             // Within a sentence, the next word is no value.
-            _ if separator.contains(['=', ':']) || is_first => written.split_whitespace().next(),
+            _ if separator.contains(['=', ':']) || is_first && !written.contains(' ') => written.split(' ').next(),
+            _ if is_first && written.contains(" #") => written.split(' ').next(),
             _ => None,
         };
         let value = value.map(|value| value.trim_end_matches([';', ',', '}']));
-        found.extend(value.filter(|value| is_sql || is_credential(name, value)).map(String::from));
+        found.extend(value.filter(|value| is_sql || is_secret_setting(name, value)).map(String::from));
     }
     found
 }
@@ -129,6 +156,7 @@ mod tests {
             ("init.sql", "CREATE USER app IDENTIFIED BY 'made-up';"),
             ("init.sql", "CREATE ROLE app WITH LOGIN PASSWORD 'made-up';"),
             ("wp-config.php", "define('DB_PASSWORD', 'made-up');"),
+            ("jaas.conf", "Server { DigestLoginModule required\n  user_admin=\"made-up\"; };"),
             ("ping.sh", "redis-cli -a made-up ping"),
             ("a.properties", "url=postgres://app:made-up@db/shop"),
             ("tls.pem", "-----BEGIN PRIVATE KEY-----\nmade-up\n-----END PRIVATE KEY-----\nmore"),
@@ -140,11 +168,23 @@ mod tests {
     }
 
     #[test]
+    fn a_password_may_have_any_characters() {
+        for password in ["%Zq81", "{Zq81", "/slash", "$2b$10$abc"] {
+            assert_eq!(find("redis.conf", &format!("requirepass {password}")), [password]);
+        }
+        assert_eq!(find("my.cnf", "password = correct horse"), ["correct horse"]);
+    }
+
+    #[test]
     fn settings_comments_and_code_have_none() {
         for (name, text) in [
             ("nginx.conf", "proxy_pass http://backend;\nfastcgi_pass app:9000;\nssl_certificate_key /etc/tls.key;"),
             ("my.cnf", "key_buffer_size = 16M\n# The password should be long.\npassword_encryption = md5"),
             ("a.yaml", "key: zone\npassword: ${PASSWORD}\nimage: valkey"),
+            (
+                "b.yaml",
+                "sort_key: timestamp\nauth: basic\nexistingSecret: postgres\ntopologyKey: kubernetes.io/hostname",
+            ),
             ("app.py", "self.password = password\ntoken = request.token"),
         ] {
             assert_eq!(find(name, text), [""; 0], "{text}");

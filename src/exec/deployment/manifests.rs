@@ -16,6 +16,9 @@ const IDLE_KINDS: &str = "APIService CronJob CustomResourceDefinition Gateway GR
     IngressClass LimitRange MutatingWebhookConfiguration PodMonitor PodSecurityPolicy PrometheusRule ResourceQuota Route \
     ServiceMonitor ValidatingWebhookConfiguration VerticalPodAutoscaler";
 
+/// The names of hosts and of their addresses begin with the name of such an object.
+const KINDS_OF_HOSTS: [&str; 6] = ["DaemonSet", "Deployment", "Job", "Pod", "Service", "StatefulSet"];
+
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Object {
     /// Its file and its first line.
@@ -59,7 +62,8 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
     let reviewer = Reviewer::default();
     let mut refusals = Vec::from_iter(refuse_foreign_claims(&documents).err());
 
-    for Document { root, text } in documents {
+    for Document { root, text, repeated_keys } in documents {
+        deployment.warnings.extend(repeated_keys.iter().map(|what| format!("{what}; the later value counts")));
         if root.get("services").is_some() {
             return Err(root.error("this is a compose file, not a manifest; name it alone"));
         }
@@ -159,8 +163,8 @@ fn collect(deployment: &mut Deployment, node: &Node) -> Result<(), String> {
         return collect_data(deployment, node, metadata.required("name")?.text()?, kind == "Secret");
     }
 
-    // Pods and volumes get their names from these.
-    if let Some(name) = node.get("metadata").and_then(|metadata| metadata.get("name")) {
+    let names_hosts = node.text_at("kind").is_ok_and(|kind| kind.is_some_and(|kind| KINDS_OF_HOSTS.contains(&kind)));
+    if let Some(name) = node.get("metadata").and_then(|metadata| metadata.get("name")).filter(|_| names_hosts) {
         deployment.secrets.spare_name(name.text()?);
     }
 

@@ -11,6 +11,8 @@ use super::{command_passwords, configuration_passwords};
 
 /// A shorter value, such as `1` or `on`, is masked only under the name of a credential.
 const SHORTEST: usize = 4;
+/// A shorter piece of base64 would be masked only as a whole word, which it never is.
+const SHORTEST_BASE64: usize = 6;
 
 /// The name of each value. A value without a name is public.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -19,6 +21,15 @@ pub struct Secrets(BTreeMap<String, String>);
 fn percent_encoded(value: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     value.bytes().map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") }).collect()
+}
+
+/// What a value becomes within a longer text in base64, as in HTTP's basic login. That depends on its offset modulo 3.
+fn base64_within_text(value: &str) -> impl Iterator<Item = String> {
+    (0..3).map(move |offset: usize| {
+        let encoded = BASE64_STANDARD_NO_PAD.encode(" ".repeat(offset) + value);
+        let start = (8 * offset).div_ceil(6);
+        encoded.get(start..8 * (offset + value.len()) / 6).unwrap_or_default().into()
+    })
 }
 
 /// The passwords in `user:password@host`.
@@ -48,7 +59,7 @@ fn credentials_within(text: &str) -> Vec<&str> {
 impl Secrets {
     /// A variable from a file or from the environment. Such a file mixes secrets with plain settings.
     pub fn add_variable(&mut self, name: &str, value: &str) {
-        if is_credential(name, value) || !is_plain(value) {
+        if is_credential(name, value) || !is_plain(name, value) {
             self.add(name, value);
         }
     }
@@ -104,6 +115,10 @@ impl Secrets {
         {
             self.0.entry(spelling).or_insert_with(|| name.into());
         }
+
+        for part in base64_within_text(value).filter(|part| part.len() >= SHORTEST_BASE64) {
+            self.0.entry(part).or_insert_with(|| name.into());
+        }
     }
 
     /// A report names its hosts. A mask in such a name would tell the value, not hide it.
@@ -143,6 +158,10 @@ mod tests {
             ["a\"b c", "a\\\"b c", "a%22b%20c", "YSJiIGM", "user: admin", "hunter2", "s3cret", "p@ss", "eyJhbGci"]
         {
             assert!(secrets.0.contains_key(value), "{value}");
+        }
+        for user in ["a", "ab", "abc"] {
+            let login = BASE64_STANDARD_NO_PAD.encode(format!("{user}:hunter2"));
+            assert!(secrets.0.keys().any(|spelling| spelling.len() > 6 && login.contains(spelling)), "{user}");
         }
         for value in ["3", "yes", "postgres://app:s3cret@db/shop"] {
             assert!(!secrets.0.contains_key(value), "{value}");

@@ -40,6 +40,8 @@ pub struct Node {
 pub struct Document {
     pub root: Node,
     pub text: String,
+    /// For each key that a mapping has twice, where that is. The later value counts, as for kubectl and Helm.
+    pub repeated_keys: Vec<String>,
 }
 
 impl Node {
@@ -157,6 +159,7 @@ struct Builder<'t> {
     anchors: BTreeMap<usize, (Node, usize)>,
     size: usize,
     line: usize,
+    repeated_keys: Vec<String>,
 }
 
 impl<'t> Builder<'t> {
@@ -236,7 +239,7 @@ impl<'t> Builder<'t> {
             if name == "<<" {
                 merged.extend_from_slice(value.items().unwrap_or(std::slice::from_ref(&value)));
             } else if let Some(first) = entries.insert(name.to_owned(), value) {
-                return Err(key.error(format_args!("`{name}` is set in line {} already", first.line)));
+                self.repeated_keys.push(key.error(format_args!("`{name}` is set in line {} already", first.line)));
             }
         }
 
@@ -270,7 +273,14 @@ fn indent_quoted_lines(mut text: String) -> String {
 pub fn read(path: &Path, base: &Path) -> Result<Vec<Document>, String> {
     let text = indent_quoted_lines(read_text(path)?.replace("\r\n", "\n").replace('\r', "\n"));
     let file = Rc::new(File { path: path.into(), base: base.into() });
-    let mut builder = Builder { events: Parser::new_from_str(&text), file, anchors: BTreeMap::new(), size: 0, line: 1 };
+    let mut builder = Builder {
+        events: Parser::new_from_str(&text),
+        file,
+        anchors: BTreeMap::new(),
+        size: 0,
+        line: 1,
+        repeated_keys: Vec::new(),
+    };
 
     let lines = Vec::from_iter(text.split_inclusive('\n'));
     let is_marker = |line: &str| line.starts_with("---") || line.starts_with("...");
@@ -278,7 +288,8 @@ pub fn read(path: &Path, base: &Path) -> Result<Vec<Document>, String> {
     while let Some(root) = builder.node(0)? {
         if let Some([first, rest @ ..]) = lines.get(root.line.saturating_sub(1)..).filter(|_| !root.is_null()) {
             let own = [first].into_iter().chain(rest.iter().take_while(|line| !is_marker(line)));
-            documents.push(Document { root, text: own.copied().collect() });
+            let repeated_keys = std::mem::take(&mut builder.repeated_keys);
+            documents.push(Document { root, text: own.copied().collect(), repeated_keys });
         }
     }
     Ok(documents)

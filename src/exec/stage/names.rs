@@ -81,7 +81,7 @@ impl Directory {
     pub fn hosts_of(&self, peers: &BTreeSet<Peer>) -> Vec<String> {
         let mut hosts = Vec::new();
         for (address, endpoint) in self.0.borrow().iter() {
-            let is_named = |name: &String| peers.contains(&Peer::Name(name.clone()));
+            let is_named = |name: &String| peers.contains(&Peer::Name(name.to_ascii_lowercase()));
             if peers.contains(&Peer::Address(*address)) || endpoint.network.names.iter().any(is_named) {
                 hosts.push(endpoint.host.clone());
             }

@@ -1,13 +1,15 @@
 //! One container of a compose file: what it starts with, and the state that it is in.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_kernel::container::{Container as View, Runtime};
+use stormglass_kernel::container::{Container as View, Peer, Runtime};
 use stormglass_kernel::settings::Settings;
 use stormglass_kernel::{Exit, runtime};
 use stormglass_lab::Sim;
+use stormglass_lab::rt::backend::world_now;
 
 use super::health::Monitor;
 use super::names::{Directory, NAME_SERVER};
@@ -17,6 +19,8 @@ use crate::deployment::compose::{Condition, Container, Restart};
 
 /// Docker gives each network a /16.
 const SUBNET_PREFIX: u8 = 16;
+/// A supervisor that has lost a child stops within this time.
+const STOPS_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum State {
@@ -43,8 +47,8 @@ pub struct Service {
     pub last_life: Cell<Option<(Exit, Duration)>>,
     /// The name server reads it too.
     pub state: Rc<Cell<State>>,
-    /// Whether `out_of_memory` has hit it since its start.
-    pub lacked_memory: Cell<bool>,
+    /// When `out_of_memory` has last hit it since its start.
+    pub out_of_memory_at: Cell<Option<Duration>>,
     pub health: Option<RefCell<Monitor>>,
 }
 
@@ -96,7 +100,7 @@ impl Service {
             memory: RefCell::default(),
             may_crash,
             state: Rc::new(Cell::new(State::Waiting)),
-            lacked_memory: Cell::new(false),
+            out_of_memory_at: Cell::new(None),
             health: Monitor::new(&spec.healthcheck, &config.healthcheck, may_crash).map(RefCell::new),
         })
     }
@@ -134,6 +138,16 @@ impl Service {
             ..View::default()
         }));
         Ok(())
+    }
+
+    /// What it has tried to reach since the last call of this.
+    pub fn take_peers(&self) -> BTreeSet<Peer> {
+        self.settings.borrow().container.as_ref().map(|view| view.take_peers()).unwrap_or_default()
+    }
+
+    /// Whether `out_of_memory` has just killed one of its processes.
+    pub fn has_lacked_memory(&self) -> bool {
+        self.out_of_memory_at.get().is_some_and(|at| world_now().elapsed() <= at + STOPS_WITHIN)
     }
 
     pub fn is_running(&self) -> bool {

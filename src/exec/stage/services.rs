@@ -16,6 +16,7 @@ use stormglass_lab::rt::backend::world_now;
 use stormglass_lab::rt::time::sleep;
 use stormglass_lab::sim::{Reporter, mistake};
 use stormglass_lab::world::disk::Disks;
+use stormglass_lab::world::engine::World;
 
 use super::names::Directory;
 use super::service::{Service, State};
@@ -39,6 +40,7 @@ pub struct Services {
     names: Rc<Directory>,
     outages: RefCell<Outages>,
     kernel: Rc<Kernel>,
+    world: Rc<dyn World>,
     disks: Rc<Disks>,
     reporter: Reporter,
 }
@@ -69,6 +71,7 @@ impl Services {
             names: Rc::default(),
             outages: RefCell::default(),
             kernel: kernel(sim),
+            world: sim.lab().world.clone(),
             disks: sim.lab().disks.clone(),
             reporter: sim.reporter(),
         });
@@ -152,8 +155,7 @@ impl Services {
 
             service.last_life.set(Some((exit, now() - began)));
             // Whoever runs the container starts it again after `out_of_memory`, as after any other fault.
-            let was_killed = service.lacked_memory.get() && exit != Exit::Code(0);
-            let starts_again = was_killed || service.restarts_after(exit, restarts);
+            let starts_again = service.has_lacked_memory() || service.restarts_after(exit, restarts);
             if !self.judge_exit(service, end, starts_again) {
                 break;
             }
@@ -184,7 +186,8 @@ impl Services {
         let service = &self.all[index];
         self.empty_unused_memory(service);
         self.kernel.renew_network(self.hosts.borrow()[index]);
-        service.lacked_memory.set(false);
+        service.out_of_memory_at.take();
+        service.take_peers();
 
         let child_crashes = if service.may_crash { ChildCrashes::Excused } else { ChildCrashes::Fail };
         let capture = Rc::new(Capture { child_crashes, ..Capture::default() });
@@ -207,6 +210,9 @@ impl Services {
         let is_first_boot = self.is_booting.get() && !service.was_hit.get();
 
         match end.cause {
+            EndCause::Clean | EndCause::Killed | EndCause::Deliberate if service.has_lacked_memory() => {
+                self.report(service, end, Some(Excuse::OutOfMemory));
+            }
             EndCause::Clean if starts_again => {
                 self.reporter.count("restarts after an exit with 0", 1);
                 if !is_first_boot {
@@ -227,10 +233,6 @@ impl Services {
                 self.reporter.warn(format!("`{host}` restarted while it booted: {}", end.status));
                 self.report(service, end, Some(Excuse::FirstBoot));
             }
-            // The lab excuses the end, unless it is a crash.
-            EndCause::Killed | EndCause::Deliberate if service.lacked_memory.get() => {
-                self.report(service, end, service.may_crash.then_some(Excuse::MayCrash));
-            }
             _ if starts_again && self.has_lost_peer(service, &end) => {
                 self.report(service, end, Some(Excuse::PeerDown));
             }
@@ -244,16 +246,15 @@ impl Services {
 
     /// Whether a fault has kept from the container what it has tried to reach.
     fn has_lost_peer(&self, service: &Service, end: &ProcessEnd) -> bool {
-        let tried = service.settings.borrow().container.as_ref().map(|view| view.take_peers()).unwrap_or_default();
-        let mut peers = self.names.hosts_of(&tried);
+        let mut peers = self.names.hosts_of(&service.take_peers());
         peers.extend(service.spec.network.owner.clone());
 
-        self.outages.borrow().explain(end, &service.spec.host, &peers, world_now().elapsed())
+        self.outages.borrow().explain(&*self.world, end, &service.spec.host, &peers)
     }
 
     pub fn note_out_of_memory(&self, host: &str, now: Duration) {
         if let Some(service) = self.named(host) {
-            service.lacked_memory.set(true);
+            service.out_of_memory_at.set(Some(now));
             self.outages.borrow_mut().note_down(host, now);
         }
     }

@@ -1,6 +1,7 @@
 //! Many applications exit when they lose their database, and leave the rest to their restart policy. That is no crash.
 //!
-//! Rule: only a fault on a host that the container has tried to reach, or on its own links, explains such an exit.
+//! Rule: only a fault that stops a host that the container has tried to reach, or that has hit the traffic between the two,
+//! explains such an exit.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -8,20 +9,29 @@ use std::time::Duration;
 
 use stormglass_lab::__private::{EndCause, ProcessEnd, Staging};
 use stormglass_lab::Sim;
+use stormglass_lab::base::HostId;
 use stormglass_lab::harness::inject::ledger::Layer;
+use stormglass_lab::world::engine::World;
 
 /// A client notices the loss of its peer only at its next request, or after a timeout.
 const NOTICED_WITHIN: Duration = Duration::from_secs(10);
-const STOPPING: [Layer; 5] = [Layer::Process, Layer::Scheduling, Layer::Power, Layer::Network, Layer::Disk];
+/// Between two readings of the counters of links.
+const READ_EVERY: Duration = Duration::from_secs(1);
+const STOPPING: [Layer; 3] = [Layer::Process, Layer::Scheduling, Layer::Power];
+/// These stop a host only if it then is not ready.
+const IMPAIRING: [Layer; 2] = [Layer::Network, Layer::Disk];
 /// An uncaught exception is a way to stop only if its message has one of these, in lower case.
-const NETWORK_ERRORS: &str = "connect|econn|timed out|timeout|etimedout|resolve|no such host|unknownhost|enotfound|\
-    name or service|name resolution|unreachable|no route|broken pipe|epipe|unexpected eof|gone away|link failure";
+const NETWORK_ERRORS: &str = "connection refused|connection reset|connection closed|connection lost|connection terminated|\
+    closed the connection|closed connection|lost connection|connectionerror|connectexception|could not connect|cannot connect|\
+    can't connect|failed to connect|unable to connect|error connecting|econnrefused|econnreset|etimedout|timed out|i/o timeout|\
+    deadline exceeded|could not resolve|could not translate host|no such host|unknownhost|enotfound|eai_again|name or service|\
+    name resolution|is unreachable|no route to host|broken pipe|epipe|unexpected eof|has gone away|link failure";
 
 /// What a container has tried to reach.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Peer {
     Address(Ipv4Addr),
-    /// A name that did not resolve.
+    /// A name that it has looked up, in lower case.
     Name(String),
 }
 
@@ -30,23 +40,46 @@ pub enum Peer {
 pub struct Outages {
     /// By host: the last time at which it was down, and whether it still is.
     down: BTreeMap<String, (Duration, bool)>,
-    /// By host: the last time at which a fault blocked its own links.
-    cut_off: BTreeMap<String, Duration>,
+    /// By host: its ID, and when its links were last read.
+    hosts: BTreeMap<String, (HostId, Duration)>,
+    /// By the host and its peer: what [`hits`] last gave, and when that last changed.
+    links: BTreeMap<(HostId, HostId), (u64, Duration)>,
+}
+
+/// How often faults have cut, held or reset the traffic between two hosts, or have changed a lookup of the first host.
+fn hits(world: &dyn World, host: HostId, peer: HostId) -> u64 {
+    let directions = [world.link_counters(host, peer), world.link_counters(peer, host)];
+    let of_links: u64 = directions.iter().map(|link| link.blocked + link.held + link.resets + link.syns).sum();
+    of_links + world.dns_affected(host)
 }
 
 impl Outages {
     /// Call it often for each host. `carrier` is the node of a pod. A host that a fault has hit is down until it is ready.
     pub fn observe(&mut self, sim: &Sim, host: &str, carrier: Option<&str>, is_ready: bool) {
         let is_blocked = |layers: &[Layer]| [host].into_iter().chain(carrier).any(|own| sim.is_blocked(own, layers));
-        if is_blocked(&[Layer::Network]) {
-            self.cut_off.insert(host.into(), sim.now());
-        }
+        let was_down = self.down.get(host).is_some_and(|(_, is_down)| *is_down);
 
-        let is_recovering = !is_ready && self.down.get(host).is_some_and(|(_, is_down)| *is_down);
-        if is_recovering || is_blocked(&STOPPING) {
+        if is_blocked(&STOPPING) || !is_ready && (was_down || is_blocked(&IMPAIRING)) {
             self.note_down(host, sim.now());
         } else if let Some((_, is_down)) = self.down.get_mut(host) {
             *is_down = false;
+        }
+        self.read_links(sim, host);
+    }
+
+    fn read_links(&mut self, sim: &Sim, host: &str) {
+        let is_due = self.hosts.get(host).is_none_or(|(_, read_at)| sim.now() >= *read_at + READ_EVERY);
+        if !is_due || !sim.host_names().iter().any(|own| own == host) {
+            return;
+        }
+
+        let id = sim.machine(host).0;
+        self.hosts.insert(host.into(), (id, sim.now()));
+        for (peer, _) in self.hosts.values() {
+            let count = hits(&*sim.lab().world, id, *peer);
+            if count != self.links.get(&(id, *peer)).map_or(0, |(known, _)| *known) {
+                self.links.insert((id, *peer), (count, sim.now()));
+            }
         }
     }
 
@@ -56,10 +89,16 @@ impl Outages {
     }
 
     /// Whether a fault explains this end of a container on `host`, which has tried to reach the hosts `peers`.
-    pub fn explain(&self, end: &ProcessEnd, host: &str, peers: &[String], now: Duration) -> bool {
-        let is_recent = |time: Duration| now <= time + NOTICED_WITHIN;
-        let was_cut_off = self.cut_off.get(host).is_some_and(|time| is_recent(*time));
-        let was_lost = |peer: &String| was_cut_off || self.down.get(peer).is_some_and(|(time, _)| is_recent(*time));
+    pub fn explain(&self, world: &dyn World, end: &ProcessEnd, host: &str, peers: &[String]) -> bool {
+        let is_recent = |time: Duration| world.now().elapsed() <= time + NOTICED_WITHIN;
+        let was_cut_off = |peer: &String| {
+            let Some(((own, _), (other, _))) = self.hosts.get(host).zip(self.hosts.get(peer)) else { return false };
+            let known = self.links.get(&(*own, *other));
+            hits(world, *own, *other) != known.map_or(0, |(count, _)| *count)
+                || known.is_some_and(|(_, time)| is_recent(*time))
+        };
+        let was_lost =
+            |peer: &String| self.down.get(peer).is_some_and(|(time, _)| is_recent(*time)) || was_cut_off(peer);
 
         is_plain_error(end) && peers.iter().filter(|peer| *peer != host).any(was_lost)
     }
@@ -69,7 +108,7 @@ impl Outages {
 fn is_plain_error(end: &ProcessEnd) -> bool {
     let names_network_error = |message: &String| {
         let message = message.to_lowercase();
-        NETWORK_ERRORS.split('|').any(|words| message.contains(words))
+        !message.contains("assert") && NETWORK_ERRORS.split('|').any(|words| message.contains(words))
     };
 
     let is_plain = end.cause == EndCause::Deliberate || end.panic.iter().any(names_network_error);

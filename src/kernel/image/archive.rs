@@ -75,18 +75,13 @@ pub fn read(from: impl Read, wanted: Wanted<'_>, key: Option<&str>) -> io::Resul
         }
     }
 
-    let claimed = texts(&config["rootfs"]["diff_ids"]);
     let mut recipe = Recipe { config: config["config"].take(), layers: Vec::new() };
     let mut layers = Vec::new();
     let mut size = 0;
 
-    for (index, path) in parts.layers.iter().enumerate() {
-        let digest = claimed.get(index).and_then(|digest| digest.strip_prefix("sha256:")).unwrap_or_default();
-        let (digest, layer) = match Layer::cached(&cache, digest) {
-            Some(layer) => (digest.to_owned(), layer),
-            None => Layer::add_to(&cache, &manifest::open(&archive, path)?)
-                .map_err(|error| invalid(format!("layer {path:?}: {error}")))?,
-        };
+    for path in &parts.layers {
+        let read = Layer::of_blob(&cache, &manifest::open(&archive, path)?);
+        let (digest, layer) = read.map_err(|error| invalid(format!("layer {path:?}: {error}")))?;
 
         size += layer.size()?;
         if size > LARGEST {

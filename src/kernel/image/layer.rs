@@ -80,20 +80,6 @@ pub struct Layer {
     members: Vec<Member>,
 }
 
-/// Hashes what is read through it.
-struct Hashing<R> {
-    from: R,
-    hash: Sha256,
-}
-
-impl<R: Read> Read for Hashing<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let count = self.from.read(into)?;
-        self.hash.update(&into[..count]);
-        Ok(count)
-    }
-}
-
 /// A digest of the OCI texts, without its `sha256:`.
 pub fn hexadecimal(hash: Sha256) -> String {
     hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
@@ -154,11 +140,23 @@ impl Layer {
         Ok(Self { pack, members })
     }
 
-    /// Unpacks a layer into the cache. Returns its digest too, which is computed and not taken from the archive.
-    pub fn add_to(cache: &Cache, blob: &Opened) -> io::Result<(String, Self)> {
+    /// The layer from the cache, which unpacks it at first. Returns its digest too.
+    /// That digest is computed, because an archive may claim the digest of another layer.
+    pub fn of_blob(cache: &Cache, blob: &Opened) -> io::Result<(String, Self)> {
+        let mut hash = Sha256::new();
+        let mut from = blob.clone().reader();
+        let mut buffer = vec![0; 1 << 16];
+        while let len @ 1.. = from.read(&mut buffer)? {
+            hash.update(&buffer[..len]);
+        }
+
+        let digest = hexadecimal(hash);
+        if let Some(layer) = Self::cached(cache, &digest) {
+            return Ok((digest, layer));
+        }
+
         cache.write(|draft| {
-            let mut from = Hashing { from: decompressed(blob.clone().reader())?, hash: Sha256::new() };
-            let layer = Self::unpack(&mut from, draft.file.clone())?;
+            let layer = Self::unpack(decompressed(blob.clone().reader())?, draft.file.clone())?;
 
             // A mapping of the last file must not show the list.
             let start = layer.size()?.next_multiple_of(4096);
@@ -166,9 +164,8 @@ impl Layer {
             let trailer = [start, crc32c::crc32c(&list).into()].map(u64::to_le_bytes).concat();
             draft.file.write_all_at(&[list, trailer].concat(), start)?;
 
-            let digest = hexadecimal(from.hash);
             cache.keep(&draft, &format!("layer-{digest}"));
-            Ok((digest, layer))
+            Ok((digest.clone(), layer))
         })
     }
 

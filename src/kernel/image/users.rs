@@ -56,7 +56,7 @@ pub fn password_file(accounts: &[Account]) -> String {
 
 pub fn group_file(accounts: &[Account]) -> String {
     let own: String = accounts.iter().map(|account| format!("{}:x:{}:\n", account.name, account.ids[1])).collect();
-    own + "adm:x:4:\nnogroup:x:65534:\n"
+    own + "adm:x:4:\ntty:x:5:\ndisk:x:6:\ndialout:x:20:\nsudo:x:27:\naudio:x:29:\nvideo:x:44:\nstaff:x:50:\nusers:x:100:\nnogroup:x:65534:\n"
 }
 
 impl Image {

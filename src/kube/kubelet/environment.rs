@@ -167,7 +167,7 @@ pub fn field_value(path: &str, pod: &Pod, facts: &Facts) -> Option<String> {
         "metadata.uid" => meta.uid.clone(),
         "spec.nodeName" => Some(facts.node.clone()),
         "spec.serviceAccountName" => {
-            Some(pod.spec.as_ref().and_then(|s| s.service_account_name.clone()).unwrap_or_default())
+            Some(pod.spec.as_ref().and_then(|s| s.service_account_name.clone()).unwrap_or_else(|| "default".into()))
         }
         "status.podIP" | "status.podIPs" => Some(facts.pod_ip.clone()),
         "status.hostIP" | "status.hostIPs" => Some(facts.host_ip.clone()),

@@ -4,7 +4,7 @@
 //! never kept waiting; all end with the worker.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 
 use futures_util::FutureExt;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -58,6 +58,8 @@ pub struct Worker {
     sender: mpsc::UnboundedSender<PodEvent>,
     scope: Scope,
     mounting: Option<AbortHandle>,
+    /// Each `postStart` hook holds its token while it runs. The kubelet probes no container until then.
+    post_starts: Vec<(ContainerId, Weak<()>)>,
 }
 
 /// The reference of events about a pod.
@@ -75,7 +77,7 @@ pub fn reference(id: &PodId) -> ObjectReference {
 impl Worker {
     /// A worker for `machine`; events come by the receiver whose sender is `sender`.
     pub fn new(shared: Arc<Shared>, machine: PodMachine, sender: mpsc::UnboundedSender<PodEvent>) -> Self {
-        Self { shared, machine, sender, scope: Scope::new(), mounting: None }
+        Self { shared, machine, sender, scope: Scope::new(), mounting: None, post_starts: Vec::new() }
     }
 
     /// Works. `first` is the plan of an adoption.
@@ -199,9 +201,14 @@ impl Worker {
             }
             Action::Probe(slot, container, kind, spec) => {
                 let (of, ip) = (self.machine.container(slot).cloned(), self.machine.ip());
+                self.post_starts.retain(|(_, token)| token.strong_count() > 0);
+                let is_in_hook = self.post_starts.iter().any(|(own, _)| *own == container);
+
                 self.begin("probe", async move {
                     let answer = match (of, ip) {
-                        (Some(of), Some(ip)) => shared.launcher.probe(&spec, &of, container.clone(), ip).await,
+                        (Some(of), Some(ip)) if !is_in_hook => {
+                            shared.launcher.probe(&spec, &of, container.clone(), ip).await
+                        }
                         _ => Probed::Unknown,
                     };
                     PodEvent::Probed(slot, container, kind, answer)
@@ -225,7 +232,11 @@ impl Worker {
             }
             Action::PostStart(slot, container, hook) => {
                 let (of, ip, sender) = (self.machine.container(slot).cloned(), self.machine.ip(), self.sender.clone());
+                let token = Arc::new(());
+                self.post_starts.push((container.clone(), Arc::downgrade(&token)));
+
                 self.scope.spawn("postStart", async move {
+                    let _token = token;
                     let run = shared.launcher.hook(&hook, of.as_ref(), container.clone(), ip);
                     if let Err(message) = run.await {
                         let _ = sender.send(PodEvent::PostStartFailed(slot, container, message));

@@ -176,6 +176,11 @@ impl Sim {
         }
 
         let excuse = self.excuse_of(&ended);
+        if !is_child && excuse.is_some() {
+            // The supervisor of a service outlives its container, whose next start has no excuse.
+            self.with(&ended.host, |host| host.out_of_memory_at = None);
+        }
+
         // The end of the fault starts a program that its SIGTERM has stopped. A deployment with an excuse has a policy too.
         let starts_again = !is_child && excuse != Some(Excuse::Sigterm) && ended.excuse.is_none();
 
@@ -209,6 +214,7 @@ impl Sim {
     /// A supervisor may stop when it loses a child, but it may not crash.
     fn follows_out_of_memory(&self, ended: &Ended) -> bool {
         let killed_at = self.with(&ended.host, |host| host.out_of_memory_at);
+        let killed_at = killed_at.filter(|(_, process)| *process == ended.process).map(|(at, _)| at);
         let is_stop = [EndCause::Clean, EndCause::Deliberate, EndCause::Killed].contains(&ended.end.cause);
 
         is_stop && killed_at.is_some_and(|at| ended.at <= at + EXITS_WITHIN)

@@ -97,8 +97,8 @@ struct Host {
     crashed: BTreeSet<ProcessId>,
     streak: crash_loop::CrashStreak,
     power_losses: u64,
-    /// When `out_of_memory` has last killed one of its processes.
-    out_of_memory_at: Option<SimTime>,
+    /// When `out_of_memory` has last killed a process of its program, and which program that was.
+    out_of_memory_at: Option<(SimTime, ProcessId)>,
 }
 
 impl Host {

@@ -162,7 +162,7 @@ impl Staging for Sim {
     }
 
     fn note_out_of_memory(&self, host: &str) {
-        self.with(host, |own| own.out_of_memory_at = Some(self.lab.now()));
+        self.with(host, |own| own.out_of_memory_at = own.process.map(|process| (self.lab.now(), process)));
         self.fault("out_of_memory", &[host], |_| 1).end();
     }
 

@@ -155,17 +155,19 @@ services:
 
 #[test]
 fn new_writes_a_scenario_that_runs_once_it_has_its_images() {
-    let place =
-        project("", "services:\n  db:\n    image: box:2\n    command: [sleep 999]\n    ports: ['80']\n    cpus: 1");
+    let place = project(
+        "",
+        "services:\n  db:\n    image: box:2\n    command: [sleep 999]\n    ports: ['80']\n    cpu_shares: 1",
+    );
     assert_has(&place.exits(2, "run compose.yaml"), &["new --from compose.yaml"]);
     assert_has(
         &place.exits(0, "new --from compose.yaml"),
-        &["`cpus` (line 6)", "only its ports are probed", "run compose\n"],
+        &["`cpu_shares` (line 6)", "only its ports are probed", "run compose\n"],
     );
     assert_has(&place.exits(2, "run compose"), &["compose.yaml:3", "docker pull --platform linux/amd64 box:2"]);
 
     let written = place.read("scenarios/compose.yaml");
-    assert_has(&written, &["filesystem: ext4"]);
+    assert_has(&written, &["filesystem: ext4", "strict_files: true"]);
     assert_has(
         &place.with("scenarios/compose.yaml", &(written + BOX)).exits(0, "run compose"),
         &["only crashes, readiness and ports", "not covered: port 80"],

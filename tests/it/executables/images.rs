@@ -47,3 +47,37 @@ fn an_image_comes_from_its_archive_or_from_the_tool_that_has_it() {
     assert_has(&run(&place, 2), &["docker pull --platform linux/amd64 one:2", "c.yaml build two`"]);
     assert!(!place.read("calls").contains("pull"));
 }
+
+#[cfg_attr(feature = "all-tests", test)]
+fn an_image_is_saved_once_for_its_id_and_the_cache_keeps_its_limit() {
+    let tool = PODMAN.replace("one:1\") ;;", "one:1\") echo '[{\"Id\": \"sha256:1\"}]' ;;");
+    let place = Place::new("name: s\ncompose: c.yaml\nfor: 1s")
+        .with("c.yaml", "services: {one: {image: 'one:1'}}")
+        .with("bin/podman", &tool);
+    let only_one = SAVE.replace(r#", {"Config": "two", "RepoTags": ["two:1"], "Layers": ["layer"]}"#, "");
+    assert!(Command::new("sh").args(["-ec", &only_one]).current_dir(&place.0).output().unwrap().status.success());
+
+    let saves_after_two_runs = |folder: &str, limit: &str| {
+        for _ in 0..2 {
+            let mut command = place.command("run s.yaml");
+            command.env("STORMGLASS_DOCKER", "bin/podman").env("STORMGLASS_CACHE_MIB", limit);
+            command.env("STORMGLASS_CACHE", place.0.path().join(folder));
+            Place::ends(0, command);
+        }
+        place.read("calls").matches("save").count()
+    };
+    assert_eq!(saves_after_two_runs("roomy", "100"), 1);
+    assert_eq!(saves_after_two_runs("tight", "1"), 1 + 2);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_pinned_digest_runs_no_other_image() {
+    let pinned = format!("one:1@sha256:{}", "a".repeat(64));
+    let scenario = |key: &str| format!("name: s\ncompose: c.yaml\nfor: 1s\nimages: {{'{key}': {{archive: all.tar}}}}");
+    let place = Place::new(&scenario("one")).with("c.yaml", &format!("services: {{one: {{image: '{pinned}'}}}}"));
+    let place = place.with("bin/unused", "");
+    assert!(Command::new("sh").args(["-ec", SAVE]).current_dir(&place.0).output().unwrap().status.success());
+
+    assert_has(&place.exits(2, "run s.yaml"), &["sha256:aaaa"]);
+    place.with("s.yaml", &scenario(&pinned)).exits(0, "run s.yaml");
+}

@@ -82,7 +82,11 @@ impl Reader<'_> {
 
     fn documents(&mut self, path: &Path, base: &Path) -> Result<Vec<Node>, String> {
         let mut roots = Vec::new();
-        for yaml::Document { mut root, text } in yaml::read(path, base)? {
+        for yaml::Document { mut root, text, repeated_keys } in yaml::read(path, base)? {
+            if !repeated_keys.is_empty() {
+                return Err(repeated_keys.join("\n"));
+            }
+
             self.variables.deployment.add_to_digest(&text);
             root.entries()?;
             self.interpolate(&mut root)?;

@@ -106,7 +106,9 @@ impl Process {
             "trusted" if self.container.runtime.is_none() => require(self.is_privileged(), refusal),
             "trusted" => self.refuse_unless(self.has_capability(Capability::Administer), refusal, action),
             "security" if changes => {
-                self.refuse_unless(self.has_capability(Capability::SetFileCapabilities), EPERM, action)
+                let is_administered = rest != "capability" && self.container.runtime.is_some();
+                let needed = if is_administered { Capability::Administer } else { Capability::SetFileCapabilities };
+                self.refuse_unless(self.has_capability(needed), EPERM, action)
             }
             "security" => Ok(()),
             // `cp` and `install` fall back on `chmod` after this error.

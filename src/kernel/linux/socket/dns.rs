@@ -87,10 +87,9 @@ pub async fn answer(container: &Container, query: Vec<u8>) -> Option<Vec<u8>> {
     let (name, end) = question(&query)?;
     let kind = [query[end - 4], query[end - 3]];
 
+    // The program may give up before the answer comes.
+    container.note_peer(Peer::Name(name.to_ascii_lowercase()));
     let found = records(container, &name, kind).await;
-    if found.is_err() {
-        container.note_peer(Peer::Name(name));
-    }
 
     let mut reply = query[..end].to_vec();
     let mut count = 0;

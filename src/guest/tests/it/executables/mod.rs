@@ -73,6 +73,16 @@ fn programs_see_what_they_see_on_the_real_kernel() {
 }
 
 #[test]
+fn the_processes_of_a_host_share_what_they_share_on_the_real_kernel() {
+    let program = build("host", "-pie");
+    seeds(0..2).shrink_for(Duration::ZERO).run(|sim| {
+        for name in ["attributes", "one_clock", "stopped", "subreaper", "listeners"] {
+            compare_with_real(sim, &program, name, &name.replace('_', "-"));
+        }
+    });
+}
+
+#[test]
 fn addresses_clocks_and_random_bytes_follow_from_the_seed() {
     // The output is in the trace, and the first seed runs twice.
     seeds(0..1).run(|sim| assert_eq!(case("entropy").run(sim).stdout.split(' ').count(), 8));

@@ -1,0 +1,144 @@
+//! What a container sees, by the rules of Docker and of the kubelet.
+
+use super::{Place, assert_has};
+
+const BUSYBOX: &str = "images: {box: {packages: [busybox], entrypoint: [sh, -ec], users: [shop]}}";
+
+pub fn services(scenario: &str, compose: &str) -> Place {
+    Place::new(&format!("name: s\ncompose: c.yaml\n{BUSYBOX}\nfor: 5s\n{scenario}")).with("c.yaml", compose)
+}
+
+pub fn pods(scenario: &str, manifests: &str) -> Place {
+    Place::new(&format!("name: s\nmanifests: m.yaml\nnodes: 1\n{BUSYBOX}\nfor: 5s\n{scenario}"))
+        .with("m.yaml", manifests)
+}
+
+/// A check in the container `app`, whose failure shows the line that has failed.
+fn check(script: &str) -> String {
+    format!("checks: [{{hosts: [app], command: [sh, -exc, {}]}}]\n", serde_json::json!(script))
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_service_sees_its_limits_its_groups_and_its_memory_mounts() {
+    let compose = r#"
+services:
+  app:
+    image: box
+    command: ["test ! -e /dev/shm/old; touch /dev/shm/old; test -t 0; sleep 999"]
+    user: "1000"
+    group_add: ["77"]
+    tty: true
+    mem_limit: 64m
+    shm_size: 1m
+    ulimits: {nofile: {soft: 500, hard: 600}}
+    tmpfs: ["/run/own:mode=700,uid=1000"]
+    deploy: {resources: {limits: {cpus: "0.5", pids: 30}}}
+"#;
+    let script = r#"
+cd /sys/fs/cgroup
+test "$(cat memory.max cpu.max pids.max | busybox xargs)" = "67108864 50000 100000 30"
+test "$(id -G) $(ulimit -n) $(stat -c %a,%u /run/own)" = "0 77 500 700,1000"
+test -e /.dockerenv
+grep 'nameserver 127.0.0.11' /etc/resolv.conf
+if head -c 2000000 /dev/zero >/dev/shm/large; then exit 1; fi"#;
+
+    let scenario = format!("strict_files: true\nsteps: [kill: {{target: app, restart_after: 1s}}]\n{}", check(script));
+    services(&scenario, compose).exits(0, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_name_resolves_only_on_its_network_and_only_while_its_container_runs() {
+    let compose = r#"
+services:
+  app: {image: box, command: [sleep 999], networks: [front]}
+  near: {image: box, command: [sleep 999], networks: {front: , back: {aliases: [hidden]}}}
+  far: {image: box, command: [sleep 999], networks: [back]}
+  done: {image: box, command: [exit 0], networks: [front]}
+networks: {front: , back: }
+"#;
+    let script = "getent hosts near; for name in hidden far done; do if getent hosts $name; then exit 1; fi; done";
+    services(&format!("jobs: [done]\n{}", check(script)), compose).exits(0, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_service_shares_the_network_of_another_also_after_a_power_loss() {
+    let compose = r#"
+services:
+  db: {image: box, command: ["echo ok >/tmp/index.html; exec busybox httpd -f -p 127.0.0.1:80 -h /tmp"]}
+  app: {image: box, command: [sleep 999], network_mode: "service:db"}
+"#;
+    let steps = "steps: [power_loss: {target: db, restart_after: 1s}]\n";
+    let script = "test $(hostname) = db; busybox wget -qO- http://127.0.0.1/";
+    services(&format!("{steps}{}", check(script)), compose).exits(0, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn permissions_refuse_with_the_key_and_warn_without_it() {
+    let compose =
+        r#"services: {app: {image: box, user: shop, command: ["echo >/data/a; sleep 999"], volumes: [/data]}}"#;
+
+    assert_has(&services("strict_files: true", compose).exits(15, "run s.yaml"), &["Permission denied"]);
+    assert_has(&services("", compose).exits(0, "run s.yaml"), &["Linux would not let the user", "strict_files"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_pod_gets_its_group_its_fields_and_a_formatted_claim() {
+    let manifests = r#"
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: my-db}, spec: {ports: [port: 5432]}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: app, labels: {tier: front}}
+spec:
+  securityContext: {runAsUser: 1001, runAsGroup: 1002, fsGroup: 2000}
+  hostAliases: [{ip: 10.9.9.9, hostnames: [legacy]}]
+  containers:
+    - name: app
+      image: box
+      args: [sleep 9999]
+      resources: {limits: {memory: 128Mi, ephemeral-storage: 1Gi}}
+      env: [{name: MIB, valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: 1Mi}}}]
+      volumeMounts: [{name: data, mountPath: /data}, {name: info, mountPath: /info}]
+  volumes:
+    - {name: data, persistentVolumeClaim: {claimName: data}}
+    - {name: info, downwardAPI: {items: [{path: labels, fieldRef: {fieldPath: metadata.labels}}]}}
+"#;
+    let script = r#"
+touch /data/new
+test "$(id -G) $(stat -c %g /data/new) $MIB $MY_DB_SERVICE_PORT" = "1002 2000 2000 128 5432"
+test -d /data/lost+found
+test $(cat /sys/fs/cgroup/memory.max) = 134217728
+grep 'tier="front"' /info/labels
+getent hosts legacy"#;
+
+    let told = pods(&format!("strict_files: true\n{}", check(script)), manifests).exits(0, "run s.yaml");
+    assert_has(&told, &["`limits.ephemeral-storage` has no effect"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn new_lists_all_refusals_with_their_lines() {
+    let manifests = "apiVersion: v1\nkind: Pod\nmetadata: {name: app}\nspec:\n  hostNetwork: true\n  containers:\n    \
+                     - name: app\n      image: box\n      comand: [a]\n---\n{apiVersion: a.io/v1, kind: Thing, metadata: {name: b}}";
+    let compose =
+        "services:\n  a:\n    image: box\n    comand: a\n    network_mode: host\n  b:\n    image: box\n    gpus: all";
+    let place = Place::new("").with("m.yaml", manifests).with("c.yaml", compose);
+
+    assert_has(&place.exits(2, "new a --from m.yaml"), &["m.yaml:5: ", "m.yaml:9: ", "m.yaml:11: "]);
+    assert_has(&place.exits(2, "new a --from c.yaml"), &["c.yaml:4: ", "c.yaml:5: ", "c.yaml:8: "]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_mask_covers_mounted_passwords_and_spares_plain_settings() {
+    let compose = r#"
+services:
+  app: {image: box, command: ["cat /conf/deep/app.conf; echo at $$PORT $$DIR $$WORD; sleep 999"], env_file: e, volumes: ["./conf:/conf"]}
+"#;
+    let place = services("", compose).with("e", "PORT=5432\nDIR=/data\nWORD=hunter-a");
+    let place = place.with("conf/deep/app.conf", "requirepass hunter-b\n");
+    place.exits(0, "run s.yaml --trace trace");
+
+    assert_has(&place.read("trace"), &["at 5432 /data ${WORD}", "requirepass ${PASSWORD}"]);
+}

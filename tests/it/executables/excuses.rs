@@ -1,0 +1,103 @@
+//! The exits that a fault explains: a peer that is down, and `out_of_memory`. A bug beside each is still a crash.
+
+use super::containers::{pods, services};
+use super::{Place, assert_has};
+
+const SERVER: &str = "echo ok >/tmp/index.html; exec busybox httpd -f -h /tmp";
+
+/// It asks `db` until that fails, and then does `end`.
+fn application(end: &str) -> String {
+    format!(
+        "until busybox nc db 80 </dev/null; do sleep 1; done; while busybox nc db 80 </dev/null; do sleep 0.5; done; {end}"
+    )
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_service_may_exit_only_while_a_fault_holds_its_own_peer_down() {
+    let late = "sleep 20; exit 1";
+    for (script, restart, target, code, want) in [
+        (application("exit 1"), "always", "db", 0, "while a peer was down"),
+        (application("exit 1"), "no", "db", 15, "exit status 1"),
+        (application("sh -c \"kill -SEGV \\$$$$\""), "always", "db", 15, "SIGSEGV"),
+        (application(late), "always", "db", 15, "exit status 1"),
+        ("busybox nc db 80 </dev/null || true; sleep 4; exit 1".into(), "always", "other", 15, "exit status 1"),
+    ] {
+        let compose = serde_json::json!({"services": {
+            "app": {"image": "box", "command": [script], "restart": restart},
+            "db": {"image": "box", "command": [SERVER]},
+            "other": {"image": "box", "command": [SERVER]},
+        }});
+        let steps = format!("steps: [wait: 1s, kill: {{target: {target}, restart_after: 3s}}]");
+
+        assert_has(&services(&steps, &compose.to_string()).exits(code, "run s.yaml"), &[want]);
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
+    let polls = "for round in 1 2 3 4 5 6 7 8; do busybox nc -w 1 db 80 </dev/null || exit 1; sleep 0.5; done; exit 3";
+    let asserts = application("echo \"AssertionError: connection refused\" >&2; exit 1");
+    let forgets =
+        "test -e /again && { sleep 3; exit 3; }; touch /again; busybox nc db 80 </dev/null || true; sleep 999";
+
+    for (script, steps, code) in [
+        (polls, "partition: {from: app, to: db, for: 1h}", 0),
+        (polls, "partition: {from: other, to: db, for: 1h}", 15),
+        (&asserts, "kill: {target: db, restart_after: 3s}", 15),
+        (forgets, "kill: {target: app, restart_after: 1s}, kill: {target: db, restart_after: 3s}", 15),
+    ] {
+        let once = format!("test -e /cut && sleep 999; trap 'test $$? = 1 && touch /cut' EXIT; {script}");
+        let compose = serde_json::json!({"services": {
+            "app": {"image": "box", "command": [once], "restart": "always", "depends_on": ["db"]},
+            "db": {"image": "box", "command": [SERVER]},
+            "other": {"image": "box", "command": [SERVER]},
+        }});
+
+        services(&format!("steps: [wait: 1s, {steps}]"), &compose.to_string()).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_pod_may_exit_only_while_a_fault_holds_its_own_peer_down() {
+    let pod = |name: &str, script: &str| {
+        let container = serde_json::json!({"name": name, "image": "box", "args": [script]});
+        format!(
+            "{{apiVersion: v1, kind: Pod, metadata: {{name: {name}, labels: {{app: {name}}}}}, spec: {{containers: [{container}]}}}}"
+        )
+    };
+    let service =
+        "{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {selector: {app: db}, ports: [port: 80]}}";
+
+    for (end, code, want) in [("exit 1", 0, "while a peer was down"), ("exit 139", 15, "exit status 139")] {
+        let manifests = [service.into(), pod("db", SERVER), pod("app", &application(end))].join("\n---\n");
+        let place = pods("steps: [wait: 4s, kill: {target: db, restart_after: 1s}]", &manifests);
+
+        assert_has(&place.exits(code, "run s.yaml"), &[want]);
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn out_of_memory_kills_the_largest_process_and_excuses_no_crash_of_its_parent() {
+    let large_child = "sh -c 'large=$(head -c 3000000 /dev/zero | tr \"\\0\" a); sleep 999; true'";
+
+    for (afterwards, code, want) in [
+        ("exit 1", 0, "after `out_of_memory`"),
+        ("kill -SEGV $$", 15, "SIGSEGV"),
+        ("touch /torn; exit 1", 15, "exit status 4"),
+    ] {
+        let script = format!("test -e /torn && rm /torn && exit 4; {large_child}; {afterwards}");
+        let command = serde_json::json!(["sh", "-c", script]);
+        let place = Place::new(&format!(
+            "name: s\nimage: {{packages: [dash]}}\nservers: [{{hosts: [db], command: {command}}}]\nfor: 5s\n\
+             steps: [wait: 2s, out_of_memory: db]\nchecks: [{{hosts: [client], command: ['true']}}]"
+        ));
+
+        assert_has(&place.exits(code, "run s.yaml"), &[want]);
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_stored_plan_with_strict_files_and_a_crash_after_a_sync_replays() {
+    let told = Place::new(include_str!("plan-6.yaml")).exits(15, "run s.yaml");
+    assert_has(&told, &["Permission denied", "replay: the same failure"]);
+}
