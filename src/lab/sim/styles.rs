@@ -21,8 +21,10 @@ pub(super) const SLOW_CPU: &str = "slow_cpu";
 const SPARSE_IN_TEN: u64 = 6;
 /// One crash in so many hits many servers at once, in a sparse storm and in a dense one.
 const CRASHES_PER_OUTAGE: [u64; 2] = [4, 16];
-/// Of four storms that are not sparse, so many are a series of crashes: on a lone server, and on servers with peers.
-const SERIES_IN_FOUR: [u64; 2] = [3, 1];
+/// A lone server has no peers that react to a long fault, so one in so many of its sparse storms is a series of crashes.
+const SPARSE_PER_SERIES: u64 = 2;
+/// Of the dense storms on servers with peers, one in so many is a series of crashes.
+const DENSE_PER_SERIES: u64 = 4;
 /// How many crashes a series has.
 const SERIES_LENGTH: std::ops::RangeInclusive<u64> = 8..=32;
 
@@ -233,14 +235,19 @@ impl Faults<Episode> for Drawing<'_> {
         // The kubelet waits ever longer before it restarts a container, so a series would mostly hit pods that are down.
         let has_peers = self.shapes.cast.servers.len() > 1;
         let mut series = generator.seed.stream("is series", 0);
-        let is_series = !self.shapes.is_on_pods() && series.ratio(SERIES_IN_FOUR[usize::from(has_peers)], 4);
+        let is_series = match (has_peers, is_sparse) {
+            _ if !self.is_full || self.shapes.is_on_pods() => false,
+            (false, true) => series.ratio(1, SPARSE_PER_SERIES),
+            (true, false) => series.ratio(1, DENSE_PER_SERIES),
+            _ => false,
+        };
 
         let mut timed = self.drawn_commands(generator);
         let anchors = Vec::from_iter(timed.iter().map(|(at, _)| *at));
         timed.extend(match self.faults_per_minute {
             Some(rate) => self.sample(&frequent, (generator.lasting * rate).as_millis().div_ceil(60_000) as usize),
+            None if is_series => self.series_of_crashes(&frequent),
             None if is_sparse => self.sparse(&frequent, &anchors),
-            None if self.is_full && is_series => self.series_of_crashes(&frequent),
             None if self.is_full => self.dense_with_favourite(&frequent),
             None => self.dense(&frequent),
         });
