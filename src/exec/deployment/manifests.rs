@@ -16,6 +16,8 @@ const IDLE_KINDS: &str = "APIService CronJob CustomResourceDefinition Gateway GR
     IngressClass LimitRange MutatingWebhookConfiguration PodMonitor PodSecurityPolicy PrometheusRule ResourceQuota Route \
     ServiceMonitor ValidatingWebhookConfiguration VerticalPodAutoscaler";
 
+const HOST_NETWORK: &str = "`hostNetwork` is not simulated, so a run is refused when this pod starts";
+
 /// The names of hosts and of their addresses begin with the name of such an object.
 const KINDS_OF_HOSTS: [&str; 6] = ["DaemonSet", "Deployment", "Job", "Pod", "Service", "StatefulSet"];
 
@@ -61,6 +63,8 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
     add_namespaces(&mut deployment, &documents);
     let reviewer = Reviewer::default();
     let mut refusals = Vec::from_iter(refuse_foreign_claims(&documents).err());
+    // Such a pod may never be scheduled, so it alone does not stop the load.
+    let mut on_host_network = Vec::new();
 
     for Document { root, text, repeated_keys } in documents {
         deployment.warnings.extend(repeated_keys.iter().map(|what| format!("{what}; the later value counts")));
@@ -79,6 +83,7 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
         }
 
         collect(&mut deployment, &root)?;
+        on_host_network.extend(host_network_of(&root).map(|field| field.error(HOST_NETWORK)));
         for (path, why) in reviewer.refusals(&text) {
             refusals.push(nearest(&root, &path).error(why));
         }
@@ -91,13 +96,22 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
         deployment.objects.push(Object { place: root.place(), text });
     }
 
+    deployment.warnings.extend(on_host_network.clone());
     if !refusals.is_empty() {
+        refusals.extend(on_host_network);
         return Err(Vec::from_iter(refusals.iter().map(|why| deployment.secrets.mask_error(why))).join("\n"));
     }
     if deployment.images.is_empty() {
         return Err("the manifests have no container; name those of a StatefulSet or a Deployment too".into());
     }
     Ok(deployment)
+}
+
+/// The field `hostNetwork` of a pod or of a template, if it is set.
+fn host_network_of(object: &Node) -> Option<&Node> {
+    let spec = object.get("spec")?;
+    let of_pod = spec.get("template").and_then(|template| template.get("spec")).unwrap_or(spec);
+    of_pod.get("hostNetwork").filter(|field| field.text() == Ok("true"))
 }
 
 /// The node at a path of keys and indexes, or the last one on the way that exists.

@@ -119,6 +119,27 @@ getent hosts legacy"#;
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn a_repeated_key_warns_and_no_probe_runs_during_a_hook() {
+    let manifests = r#"
+apiVersion: v1
+kind: Pod
+metadata: {name: app}
+spec:
+  containers:
+    - name: app
+      image: box
+      args: [exit 1]
+      args: [sleep 9999]
+      lifecycle: {postStart: {exec: {command: [sh, -c, sleep 5; touch /made]}}}
+      livenessProbe: {exec: {command: [cat, /made]}, periodSeconds: 1, failureThreshold: 1}
+"#;
+    let told = pods("", manifests).exits(0, "run s.yaml");
+
+    assert_has(&told, &["m.yaml:10: `args` is set in line 9 already"]);
+    assert!(!told.contains("liveness"), "{told}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn new_lists_all_refusals_with_their_lines() {
     let manifests = "apiVersion: v1\nkind: Pod\nmetadata: {name: app}\nspec:\n  hostNetwork: true\n  containers:\n    \
                      - name: app\n      image: box\n      comand: [a]\n---\n{apiVersion: a.io/v1, kind: Thing, metadata: {name: b}}";

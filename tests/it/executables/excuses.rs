@@ -18,7 +18,7 @@ fn a_service_may_exit_only_while_a_fault_holds_its_own_peer_down() {
     for (script, restart, target, code, want) in [
         (application("exit 1"), "always", "db", 0, "while a peer was down"),
         (application("exit 1"), "no", "db", 15, "exit status 1"),
-        (application("sh -c \"kill -SEGV \\$$$$\""), "always", "db", 15, "SIGSEGV"),
+        (application("sh -c \"kill -SEGV \\$$$$\""), "always", "db", 15, "signal 11"),
         (application(late), "always", "db", 15, "exit status 1"),
         ("busybox nc db 80 </dev/null || true; sleep 4; exit 1".into(), "always", "other", 15, "exit status 1"),
     ] {
@@ -46,7 +46,7 @@ fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
         (&asserts, "kill: {target: db, restart_after: 3s}", 15),
         (forgets, "kill: {target: app, restart_after: 1s}, kill: {target: db, restart_after: 3s}", 15),
     ] {
-        let once = format!("test -e /cut && sleep 999; trap 'test $$? = 1 && touch /cut' EXIT; {script}");
+        let once = format!("test -e /cut && sleep 999; trap 'touch /cut' EXIT; {script}");
         let compose = serde_json::json!({"services": {
             "app": {"image": "box", "command": [once], "restart": "always", "depends_on": ["db"]},
             "db": {"image": "box", "command": [SERVER]},
@@ -82,7 +82,7 @@ fn out_of_memory_kills_the_largest_process_and_excuses_no_crash_of_its_parent() 
 
     for (afterwards, code, want) in [
         ("exit 1", 0, "after `out_of_memory`"),
-        ("kill -SEGV $$", 15, "SIGSEGV"),
+        ("kill -SEGV $$", 15, "signal 11"),
         ("touch /torn; exit 1", 15, "exit status 4"),
     ] {
         let script = format!("test -e /torn && rm /torn && exit 4; {large_child}; {afterwards}");
