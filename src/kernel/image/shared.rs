@@ -18,11 +18,12 @@ use super::tree::{Content, Tree};
 use super::users::Account;
 use super::{Data, Image, invalid, memory_file};
 
+/// The members follow it one by one, so that a reader needs no list of them beside its tree.
 #[derive(Serialize, Deserialize)]
 struct Description {
     /// The paths under which the sharing process has its real files.
     packs: Vec<String>,
-    members: Vec<Member>,
+    member_count: usize,
     /// As JSON, because it has a JSON value.
     config: String,
     accounts: Vec<Account>,
@@ -84,6 +85,7 @@ impl SharedImage {
         let mut packs = vec![copies];
 
         let mut members = Vec::new();
+        let mut member_count = 0;
         for (path, entry) in image.tree.entries() {
             let kind = match &entry.content {
                 Content::Directory => Kind::Directory,
@@ -102,25 +104,28 @@ impl SharedImage {
                 }
             };
 
-            members.push(Member {
+            let member = Member {
                 path: path.clone(),
                 kind,
                 permissions: entry.permissions,
                 modified: entry.modified,
                 owner: entry.owner,
                 extended: entry.extended.as_deref().cloned().unwrap_or_default(),
-            });
+            };
+            members = postcard::to_extend(&member, members).map_err(io::Error::other)?;
+            member_count += 1;
         }
 
         let described = Description {
             packs: packs.iter().map(|pack| path_of(pack)).collect(),
-            members,
+            member_count,
             config: serde_json::to_string(&*image.config)?,
             accounts: image.accounts.clone(),
             digest: image.digest().into(),
         };
         let mut description = memory_file()?;
         description.write_all(&postcard::to_stdvec(&described).map_err(io::Error::other)?)?;
+        description.write_all(&members)?;
         Ok(Self { description, _packs: packs })
     }
 
@@ -131,12 +136,15 @@ impl SharedImage {
 
     /// The image that another process shares under this path.
     pub fn open(path: &str) -> io::Result<Image> {
-        let described: Description = postcard::from_bytes(&std::fs::read(path)?).map_err(io::Error::other)?;
+        let bytes = std::fs::read(path)?;
+        let (described, mut rest) = postcard::take_from_bytes::<Description>(&bytes).map_err(io::Error::other)?;
         let packs =
             described.packs.iter().map(|path| File::open(path).map(Arc::new)).collect::<io::Result<Vec<_>>>()?;
 
-        let mut entries = Vec::new();
-        for member in described.members {
+        let mut entries = Vec::with_capacity(described.member_count);
+        while !rest.is_empty() {
+            let member: Member;
+            (member, rest) = postcard::take_from_bytes(rest).map_err(io::Error::other)?;
             let entry = member.entry(&packs).ok_or_else(|| invalid("the description of the image is damaged"))?;
             entries.push((member.path, entry));
         }
