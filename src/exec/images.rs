@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stormglass_kernel::Image;
-use stormglass_kernel::runtime::{self, Reference, SharedImage, Wanted};
+use stormglass_kernel::runtime::{self, Copies, Reference, SharedImage, Wanted};
 use stormglass_lab::__private::driver::shell_word;
 
 use crate::Scenario;
@@ -51,10 +51,14 @@ pub struct SharedPaths {
     pub digests: String,
 }
 
-fn share_each<K: Clone>(images: &BTreeMap<K, Image>, open: &mut Vec<SharedImage>) -> io::Result<Vec<(K, String)>> {
+fn share_each<K: Clone>(
+    images: &BTreeMap<K, Image>,
+    copies: Copies,
+    open: &mut Vec<SharedImage>,
+) -> io::Result<Vec<(K, String)>> {
     let mut paths = Vec::new();
     for (key, image) in images {
-        let shared = SharedImage::new(image)?;
+        let shared = SharedImage::new(image, copies)?;
         paths.push((key.clone(), shared.path()));
         open.push(shared);
     }
@@ -69,9 +73,9 @@ impl Images {
     pub fn share(&self) -> io::Result<Shared> {
         let mut open = Vec::new();
         let paths = SharedPaths {
-            named: share_each(&self.named, &mut open)?,
-            of_programs: share_each(&self.of_programs, &mut open)?,
-            bound: share_each(&self.bound, &mut open)?,
+            named: share_each(&self.named, Copies::Kept, &mut open)?,
+            of_programs: share_each(&self.of_programs, Copies::Kept, &mut open)?,
+            bound: share_each(&self.bound, Copies::Dropped, &mut open)?,
             is_for_antithesis: self.is_for_antithesis,
             digests: self.digests().collect(),
         };

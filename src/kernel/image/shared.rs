@@ -36,12 +36,21 @@ pub struct SharedImage {
     _packs: Vec<Arc<File>>,
 }
 
+/// What becomes of the copies of the machine's files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Copies {
+    /// They stay in the cache, for the next command.
+    Kept,
+    /// They end with this process, since they may be secrets.
+    Dropped,
+}
+
 fn path_of(file: &File) -> String {
     format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd())
 }
 
 /// A copy of the files that an image has on the machine, and the offset of each by its digest.
-fn copy_from_machine(tree: &Tree) -> io::Result<(Arc<File>, BTreeMap<u128, u64>)> {
+fn copy_from_machine(tree: &Tree, copies: Copies) -> io::Result<(Arc<File>, BTreeMap<u128, u64>)> {
     let mut files = BTreeMap::new();
     for (_, entry) in tree.entries() {
         if let Content::File(data @ Data { place: Place::Machine(..), .. }) = &entry.content {
@@ -72,7 +81,9 @@ fn copy_from_machine(tree: &Tree) -> io::Result<(Arc<File>, BTreeMap<u128, u64>)
                 return Err(io::Error::other("a file has changed while the image was made; try again"));
             }
         }
-        cache.keep(&draft, &name);
+        if copies == Copies::Kept {
+            cache.keep(&draft, &name);
+        }
         Ok(draft.file.clone())
     })?;
     Ok((pack, starts))
@@ -80,9 +91,9 @@ fn copy_from_machine(tree: &Tree) -> io::Result<(Arc<File>, BTreeMap<u128, u64>)
 
 impl SharedImage {
     /// Copies what the image takes from the machine into the cache.
-    pub fn new(image: &Image) -> io::Result<Self> {
-        let (copies, starts) = copy_from_machine(&image.tree)?;
-        let mut packs = vec![copies];
+    pub fn new(image: &Image, copies: Copies) -> io::Result<Self> {
+        let (pack, starts) = copy_from_machine(&image.tree, copies)?;
+        let mut packs = vec![pack];
 
         let mut members = Vec::new();
         let mut member_count = 0;

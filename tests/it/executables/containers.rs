@@ -163,3 +163,18 @@ services:
 
     assert_has(&place.read("trace"), &["at 5432 /data ${WORD}", "requirepass ${PASSWORD}"]);
 }
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_sweep_leaves_no_mounted_file_in_the_cache() {
+    let compose = "services: {app: {image: box, command: [grep hunter /key; sleep 999], volumes: ['./key:/key:ro']}}";
+    let place = services("", compose).with("key", "hunter-in-a-file");
+    let mut sweep = place.command("run s.yaml --seeds 0..2");
+    sweep.env("STORMGLASS_CACHE", place.0.path().join("cache"));
+    Place::ends(0, sweep);
+
+    let cache_has = |text: &str| {
+        let search = std::process::Command::new("grep").args(["-rqF", text, "cache"]).current_dir(&place.0).status();
+        search.unwrap().success()
+    };
+    assert!(cache_has("BusyBox") && !cache_has("hunter-in-a-file"));
+}
