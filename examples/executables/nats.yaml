@@ -15,7 +15,7 @@ files:
 env: {MEMBERS: n1 n2 n3}
 
 servers:
-  - {hosts: [n1, n2, n3], command: [nats-server, --config, /etc/nats.conf], user: nats}
+  - {hosts: [n1, n2, n3], command: [nats-server, --config, /etc/nats.conf], user: nats, directory: /data}
 setup:
   - {hosts: [admin], command: [python3, /client/main.py, wait]}
 

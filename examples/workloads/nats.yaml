@@ -2,7 +2,7 @@ name: nats
 about: A JetStream stream with three replicas keeps every acknowledged message. Without `sync_interval`, a power loss may take some.
 
 image:
-  # micromamba create -p target/nats -c conda-forge nats-server=2.15.3
+  # GOBIN=$PWD/target/nats/bin go install github.com/nats-io/nats-server/v2@v2.15.3
   copy: {/usr/bin/nats-server: ../../target/nats/bin/nats-server}
 filesystem: ext4
 strict_files: true

@@ -108,9 +108,11 @@ impl Outages {
 fn is_plain_error(end: &ProcessEnd) -> bool {
     let names_network_error = |message: &String| {
         let message = message.to_lowercase();
-        !message.contains("assert") && NETWORK_ERRORS.split('|').any(|words| message.contains(words))
+        NETWORK_ERRORS.split('|').any(|words| message.contains(words))
     };
 
     let is_plain = end.cause == EndCause::Deliberate || end.panic.iter().any(names_network_error);
-    end.may_wait_for_peers() && is_plain
+    // Some runtimes print a failed assertion in a form that is not known as a panic.
+    let names_assertion = end.panic.iter().chain(&end.last_line).any(|line| line.to_lowercase().contains("assert"));
+    end.may_wait_for_peers() && is_plain && !names_assertion
 }
