@@ -1,11 +1,11 @@
 name: etcd
 about: Three members of etcd stay linearizable, and keep every acknowledged write.
-strict_files: true
 
 image:
   packages:
     etcd-server: [/usr/bin/etcd]
     python3: [/usr/bin/python3, /usr/lib/python3.*]
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: etcd_client.py}

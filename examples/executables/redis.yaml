@@ -1,6 +1,5 @@
 name: redis
 about: >-
-strict_files: true
   A Redis master, two replicas and three Sentinels. Redis syncs each write, but replicates it later, so a failover can lose
   acknowledged writes. A hunt finds that.
 
@@ -10,6 +9,7 @@ image:
     redis-sentinel: [/usr/bin/redis-sentinel]
     python3: [/usr/bin/python3, /usr/lib/python3.*]
     coreutils: [/bin/sleep]
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: redis_client.py}

@@ -1,6 +1,5 @@
 name: zookeeper
 about: >-
-strict_files: true
   Three members of ZooKeeper keep every acknowledged write. With `forceSync=no` in zoo.cfg they do not.
 
 # Debian 12 has 3.8.0, which loses writes in about one storm of 100 (ZOOKEEPER-4643; see ../published/README.md).
@@ -19,6 +18,7 @@ image:
     coreutils: [/bin/head, /bin/rm, /bin/sync]
     dash: [/bin/sh]
     python3-kazoo: [/usr/lib/python3/dist-packages/kazoo, /usr/lib/python3/dist-packages/six.py]
+strict_files: true
 files:
   /client/workload.py: {library: python}
   /client/main.py: {from: zookeeper_client.py}
