@@ -54,7 +54,6 @@ fn draw(rng: &mut Stream) -> (&'static str, Call) {
         Call::Append(len),
         Call::Append(len),
         Call::Overwrite,
-        Call::Direct(*rng.pick(&[0, PAGE]).unwrap()),
         Call::Rewrite(len),
         Call::Truncate(*rng.pick(&[0, 20, 5000]).unwrap()),
         Call::Rename(other),
@@ -194,13 +193,12 @@ fn run_both(calls: &[(&'static str, Call)]) -> (State, FileSystem) {
     (state(|name| fs::read(recovered.0.join(&name[1..])).ok()), disks.file_system(disk).unwrap())
 }
 
-#[test]
-#[expect(clippy::disallowed_macros, reason = "the manual quotes the count")]
-fn a_power_loss_leaves_what_it_leaves_on_real_ext4() {
+/// Fails unless the model allows each real state. Returns how many of those states are the model's worst ones.
+fn compare(programs: u64, has_direct_write: bool) -> u32 {
     let mut wrong = Vec::new();
     let mut equal = 0;
 
-    for seed in 0..PROGRAMS {
+    for seed in 0..programs {
         let mut rng = Seed(seed).stream("calls", 0);
         let mut calls = vec![
             ("/d", Call::MakeDirectory),
@@ -209,6 +207,10 @@ fn a_power_loss_leaves_what_it_leaves_on_real_ext4() {
             ("/b", Call::Append(100)),
         ];
         calls.extend((0..3 + seed % 8).map(|_| draw(&mut rng)));
+        if has_direct_write {
+            let write = (*rng.pick(&["/a", "/b"]).unwrap(), Call::Direct(*rng.pick(&[0, PAGE]).unwrap()));
+            calls.insert(rng.range(4..=calls.len() as u64) as usize, write);
+        }
 
         let (real, simulated) = run_both(&calls);
         let mut states = simulated
@@ -223,10 +225,24 @@ fn a_power_loss_leaves_what_it_leaves_on_real_ext4() {
         }
     }
 
-    println!("{equal} of {PROGRAMS} real states are the worst simulated ones");
     assert!(wrong.is_empty(), "{} programs differ:\n{}", wrong.len(), wrong.join("\n"));
+    equal
+}
+
+#[test]
+#[expect(clippy::disallowed_macros, reason = "the manual quotes the count")]
+fn a_power_loss_leaves_what_it_leaves_on_real_ext4() {
+    let equal = compare(PROGRAMS, false);
+
+    println!("{equal} of {PROGRAMS} real states are the worst simulated ones");
     assert!(
         u64::from(equal) * 10 >= PROGRAMS * 9,
         "only {equal} of {PROGRAMS} real states are the worst simulated ones"
     );
+}
+
+/// The real device keeps a direct write, which the model's worst state loses. So only the set of states is compared.
+#[test]
+fn the_model_allows_what_real_ext4_keeps_of_a_direct_write() {
+    compare(PROGRAMS / 3, true);
 }
