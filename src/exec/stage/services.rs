@@ -154,7 +154,7 @@ impl Services {
             }
 
             service.last_life.set(Some((exit, now() - began)));
-            // Whoever runs the container starts it again after `out_of_memory`, as after any other fault.
+            // The container starts again after `out_of_memory` whatever its policy, as after any other fault.
             let starts_again = service.has_lacked_memory() || service.restarts_after(exit, restarts);
             if !self.judge_exit(service, end, starts_again) {
                 break;
