@@ -228,4 +228,20 @@ mod tests {
         assert!(!classify(logged, Exit::Code(2), false).names_disk_error);
         assert!(classify("panic: write: no space left on device", Exit::Code(2), false).names_disk_error);
     }
+
+    #[test]
+    fn a_failed_read_of_a_mapping_explains_only_its_own_signal() {
+        for (has_read_failed, signal, is_explained) in
+            [(true, libc::SIGBUS, true), (false, libc::SIGBUS, false), (true, libc::SIGSEGV, false)]
+        {
+            let words = LastWords::default();
+            if has_read_failed {
+                words.note_failed_mapping();
+            }
+
+            let end = words.classify(Exit::Signal(signal), libc::SIGTERM);
+            let cause = if is_explained { EndCause::Deliberate } else { EndCause::RuntimeError };
+            assert_eq!((end.cause, end.names_disk_error), (cause, is_explained), "{signal}");
+        }
+    }
 }
