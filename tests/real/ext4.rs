@@ -193,8 +193,17 @@ fn run_both(calls: &[(&'static str, Call)]) -> (State, FileSystem) {
     (state(|name| fs::read(recovered.0.join(&name[1..])).ok()), disks.file_system(disk).unwrap())
 }
 
+/// What each sequence has beside its drawn calls.
+#[derive(Clone, Copy)]
+enum Extra {
+    Nothing,
+    DirectWrite,
+    /// A truncation into the data, and a later commit.
+    Shortening,
+}
+
 /// Fails unless the model allows each real state. Returns how many of those states are the model's worst ones.
-fn compare(programs: u64, has_direct_write: bool) -> u32 {
+fn compare(programs: u64, extra: Extra) -> u32 {
     let mut wrong = Vec::new();
     let mut equal = 0;
 
@@ -207,9 +216,16 @@ fn compare(programs: u64, has_direct_write: bool) -> u32 {
             ("/b", Call::Append(100)),
         ];
         calls.extend((0..3 + seed % 8).map(|_| draw(&mut rng)));
-        if has_direct_write {
-            let write = (*rng.pick(&["/a", "/b"]).unwrap(), Call::Direct(*rng.pick(&[0, PAGE]).unwrap()));
-            calls.insert(rng.range(4..=calls.len() as u64) as usize, write);
+        match extra {
+            Extra::Nothing => {}
+            Extra::DirectWrite => {
+                let write = (*rng.pick(&["/a", "/b"]).unwrap(), Call::Direct(*rng.pick(&[0, PAGE]).unwrap()));
+                calls.insert(rng.range(4..=calls.len() as u64) as usize, write);
+            }
+            Extra::Shortening => {
+                calls.insert(rng.range(4..=calls.len() as u64) as usize, ("/b", Call::Truncate(20)));
+                calls.push(("/d", Call::SyncDirectory));
+            }
         }
 
         let (real, simulated) = run_both(&calls);
@@ -232,7 +248,7 @@ fn compare(programs: u64, has_direct_write: bool) -> u32 {
 #[test]
 #[expect(clippy::disallowed_macros, reason = "the manual quotes the count")]
 fn a_power_loss_leaves_what_it_leaves_on_real_ext4() {
-    let equal = compare(PROGRAMS, false);
+    let equal = compare(PROGRAMS, Extra::Nothing);
 
     println!("{equal} of {PROGRAMS} real states are the worst simulated ones");
     assert!(
@@ -244,5 +260,11 @@ fn a_power_loss_leaves_what_it_leaves_on_real_ext4() {
 /// The real device keeps a direct write, which the model's worst state loses. So only the set of states is compared.
 #[test]
 fn the_model_allows_what_real_ext4_keeps_of_a_direct_write() {
-    compare(PROGRAMS / 3, true);
+    compare(PROGRAMS / 3, Extra::DirectWrite);
+}
+
+/// A commit writes the new length of a file, and none of its pages that lack a block.
+#[test]
+fn the_model_allows_what_real_ext4_keeps_of_a_shortened_file() {
+    compare(PROGRAMS / 3, Extra::Shortening);
 }

@@ -82,15 +82,15 @@ impl FileData {
     fn record(&mut self, seq: u64, range: Range<usize>, is_write: bool) {
         let before = self.content.pieces(range.clone()).map(|(start, bytes)| (start, bytes.into())).collect();
         let written = if is_write { range } else { 0..0 };
-        let has_no_block = |page: usize| self.allocated.within(page * PAGE..(page + 1) * PAGE).next().is_none();
-        let is_delayed = units(&written, PAGE).any(has_no_block);
+        let has_no_block = |page: &usize| self.allocated.within(page * PAGE..(page + 1) * PAGE).next().is_none();
+        let delayed_pages = units(&written, PAGE).filter(has_no_block).collect();
 
         let len_before = self.len();
         self.history.push(Change {
             seq,
             written,
             len_before,
-            is_delayed,
+            delayed_pages,
             is_committed: false,
             is_direct: false,
             before,
@@ -338,6 +338,26 @@ mod tests {
         file.punch_hole(2, 0..PAGE);
         file.persist_resize(2);
         assert_eq!(crashed(&file, &mut Oldest), b"");
+    }
+
+    #[test]
+    fn a_committed_truncation_leaves_zeros_until_the_page_is_written_back() {
+        let mut file = FileData::default();
+        file.write_at(1, 0, &[1; 100]);
+        for (seq, len) in [(2, 30), (3, 20)] {
+            file.set_len(seq, len);
+            file.persist_resize(seq);
+        }
+        assert_eq!(crashed(&file, &mut Oldest), [0; 20]);
+        assert_eq!(crashed(&file, &mut Newest), [1; 20]);
+
+        let mut in_part = file.clone();
+        in_part.persist_range(&(0..1), 3);
+        assert_eq!(crashed(&in_part, &mut Oldest), [1; 20]);
+
+        // This sync has begun before the truncations.
+        file.persist(1);
+        assert_eq!(crashed(&file, &mut Oldest), [1; 20]);
     }
 
     /// The model has a cache and a platter of whole pages. A failed sync only marks its pages clean.

@@ -20,8 +20,8 @@ pub(super) struct Change {
     /// Empty unless it is a write.
     pub written: Range<usize>,
     pub len_before: usize,
-    /// It wrote a page that had no block. ext4 allocates that block only at the writeback.
-    pub is_delayed: bool,
+    /// The pages that it wrote and that had no block. ext4 allocates their blocks only at the writeback.
+    pub delayed_pages: Vec<usize>,
     /// It is a truncation, a punched hole or a direct write that the journal has.
     pub is_committed: bool,
     /// It is a write with `O_DIRECT`, which leaves no dirty page.
@@ -86,6 +86,18 @@ struct Pin<T> {
     value: T,
     /// A failed sync has dropped those changes. Otherwise they were made durable ahead of the rest of the file.
     is_lost: bool,
+    /// A truncation has cut the data of this write, whose page had no block. The platter has a hole until the writeback.
+    awaits_block: Option<u64>,
+}
+
+impl<T> Pin<T> {
+    const fn kept(seq: u64, value: T) -> Self {
+        Self { seq, value, is_lost: false, awaits_block: None }
+    }
+
+    const fn lost(seq: u64, value: T) -> Self {
+        Self { seq, value, is_lost: true, awaits_block: None }
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -120,7 +132,7 @@ impl History {
     pub fn mark_direct(&mut self) {
         if let Some(change) = self.changes.last_mut() {
             change.is_direct = true;
-            change.is_delayed = false;
+            change.delayed_pages.clear();
         }
     }
 
@@ -159,7 +171,7 @@ impl History {
     }
 
     pub fn has_delayed_blocks(&self) -> bool {
-        self.changes.iter().any(|change| change.is_delayed)
+        self.changes.iter().any(|change| !change.delayed_pages.is_empty())
     }
 
     /// Whether every change up to `seq` is a write within these sectors.
@@ -196,7 +208,13 @@ impl History {
         }
 
         for (number, versions) in &mut all {
-            in_order(versions, self.pins.get(number).map(|pin| &**pin));
+            let pin = self.pins.get(number).map(|pin| &**pin);
+            in_order(versions, pin);
+
+            if let Some(write) = pin.and_then(|pin| pin.awaits_block) {
+                versions[0].seq = write;
+                versions.insert(0, Version::durable([0; SECTOR]));
+            }
         }
         all
     }
@@ -243,6 +261,14 @@ impl History {
 
         self.len_pin.take_if(|pin| !pin.is_lost && pin.seq <= seq);
         self.pins.retain(|_, pin| pin.is_lost || pin.seq > seq);
+        self.note_blocks(0..usize::MAX, seq);
+    }
+
+    /// The writes up to `seq` have got the blocks of these sectors.
+    fn note_blocks(&mut self, numbers: Range<usize>, seq: u64) {
+        for (_, pin) in self.pins.range_mut(numbers) {
+            pin.awaits_block.take_if(|write| *write <= seq);
+        }
     }
 
     /// These sectors are on the platter as they were at `seq`, with a length that holds them.
@@ -261,6 +287,7 @@ impl History {
             }
         }
         self.pin_sectors(content, dirty, seq);
+        self.note_blocks(numbers.clone(), seq);
 
         let lengths = self.lengths(content);
         let lengths = &lengths[..=index_at(&lengths, seq)];
@@ -274,12 +301,33 @@ impl History {
     pub fn persist_resize(&mut self, content: &Content, seq: u64) {
         let Ok(index) = self.changes.binary_search_by_key(&seq, |change| change.seq) else { return };
         self.changes[index].is_committed = true;
+
+        let len = self.len_at(content, seq);
+        let last_sector = len / SECTOR;
+        let awaits_block = self.write_without_block(last_sector, seq);
         self.pin_sectors(content, self.changes[index].sectors(), seq);
 
         // A hole does not make the length of earlier appends durable.
-        if self.len_at(content, seq) != self.changes[index].len_before {
-            self.pin_len(content, seq);
+        if len == self.changes[index].len_before {
+            return;
         }
+        self.pin_len(content, seq);
+
+        // The journal has the new length, but a commit writes no page that lacks its block.
+        if let Some(pin) = self.pins.get_mut(&last_sector).filter(|pin| pin.seq == seq && pin.value != [0; SECTOR]) {
+            pin.awaits_block = awaits_block;
+        }
+    }
+
+    /// The write before the change `seq` that has given this sector's page its data, if the page still has no block.
+    fn write_without_block(&self, number: usize, seq: u64) -> Option<u64> {
+        let pin = self.pins.get(&number);
+        if let Some(write) = pin.and_then(|pin| pin.awaits_block) {
+            return Some(write);
+        }
+
+        let mut unpinned = self.writes(seq).filter(|change| pin.is_none_or(|pin| pin.seq < change.seq));
+        unpinned.find(|change| change.delayed_pages.contains(&(number * SECTOR / PAGE))).map(|change| change.seq)
     }
 
     fn len_at(&self, content: &Content, seq: u64) -> usize {
@@ -297,7 +345,7 @@ impl History {
             let value = undone.map_or_else(|| sector_of(content, number), |version| version.value);
 
             if self.pins.get(&number).is_none_or(|pin| pin.seq < seq) {
-                self.pins.insert(number, Box::new(Pin { seq, value, is_lost: false }));
+                self.pins.insert(number, Box::new(Pin::kept(seq, value)));
             }
         }
     }
@@ -305,7 +353,7 @@ impl History {
     fn pin_len(&mut self, content: &Content, seq: u64) {
         let value = self.len_at(content, seq);
         if self.len_pin.is_none_or(|pin| pin.seq < seq) {
-            self.len_pin = Some(Pin { seq, value, is_lost: false });
+            self.len_pin = Some(Pin::kept(seq, value));
         }
     }
 
@@ -327,7 +375,7 @@ impl History {
         for (number, versions) in self.sectors(content, only.clone().unwrap_or(0..usize::MAX)) {
             // A sector that an earlier failure has dropped stays dropped, although its page was written again.
             if index_at(&versions, seq) > 0 || self.pins.get(&number).is_some_and(|pin| pin.is_lost && pin.seq < seq) {
-                self.pins.insert(number, Box::new(Pin { seq, value: versions[0].value, is_lost: true }));
+                self.pins.insert(number, Box::new(Pin::lost(seq, versions[0].value)));
             }
         }
         if only.is_some_and(|numbers| !self.is_within(&numbers, seq)) {
@@ -335,7 +383,7 @@ impl History {
         }
 
         if self.len_pin.is_none_or(|pin| pin.seq < seq) {
-            self.len_pin = Some(Pin { seq, value: self.lengths(content)[0].value, is_lost: true });
+            self.len_pin = Some(Pin::lost(seq, self.lengths(content)[0].value));
         }
         self.changes.drain(..count);
     }
