@@ -42,4 +42,4 @@ mod test;
 #[doc(hidden)]
 pub use compat::{cli, hunt};
 pub use compat::{oracle, report, sim};
-pub use test::{Finding, Report, Test};
+pub use test::{Enumerated, Finding, Report, Test};

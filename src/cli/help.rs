@@ -3,7 +3,10 @@
 use clap::Command;
 
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Find and reproduce bugs, on any system:", &["run", "hunt", "shrink", "explain", "check", "merge", "shell"]),
+    (
+        "Find and reproduce bugs, on any system:",
+        &["run", "hunt", "enumerate", "shrink", "explain", "check", "merge", "shell"],
+    ),
     ("Write scenarios:", &["new", "list", "schema"]),
     ("The simulated cache only:", &["assess", "show", "compare", "planted", "engines"]),
     ("The cache as real processes:", &["up", "serve", "mount", "fs"]),
@@ -20,7 +23,7 @@ pub fn with_groups(program: Command) -> Command {
 
         for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
             let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            list += &format!("  {literal}{:<8}{literal:#} {about}\n", command.get_name());
+            list += &format!("  {literal}{:<9}{literal:#} {about}\n", command.get_name());
         }
         list.push('\n');
     }

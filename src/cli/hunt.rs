@@ -12,13 +12,13 @@ use super::{os, run, system};
 use crate::base::Seed;
 use crate::base::planted::Bugs;
 use crate::cache::search::results::FailOn;
-use crate::driver::{Event, Record, SystemUnderTest};
+use crate::driver::{Enumeration, Event, Hunt, Record, Share, SystemUnderTest};
 use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;
 use crate::harness::value::Span;
 
 const EXAMPLES: &str = "\
-A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. Without scenarios it runs the built-in storms. Each failure signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
+A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. On the cache, it gives half of its time to small runs with one or two faults. Without scenarios it runs the built-in storms. Each failure signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
 
 Examples:
   stormglass hunt --for 10m
@@ -37,23 +37,23 @@ const USUAL: Span = Span::secs(600);
 #[command(after_help = EXAMPLES)]
 pub struct Args {
     /// Scenario files, scenario names, or folders of scenarios.
-    scenarios: Vec<String>,
+    pub scenarios: Vec<String>,
     /// Wall-clock time after which no new run starts, such as 10m or 8h.
     #[arg(long = "for", value_name = "TIME")]
-    lasting: Option<Span>,
+    pub lasting: Option<Span>,
     /// Seeds to run for each scenario: A..B excludes B, A..=B includes it.
     #[arg(long, value_name = "A..B")]
-    seeds: Option<Seeds>,
+    pub seeds: Option<Seeds>,
     /// First seed [default: random].
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
-    seed_base: Option<Seed>,
+    pub seed_base: Option<Seed>,
     /// Stop after this many failed runs.
     #[arg(long, value_name = "N")]
-    until_failures: Option<u64>,
+    pub until_failures: Option<u64>,
     /// Run one shard of the hunt, such as 3/16. `auto` takes the index from a Slurm job array, `auto/16` from a
     /// Kubernetes indexed Job. Each shard writes to a subfolder of --failures; see `merge`.
     #[arg(long, value_name = "K/N")]
-    shard: Option<Shard>,
+    pub shard: Option<Shard>,
     /// Parallel runs [default: the number of cores].
     #[arg(long, value_name = "N")]
     pub jobs: Option<usize>,
@@ -62,11 +62,14 @@ pub struct Args {
     pub plant: Option<Bugs>,
     /// Output folder for failures and the hunt's log.
     #[arg(long, value_name = "DIR", default_value = "failures")]
-    failures: PathBuf,
+    pub failures: PathBuf,
     /// Keep the runs that show new behaviour in this folder, and run variations of them. Later hunts and other shards
     /// can use the same folder.
     #[arg(long, value_name = "DIR")]
     pub corpus: Option<PathBuf>,
+    /// What to run [default: `both` for the cache without --seeds, and `storms` otherwise].
+    #[arg(long, value_enum, value_name = "RUNS")]
+    pub search: Option<Searching>,
     /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
     #[arg(long, value_enum, value_name = "VERDICT")]
     pub fail_on: Option<FailOn>,
@@ -90,7 +93,36 @@ pub struct Args {
     pub upstream: super::upstream::Flag,
 }
 
+/// The runs of a hunt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Searching {
+    /// Storms alone.
+    Storms,
+    /// Storms, and for about half of the time small runs with a fault at one site.
+    Both,
+    /// The enumeration alone, as `stormglass enumerate` runs it.
+    #[value(skip)]
+    Sites,
+}
+
 impl Args {
+    /// The hunt's enumeration. `share` is that of `--search both`, and `usual` is the system's default.
+    pub fn enumeration(&self, usual: Searching, share: Share) -> Result<Option<Enumeration>, String> {
+        match (self.search, self.seeds) {
+            (Some(Searching::Sites), _) => Ok(Some(Enumeration::Whole)),
+            (Some(Searching::Both), Some(_)) => {
+                Err("--seeds runs the storms of those seeds and nothing else; use --seed-base, or `enumerate`".into())
+            }
+            (Some(Searching::Both), None) if share.scenarios.is_empty() => {
+                Err("--search both needs a scenario with a `storm` that can be enumerated; see `enumerate`".into())
+            }
+            (search, None) if search.unwrap_or(usual) == Searching::Both && !share.scenarios.is_empty() => {
+                Ok(Some(Enumeration::Beside(share)))
+            }
+            _ => Ok(None),
+        }
+    }
+
     pub fn folder(&self) -> PathBuf {
         self.shard.map_or_else(|| self.failures.clone(), |shard| self.failures.join(shard.folder()))
     }
@@ -125,12 +157,15 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    pub fn new(limits: &Limits, is_quiet: bool) -> Self {
-        let runs = limits.runs.map(|runs| limits.shard.map_or(runs, |shard| shard.count(runs)));
+    pub fn new(Hunt { limits, enumeration, .. }: &Hunt<'_>, is_quiet: bool) -> Self {
+        // Nobody knows beforehand how many tries a seed has.
+        let runs = limits.runs.filter(|_| enumeration.is_none());
+        let runs = runs.map(|runs| limits.shard.map_or(runs, |shard| shard.count(runs)));
         let length = runs.or(limits.time.map(|time| time.as_secs())).unwrap_or_default();
 
         let unit = if runs.is_some() { "storms" } else { "s" };
-        let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {unit}: {{msg}}"));
+        let progress = if length == 0 { "{pos}" } else { "{bar:40} {pos}/{len}" };
+        let style = ProgressStyle::with_template(&format!("{progress} {unit}: {{msg}}"));
         let bar =
             run::bar(length as usize, is_quiet).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         Self { bar, counts_runs: runs.is_some(), is_quiet }
@@ -164,7 +199,7 @@ impl Watcher {
 
     pub fn show(&self, runs: u64, failed: u64, spent: Duration) {
         self.bar.set_position(if self.counts_runs { runs } else { spent.as_secs() });
-        self.bar.set_message(format!("{runs} storms, {failed} failed"));
+        self.bar.set_message(format!("{runs} runs, {failed} failed"));
     }
 
     pub fn finish(self) {

@@ -10,6 +10,7 @@ mod cache;
 mod check;
 mod compare;
 mod engines;
+mod enumerate;
 mod executables;
 mod explain;
 mod help;
@@ -70,6 +71,7 @@ Examples:
   stormglass run examples/executables/etcd.yaml --seed 7
   stormglass run alluxio-leader-crash --upstream alluxio --seed 7
   stormglass hunt --for 10m
+  stormglass enumerate examples/executables/etcd.yaml
   stormglass shrink failures/stale-read
   stormglass up --mount ./mnt";
 
@@ -90,6 +92,7 @@ enum Command {
     Assess(assess::Args),
     Check(check::Args),
     Hunt(hunt::Args),
+    Enumerate(enumerate::Args),
     Shrink(shrink::Args),
     Explain(explain::Args),
     Planted(planted::Args),
@@ -146,6 +149,7 @@ fn carry_out(command: Command) -> u8 {
         Command::Assess(args) => assess::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Hunt(args) => hunt::run(&args),
+        Command::Enumerate(args) => enumerate::run(args),
         Command::Shrink(args) => shrink::run(&args),
         Command::Explain(args) => explain::run(&args),
         Command::Planted(args) => planted::run(&args),

@@ -18,8 +18,7 @@ use crate::cache::runner;
 use crate::cache::scenario::Scenario;
 use crate::cache::search::children::{self, Trial};
 use crate::cache::search::results::FailOn;
-use crate::erased;
-use crate::harness::variation::Branch;
+use crate::driver::Input;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
@@ -146,12 +145,12 @@ impl Args {
     }
 }
 
-/// Reads the value of `--variation`.
-pub fn read_variation(text: &str) -> Result<Vec<Branch>, String> {
+/// The run of a seed that the value of `--variation` stands for.
+pub fn read_variation(seed: Seed, text: &str) -> Result<Input, String> {
     // seen.jsonl has the JSON inside a string, which may be pasted with or without its quotes.
     let unquoted = serde_json::from_str::<String>(&format!("\"{}\"", text.trim_matches('"')));
 
-    erased::from_json(unquoted.as_deref().unwrap_or(text)).map_err(|error| {
+    Input::new(0, seed).varied_by(unquoted.as_deref().unwrap_or(text)).map_err(|error| {
         format!("--variation: {error}; give the field `variation` of one line of seen.jsonl, or leave the flag out if it has none")
     })
 }

@@ -19,7 +19,7 @@ const CUTS: &str = "STORMGLASS_CUTS";
 /// Set once this program has a network namespace of its own.
 const ISOLATED: &str = "STORMGLASS_ISOLATED";
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct Flag {
     /// Run real Alluxio 2.9 in place of our cache: an installation, or a directory that examples/alluxio/assemble has made.
     #[arg(long, value_name = "DIR")]

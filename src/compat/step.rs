@@ -93,9 +93,15 @@ impl From<Step> for own::Step {
 /// The released `says` carries the later fields behind this character, which no line of a trace has.
 const LATER_FIELDS: char = '\0';
 
+/// `nth`, `after`, `delay` and `crash_state`. An earlier release wrote only the first two.
+#[derive(Default, serde::Deserialize)]
+struct LaterFields(Option<u32>, Option<String>, #[serde(default)] Option<Span>, #[serde(default)] Option<u8>);
+
 impl From<own::Moment> for Moment {
-    fn from(own::Moment { mut says, nth, after, on, within, then }: own::Moment) -> Self {
-        if nth.is_some() || after.is_some() {
+    fn from(own::Moment { mut says, nth, after, on, delay, within, then, crash_state }: own::Moment) -> Self {
+        if delay.is_some() || crash_state.is_some() {
+            says = format!("{says}{LATER_FIELDS}{}", serde_json::json!([nth, after, delay, crash_state]));
+        } else if nth.is_some() || after.is_some() {
             says = format!("{says}{LATER_FIELDS}{}", serde_json::json!([nth, after]));
         }
         Self { says, on, within, then: then.map(|fault| Box::new((*fault).into())) }
@@ -105,9 +111,10 @@ impl From<own::Moment> for Moment {
 impl From<Moment> for own::Moment {
     fn from(Moment { says, on, within, then }: Moment) -> Self {
         let (says, later) = says.rsplit_once(LATER_FIELDS).unwrap_or((&says, ""));
-        let (nth, after) = serde_json::from_str(later).unwrap_or_default();
+        let LaterFields(nth, after, delay, crash_state) = serde_json::from_str(later).unwrap_or_default();
 
-        Self { says: says.into(), nth, after, on, within, then: then.map(|fault| Box::new((*fault).into())) }
+        let then = then.map(|fault| Box::new((*fault).into()));
+        Self { says: says.into(), nth, after, on, delay, within, then, crash_state }
     }
 }
 

@@ -130,6 +130,8 @@ pub struct Outcome {
     pub(crate) needs_clock_step: Option<NeedsClockStep>,
     /// Whether a hunt has left the seed out. It then has no result.
     pub is_skipped: bool,
+    /// Whether its worker has ended with it.
+    pub(crate) is_last: bool,
 }
 
 impl Outcome {
@@ -148,6 +150,7 @@ impl Outcome {
             outages: Outages::default(),
             needs_clock_step: None,
             is_skipped: false,
+            is_last: false,
         }
     }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use stormglass_lab::__private::driver::Small;
 use stormglass_lab::base::lock;
 use stormglass_lab::erased;
 use stormglass_lab::harness::search::child::Surroundings;
@@ -42,12 +43,23 @@ pub struct Outputs {
 struct Booted {
     boot: u64,
     gives_feedback: bool,
+    /// The seed whose calm run it follows.
+    trunk: Option<u64>,
 }
 
 impl Booted {
-    const fn of(order: &Order) -> Self {
-        Self { boot: boot_of(order.seed), gives_feedback: order.variation.is_some() }
+    fn of(order: &Order) -> Self {
+        let trunk = order.small.as_ref().map(|_| order.seed);
+        Self { boot: boot_of(order.seed), gives_feedback: order.variation.is_some(), trunk }
     }
+}
+
+/// A worker that waits for an order.
+struct Idle {
+    booted: Booted,
+    /// How far it has followed the calm run. It cannot go back.
+    reached: Duration,
+    worker: Worker,
 }
 
 struct Worker {
@@ -124,7 +136,7 @@ pub struct Pool {
     pub scenario: Scenario,
     /// The wall-clock limit of one run.
     pub timeout: Duration,
-    idle: Mutex<Vec<(Booted, Worker)>>,
+    idle: Mutex<Vec<Idle>>,
     images: OnceLock<Result<Shared, String>>,
 }
 
@@ -152,6 +164,7 @@ impl Pool {
             is_canary: false,
             has_storm: self.scenario.storm.is_some(),
             variation: None,
+            small: None,
             ext4_attempt: None,
             cuts: self.scenario.cuts.clone(),
             timeout: self.timeout,
@@ -175,7 +188,8 @@ impl Pool {
 
     fn try_once(&self, order: &Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
         let booted = Booted::of(order);
-        let idle = if alone.is_none() { self.take(booted) } else { None };
+        let reached = order.small.as_ref().map(Small::calm_for).unwrap_or_default();
+        let idle = if alone.is_none() { self.take(booted, reached) } else { None };
 
         // A single run builds its own images, which saves a copy of the files of this machine.
         let images = match (!alone.is_some_and(|outputs| outputs.is_only_run)).then(|| self.images()).transpose() {
@@ -196,8 +210,8 @@ impl Pool {
         };
         let outcome = worker.run(order, self.timeout);
 
-        if outcome.booted && alone.is_none() {
-            lock(&self.idle).push((booted, worker));
+        if outcome.booted && !outcome.is_last && alone.is_none() {
+            lock(&self.idle).push(Idle { booted, reached, worker });
         } else {
             // It is on its way out.
             let _ = worker.answers.recv_timeout(self.timeout);
@@ -214,22 +228,24 @@ impl Pool {
             seed: order.seed,
             cuts: order.cuts.clone(),
             gives_feedback: order.variation.is_some(),
+            enumerates: order.small.is_some(),
             is_canary: order.is_canary,
             alone: alone.cloned(),
         }
     }
 
-    /// An idle worker that has booted so. If there is none, another one makes room.
-    fn take(&self, wanted: Booted) -> Option<Worker> {
+    /// An idle worker that has booted so, and has not passed this time of the calm run. If there is none, another one makes room.
+    fn take(&self, wanted: Booted, time: Duration) -> Option<Worker> {
         let mut idle = lock(&self.idle);
         if idle.is_empty() {
             return None;
         }
 
-        let index = idle.iter().position(|(booted, _)| *booted == wanted).unwrap_or(0);
-        let (booted, worker) = idle.remove(index);
+        let fitting = (0..idle.len()).filter(|index| idle[*index].booted == wanted && idle[*index].reached <= time);
+        let nearest = fitting.max_by_key(|index| idle[*index].reached);
+        let Idle { worker, .. } = idle.remove(nearest.unwrap_or(0));
         // Dropping a worker waits for its end.
         drop(idle);
-        (booted == wanted).then_some(worker)
+        nearest.map(|_| worker)
     }
 }

@@ -21,6 +21,9 @@ use crate::stage::{Incarnation, Place, Stage, WITHIN, kernel};
 /// Between two looks at the tasks.
 pub const SLICE: Duration = Duration::from_millis(50);
 
+/// The name of a count in the result.
+pub const STOPPED_EARLY: &str = "clients stopped for an early check";
+
 /// The code of a built-in workload on one host. It gets the settings of that host's programs.
 pub type BuiltIn = Rc<dyn Fn(Settings) -> Pin<Box<dyn Future<Output = ()>>>>;
 
@@ -218,6 +221,16 @@ impl Runner<'_> {
             task.attempt = None;
         }
         true
+    }
+
+    /// Kills the programs among these clients. Their open operations have an unknown outcome.
+    pub fn stop_programs(&self, clients: &mut Vec<Task>) {
+        for task in clients.extract_if(.., |task| matches!(task.code, Code::Program(..))) {
+            if let Some(attempt) = task.attempt {
+                self.sim.lab().world.kill(attempt.client.process());
+                self.sim.reporter().count(STOPPED_EARLY, 1);
+            }
+        }
     }
 
     /// Runs the tasks, and returns whether each has ended.

@@ -10,7 +10,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use stormglass_lab::__private::driver::shell_word;
 use stormglass_lab::__private::driver::{
-    Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, OnExt4, Readme, Run, Start, SystemUnderTest,
+    Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, OnExt4, Readme, Run, Small, Start,
+    SystemUnderTest, Try,
 };
 use stormglass_lab::__private::{Act, Detail, Findings, Planned};
 use stormglass_lab::FileSystemKind;
@@ -21,6 +22,7 @@ use stormglass_lab::harness::search::files;
 use crate::evidence::MustAct;
 use crate::outcome::NeedsClockStep;
 use crate::pool::Pool;
+use crate::runner::STOPPED_EARLY;
 use crate::scenario::plan_of;
 use crate::steering::{Steering, kinds_of};
 use crate::worker::Order;
@@ -180,7 +182,36 @@ impl Executables {
     }
 
     fn order(&self, input: &Input) -> Order {
-        Order { variation: input.variation.clone(), ..self.pool.order(input.seed.0) }
+        let own = self.pool.order(input.seed.0);
+        if input.small.is_none() {
+            return Order { variation: input.variation.clone(), ..own };
+        }
+
+        // A fault may keep a written step from acting.
+        let steps = Some(own.steps.clone().unwrap_or_default());
+        Order { small: input.small.clone(), steps, has_storm: false, must_act: MustAct::Nothing, recorded: None, ..own }
+    }
+
+    /// A check may rely on clients that have run to their end. If it fails without the fault too, the try runs to its end.
+    fn rule_out_early_check(&self, order: &Order, outcome: Outcome) -> Outcome {
+        let Some(Small::Try(own)) = &order.small else { return outcome };
+        if outcome.signature().is_none() || !outcome.answer.counts.contains_key(STOPPED_EARLY) {
+            return outcome;
+        }
+        let run = |own: Try| {
+            let order = Order { small: Some(Small::Try(own)), ..order.clone() };
+            self.pool.carry_out(order, None, &Surroundings::default())
+        };
+
+        let mut without_faults = own.clone();
+        for keys in without_faults.moments.iter_mut().filter_map(Value::as_object_mut) {
+            keys.retain(|key, _| key != "then" && key != "crash_state");
+        }
+        if run(without_faults).signature().is_none() {
+            return outcome;
+        }
+
+        run(Try { ends: self.scenario().lasting, ..own.clone() })
     }
 }
 
@@ -200,7 +231,7 @@ fn timed_commands(steps: &[Planned]) -> Vec<(Duration, usize, String)> {
 
     for step in steps {
         match step {
-            Planned::Moment(moment) if moment.then.is_none() => moments += 1,
+            Planned::Moment(moment) if moment.is_waited_for() => moments += 1,
             _ if step.act().is_some_and(Act::is_command) => commands.push((waited, moments, step.line())),
             // The waits of a storm count from its start.
             Planned::NextStorm => waited = Duration::ZERO,
@@ -227,7 +258,7 @@ fn judged(mut outcome: Outcome) -> Run<Outcome> {
             "reached": outcome.answer.reached,
         }),
     });
-    Run { ending, fingerprint, feedback: outcome.answer.take_feedback(), outcome }
+    Run { ending, fingerprint, feedback: outcome.answer.take_feedback(), survey: outcome.answer.take_survey(), outcome }
 }
 
 impl SystemUnderTest for Executables {
@@ -240,16 +271,17 @@ impl SystemUnderTest for Executables {
             let outcome = self.pool.carry_out(order, Some(&Outputs::default()), &start.surroundings());
 
             // Whatever the loss has done to the run, the hunt goes on.
-            return Run { ending: Ending::Passed, fingerprint: None, feedback: None, outcome };
+            return Run { ending: Ending::Passed, fingerprint: None, feedback: None, survey: None, outcome };
         }
 
         let alone = start.is_fresh.then(|| Outputs { trace: start.trace.clone(), ..Outputs::default() });
         // A fresh run only repeats another one.
-        let steering = self.steering.as_ref().filter(|_| !start.is_fresh);
+        let steering = self.steering.as_ref().filter(|_| !start.is_fresh && input.small.is_none());
         let avoided_kinds = steering.map(|steering| lock(steering).avoided_kinds(input.seed.0)).unwrap_or_default();
 
         let order = Order { avoided_kinds, ..self.order(input) };
-        let mut outcome = self.look_behind_loss(self.pool.carry_out(order, alone.as_ref(), &start.surroundings()));
+        let outcome = self.pool.carry_out(order.clone(), alone.as_ref(), &start.surroundings());
+        let mut outcome = self.look_behind_loss(self.rule_out_early_check(&order, outcome));
         if !start.is_fresh {
             self.rerun(input, &mut outcome);
         }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use stormglass_kernel::reports::ALWAYS;
 use stormglass_lab::__private::driver::shell_word;
-use stormglass_lab::__private::driver::{self, Finished, OnExt4};
+use stormglass_lab::__private::driver::{self, Finished, OnExt4, SiteCoverage, Small};
 use stormglass_lab::__private::{Covered, Findings, Gaps, Lack};
 use stormglass_lab::base::{Seed, visible};
 use stormglass_lab::harness::report::hunt::{Learning, Report, Section};
@@ -32,6 +32,9 @@ pub struct Record {
     /// If there is one, the seed alone does not reproduce the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     variation: Vec<Branch>,
+    /// The same holds for a calm run and a try.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    small: Option<Small>,
     verdict: Verdict,
     signature: Option<String>,
     storms: StormTally,
@@ -79,6 +82,7 @@ impl Record {
         Self {
             seed: Some(finished.input.seed),
             variation: finished.input.branches().to_vec(),
+            small: finished.input.small.clone(),
             verdict: outcome.verdict,
             signature: finished.run.ending.signature().map(String::from),
             storms: answer.storms,
@@ -105,7 +109,7 @@ impl driver::Record for Record {
     fn key(&self, seed: Seed) -> Self::Key {
         (
             self.seed.unwrap_or(seed),
-            json!(self.variation).to_string(),
+            json!([self.variation, self.small]).to_string(),
             self.verdict,
             self.signature.clone(),
             self.canary,
@@ -169,6 +173,8 @@ pub struct Totals {
     /// Why the runs show less than they should, and with which verdict.
     pub problems: Vec<(Verdict, String)>,
     pub learning: Learning,
+    /// What the enumeration has covered.
+    pub sites: Option<SiteCoverage>,
     storms: StormTally,
     counts: BTreeMap<String, u64>,
     /// By marker: the runs that reached it.
@@ -284,6 +290,12 @@ impl Totals {
         }
     }
 
+    /// An enumeration without a failure proves nothing unless a fault has acted at a site.
+    pub fn require_sites(&mut self, sites: Option<&SiteCoverage>) {
+        let why = sites.and_then(SiteCoverage::why_vacuous).filter(|_| self.failed() == 0);
+        self.problems.extend(why.map(|why| (Verdict::Vacuous, why)));
+    }
+
     /// Adds a warning about all runs together.
     pub fn warn(&mut self, warning: String) {
         self.warnings.insert(warning.clone());
@@ -317,7 +329,14 @@ impl Totals {
         let warnings = self.warnings.iter().map(|warning| format!("warning: {warning}"));
         let known = self.known.iter().map(|(signature, runs)| format!("known bug in {runs} runs: {signature}"));
 
-        warnings.chain(self.stall_line()).chain(self.loss_line()).chain(self.coverage()).chain(known).collect()
+        let sites = self.sites.as_ref().map(SiteCoverage::summary);
+        warnings
+            .chain(sites)
+            .chain(self.stall_line())
+            .chain(self.loss_line())
+            .chain(self.coverage())
+            .chain(known)
+            .collect()
     }
 
     /// The longest stall by the kind of fault, the longest first.
@@ -359,7 +378,7 @@ impl Totals {
 
     /// The summary. `folder` has the failure folders.
     pub fn text(&self, scenario: &str, folder: Option<&Path>, program: &str) -> String {
-        let mut text = self.figures();
+        let mut text = self.figures() + &self.sites.as_ref().map(SiteCoverage::table).unwrap_or_default();
         for line in self.coverage() {
             let _ = writeln!(text, "{line}");
         }
@@ -402,6 +421,7 @@ impl Totals {
 
         let mut text = driver::first_lines(figures, 6, "figures and warnings");
         text += &driver::first_lines(coverage, 4, "lines of coverage");
+        text.extend(self.sites.as_ref().map(|sites| sites.summary() + "\n"));
         text += &driver::first_lines(failures, 3, "failure signatures");
         text += &driver::first_lines(problems, 2, "problems");
         let _ = writeln!(text, "{}", self.headline(scenario));
@@ -464,6 +484,7 @@ impl Totals {
                         vec![kind.clone(), format!("{:.1}", *millis as f64 / 1000.0), seed.to_string()]
                     }),
                 ),
+                Section::new("Sites", &SiteCoverage::COLUMNS, self.sites.iter().flat_map(SiteCoverage::rows)),
                 Section::new("Known bugs", &["SIGNATURE", "RUNS"], rows(&self.known)),
                 Section::new("Faults", &["ALL RUNS"], self.storms.summary().map(|summary| vec![summary])),
                 Section::new(

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use stormglass_lab::__private::Planned;
+use stormglass_lab::__private::driver::Small;
 use stormglass_lab::erased;
 use stormglass_lab::harness::search::files;
 use stormglass_lab::harness::variation::Branch;
@@ -46,6 +47,8 @@ pub struct Boot {
     pub cuts: Vec<u64>,
     /// Whether its runs give feedback for a corpus.
     pub gives_feedback: bool,
+    /// Whether its orders are the calm run and the tries of one seed.
+    pub enumerates: bool,
     /// Whether its one run is a canary.
     pub is_canary: bool,
     /// With these it does one run, without a fork.
@@ -65,6 +68,8 @@ pub struct Order {
     pub has_storm: bool,
     /// Changes that storm.
     pub variation: Option<Vec<Branch>>,
+    /// A calm run or a try, in place of that storm.
+    pub small: Option<Small>,
     /// Its number, if it is an attempt to repeat a failure on ext4.
     pub ext4_attempt: Option<u64>,
     pub cuts: Vec<u64>,
@@ -159,29 +164,86 @@ fn serve(lines: &Receiver<String>) {
         return run(play, &boot, &first, boot_failure);
     }
 
+    if boot.enumerates {
+        return run_trunk(play, first, orders);
+    }
+
     for (number, order) in [first].into_iter().chain(orders).enumerate() {
         // The time of the first run includes the boot.
         if number > 0 {
             play.kernel().limit_real_time(order.timeout);
         }
 
-        let (verdict, why) = match play.kernel().fork() {
-            // This process is the fork.
-            Ok(None) => return run(play, &boot, &order, None),
-            Ok(Some(status)) if status.success() => continue,
-            Ok(Some(status)) => judge_lost_run(status),
-            Err(error) => (Verdict::OverBudget, format!("{error}; {LIMITS}")),
-        };
-
-        let message = format!("the fork of the simulation failed: {why}");
-        return answer(&Outcome::without_run(order.seed, verdict, message));
+        match fork(&play, &order) {
+            Forked::Copy => return run(play, &boot, &order, None),
+            Forked::Answered => {}
+            Forked::Lost => return,
+        }
     }
+}
+
+/// Which process returns from a fork.
+enum Forked {
+    /// The copy, which must answer the order.
+    Copy,
+    /// The original, after its copy has answered.
+    Answered,
+    /// The original, which has answered that its copy is lost. It must end.
+    Lost,
+}
+
+fn fork(play: &Play<'_>, order: &Order) -> Forked {
+    let (verdict, why) = match play.kernel().fork() {
+        Ok(None) => return Forked::Copy,
+        Ok(Some(status)) if status.success() => return Forked::Answered,
+        Ok(Some(status)) => judge_lost_run(status),
+        Err(error) => (Verdict::OverBudget, format!("{error}; {LIMITS}")),
+    };
+
+    answer(&Outcome::without_run(order.seed, verdict, format!("the fork of the simulation failed: {why}")));
+    Forked::Lost
+}
+
+/// Follows the calm run, and forks it just before the first fault of each order. The orders come in the order of those times.
+fn run_trunk(mut play: Play<'_>, first: Order, mut orders: impl Iterator<Item = Order>) {
+    let mut order = first.clone();
+    let mut is_copy = false;
+
+    play.session.cut(&first.cuts);
+    let failure = play.run(&first, &mut |play, next_stop| {
+        while !is_copy && order.small.as_ref().is_none_or(|small| small.calm_for() <= next_stop) {
+            let next = match fork(play, &order) {
+                Forked::Copy => {
+                    is_copy = true;
+                    play.session.cut(&order.cuts);
+                    return play.add_faults(&order);
+                }
+                Forked::Answered => orders.next(),
+                Forked::Lost => None,
+            };
+
+            // The executables end with this process.
+            order = next.unwrap_or_else(|| std::process::exit(0));
+            play.kernel().limit_real_time(order.timeout);
+        }
+    });
+
+    // If the calm run has ended before the fault, the order gets that result, and this worker takes no other.
+    let outcome = play.conclude(&order, failure.err().as_ref());
+    answer(&Outcome { is_last: !is_copy, ..outcome });
 }
 
 /// Runs an order, and answers it. The destructors of `play` then complete a trace file, and collect its stubs.
 fn run(mut play: Play<'_>, boot: &Boot, order: &Order, boot_failure: Option<Panic>) {
     play.session.cut(&order.cuts);
-    let failure = boot_failure.or_else(|| play.run(order).err());
+
+    let mut has_begun = false;
+    let mut add_faults = |play: &Play<'_>, _| {
+        if !std::mem::replace(&mut has_begun, true) {
+            play.add_faults(order);
+        }
+    };
+    let failure = boot_failure.or_else(|| play.run(order, &mut add_faults).err());
     let mut outcome = play.conclude(order, failure.as_ref());
 
     if let Some(Outputs { report: Some(path), again, .. }) = &boot.alone {

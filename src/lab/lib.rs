@@ -186,10 +186,11 @@ pub mod __private {
     pub use stormglass_rt::__private::*;
 
     pub use crate::history::shown::{linearize, mark_evidence, show_history};
-    pub use crate::seeds::steering::{Findings, Reporting, Steering};
+    pub use crate::seeds::steering::{Findings, Listeners, Reporting, Steering};
     pub use crate::sim::course::{Carrier, StepResult};
     pub use crate::sim::covered::{Covered, Lack};
     pub use crate::sim::effects::REMOUNT;
+    pub use crate::sim::enumerated::steps_of;
     pub use crate::sim::excuse::{Ended, Excuse};
     pub use crate::sim::failure::{Evidence, Failure, FailureKind, Finding, note_void};
     pub use crate::sim::gaps::{Gap, Gaps};

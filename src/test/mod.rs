@@ -1,5 +1,6 @@
 //! Runs scenario files from a test in another crate: [`Test`], its [`Report`], and the [`Finding`]s in that.
 
+mod enumerated;
 mod program;
 mod report;
 
@@ -7,6 +8,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub use self::enumerated::Enumerated;
 use self::program::{fail, say};
 pub use self::report::{Finding, Report};
 use crate::harness::search::files;
@@ -77,6 +79,18 @@ impl Test {
     /// If a scenario is invalid.
     pub fn report(self) -> Report {
         self.sweep(self.seeds.as_ref())
+    }
+
+    /// Runs each seed without faults, and then once for each fault at each of its disk calls, messages and requests.
+    ///
+    /// The default seed is 0. The scenario may be one of executables too.
+    ///
+    /// # Panics
+    /// If a run fails, with the folder of its plan; if no fault had an effect; or if a scenario cannot be enumerated.
+    pub fn enumerate(self) -> Enumerated {
+        let folder = self.folder();
+        let summary = program::enumerate(&self.path, self.seeds.as_ref(), self.timeout, &folder);
+        Enumerated::read(summary.unwrap_or_else(|why| fail(&why)), &folder)
     }
 
     fn require(&self, seeds: Option<&Range<u64>>) -> Report {

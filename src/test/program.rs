@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::cache::oracle::Verdict;
 use crate::cache::outcome::Outcome;
-use crate::harness::search::child::{self, Surroundings};
+use crate::harness::search::child::{self, Ended, Surroundings};
 
 const AS_PROGRAM: &str = "STORMGLASS_AS_PROGRAM";
 
@@ -39,6 +39,47 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|text| !text.is_empty())
 }
 
+fn arguments(
+    command: &[&str],
+    path: &Path,
+    seeds: Option<&Range<u64>>,
+    timeout: Duration,
+    failures: &Path,
+) -> Vec<String> {
+    let mut args = Vec::from_iter(command.iter().chain(&["--quiet"]).map(ToString::to_string));
+    args.extend([format!("--timeout={}", timeout.as_secs().max(1)), format!("--failures={}", failures.display())]);
+    args.extend(seeds.map(|seeds| format!("--seeds={seeds:?}")));
+    args.extend(["--".into(), path.display().to_string()]);
+    args
+}
+
+/// Runs the test's binary as the command.
+fn start(args: &[String], limit: Duration) -> Result<Ended, String> {
+    std::hint::black_box(&BEFORE_MAIN);
+    if variable(AS_PROGRAM).is_some() {
+        return Err(format!("{AS_PROGRAM} is set, and the test still runs; `Test` needs Linux with glibc"));
+    }
+
+    let around = Surroundings { env: vec![(AS_PROGRAM.into(), "1".into())], ..Surroundings::default() };
+    child::run(args, &around, limit).map_err(|error| format!("cannot start the test's binary: {error}"))
+}
+
+/// The summary of `stormglass enumerate`. If that does not pass, the error has all that it has printed.
+pub fn enumerate(
+    path: &Path,
+    seeds: Option<&Range<u64>>,
+    timeout: Duration,
+    failures: &Path,
+) -> Result<String, String> {
+    let ended = start(&arguments(&["enumerate"], path, seeds, timeout, failures), Duration::MAX)?;
+    let summary = String::from_utf8_lossy(&ended.out).into_owned();
+
+    match ended.status {
+        Ok(status) if status.success() => Ok(summary),
+        _ => Err(format!("{}{summary}\nPlans and timelines: {}", ended.err, failures.display())),
+    }
+}
+
 /// The outcomes of `stormglass run`, or else its error.
 pub fn sweep(
     path: &Path,
@@ -46,24 +87,15 @@ pub fn sweep(
     timeout: Duration,
     failures: &Path,
 ) -> Result<Vec<Outcome>, String> {
-    std::hint::black_box(&BEFORE_MAIN);
-    if variable(AS_PROGRAM).is_some() {
-        return Err(format!("{AS_PROGRAM} is set, and the test still runs; `Test` needs Linux with glibc"));
-    }
     let inside = std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
     if let Some(file) = inside.chain([path.into()]).find(|file| stormglass_exec::Scenario::is_at(file)) {
         let advice = "use `stormglass run`, or `stormglass_guest::Executable`";
         return Err(format!("{} is a scenario of executables, which `Test` does not run; {advice}", file.display()));
     }
-    let mut args: Vec<String> = ["run", "--format=json", "--quiet"].map(String::from).into();
-    args.extend([format!("--timeout={}", timeout.as_secs().max(1)), format!("--failures={}", failures.display())]);
-    args.extend(seeds.map(|seeds| format!("--seeds={seeds:?}")));
-    args.extend(["--".into(), path.display().to_string()]);
-    let around = Surroundings { env: vec![(AS_PROGRAM.into(), "1".into())], ..Surroundings::default() };
+    let args = arguments(&["run", "--format=json"], path, seeds, timeout, failures);
     // A single run has no child of its own that the command would kill.
     let limit = if seeds.is_none() && !path.is_dir() { timeout.saturating_mul(2) } else { Duration::MAX };
-    let ended =
-        child::run(&args, &around, limit).map_err(|error| format!("cannot start the test's binary: {error}"))?;
+    let ended = start(&args, limit)?;
     let status = ended.status.map_err(|_| format!("{} took longer than {timeout:?}", path.display()))?;
     let outcomes = serde_json::Deserializer::from_slice(&ended.out).into_iter().collect::<Result<Vec<Outcome>, _>>();
     // Any other end may have cut the sweep short.

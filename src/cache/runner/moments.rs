@@ -16,6 +16,8 @@ const RETRY: Duration = Duration::from_millis(250);
 #[derive(Debug, Default)]
 pub(super) struct Moments {
     sought: Vec<Sought>,
+    /// Those whose `delay` is not over, each with the time at which it is.
+    delayed: Vec<(SimTime, Sought)>,
     /// What the world was asked for last.
     asked: Option<Vec<Awaited>>,
     /// Which of them has come.
@@ -68,6 +70,11 @@ impl Moments {
         self.came.is_some()
     }
 
+    /// When the next `delay` is over.
+    pub(super) fn next_due(&self) -> Option<SimTime> {
+        self.delayed.iter().map(|(at, _)| *at).min()
+    }
+
     /// Whether the one has come that the scenario waits for.
     pub(super) fn came(&self) -> bool {
         self.came.and_then(|at| self.sought.get(at)).is_some_and(|sought| sought.moment.then.is_none())
@@ -76,14 +83,22 @@ impl Moments {
 
 impl Runner<'_, Simulated<'_>> {
     pub(super) fn await_moment(&mut self, moment: &Moment) -> Result<(), End> {
-        let until = self.now() + moment.within.0;
-        self.system.moments.sought.push(Sought {
+        let from = self.now() + moment.delay.unwrap_or_default().0;
+        let until = from + moment.within.0;
+        let sought = Sought {
             moment: moment.clone(),
             until,
             chance: self.chance.clone(),
             first: moment.after.clone(),
             skips: moment.nth.unwrap_or(1).saturating_sub(1),
-        });
+        };
+
+        // Until its time, such a moment must not change the run.
+        if moment.delay.is_some() {
+            self.system.moments.delayed.push((from, sought));
+            return Ok(());
+        }
+        self.system.moments.sought.push(sought);
         // Most events come only under load.
         self.system.workload.pacer().burst();
 
@@ -99,6 +114,10 @@ impl Runner<'_, Simulated<'_>> {
 
     /// Tells the world what to look out for: whoever leads may be another one by now, and a pod elsewhere.
     pub(super) fn look_out(&mut self) {
+        let now = self.now();
+        let Moments { sought, delayed, .. } = &mut self.system.moments;
+        sought.extend(delayed.extract_if(.., |(at, _)| *at <= now).map(|(_, due)| due));
+
         let leader = self.watch.last_leader();
         let awaited = |sought: &Sought| {
             if let Some(first) = &sought.first {
@@ -129,7 +148,10 @@ impl Runner<'_, Simulated<'_>> {
             return;
         }
         if let Some(Sought { moment, chance, .. }) = self.take_moment() {
-            moment.then.iter().for_each(|fault| self.strike(fault, chance.clone()));
+            let disks = self.system.lab.disks.clone();
+            if let Some(fault) = &moment.then {
+                disks.with_crash_state(moment.crash_state, || self.strike(fault, chance));
+            }
         }
         self.give_up_moments(self.now());
     }
@@ -180,6 +202,9 @@ impl Runner<'_, Simulated<'_>> {
     /// No fault strikes after the steps.
     pub(super) fn end_moments(&mut self) {
         self.strike_early(SimTime::NEVER);
+
+        let Moments { sought, delayed, .. } = &mut self.system.moments;
+        sought.extend(delayed.drain(..).map(|(_, never_due)| never_due));
         self.give_up_moments(SimTime::NEVER);
         if self.system.moments.missed > 0 {
             self.outcome.notes.push(format!("{} `moment` triggers never fired", self.system.moments.missed));

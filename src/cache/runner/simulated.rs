@@ -207,9 +207,11 @@ impl Runner<'_, Simulated<'_>> {
     fn run_slices(&mut self, until: SimTime) -> Result<(), End> {
         while self.now() < until && !self.system.moments.came() {
             let slice = (self.now() + SLICE).min(until);
-            let due = self.faults.next_due().into_iter().chain(self.system.restarts.iter().map(|(at, _)| *at)).min();
-            let next = due.map_or(slice, |due| slice.min(due.max(self.now())));
             self.look_out();
+
+            let restarts = self.system.restarts.iter().map(|(at, _)| *at);
+            let due = self.faults.next_due().into_iter().chain(restarts).chain(self.system.moments.next_due()).min();
+            let next = due.map_or(slice, |due| slice.min(due.max(self.now())));
             self.slice(next)?;
             self.look();
             self.strike_now();

@@ -5,16 +5,18 @@ use std::io::Write;
 use tracing_subscriber::filter::LevelFilter;
 
 use super::prompt::Prompt;
+use super::survey::{Surveyed, Surveying};
 use super::{Runner, feedback};
 use crate::base::Seed;
 use crate::base::SimTime;
 use crate::base::{points, thresholds};
 use crate::cache::oracle::Violation;
-use crate::cache::outcome::progress::Progress;
+use crate::cache::outcome::progress::{Progress, Silent};
 use crate::cache::outcome::{Outcome, redact};
 use crate::cache::scenario::profile::PROMOTION;
 use crate::cache::scenario::{self, Scenario};
 use crate::cache::storm;
+use crate::driver::{Small, Survey, Surveyor};
 use crate::harness::search::probe::{Feedback, Probe};
 use crate::harness::variation::Branch;
 use crate::rt::interpose;
@@ -38,17 +40,44 @@ pub struct Options {
 /// Runs a scenario once in this process. Only the first run of a process is guaranteed to be reproducible, because
 /// libraries keep state in statics.
 pub fn run(scenario: &Scenario, options: Options, progress: &mut dyn Progress) -> Outcome {
-    go(scenario, options, progress, None, None)
+    go(scenario, options, progress, Extras::default())
 }
 
 /// As [`run`], with a variation of the storm; also gives the feedback for a corpus.
 pub(crate) fn run_varied(scenario: &Scenario, options: Options, variation: &[Branch]) -> (Outcome, Feedback) {
     let probe = Probe::default();
-    let outcome = go(scenario, options, &mut feedback::Probing(probe.clone()), None, Some((variation, probe.tap())));
+    let extras = Extras { variation, tap: Some(probe.tap()), ..Extras::default() };
+    let outcome = go(scenario, options, &mut feedback::Probing(probe.clone()), extras);
     outcome.reached.iter().for_each(|(name, count)| probe.marker(outcome.ended, name, *count));
     let feedback = probe.finish(outcome.events);
     let length = if storm::can_vary(scenario) { feedback.length } else { std::time::Duration::ZERO };
     (outcome, Feedback { length, ..feedback })
+}
+
+/// As [`run`], for a small run of the scenario. A calm run and a try also give their survey.
+pub(crate) fn run_small(scenario: &Scenario, options: Options, small: &Small) -> (Outcome, Option<Survey>) {
+    let seed = options.seed;
+    let plan = match storm::small_plan(scenario, seed, small) {
+        Ok(plan) => plan,
+        Err(why) => {
+            return (unrun(scenario, seed, options.engine, format!("the small run has no valid plan: {why}")), None);
+        }
+    };
+    if *small == (Small::Storm {}) {
+        return (run(&plan, options, &mut Silent), None);
+    }
+
+    let surveyor = Surveyor::default();
+    let mut crash_states = 0;
+    let extras = Extras {
+        surveyor: small.surveys().then_some(&surveyor),
+        crash_states: Some(&mut crash_states),
+        ..Extras::default()
+    };
+    let outcome = go(&plan, options, &mut Surveying(surveyor.clone()), extras);
+
+    let survey = Surveyed { scenario, plan: &plan, outcome: &outcome, crash_states }.survey(&surveyor, seed, small);
+    (outcome, Some(survey))
 }
 
 /// As [`run`], with the steps that `prompt` asks for in place of the scenario's own.
@@ -58,7 +87,7 @@ pub fn run_interactively(
     progress: &mut dyn Progress,
     prompt: &mut dyn Prompt,
 ) -> Outcome {
-    go(scenario, options, progress, Some((prompt, None)), None)
+    go(scenario, options, progress, Extras { prompt: Some((prompt, None)), ..Extras::default() })
 }
 
 /// As [`run`] until `at`, and then with the steps that `prompt` asks for. Such a run has no verdict.
@@ -69,19 +98,26 @@ pub(crate) fn visit(
     prompt: &mut dyn Prompt,
     at: SimTime,
 ) {
-    go(scenario, options, progress, Some((prompt, Some(at))), None);
+    go(scenario, options, progress, Extras { prompt: Some((prompt, Some(at))), ..Extras::default() });
 }
 
-fn go(
-    scenario: &Scenario,
-    options: Options,
-    progress: &mut dyn Progress,
-    prompt: Option<(&mut dyn Prompt, Option<SimTime>)>,
-    varied: Option<(&[Branch], Tap)>,
-) -> Outcome {
-    let (variation, tap) = varied.unzip();
+/// What only some runs have.
+#[derive(Default)]
+struct Extras<'a> {
+    /// It is asked for the steps, from the start or from this time on.
+    prompt: Option<(&'a mut dyn Prompt, Option<SimTime>)>,
+    variation: &'a [Branch],
+    tap: Option<Tap>,
+    surveyor: Option<&'a Surveyor>,
+    /// It gets the number of states that a power loss with a `crash_state` could choose from.
+    crash_states: Option<&'a mut u8>,
+}
+
+fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, extras: Extras<'_>) -> Outcome {
+    let Extras { prompt, variation, tap, surveyor, crash_states } = extras;
+
     // A storm is a plain scenario from here on.
-    let plan = match storm::varied(scenario, options.seed, variation.unwrap_or_default()) {
+    let plan = match storm::varied(scenario, options.seed, variation) {
         Ok(plan) => plan,
         Err(why) => {
             let why = format!("the storm's plan is not a valid scenario: {why}");
@@ -113,11 +149,16 @@ fn go(
         trace_bytes: spec.limits.trace.get(),
         polls_at_once: spec.limits.events_per_second,
     };
-    let world = match build(engine, Plan { seed, schedule, budget, trace: Recorder::new(trace).tapped(tap) }) {
+    let trace = Recorder::new(trace).tapped(tap).surveyed(surveyor.map(Surveyor::tap));
+    let world = match build(engine, Plan { seed, schedule, budget, trace }) {
         Ok(world) => world,
         Err(why) => return unrun(scenario, seed, engine, why.to_string()),
     };
     let lab = Lab::of(seed, world);
+    let disks = lab.disks.clone();
+    if let Some(surveyor) = surveyor {
+        surveyor.attach(&lab);
+    }
     if spec.filesystem == Some(crate::world::disk::FileSystemKind::Ext4) {
         lab.disks.behave_as_ext4();
     }
@@ -130,6 +171,9 @@ fn go(
     }
 
     let outcome = runner.run();
+    if let Some(count) = crash_states {
+        *count = disks.crash_states();
+    }
     progress.outcome(outcome)
 }
 

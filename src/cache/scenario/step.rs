@@ -106,15 +106,26 @@ pub struct Moment {
     /// Hosts to watch. Default: all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Targets>,
+    /// Count lines only after this time. It needs `then`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay: Option<Span>,
     /// Maximum time to wait for the event.
     #[serde(default = "Moment::within")]
     pub within: Span,
     /// Fault to inject at the event, while later steps continue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<Box<Fault>>,
+    /// The number of the state that a power loss in `then` leaves; 0 keeps nothing that was not synced. Default: drawn.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crash_state: Option<u8>,
 }
 
 impl Moment {
+    /// Waits for the next such line.
+    pub(crate) const fn new(says: String, on: Option<Targets>, within: Span, then: Option<Box<Fault>>) -> Self {
+        Self { says, nth: None, after: None, on, delay: None, within, then, crash_state: None }
+    }
+
     const fn within() -> Span {
         Span::secs(60)
     }
@@ -130,6 +141,12 @@ impl std::fmt::Display for Moment {
             write!(f, " after `{after}`")?;
         }
         self.on.as_ref().map_or(Ok(()), |on| write!(f, " on {on}"))?;
+        if let Some(delay) = self.delay {
+            write!(f, " from {delay} on")?;
+        }
+        if let Some(state) = self.crash_state {
+            write!(f, " with crash state {state}")?;
+        }
         write!(f, " within {}", self.within)?;
         self.then.as_ref().map_or(Ok(()), |fault| write!(f, ": {fault}"))
     }

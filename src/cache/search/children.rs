@@ -1,7 +1,7 @@
 //! Runs a scenario in a child process.
 //!
 //! The protocol is `stormglass run SCENARIO --seed N --engine E --format json --quiet`: one outcome as one line of JSON on
-//! standard output. With `--variation`, a second line has the feedback. A child that ends without an outcome has crashed.
+//! standard output. With `--variation`, a second line has the feedback or the survey. A child that ends without an outcome has crashed.
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -48,6 +48,17 @@ pub fn run(
     around: &Surroundings,
     limit: Duration,
 ) -> (Outcome, Option<Feedback>) {
+    run_with_second_line(trial, more, trace, around, limit)
+}
+
+/// As [`run`], for any second line of the child's output.
+pub(super) fn run_with_second_line<T: serde::de::DeserializeOwned>(
+    trial: &Trial<'_>,
+    more: Vec<String>,
+    trace: Option<&Path>,
+    around: &Surroundings,
+    limit: Duration,
+) -> (Outcome, Option<T>) {
     let Trial { scenario, engine, seed } = *trial;
     // What comes with the program is found from anywhere.
     let elsewhere = around.dir.is_some() && files::exists(&scenario.path);

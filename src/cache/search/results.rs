@@ -10,10 +10,13 @@ use crate::cache::outcome::Outcome;
 use crate::cache::outcome::campaign::{Campaign, Record};
 use crate::cache::outcome::totals::{Sum, Totals};
 use crate::cache::scenario::ExpectedVerdict;
-use crate::driver;
+use crate::driver::{self, SiteCoverage, Small};
 use crate::harness::report::hunt::Learning;
 use crate::harness::search::guide::Novelty;
 use crate::harness::variation::Branch;
+
+/// The row of the small runs of all scenarios, in the table of what was checked.
+const SMALL_RUNS: &str = "small runs";
 
 /// A verdict that `by_budget` accepts, and that the user does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +47,9 @@ pub struct Logged {
     /// If there is one, the seed alone does not reproduce the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variation: Vec<Branch>,
+    /// The same holds for a small run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) small: Option<Small>,
     /// With a corpus: the behaviours that no run before it had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new: Option<Novelty>,
@@ -54,7 +60,14 @@ impl driver::Record for Logged {
 
     fn key(&self, _: Seed) -> Self::Key {
         let Record { scenario, seed, canary, verdict, failure, .. } = &self.record;
-        (scenario.clone(), *seed, *canary, serde_json::json!(self.variation).to_string(), *verdict, failure.clone())
+        (
+            scenario.clone(),
+            *seed,
+            *canary,
+            serde_json::json!([self.variation, self.small]).to_string(),
+            *verdict,
+            failure.clone(),
+        )
     }
 
     fn has_failed(&self) -> bool {
@@ -75,6 +88,8 @@ pub struct Results {
     pub campaign: Campaign,
     pub(crate) totals: Totals,
     pub learning: Learning,
+    /// What the enumeration has covered.
+    pub(crate) sites: Option<SiteCoverage>,
 }
 
 impl Results {
@@ -83,7 +98,8 @@ impl Results {
         self.learning.runs.extend(run.new.clone().map(|new| (at, new)));
         self.campaign.add(&run.record);
         if let Some(coverage) = run.coverage.as_ref().filter(|_| !run.record.canary) {
-            self.totals.add(&run.record.scenario, coverage);
+            // A storm's minimum coverage is for its whole runs.
+            self.totals.add(if run.small.is_some() { SMALL_RUNS } else { &run.record.scenario }, coverage);
             self.totals.pairs.add(&run.record);
         }
     }

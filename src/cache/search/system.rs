@@ -129,7 +129,7 @@ pub fn judged(outcome: Outcome, feedback: Option<Feedback>) -> Run<Outcome> {
         result["path"] = Value::Null;
         Fingerprint { trace_hash: outcome.trace_hash.to_string(), result }
     });
-    Run { ending, fingerprint, feedback, outcome }
+    Run { ending, fingerprint, feedback, survey: None, outcome }
 }
 
 impl SystemUnderTest for Cache {
@@ -150,6 +150,13 @@ impl SystemUnderTest for Cache {
 
         let trial = Trial { scenario: &self.scenarios[input.scenario], engine: self.engine, seed: input.seed };
         let around = Surroundings { memory: self.memory, ..start.surroundings() };
+        if let Some(small) = &input.small {
+            more.push(format!("--variation={}", json!(small)));
+            let (outcome, survey) =
+                children::run_with_second_line(&trial, more, start.trace.as_deref(), &around, self.timeout);
+            return Run { survey, ..judged(FailOn::apply(self.fail_on, outcome), None) };
+        }
+
         let (outcome, feedback) = children::run(&trial, more, start.trace.as_deref(), &around, self.timeout);
         judged(FailOn::apply(self.fail_on, outcome), feedback)
     }
@@ -180,12 +187,13 @@ impl SystemUnderTest for Cache {
     fn record(&self, finished: &Finished<Outcome>) -> Logged {
         let Finished { input, run, .. } = finished;
         let scenario = &self.scenarios[input.scenario];
-        let minimum = scenario.spec.storm.as_ref().map(|storm| storm.coverage).unwrap_or_default();
+        let minimum = scenario.spec.storm.as_ref().map(|storm| storm.coverage).filter(|_| input.small.is_none());
 
         Logged {
             record: Record::of_run(&scenario.path, &run.outcome, input.is_canary),
-            coverage: Some(Sum::of(&run.outcome, minimum)),
+            coverage: Some(Sum::of(&run.outcome, minimum.unwrap_or_default())),
             variation: input.branches().to_vec(),
+            small: input.small.clone(),
             new: finished.new.clone(),
         }
     }
@@ -195,7 +203,11 @@ impl SystemUnderTest for Cache {
         scenario.plant(self.plant);
 
         // Before the verdict changes: a variation needs the one that the run had.
-        let mut plan = storm::varied(&scenario, input.seed, input.branches()).ok().flatten().unwrap_or(scenario);
+        let drawn = match &input.small {
+            Some(small) => storm::small_plan(&scenario, input.seed, small).ok(),
+            None => storm::varied(&scenario, input.seed, input.branches()).ok().flatten(),
+        };
+        let mut plan = drawn.unwrap_or(scenario);
         plan.pin_seed(input.seed);
 
         // A file with a planted bug loads only if it expects a violation.
@@ -209,7 +221,7 @@ impl SystemUnderTest for Cache {
         }
 
         let mut described = outcome.clone();
-        if !input.branches().is_empty() {
+        if input.variation_text().is_some() {
             described.path = format!("{signature}.yaml");
             described.notes.push("this is a variation of the seed's storm: only the plan file reproduces it".into());
         }

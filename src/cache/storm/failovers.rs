@@ -45,7 +45,7 @@ pub(super) fn draw(
         faults.push(if in_between && minority.is_none() && end > EARLY && rng.ratio(2, 3) {
             let (says, on, then) =
                 ("disk write */log/*.journal".into(), Some(Target::Leader.into()), Some(fault.into()));
-            (at.max(EARLY), Step::Moment(Moment { says, nth: None, after: None, on, within: Span::secs(30), then }))
+            (at.max(EARLY), Step::Moment(Moment::new(says, on, Span::secs(30), then)))
         } else {
             (at, Step::Fault(fault))
         });

@@ -162,7 +162,7 @@ impl Faults<Step> for Drawing<'_> {
 }
 
 fn at_event(says: &str, on: Option<Targets>, fault: Fault) -> Step {
-    Step::Moment(Moment { says: says.into(), nth: None, after: None, on, within: WITHIN, then: Some(Box::new(fault)) })
+    Step::Moment(Moment::new(says.into(), on, WITHIN, Some(Box::new(fault))))
 }
 
 /// A fault on new connections hits nothing while the old ones hold.

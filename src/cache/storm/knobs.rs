@@ -170,7 +170,7 @@ fn shorten_stored_files(spec: &mut Spec) {
 }
 
 /// Makes a change, unless it replaces a value that the user wrote, or does not fit one.
-fn unless_written(spec: &mut Spec, change: impl FnOnce(&mut Spec)) {
+pub(super) fn unless_written(spec: &mut Spec, change: impl FnOnce(&mut Spec)) {
     let knobs =
         |spec: &Spec| json!({"parameters": spec.parameters, "workload": spec.workload, "kubernetes": spec.kubernetes});
     let mut changed = spec.clone();

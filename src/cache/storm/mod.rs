@@ -35,6 +35,7 @@ mod releases;
 mod repeats;
 mod restores;
 mod sizes;
+mod small;
 mod stores;
 mod tolerated;
 mod triggers;
@@ -46,7 +47,10 @@ mod timing;
 pub use crate::cache::scenario::fault::scene::Scene;
 
 use crate::base::Seed;
-use crate::cache::scenario::{ExpectedVerdict, Fault, Limits, LoadError, Scenario, Span, Spec, Step, load, text};
+use crate::cache::scenario::{
+    ExpectedVerdict, Fault, Limits, LoadError, Scenario, Span, Spec, Step, Storm, load, text,
+};
+use crate::driver::Small;
 use crate::harness::storm::rng as chance;
 use crate::harness::variation::Branch;
 
@@ -82,7 +86,7 @@ pub(crate) fn can_vary(scenario: &Scenario) -> bool {
 
 /// As [`plan`], with a variation.
 pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> Result<Option<Scenario>, LoadError> {
-    let Some(mut storm) = scenario.spec.storm.clone() else {
+    let Some(storm) = &scenario.spec.storm else {
         if variation.is_empty() || !can_vary(scenario) {
             return Ok(None);
         }
@@ -93,6 +97,60 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
         }
         return read(scenario, &spec).map(Some);
     };
+
+    draw(scenario, storm.clone(), seed, Size::Whole(variation)).map(Some)
+}
+
+/// Why a scenario cannot be enumerated, if it cannot.
+pub(crate) fn why_not_enumerable(scenario: &Scenario) -> Option<&'static str> {
+    if scenario.upstream.is_some() {
+        return Some("real Alluxio cannot be enumerated; hunt with storms alone");
+    }
+
+    let has_expectations = scenario.spec.steps.iter().any(|step| matches!(step, Step::Expect(_)));
+    has_expectations.then_some("a fault at a site can make its `expect` steps false; enumerate a copy without them")
+}
+
+/// The plain scenario of a small run. A scenario without a storm keeps its size.
+///
+/// # Errors
+/// Why there is no such run.
+pub(crate) fn small_plan(scenario: &Scenario, seed: Seed, small: &Small) -> Result<Scenario, String> {
+    if let Some(why) = why_not_enumerable(scenario) {
+        return Err(why.into());
+    }
+    let size = if *small == (Small::Storm {}) { Size::SmallStorm } else { Size::Calm };
+
+    let mut plan = match &scenario.spec.storm {
+        Some(storm) => draw(scenario, storm.clone(), seed, size).map_err(|why| why.to_string())?,
+        None => {
+            let mut spec = Spec { seed: Some(seed), verdict: ExpectedVerdict::ByBudget, ..scenario.spec.clone() };
+            if spec.limits.time == Limits::default().time {
+                spec.limits.time.0 *= 2;
+            }
+            Scenario { spec, is_as_written: false, ..scenario.clone() }
+        }
+    };
+    small::add_faults(&mut plan.spec, small)?;
+    Ok(plan)
+}
+
+/// How much a seed makes of a storm.
+#[derive(Clone, Copy, PartialEq)]
+enum Size<'a> {
+    /// All of it, with this variation.
+    Whole(&'a [Branch]),
+    SmallStorm,
+    /// Its features under a light load, without a fault.
+    Calm,
+}
+
+fn draw(scenario: &Scenario, mut storm: Storm, seed: Seed, size: Size<'_>) -> Result<Scenario, LoadError> {
+    let is_whole = matches!(size, Size::Whole(_));
+    if !is_whole {
+        storm.lasting = storm.lasting.min(small::STORM);
+    }
+
     let written = |pointer: &str| storm.vary.written.iter().any(|own| own.starts_with(pointer));
     let fixed = !storm.vary.length && ["/storm/for", "/limits/time", "/workload/think_time"].into_iter().any(written);
     let mut spec = Spec { seed: Some(seed), ..scenario.spec.clone() };
@@ -101,7 +159,8 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
     let is_own_cache = scenario.upstream.is_none();
     let seed = if is_own_cache { seed.fork(&scenario.spec.name, 0) } else { seed };
 
-    let long = !fixed && chance(seed, "long", 0).ratio(1, LONG.0);
+    let seed = if is_whole { seed } else { seed.fork("small", 0) };
+    let long = is_whole && !fixed && chance(seed, "long", 0).ratio(1, LONG.0);
     let limited = written("/limits/time");
     if long {
         storm.lasting.0 *= LONG.1;
@@ -122,7 +181,7 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
         stores::draw(&mut spec, scenario, storm.vary.restores, seed);
     }
     // The file's own faults keep their times.
-    if !spec.steps.iter().any(|step| step.fault().is_some()) {
+    if size != Size::Calm && !spec.steps.iter().any(|step| step.fault().is_some()) {
         spec.parameters.fault_wait.get_or_insert(FAULT_WAIT);
     }
     knobs::draw(&mut spec, seed);
@@ -132,6 +191,9 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
     if is_own_cache && storm.vary.objects {
         features::draw_objects(&mut spec, &mut storm, scenario, seed);
     }
+    if !is_whole {
+        small::lighten(&mut spec, seed);
+    }
     draw_scripts(&mut spec, scenario, seed)?;
     if long {
         // As much load as in a short one.
@@ -140,18 +202,22 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
     }
     // Faults are aimed at hosts: those that the drawn sizes give.
     let mut sized = read(scenario, &spec)?;
-    if is_own_cache && storm.vary.versions && spec.upgrade.is_none() {
+    if is_own_cache && size != Size::Calm && storm.vary.versions && spec.upgrade.is_none() {
         spec.upgrade = features::draw_upgrade(&sized, &storm, seed);
         sized.spec.upgrade = spec.upgrade;
     }
-    spec.steps = timing::steps(&storm, &sized, long, seed, variation);
+    spec.steps = match size {
+        Size::Whole(variation) => timing::steps(&storm, &sized, long, seed, variation),
+        Size::SmallStorm => timing::steps(&storm, &sized, false, seed, &[]),
+        Size::Calm => small::calm_steps(&mut spec, &storm, seed),
+    };
     if !limited {
         // While the masters are down, each command holds up the later steps, and the heal with them.
         let commands = spec.steps.iter().filter(|step| matches!(step, Step::Run(_)));
         spec.limits.time.0 += commands.map(|_| Step::COMMAND_BOUND).sum::<std::time::Duration>();
     }
     spec.storm = None;
-    read(scenario, &spec).map(Some)
+    read(scenario, &spec)
 }
 
 /// Replaces each `draw` of the final checks by the names of the scripts that the seed picks.

@@ -296,7 +296,7 @@ impl<'a> Cast<'a> {
         };
 
         let then = step_of(fault).fault().cloned().map(Box::new);
-        Some(Step::Moment(Moment { says: says.into(), nth, after, on, within: WITHIN, then }))
+        Some(Step::Moment(Moment { nth, after, ..Moment::new(says.into(), on, WITHIN, then) }))
     }
 
     fn host_fault(&self, party: Party, rng: &mut Stream) -> Value {

@@ -12,12 +12,12 @@ use crate::cache::search::canary;
 use crate::cache::search::results::{Logged, Results};
 use crate::cache::search::system::Cache;
 use crate::cache::storm;
-use crate::command_line::hunt::{Args, Watcher};
+use crate::command_line::hunt::{Args, Searching, Watcher};
 use crate::command_line::run::Format;
 use crate::command_line::summary::Style;
 use crate::command_line::system::Ended;
 use crate::command_line::{BAD_INPUT, os, scenario};
-use crate::driver::{self, Event, Execution, Hunt, Interruption, REPEAT_EVERY, SystemKind};
+use crate::driver::{self, Enumeration, Event, Execution, Hunt, Interruption, REPEAT_EVERY, Share, SystemKind};
 
 /// The storms that come with the program.
 const STORMS: &str = "scenarios/storms";
@@ -47,6 +47,7 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
         storm.spec.known.extend(known.clone());
     }
 
+    let enumeration = enumeration(&storms, args)?;
     let folder = args.folder();
     let interrupted = os::interrupts();
     let is_over = || interrupted() || os::is_unread();
@@ -65,6 +66,7 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
         limits: args.limits(storms.len()),
         log: Some(&folder),
         corpus: args.corpus.as_deref(),
+        enumeration,
         contents: drawn().map(|scenario| json!([scenario.spec, scenario.files]).to_string().into()).collect(),
         settings: settings.as_object().cloned().unwrap_or_default(),
         execution: Execution {
@@ -84,7 +86,7 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
         known: args.known.clone(),
         ..Cache::new(scenarios, args.timeout.0)
     };
-    let watcher = Watcher::new(&request.limits, args.quiet);
+    let watcher = Watcher::new(&request, args.quiet);
     let mut found = Results::default();
 
     let hunted = driver::hunt(&system, &request, |event| {
@@ -118,10 +120,29 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
     }
 
     found.learning.history = hunted.history;
+    if request.enumeration == Some(Enumeration::Whole) && args.shard.is_none() {
+        found.totals.gaps.extend(hunted.sites.as_ref().and_then(|sites| sites.why_vacuous()));
+    }
+    found.sites = hunted.sites;
     results::write_page(&found, hunted.spent, &folder);
 
     let style = Style::new(args.full, args.quiet);
     Ok(results::conclude(&found, args.format, style, hunted.spent, &folder.to_string_lossy(), on.upstream.as_deref()))
+}
+
+fn enumeration(storms: &[Scenario], args: &Args) -> Result<Option<Enumeration>, String> {
+    let mut scenarios = Vec::new();
+
+    for (place, scenario) in storms.iter().enumerate() {
+        match storm::why_not_enumerable(scenario) {
+            Some(why) if args.search == Some(Searching::Sites) => return Err(format!("{}: {why}", scenario.path)),
+            None if scenario.spec.storm.is_some() => scenarios.push(place),
+            _ => {}
+        }
+    }
+
+    // With these numbers, the small runs take about as long as the storms.
+    args.enumeration(Searching::Both, Share { scenarios, storms: 4, small_storms: 2, tries: 16 })
 }
 
 fn print_run(run: Logged, outcome: &Outcome, args: &Args, watcher: &Watcher) {
@@ -135,7 +156,11 @@ fn print_run(run: Logged, outcome: &Outcome, args: &Args, watcher: &Watcher) {
         watcher.print(&format!("{}, seed {}: known bug {bug}", visible_line(&outcome.scenario), outcome.seed));
     }
     if let Some(signature) = run.record.failure.as_ref().filter(|_| !run.record.canary) {
-        let varied = if run.variation.is_empty() { "" } else { ", in a variation" };
+        let varied = match (&run.small, run.variation.is_empty()) {
+            (Some(_), _) => ", in a small run",
+            (None, false) => ", in a variation",
+            (None, true) => "",
+        };
         watcher.print(&format!("{}{varied}: {signature}", report::headline(outcome, os::err_paint())));
     }
 }
@@ -149,7 +174,8 @@ fn cast(on: &OnCache, args: &Args) -> Option<Cast> {
     let regressions = if is_builtin && args.corpus.is_some() { regressions(upstream)? } else { Vec::new() };
 
     // No bug can be planted in real Alluxio, and one that is in every run needs no canary.
-    let has_canaries = planted::POSSIBLE && args.plant.is_none() && upstream.is_none();
+    let has_storms = args.search != Some(Searching::Sites);
+    let has_canaries = planted::POSSIBLE && has_storms && args.plant.is_none() && upstream.is_none();
     let mut canaries: Vec<Scenario> =
         storms.iter().filter(|storm| has_canaries && canary::fits(storm)).cloned().collect();
     // They cost half as much there.

@@ -14,7 +14,8 @@ use crate::command_line::run::Format;
 use crate::command_line::summary::Style;
 use crate::command_line::system::Ended;
 use crate::command_line::{merge, os};
-use crate::driver::{self, LoggedHunt};
+use crate::driver::{self, LoggedHunt, SiteCoverage};
+use crate::harness::report::hunt::Section;
 use crate::harness::search::failures::REPORT;
 
 impl ValueEnum for FailOn {
@@ -36,6 +37,10 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
 
     let mut results = Results::default();
     results.totals.gaps = merged.gaps;
+    if hunts.iter().all(|hunt| hunt.header.is_enumeration) {
+        results.totals.gaps.extend(merged.sites.as_ref().and_then(SiteCoverage::why_vacuous));
+    }
+    results.sites = merged.sites;
     for (run, at) in &merged.runs {
         results.add(run, *at);
         if args.format == Format::Json {
@@ -64,7 +69,7 @@ pub fn conclude(
     folder: &str,
     upstream: Option<&str>,
 ) -> u8 {
-    let Results { campaign, totals, learning } = results;
+    let Results { campaign, totals, learning, sites } = results;
     let program = os::program();
     let rerun = ci::Rerun { folder, program: &program, upstream };
 
@@ -80,6 +85,10 @@ pub fn conclude(
                 os::out("\n");
             }
 
+            if let Some(sites) = sites {
+                os::out(&if style.is_brief { sites.summary() + "\n" } else { sites.table() + "\n" });
+            }
+
             let summary = if style.is_brief { campaign::brief } else { campaign::summary_with };
             os::painted(&summary(campaign, totals, took, folder, os::out_paint()));
             style.print_next(Path::new(folder), campaign.failures.keys(), &upstream_flag(upstream));
@@ -93,7 +102,14 @@ pub fn conclude(
 
 /// Writes the HTML report beside the failure folders.
 pub fn write_page(results: &Results, took: Duration, folder: &Path) {
-    if let Err(error) = campaign::page(&results.campaign, &results.totals, &results.learning, took).write(folder) {
+    let mut page = campaign::page(&results.campaign, &results.totals, &results.learning, took);
+    page.sections.push(Section::new(
+        "Sites",
+        &SiteCoverage::COLUMNS,
+        results.sites.iter().flat_map(SiteCoverage::rows),
+    ));
+
+    if let Err(error) = page.write(folder) {
         os::err(&format!("warning: cannot write {}: {error}\n", folder.join(REPORT).display()));
     }
 }

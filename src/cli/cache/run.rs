@@ -27,7 +27,6 @@ use crate::command_line::system::Ended;
 use crate::command_line::{BAD_INPUT, os, scenario, upstream};
 use crate::driver::{Folders, Input, OnExt4};
 use crate::harness::search::files;
-use crate::harness::variation::Branch;
 use crate::trace::perfetto::perfetto;
 use crate::trace::written::Both;
 use crate::world::disk::FileSystemKind;
@@ -46,7 +45,9 @@ pub fn run(mut scenarios: Vec<Scenario>, args: &Args) -> Ended {
     }
 
     match (&scenarios[..], &args.variation, args.seeds) {
-        ([scenario], Some(variation), _) => varied(scenario, &read_variation(variation)?, args),
+        ([scenario], Some(variation), _) => {
+            varied(scenario, &read_variation(seed_of(scenario, args), variation)?, args)
+        }
         ([scenario], None, None) => one(scenario, args),
         _ => {
             args.require_no_single_outputs()?;
@@ -62,7 +63,7 @@ fn seed_of(scenario: &Scenario, args: &Args) -> Seed {
 fn one(scenario: &Scenario, args: &Args) -> Ended {
     let seed = seed_of(scenario, args);
     if let Some(path) = args.write_plan.as_deref().filter(|_| args.variation.is_none() && !upstream::is_restarted()) {
-        write_plan(scenario, seed, &[], path)?;
+        write_plan(scenario, &Input::new(0, seed), path)?;
     }
     if let Some(path) =
         args.report.as_deref().filter(|path| files::read(path).is_some_and(|text| !page::is_page(&text)))
@@ -189,7 +190,7 @@ fn print(outcome: &Outcome, args: &Args) {
     }
 }
 
-fn varied(scenario: &Scenario, variation: &[Branch], args: &Args) -> Ended {
+fn varied(scenario: &Scenario, input: &Input, args: &Args) -> Ended {
     let Some(path) = &args.write_plan else {
         if scenario.upstream.is_some() {
             return Err("real Alluxio gives no feedback for a corpus; leave out --corpus and --variation".into());
@@ -197,42 +198,57 @@ fn varied(scenario: &Scenario, variation: &[Branch], args: &Args) -> Ended {
         if args.format != Format::Json || args.report.is_some() || args.failures.is_some() {
             return Err("a variation is replayed from its plan; add --write-plan FILE".into());
         }
-        return Ok(for_hunt(scenario, variation, args));
+        return Ok(for_hunt(scenario, input, args));
     };
 
     // From the file, so that the report names what reproduces the run.
-    write_plan(scenario, seed_of(scenario, args), variation, path)?;
+    write_plan(scenario, input, path)?;
     match scenario::open_on(&path.display().to_string(), scenario.upstream.as_deref()) {
         Some(plan) => one(&plan, args),
         None => Ok(BAD_INPUT),
     }
 }
 
-/// Prints the outcome and the feedback, a line each.
-fn for_hunt(scenario: &Scenario, variation: &[Branch], args: &Args) -> u8 {
+/// Prints the outcome on one line, and the feedback or the survey on another.
+fn for_hunt(scenario: &Scenario, input: &Input, args: &Args) -> u8 {
     let Ok(trace) = open_trace(args, None) else { return BAD_INPUT };
     let trial = Trial { scenario, engine: args.engine, seed: args.seed.unwrap_or_default() };
 
     let mut feedback = None;
+    let mut survey = None;
+
     let outcome = guarded(&trial, || {
-        let (outcome, own) =
-            runner::run_varied(scenario, Options { seed: trial.seed, engine: trial.engine, trace }, variation);
-        feedback = Some(own);
+        let options = Options { seed: trial.seed, engine: trial.engine, trace };
+        let outcome;
+        if let Some(small) = &input.small {
+            (outcome, survey) = runner::run_small(scenario, options, small);
+        } else {
+            let own;
+            (outcome, own) = runner::run_varied(scenario, options, input.branches());
+            feedback = Some(own);
+        }
         Outcome { plant: args.plant.map(|bugs| bugs.to_string()), ..outcome }
     });
 
     os::json(&outcome);
-    os::json(&feedback);
+    if input.small.is_some() {
+        os::json(&survey);
+    } else {
+        os::json(&feedback);
+    }
     outcome.verdict.exit_code()
 }
 
 /// Writes the plain scenario that a seed makes of a storm.
-fn write_plan(scenario: &Scenario, seed: Seed, variation: &[Branch], path: &Path) -> Result<(), String> {
+fn write_plan(scenario: &Scenario, input: &Input, path: &Path) -> Result<(), String> {
     let shown = path.display();
     if path.exists() {
         return Err(format!("{shown} already exists; choose another name"));
     }
-    let plan = storm::varied(scenario, seed, variation).map_err(|why| why.to_string())?;
+    let plan = match &input.small {
+        Some(small) => Some(storm::small_plan(scenario, input.seed, small)?),
+        None => storm::varied(scenario, input.seed, input.branches()).map_err(|why| why.to_string())?,
+    };
     let plan = plan.ok_or_else(|| format!("{} has no `storm`, so there is no plan to write", scenario.path))?;
     let spec = saved_as(&plan.spec, &scenario.path, path);
     if let Err(error) = files::write(path, &crate::driver::with_version(&plan.text_with(&spec))) {

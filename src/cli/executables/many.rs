@@ -7,14 +7,15 @@ use stormglass_exec::{Coverage, Record, Totals, Verdict};
 
 use super::{Judged, Named, Results, each};
 use crate::cache::report::ci;
-use crate::command_line::hunt::Watcher;
+use crate::command_line::hunt::{Searching, Watcher};
 use crate::command_line::run::Format;
 use crate::command_line::seeds::Seeds;
 use crate::command_line::summary::Style;
 use crate::command_line::system::Ended;
 use crate::command_line::{hunt, merge, os, run};
 use crate::driver::{
-    self, Event, Execution, Hunt, Input, Interruption, LoggedHunt, REPEAT_EVERY, Record as _, SystemKind, shell_word,
+    self, Enumeration, Event, Execution, Hunt, Input, Interruption, LoggedHunt, REPEAT_EVERY, Record as _, Share,
+    SystemKind, shell_word,
 };
 use crate::harness::search::failures::{self, REPORT, dashed};
 use crate::harness::search::hunt::Limits;
@@ -71,6 +72,7 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
             limits,
             log: Some(&folder),
             corpus: args.corpus.as_deref(),
+            enumeration: args.enumeration(Searching::Storms, share(named))?,
             contents: named.system.contents()?,
             canaries: (0..1, named.system.may_check_data().into()),
             ..request(named, args.jobs, Some(&folder), &is_over)
@@ -78,6 +80,12 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
         let style = Style::new(args.full, args.quiet);
         carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, style, results })
     })
+}
+
+/// With these numbers, the tries take about as long as the storms.
+fn share(named: &Named) -> Share {
+    let scenarios = Vec::from_iter(driver::SystemUnderTest::can_vary(&named.system, 0).then_some(0));
+    Share { scenarios, storms: 12, small_storms: 0, tries: 32 }
 }
 
 /// What a sweep and a hunt have in common.
@@ -102,6 +110,7 @@ fn request<'a>(
         limits: Limits::default(),
         log: None,
         corpus: None,
+        enumeration: None,
         contents: Vec::new(),
         settings,
         execution: Execution { jobs, repeat_every: Some(REPEAT_EVERY), failures, replaces_plans: false, interrupted },
@@ -109,7 +118,7 @@ fn request<'a>(
 }
 
 fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judged {
-    let watcher = Watcher::new(&request.limits, audience.is_quiet);
+    let watcher = Watcher::new(request, audience.is_quiet);
     let mut totals = Totals::new(named.system.fails_on_loss);
 
     let hunted = driver::hunt(&named.system, request, |event| {
@@ -148,6 +157,11 @@ fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judge
     }
     totals.learning.history = hunted.history;
     totals.check(&Coverage::of(named.system.scenario()));
+
+    if request.enumeration == Some(Enumeration::Whole) && request.limits.shard.is_none() {
+        totals.require_sites(hunted.sites.as_ref());
+    }
+    totals.sites = hunted.sites;
 
     match hunted.interruption {
         Some(Interruption::SeedsLeft(why)) => totals.problems.push((Verdict::Vacuous, why)),
@@ -198,6 +212,10 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
             coverage.add(&hunt.header.settings);
         }
         totals.check(&coverage);
+        if hunts.iter().all(|hunt| hunt.header.is_enumeration) {
+            totals.require_sites(merged.sites.as_ref());
+        }
+        totals.sites = merged.sites;
         totals.problems.extend(merged.gaps.into_iter().map(|gap| (Verdict::Vacuous, gap)));
 
         if let Some(into) = &into {

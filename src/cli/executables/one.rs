@@ -9,18 +9,23 @@ use crate::cache::report::page;
 use crate::command_line::os;
 use crate::command_line::run::{Args, Format, TraceFormat, read_variation};
 use crate::command_line::system::Ended;
-use crate::driver::{Folders, Input, Run, SystemUnderTest};
+use crate::driver::{Folders, Input, Run, Small, SystemUnderTest};
 use crate::harness::search::files;
 
 pub fn run(named: &Named, args: &Args) -> Ended {
     refuse_to_overwrite(args)?;
 
     let seed = args.seed.or(named.own_seed()).unwrap_or_default();
-    let variation = args.variation.as_deref().map(read_variation).transpose()?;
-    if variation.is_some() && !named.system.can_vary(0) {
+    let input = match &args.variation {
+        Some(text) => read_variation(seed, text)?,
+        None => Input::new(0, seed),
+    };
+    if input.small == Some(Small::Storm {}) {
+        return Err("--variation: only the cache has small storms".into());
+    }
+    if input.variation.is_some() && !named.system.can_vary(0) {
         return Err(format!("{} has no `storm`, so there is nothing to vary; leave out --variation", named.path));
     }
-    let input = Input { variation, ..Input::new(0, seed) };
 
     let outputs = Outputs {
         trace: args.trace.clone(),

@@ -96,7 +96,7 @@ impl Play<'_> {
         }
     }
 
-    fn spare_servers(&self, storm: &Storm) {
+    pub(super) fn spare_servers(&self, storm: &Storm) {
         let sim = &self.session.sim;
         let patterns = match &storm.spare {
             Some(hosts) => hosts.names().to_vec(),

@@ -1,5 +1,6 @@
 //! The phases of a run: boot and setup; clients and faults; recovery and checks.
 
+mod enumerated;
 mod faults;
 
 use std::cell::{Cell, RefCell};
@@ -12,7 +13,8 @@ use std::time::Duration;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::reports::Stall;
 use stormglass_lab::__private::{
-    Evidence, Failure, FailureKind, Finding, Findings, Lack, REMOUNT, Reporting, Staging, Steering, keep_secret, masked,
+    Evidence, Failure, FailureKind, Finding, Findings, Lack, Listeners, REMOUNT, Reporting, Staging, Steering,
+    keep_secret, masked,
 };
 use stormglass_lab::Sim;
 use stormglass_lab::base::{Seed, SimTime};
@@ -51,6 +53,9 @@ pub const fn boot_of(seed: u64) -> u64 {
     seed / SEEDS_PER_BOOT
 }
 
+/// Called under the load before each slice of time, with the end of that slice from the start of the load. It may fork.
+pub type Checkpoint<'a> = &'a mut dyn FnMut(&Play<'_>, Duration);
+
 pub struct Play<'s> {
     scenario: &'s Scenario,
     pub stage: Rc<Stage>,
@@ -64,7 +69,7 @@ pub struct Play<'s> {
     /// Whether a hunt has left this seed out.
     is_skipped: bool,
     /// When the scenario's `for` is over.
-    end_of_faults: Cell<Duration>,
+    end_of_faults: Rc<Cell<Duration>>,
     is_only_run: bool,
     is_canary: bool,
     /// Of a canary, until it has wiped the disks.
@@ -83,7 +88,8 @@ impl<'s> Play<'s> {
         };
 
         let has_report = boot.alone.as_ref().is_some_and(|outputs| outputs.report.is_some());
-        let session = Session::start(Seed(boot_of(boot.seed)), trace, has_report, boot.gives_feedback, show);
+        let listeners = Listeners { has_report, gives_feedback: boot.gives_feedback, surveys: boot.enumerates };
+        let session = Session::start(Seed(boot_of(boot.seed)), trace, listeners, show);
         session.sim.filesystem(boot.scenario.filesystem);
         Self {
             scenario: &boot.scenario,
@@ -94,7 +100,7 @@ impl<'s> Play<'s> {
             commands: RefCell::default(),
             load: Cell::new([SimTime::NEVER; 2]),
             is_skipped: false,
-            end_of_faults: Cell::default(),
+            end_of_faults: Rc::default(),
             is_only_run: boot.alone.as_ref().is_some_and(|outputs| outputs.is_only_run),
             is_canary: boot.is_canary,
             fresh_disks: RefCell::default(),
@@ -199,7 +205,7 @@ impl<'s> Play<'s> {
     }
 
     /// Runs the clients under the faults, and then the checks.
-    pub fn run(&mut self, order: &Order) -> Result<(), Panic> {
+    pub fn run(&mut self, order: &Order, checkpoint: Checkpoint<'_>) -> Result<(), Panic> {
         let mut lesser_failures = Vec::new();
 
         catch_unwind(AssertUnwindSafe(|| {
@@ -228,6 +234,9 @@ impl<'s> Play<'s> {
 
             self.session.phase("faults");
             self.kernel().reports().begin_load();
+            if order.small.is_some() {
+                self.survey_next_storm();
+            }
             self.start_faults(
                 order,
                 others,
@@ -239,7 +248,7 @@ impl<'s> Play<'s> {
                 return;
             }
             self.load.set([self.session.sim.lab().now(), SimTime::NEVER]);
-            let clients = self.run_clients(&mut schedule);
+            let clients = self.run_clients(&mut schedule, checkpoint);
 
             self.session.sim.heal();
             self.session.phase("recovery");
@@ -428,17 +437,31 @@ impl<'s> Play<'s> {
     }
 
     /// Lets the scenario's time pass. Returns the clients that still run.
-    fn run_clients(&self, schedule: &mut Option<Schedule<'_>>) -> Vec<Task> {
+    fn run_clients(&self, schedule: &mut Option<Schedule<'_>>, checkpoint: Checkpoint<'_>) -> Vec<Task> {
         let sim = &self.session.sim;
-        let end = sim.now() + self.scenario.lasting.0;
+        let began = sim.now();
+        let end = began + self.scenario.lasting.0;
         self.end_of_faults.set(end);
 
         let mut clients =
             Vec::from_iter(self.scenario.clients.iter().flat_map(|program| Task::all_of(program, Duty::Client)));
-        clients.extend(self.stage.workloads.borrow().iter().flat_map(|workload| workload.clone().load(sim, end)));
+        clients.extend(
+            self.stage
+                .workloads
+                .borrow()
+                .iter()
+                .flat_map(|workload| workload.clone().load(sim, self.end_of_faults.clone())),
+        );
         self.runner().start(&mut clients);
 
         while sim.now() < end {
+            checkpoint(self, sim.now() - began + SLICE);
+            if self.session.ends_load_early() {
+                self.end_of_faults.set(sim.now());
+                self.runner().stop_programs(&mut clients);
+                break;
+            }
+
             if let Some(schedule) = schedule {
                 schedule.drive();
             }

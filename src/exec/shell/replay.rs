@@ -102,7 +102,7 @@ pub fn serve(play: Result<Play<'_>, String>, order: &Order, socket: BorrowedFd<'
     }));
     resume_after(&visit, &play.session.sim, wait);
 
-    let failure = play.boot().and_then(|()| play.run(order)).err();
+    let failure = play.boot().and_then(|()| play.run(order, &mut |_, _| {})).err();
     let sim = &play.session.sim;
     visit.borrow_mut().note_end(sim, failure.as_ref().map(message_of));
     if !visit.borrow().is_fork {

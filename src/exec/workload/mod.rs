@@ -38,12 +38,15 @@ const UNBOUNDED: Duration = Duration::from_secs(24 * 3600);
 /// An admin command that is being carried out.
 pub type Administration = Pin<Box<dyn Future<Output = Result<(), String>>>>;
 
+/// When the load ends. An early check brings that time forward.
+pub type EndOfLoad = Rc<std::cell::Cell<Duration>>;
+
 pub trait Workload {
     /// Waits until the system serves it. It runs after the scenario's `setup`.
     fn set_up(self: Rc<Self>, sim: &Sim) -> Vec<Task>;
 
-    /// Makes operations until this time.
-    fn load(self: Rc<Self>, _sim: &Sim, _until: Duration) -> Vec<Task> {
+    /// Makes operations until the end of the load.
+    fn load(self: Rc<Self>, _sim: &Sim, _until: EndOfLoad) -> Vec<Task> {
         Vec::new()
     }
 

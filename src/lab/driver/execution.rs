@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::enumeration::Note;
 use super::folder::Folders;
 use super::repeat::repeat;
 use super::system::{Ending, Input, Run, Start, SystemUnderTest};
@@ -41,6 +42,15 @@ pub struct Finished<Outcome> {
     pub unsaved: Option<(PathBuf, io::Error)>,
     /// Its plan file, if that did not fail the same way again.
     pub unrepeatable: Option<PathBuf>,
+    /// Of a small run, for the log.
+    pub(super) note: Option<Note>,
+}
+
+/// What the chooser of a run has learned from it.
+#[derive(Default)]
+pub(super) struct Learned {
+    pub new: Option<Novelty>,
+    pub note: Option<Note>,
 }
 
 /// A run that is due, with what its chooser wants back.
@@ -58,7 +68,7 @@ pub fn sweep<S: SystemUnderTest>(
     done: impl FnMut(Finished<S::Outcome>),
 ) -> Option<Finished<S::Outcome>> {
     let due = (0..).zip(inputs).map(|(number, input)| Due { number, input, ticket: () });
-    execute(system, due, execution, |_, _| None, done)
+    execute(system, due, execution, |_, _| Learned::default(), done)
 }
 
 /// As [`sweep`]. `learn` gets each run on its own thread, before the next run of that thread is chosen.
@@ -66,7 +76,7 @@ pub(super) fn execute<S: SystemUnderTest, Ticket: Send>(
     system: &S,
     mut due: impl Iterator<Item = Due<Ticket>> + Send,
     execution: &Execution<'_>,
-    learn: impl Fn(&Due<Ticket>, &mut Run<S::Outcome>) -> Option<Novelty> + Sync,
+    learn: impl Fn(&Due<Ticket>, &mut Run<S::Outcome>) -> Learned + Sync,
     mut done: impl FnMut(Finished<S::Outcome>),
 ) -> Option<Finished<S::Outcome>> {
     let is_void = AtomicBool::new(false);
@@ -95,14 +105,14 @@ pub(super) fn execute<S: SystemUnderTest, Ticket: Send>(
         }
         is_void.fetch_or(matches!(run.ending, Ending::Void(_)), Ordering::Relaxed);
 
-        let new = learn(&due, &mut run);
+        let Learned { new, note } = learn(&due, &mut run);
         let mut input = due.input;
         if let Some(variation) = input.variation.as_mut().filter(|_| !system.can_vary(input.scenario)) {
             variation.clear();
         }
 
         // The folder takes a replay. On this thread, that replay counts as one of the jobs and holds up no other result.
-        let mut finished = Finished { number: due.number, input, run, new, unsaved: None, unrepeatable: None };
+        let mut finished = Finished { number: due.number, input, run, new, note, unsaved: None, unrepeatable: None };
         let has_folder = finished.run.ending.signature().is_some() && !finished.input.is_canary;
         if let Some(folders) = folders.as_ref().filter(|_| has_folder) {
             match lock(folders).keep(system, &finished.input, &finished.run) {

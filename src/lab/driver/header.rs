@@ -39,6 +39,9 @@ pub struct Header {
     pub(super) contents: Option<String>,
     pub(super) shard: Option<Shard>,
     pub(super) corpus: bool,
+    /// Whether it is a whole enumeration, without storms.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_enumeration: bool,
     /// The system's own settings.
     #[serde(flatten)]
     pub settings: Map<String, Value>,

@@ -7,9 +7,11 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::execution::{Due, Execution, Finished, execute};
+use super::enumeration::{self, Enumeration, Enumerator, Note, SiteCoverage, Turn};
+use super::execution::{Due, Execution, Finished, Learned, execute};
 use super::header::{Header, SystemKind};
 use super::system::{Ending, Input, Record, Run, SystemUnderTest};
 use super::version;
@@ -42,6 +44,8 @@ pub struct Hunt<'a> {
     pub log: Option<&'a Path>,
     /// The folder of the corpus.
     pub corpus: Option<&'a Path>,
+    /// Without it, only storms run.
+    pub enumeration: Option<Enumeration>,
     /// What the runs depend on besides this program, such as the scenarios.
     pub contents: Vec<Vec<u8>>,
     /// The system's own settings, for the log. A hunt with other settings is not resumed.
@@ -72,6 +76,25 @@ pub struct Hunted<Outcome> {
     pub void: Option<Finished<Outcome>>,
     /// Whether it was stopped from outside.
     pub interruption: Option<Interruption>,
+    /// What its enumeration has covered, if it has one.
+    pub sites: Option<SiteCoverage>,
+}
+
+/// A run in the log.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Entry<R> {
+    #[serde(flatten)]
+    pub record: R,
+    /// Only a small run has one. Its number is that of its round.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub enumerated: Option<Note>,
+}
+
+/// Who has chosen a run, and waits for its result.
+enum Ticket {
+    Nobody,
+    Guide(Choice),
+    Enumerator(enumeration::Ticket),
 }
 
 /// A hunt that was stopped from outside, with a sentence that says so.
@@ -89,6 +112,8 @@ struct Earlier {
     spent: Duration,
     /// Each run's number, and whether it is a canary.
     done: BTreeSet<(u64, bool)>,
+    /// The small runs, each with its round.
+    enumerated: Vec<(u64, Note)>,
     failed: usize,
     is_caught: bool,
 }
@@ -104,7 +129,7 @@ pub fn hunt<S: SystemUnderTest>(
 ) -> Result<Hunted<S::Outcome>, String> {
     let header = request.header();
     let guide = request.corpus.map(|folder| request.open_corpus(folder, &header, &mut notify)).transpose()?;
-    let (log, earlier) = request.open_log(header, &mut notify)?;
+    let (log, mut earlier) = request.open_log(header, &mut notify)?;
 
     let budget = budget::Hunt::new(request.limits, earlier.spent);
     for _ in 0..earlier.failed {
@@ -118,15 +143,29 @@ pub fn hunt<S: SystemUnderTest>(
     let count = request.storms.len();
     let turns = if request.seeds.is_some() { (0..count).collect() } else { system.turns(count) };
 
-    let numbers = budget.numbers().filter(|number| !earlier.done.contains(&(*number, false)));
+    let is_whole = request.enumeration == Some(Enumeration::Whole);
+    let resumed = std::mem::take(&mut earlier.enumerated);
+    let enumerator = request.enumeration.as_ref().map(|own| Enumerator::new(own, request.limits.shard, resumed));
+
+    let numbers = budget.numbers().take_while(|_| !is_whole).filter(|number| !earlier.done.contains(&(*number, false)));
     let storms = numbers.map(|number| request.storm(number, &turns, earlier.base, guide.as_ref()));
 
     // Canaries guard against a false pass, which a hunt with a failure cannot be.
     let needs_canary = || !is_caught.load(Ordering::Relaxed) && !has_failed.load(Ordering::Relaxed);
     let canaries = request.canaries(&earlier).take_while(|_| needs_canary());
-    let due = inserted(storms, STORMS_BEFORE_CANARIES.saturating_sub(earlier.done.len()), canaries);
+    let mut storms = inserted(storms, STORMS_BEFORE_CANARIES.saturating_sub(earlier.done.len()), canaries);
 
-    let learn = |due: &Due<Option<Choice>>, run: &mut Run<S::Outcome>| {
+    let mut rounds = request.rounds(&turns, earlier.base);
+    let due = std::iter::from_fn(|| {
+        let Some(enumerator) = enumerator.as_ref().filter(|_| !budget.is_over()) else { return storms.next() };
+
+        match enumerator.next(&mut rounds) {
+            Some(Turn::Small(number, input, ticket)) => Some(Due { number, input, ticket: Ticket::Enumerator(ticket) }),
+            Some(Turn::Storm) | None => storms.next(),
+        }
+    });
+
+    let learn = |due: &Due<Ticket>, run: &mut Run<S::Outcome>| {
         // At once: writing the failure folder takes longer than many runs.
         if run.ending.signature().is_some() && !due.input.is_canary && system.is_failure(&run.outcome) {
             budget.fail();
@@ -134,32 +173,59 @@ pub fn hunt<S: SystemUnderTest>(
         }
 
         let feedback = run.feedback.take().filter(|_| run.ending == Ending::Passed);
-        Some(guide.as_ref()?.report(due.ticket.as_ref()?, feedback))
+        match (&due.ticket, &guide, &enumerator) {
+            (Ticket::Guide(choice), Some(guide), _) => {
+                Learned { new: Some(guide.report(choice, feedback)), note: None }
+            }
+            (Ticket::Enumerator(ticket), _, Some(enumerator)) => {
+                Learned { new: None, note: Some(enumerator.report(ticket, &run.ending, run.survey.take())) }
+            }
+            _ => Learned::default(),
+        }
     };
     let mut done = earlier.done.iter().filter(|(_, is_canary)| !is_canary).count() as u64;
-    let void = execute(system, due, &request.execution, learn, |finished| {
-        let record = system.record(&finished);
+    let void = execute(system, due, &request.execution, learn, |mut finished| {
+        let entry = Entry { record: system.record(&finished), enumerated: finished.note.take() };
         done += u64::from(!finished.input.is_canary);
-        is_caught.fetch_or(record.is_caught(), Ordering::Relaxed);
+        is_caught.fetch_or(entry.record.is_caught(), Ordering::Relaxed);
 
         if let Some(log) = &log
-            && let Err(error) = log.run(finished.number, budget.spent(), &record)
+            && let Err(error) = log.run(finished.number, budget.spent(), &entry)
         {
             notify(Event::Unwritten(log.path(), error));
         }
-        notify(Event::Ran(Box::new(finished), record, budget.spent()));
+        notify(Event::Ran(Box::new(finished), entry.record, budget.spent()));
     });
 
+    drop(storms);
     let (history, unwritten) = guide.map(Guide::finish).unwrap_or_default();
     if let Some((corpus, error)) = request.corpus.zip(unwritten) {
         notify(Event::Unwritten(corpus, error));
     }
 
+    // An enumeration of given seeds is complete only with its last try.
+    let has_seeds_left = is_whole
+        && request.seeds.is_some()
+        && (enumerator.as_ref().is_some_and(Enumerator::is_within_round) || rounds.next().is_some());
+
     // A hunt that a void run has ended is not complete: `merge` must say so, and the same command runs that seed again.
-    if let Some(log) = log.filter(|_| void.is_none() && !(request.execution.interrupted)()) {
+    if let Some(log) = log.filter(|_| void.is_none() && !has_seeds_left && !(request.execution.interrupted)()) {
         log.end();
     }
-    Ok(Hunted { spent: budget.spent(), history, void, interruption: request.interruption(done) })
+
+    let sites = enumerator.map(Enumerator::finish);
+    if let Some((folder, sites)) = request.log.zip(sites.as_ref())
+        && let Err(error) = sites.write(folder)
+    {
+        notify(Event::Unwritten(&folder.join(enumeration::SITES), error));
+    }
+
+    let mut interruption = request.interruption(done);
+    if has_seeds_left && !has_failed.load(Ordering::Relaxed) {
+        let why = "the enumeration ended before its last try; repeat its command to resume it, with a longer --for if it has one";
+        interruption = Some(Interruption::SeedsLeft(why.into()));
+    }
+    Ok(Hunted { spent: budget.spent(), history, void, interruption, sites })
 }
 
 /// The items of `outer`, with those of `inner` after the first `count`. Each item is taken only when it is asked for.
@@ -185,7 +251,7 @@ impl Hunt<'_> {
         if !(self.execution.interrupted)() {
             return None;
         }
-        let Some(seeds) = self.seeds else {
+        let Some(seeds) = self.seeds.filter(|_| self.enumeration.is_none()) else {
             return Some(Interruption::Early(format!("the hunt was interrupted after {done} runs")));
         };
 
@@ -209,6 +275,7 @@ impl Hunt<'_> {
             contents: is_kept.then(|| digest_of(&self.contents).to_string()),
             shard: self.limits.shard,
             corpus: self.corpus.is_some(),
+            is_enumeration: self.enumeration == Some(Enumeration::Whole),
             settings: self.settings.clone(),
         }
     }
@@ -242,43 +309,65 @@ impl Hunt<'_> {
         let Some(folder) = self.log else { return Ok((None, Earlier { base: header.base, ..Earlier::default() })) };
 
         let is_same = |old: &Header| *old == Header { base: self.base.unwrap_or(old.base), ..header.clone() };
-        let (log, logged) = Log::open::<_, S::Record>(folder, header.clone(), is_same)?;
+        let (log, logged) = Log::open::<_, Entry<S::Record>>(folder, header.clone(), is_same)?;
 
         let mut earlier = Earlier { base: logged.header.base, spent: logged.spent, ..Earlier::default() };
-        for (number, record) in &logged.runs {
-            earlier.done.insert((*number, record.is_canary()));
+        let mut records = Vec::new();
+        for (number, Entry { record, enumerated }) in logged.runs {
+            match enumerated {
+                Some(note) => earlier.enumerated.push((number, note)),
+                None => _ = earlier.done.insert((number, record.is_canary())),
+            }
             earlier.failed += usize::from(record.has_failed() && !record.is_canary());
             earlier.is_caught |= record.is_caught();
+            records.push(record);
         }
 
-        if !logged.runs.is_empty() {
-            let records = logged.runs.into_iter().map(|(_, record)| record);
-            notify(Event::Resumed(records.zip(logged.times).collect(), log.path()));
+        if !records.is_empty() {
+            notify(Event::Resumed(records.into_iter().zip(logged.times).collect(), log.path()));
         }
         Ok((Some(log), earlier))
     }
 
-    /// The run with this number. With a corpus, the guide may choose another one in its place.
-    fn storm(&self, number: u64, turns: &[usize], base: Seed, guide: Option<&Guide<'_>>) -> Due<Option<Choice>> {
+    /// The seed's own run with this number.
+    fn numbered(&self, number: u64, turns: &[usize], base: Seed) -> Input {
         let count = turns.len() as u64;
-        let scenario = turns[(number % count) as usize];
         let seed = Seed(base.0.wrapping_add(if self.seeds.is_some() { number / count } else { number }));
-
-        let Some(guide) = guide else { return Due { number, input: Input::new(scenario, seed), ticket: None } };
-
-        let choice = guide.choose(scenario, seed);
-        let variation = Some(choice.input.variation.clone());
-        let input = Input { variation, ..Input::new(choice.scenario, choice.input.seed) };
-        Due { number, input, ticket: Some(choice) }
+        Input::new(turns[(number % count) as usize], seed)
     }
 
-    fn canaries(&self, earlier: &Earlier) -> impl Iterator<Item = Due<Option<Choice>>> + Send {
+    /// The rounds of the enumeration, each with its number. The shards of a whole enumeration share every round.
+    fn rounds(&self, turns: &[usize], base: Seed) -> impl Iterator<Item = (u64, Input)> + Send {
+        let mut turns = turns.to_vec();
+        let mut shard = None;
+        if let Some(Enumeration::Beside(share)) = &self.enumeration {
+            turns.retain(|scenario| share.scenarios.contains(scenario));
+            shard = self.limits.shard;
+        }
+
+        let count = if turns.is_empty() { 0 } else { self.limits.runs.unwrap_or(u64::MAX) };
+        let numbers = (0..count).filter(move |number| shard.is_none_or(|shard| shard.has(*number)));
+        numbers.map(move |number| (number, self.numbered(number, &turns, base)))
+    }
+
+    /// The run with this number. With a corpus, the guide may choose another one in its place.
+    fn storm(&self, number: u64, turns: &[usize], base: Seed, guide: Option<&Guide<'_>>) -> Due<Ticket> {
+        let own = self.numbered(number, turns, base);
+        let Some(guide) = guide else { return Due { number, input: own, ticket: Ticket::Nobody } };
+
+        let choice = guide.choose(own.scenario, own.seed);
+        let variation = Some(choice.input.variation.clone());
+        let input = Input { variation, ..Input::new(choice.scenario, choice.input.seed) };
+        Due { number, input, ticket: Ticket::Guide(choice) }
+    }
+
+    fn canaries(&self, earlier: &Earlier) -> impl Iterator<Item = Due<Ticket>> + Send {
         let (scenarios, most) = &self.canaries;
         let numbered = (0..*most).zip(scenarios.clone().cycle());
 
         numbered.filter(|(number, _)| !earlier.done.contains(&(*number, true))).map(|(number, scenario)| {
             let seed = Seed(earlier.base.0.wrapping_add(number));
-            Due { number, input: Input { is_canary: true, ..Input::new(scenario, seed) }, ticket: None }
+            Due { number, input: Input { is_canary: true, ..Input::new(scenario, seed) }, ticket: Ticket::Nobody }
         })
     }
 }

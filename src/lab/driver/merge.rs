@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use serde::de::IgnoredAny;
 
+use super::enumeration::SiteCoverage;
 use super::header::Header;
+use super::hunt::Entry;
 use super::system::Record;
 use crate::base::Seed;
 use crate::harness::search::hunt::{LOG, last};
@@ -36,6 +38,8 @@ pub struct Merged<R> {
     pub stopped: Vec<PathBuf>,
     /// What the user should know, and may have meant.
     pub warnings: BTreeSet<String>,
+    /// What their enumerations have covered, if they have any.
+    pub sites: Option<SiteCoverage>,
 }
 
 /// The hunts in these folders: their own, or those of their parts.
@@ -88,18 +92,23 @@ pub fn merge<R: Record>(hunts: &[&LoggedHunt], into: Option<&Path>) -> Result<Me
         gaps: missing_shards(hunts),
         stopped: Vec::new(),
         warnings: BTreeSet::new(),
+        sites: None,
     };
     merged.note_mixed_shards(hunts);
 
     // Another build or planted bug can end the same seed differently. The key tells the two apart, so a pass hides no failure.
     let mut runs = BTreeMap::new();
     for hunt in hunts {
-        let logged = last::<Header, R>(&hunt.folder).ok_or_else(|| not_a_log(&hunt.folder))?;
-        let done = logged.runs.iter().filter(|(_, record)| !record.is_canary()).count() as u64;
+        let logged = last::<Header, Entry<R>>(&hunt.folder).ok_or_else(|| not_a_log(&hunt.folder))?;
+        let done = logged.runs.iter().filter(|(_, entry)| !entry.record.is_canary()).count() as u64;
         merged.note_unfinished(hunt, done, logged.ended);
         merged.took = merged.took.max(logged.spent);
 
-        for ((number, record), at) in logged.runs.into_iter().zip(logged.times) {
+        for ((number, Entry { record, enumerated }), at) in logged.runs.into_iter().zip(logged.times) {
+            if let Some(note) = enumerated {
+                merged.sites.get_or_insert_default().add(&note);
+            }
+
             let seed = Seed(hunt.header.base.0.wrapping_add(number));
             runs.entry(record.key(seed)).or_insert((record, at));
         }
@@ -110,6 +119,9 @@ pub fn merge<R: Record>(hunts: &[&LoggedHunt], into: Option<&Path>) -> Result<Me
     for LoggedHunt { folder, .. } in hunts.iter().filter(|hunt| hunt.folder != into) {
         failures::join(folder, into)
             .map_err(|error| format!("{} cannot be merged into {}: {error}", folder.display(), into.display()))?;
+    }
+    if let Some(sites) = &merged.sites {
+        sites.write(into).map_err(|error| format!("cannot write to {}: {error}", into.display()))?;
     }
     Ok(merged)
 }
@@ -150,13 +162,13 @@ impl<R> Merged<R> {
     fn note_unfinished(&mut self, hunt: &LoggedHunt, done: u64, has_ended: bool) {
         let folder = hunt.folder.display();
 
-        if let Some(seeds) = hunt.header.seeds {
+        if let Some(seeds) = hunt.header.seeds.filter(|_| !hunt.header.is_enumeration) {
             let all = seeds * hunt.header.scenarios.len() as u64;
             let missing = hunt.shard().map_or(all, |shard| shard.count(all)).saturating_sub(done);
             if missing > 0 {
                 self.gaps.insert(format!("{folder} did not do {missing} of its runs; run its hunt again, to the end"));
             }
-        } else if !has_ended && hunt.shard().is_some() {
+        } else if !has_ended && (hunt.shard().is_some() || hunt.header.seeds.is_some()) {
             self.gaps.insert(format!("{folder} was interrupted; run its hunt again, to the end"));
         } else if !has_ended {
             self.stopped.push(hunt.folder.clone());

@@ -5,6 +5,7 @@
 //! | `system` | the trait, and what passes through it |
 //! | `execution` | runs on all cores; a sweep is a list of them |
 //! | `hunt` | chooses runs by seed and from a corpus, within limits, and keeps a log to resume from |
+//! | `enumeration` | a calm run, and then each fault at each of its sites |
 //! | `header` | what identifies a hunt in its log |
 //! | `repeat` | runs a seed again, and compares the two runs |
 //! | `folder` | failure folders |
@@ -21,6 +22,7 @@
 #![expect(clippy::disallowed_types, reason = "the driver runs outside of the simulation")]
 
 mod command;
+mod enumeration;
 mod execution;
 mod ext4;
 mod failure;
@@ -37,7 +39,9 @@ mod version;
 #[cfg(test)]
 mod tests;
 
+pub use crate::harness::sites::{FinalState, Part, Party, Small, Survey, Surveyor, Terms, Try};
 pub use command::shell_word;
+pub use enumeration::{Enumeration, SITES, Share, SiteCoverage};
 pub use execution::{Execution, Finished, sweep};
 pub use ext4::OnExt4;
 pub use failure::{Effort, Failure, Need, Shrunk, save_plan};

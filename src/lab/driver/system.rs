@@ -15,6 +15,7 @@ use crate::base::Seed;
 use crate::harness::search::child::Surroundings;
 use crate::harness::search::probe::Feedback;
 use crate::harness::search::shrink::Pass;
+use crate::harness::sites::{Small, Survey};
 use crate::harness::variation::Branch;
 
 /// The cache, a scenario of executables, or a Rust test. Each run has a process of its own.
@@ -126,6 +127,8 @@ pub struct Input {
     pub seed: Seed,
     /// Changes the seed's storm. A run with a variation gives feedback, even if the variation is empty.
     pub variation: Option<Vec<Branch>>,
+    /// A run in place of the seed's storm. It has no variation.
+    pub small: Option<Small>,
     /// Whether to plant the canary's bug.
     pub is_canary: bool,
 }
@@ -133,7 +136,18 @@ pub struct Input {
 impl Input {
     /// A seed's own run.
     pub const fn new(scenario: usize, seed: Seed) -> Self {
-        Self { scenario, seed, variation: None, is_canary: false }
+        Self { scenario, seed, variation: None, small: None, is_canary: false }
+    }
+
+    /// The same seed, changed by what [`Self::variation_text`] has returned.
+    ///
+    /// # Errors
+    /// If that is no such text.
+    pub fn varied_by(self, text: &str) -> serde_json::Result<Self> {
+        if text.trim_start().starts_with('{') {
+            return Ok(Self { small: Some(crate::erased::from_json(text)?), ..self });
+        }
+        Ok(Self { variation: Some(crate::erased::from_json(text)?), ..self })
     }
 
     /// The branches of its variation.
@@ -141,8 +155,12 @@ impl Input {
         self.variation.as_deref().unwrap_or_default()
     }
 
-    /// Its variation as JSON; none if the seed alone gives the run.
+    /// Its variation or its small run as JSON; none if the seed alone gives the run.
     pub fn variation_text(&self) -> Option<String> {
+        if let Some(small) = &self.small {
+            return Some(serde_json::json!(small).to_string());
+        }
+
         let branches = self.branches();
         (!branches.is_empty()).then(|| serde_json::json!(branches).to_string())
     }
@@ -180,6 +198,8 @@ pub struct Run<Outcome> {
     pub fingerprint: Option<Fingerprint>,
     /// For the corpus.
     pub feedback: Option<Feedback>,
+    /// Of a calm run or a try.
+    pub survey: Option<Survey>,
     /// The system's own result.
     pub outcome: Outcome,
 }

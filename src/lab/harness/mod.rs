@@ -7,6 +7,7 @@
 //! | [`inject`] | the registry of faults, their injector and their ledger |
 //! | [`storm`], [`variation`] | the storm generator, and storms that share their beginning |
 //! | [`search`] | what the driver is built from: child processes, logs, the corpus, the failure store, shrinking and explaining |
+//! | `sites` | the calls of a run at which the enumeration puts its faults |
 //! | [`report`] | the HTML reports of a run and of a hunt, and JUnit XML |
 //!
 //! Its items are released, and hidden from the documentation. New items for our own packages go into `__private`.
@@ -17,6 +18,7 @@ pub mod layers;
 pub mod link;
 pub mod report;
 pub mod search;
+pub(crate) mod sites;
 pub mod storm;
 pub mod value;
 pub mod variation;

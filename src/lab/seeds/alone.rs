@@ -10,6 +10,7 @@ use super::env::{self, ANSWER, REPORT, TRACE, VARIATION};
 use super::plan::Plan;
 use super::session::{Answer, MOST_CUTS, Panic, Session};
 use crate::base::Seed;
+use crate::driver::{Input, Small};
 use crate::harness::search::files;
 use crate::rt::log::{Targets, WorldLog};
 use crate::sim::tell::{answer, fail, mistake, say};
@@ -55,10 +56,14 @@ pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl 
 
 fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, Option<Panic>) {
     let (report, trace) = (env::text(REPORT), env::text(TRACE).map(|path| env::create(&path)));
-    let variation = env::text(VARIATION)
-        .map(|text| serde_json::from_str(&text).unwrap_or_else(|error| mistake(&format!("{VARIATION}: {error}"))));
-    let mut session = Session::varied(Seed(request.seed), trace, report.is_some(), variation, |line| say(&line));
-    session.sim.storms.borrow_mut().replay = request.plan.as_ref().map(|plan| plan.steps.clone());
+    let mut input = Input::new(0, Seed(request.seed));
+    if let Some(text) = env::text(VARIATION) {
+        input = input.varied_by(&text).unwrap_or_else(|error| mistake(&format!("{VARIATION}: {error}")));
+    }
+
+    let surveys = input.small.is_some();
+    let mut session = Session::varied(input.seed, trace, report.is_some(), input.variation, surveys, |line| say(&line));
+    follow(&session.sim, request.plan.as_ref(), input.small);
     if let Some(attempt) = env::parsed(env::EXT4_ATTEMPT) {
         session.sim.lab().disks.attempt_on_ext4(attempt);
     }
@@ -81,6 +86,18 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         }
     }
     (result, panic)
+}
+
+/// A small run has its faults in the test's first storm, and no storm draws any other.
+fn follow(sim: &Sim, plan: Option<&Plan>, small: Option<Small>) {
+    let storms = &mut *sim.storms.borrow_mut();
+    storms.replay = plan.map(|plan| plan.steps.clone());
+
+    if let Some(enumerated) = &mut storms.enumerated {
+        storms.replay.get_or_insert_default();
+        enumerated.is_armed = true;
+        enumerated.at_start = small;
+    }
 }
 
 /// The log filter: warnings, and `info` of the package under test and of the test, whose type `of` names.

@@ -35,6 +35,7 @@ pub struct Seeds {
     failures: Option<PathBuf>,
     corpus: Option<PathBuf>,
     must_reach: Vec<&'static str>,
+    enumerates: bool,
 }
 
 /// Runs a test with each of these seeds.
@@ -53,7 +54,16 @@ pub struct Seeds {
 /// ```
 pub const fn seeds(range: Range<u64>) -> Seeds {
     let (timeout, shrink) = (Duration::from_secs(120), Duration::from_secs(60));
-    Seeds { range, timeout, shrink, hunt: None, failures: None, corpus: None, must_reach: Vec::new() }
+    Seeds {
+        range,
+        timeout,
+        shrink,
+        hunt: None,
+        failures: None,
+        corpus: None,
+        must_reach: Vec::new(),
+        enumerates: false,
+    }
 }
 
 /// Why a test did not pass.
@@ -97,6 +107,13 @@ impl Seeds {
     /// Runs new seeds for this wall-clock time in place of the range, and goes on after a failure. `STORMGLASS_FOR` does the same.
     pub const fn hunt_for(mut self, time: Duration) -> Self {
         self.hunt = Some(time);
+        self
+    }
+
+    /// Replaces the test's first storm by an enumeration. Each seed runs once without faults. It then runs again for each
+    /// fault of that storm at each of its disk calls and messages. Any later storm of the test has no faults.
+    pub const fn enumerate(mut self) -> Self {
+        self.enumerates = true;
         self
     }
 

@@ -13,11 +13,13 @@ use crate::base::{Seed, SimTime, visible_line};
 use crate::harness::report::page::{FAILURE, Summary, Violation, page_with_notes};
 use crate::harness::report::timeline::Timeline;
 use crate::harness::search::probe::{Feedback, Probe};
+use crate::harness::sites::{Survey, Surveyor};
 use crate::harness::variation::Branch;
 use crate::markers;
 use crate::rt::interpose;
 use crate::sim::course::StepResult;
 use crate::sim::covered::Covered;
+use crate::sim::enumerated::Enumerated;
 use crate::sim::failure::{FailureKind, take_void};
 use crate::sim::gaps::Gaps;
 pub use crate::sim::machine::Machine;
@@ -60,6 +62,8 @@ pub struct Answer {
     /// With one, the run shows nothing, and must start again with that cut too.
     pub needed_cut: Option<u64>,
     pub(super) feedback: Option<Feedback>,
+    #[serde(default)]
+    pub(super) survey: Option<Survey>,
     #[serde(default)]
     pub(super) kind: Option<FailureKind>,
     #[serde(default)]
@@ -110,7 +114,7 @@ pub struct Session {
 impl Session {
     /// `show` gets each line of the log.
     pub fn new(seed: Seed, trace: Option<Box<dyn Write>>, report: bool, show: impl Fn(String) + 'static) -> Self {
-        Self::varied(seed, trace, report, None, show)
+        Self::varied(seed, trace, report, None, false, show)
     }
 
     #[expect(clippy::disallowed_types, reason = "its keys are to come from the seed")]
@@ -119,6 +123,7 @@ impl Session {
         trace: Option<Box<dyn Write>>,
         report: bool,
         variation: Option<Vec<Branch>>,
+        surveys: bool,
         show: impl Fn(String) + 'static,
     ) -> Self {
         signature::watch();
@@ -131,7 +136,9 @@ impl Session {
             (file, false) => file,
         };
         let probe = variation.is_some().then(Probe::default);
-        let trace = Recorder::new(trace).tapped(probe.as_ref().map(Probe::tap));
+        let surveyor = surveys.then(Surveyor::default);
+        let trace =
+            Recorder::new(trace).tapped(probe.as_ref().map(Probe::tap)).surveyed(surveyor.as_ref().map(Surveyor::tap));
         let mut sim = match Sim::new(EngineKind::Glass, Plan { seed, trace, ..Plan::default() }) {
             Ok(sim) => sim,
             Err(error) => fail(&error.to_string()),
@@ -139,6 +146,10 @@ impl Session {
         (sim.timeline, sim.alone) = (timeline, true);
         sim.storms.borrow_mut().variation = variation.unwrap_or_default();
         sim.storms.borrow_mut().probe = probe;
+        if let Some(surveyor) = surveyor {
+            surveyor.attach(sim.lab());
+            sim.storms.borrow_mut().enumerated = Some(Enumerated::new(surveyor));
+        }
         markers::with(|notes| notes.operations = report.then(Vec::new));
         listen(&sim, show);
         // The first hash map of a thread asks for random keys: here the world answers.
@@ -176,7 +187,9 @@ impl Session {
         let sim = &self.sim;
         sim.count_last_effects();
 
-        let (world, storms) = (&sim.lab().world, sim.storms.take());
+        let world = &sim.lab().world;
+        let mut storms = sim.storms.take();
+        let survey = sim.take_survey(&mut storms);
         let (notes, (cuts, needed_cut)) = (markers::with(std::mem::take).unwrap_or_default(), sim.reporter.cuts());
         let message = panic.map(|panic| message(&**panic));
         let mut failure = message.as_deref().map(|message| sim.take_failure(message));
@@ -195,6 +208,7 @@ impl Session {
                 notes.reached.iter().for_each(|(name, (at, count))| probe.marker(*at, name, *count));
                 probe.finish(world.events())
             }),
+            survey,
             steps: storms.steps,
             times: storms.times,
             storms: storms.tally,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::session::{Answer, Session};
 use crate::base::{HostId, Seed, SimTime};
 use crate::harness::search::probe::Feedback;
+use crate::harness::sites::{Small, Survey};
 use crate::harness::variation::Branch;
 use crate::sim::Reporter;
 use crate::sim::course::StepResult;
@@ -17,16 +18,30 @@ use crate::sim::gaps::{Gap, Gaps};
 use crate::sim::past::{PastFault, Restore};
 use crate::sim::step::Planned;
 
+/// Who listens to a run, beside its trace.
+#[derive(Clone, Copy)]
+pub struct Listeners {
+    /// Whether it has an HTML report.
+    pub has_report: bool,
+    /// Whether its answer has feedback for a corpus.
+    pub gives_feedback: bool,
+    /// Whether it is a calm run or a try, whose answer has a survey.
+    pub surveys: bool,
+}
+
 /// Steers a session that boots once, and is forked for each run.
 pub trait Steering {
-    /// As [`Session::new`]. With `gives_feedback`, its answer has feedback for a corpus.
-    fn start(
-        seed: Seed,
-        trace: Option<Box<dyn Write>>,
-        has_report: bool,
-        gives_feedback: bool,
-        show: impl Fn(String) + 'static,
-    ) -> Self;
+    /// As [`Session::new`].
+    fn start(seed: Seed, trace: Option<Box<dyn Write>>, listeners: Listeners, show: impl Fn(String) + 'static) -> Self;
+
+    /// Makes the next storm the enumerated one, at whose sites these kinds of step may come.
+    fn survey_next_storm(&self, kinds: BTreeSet<String>);
+
+    /// Turns that storm into this small run, whose `steps` are moments with a delay that is not over yet.
+    fn add_faults(&self, small: &Small, steps: Vec<Planned>);
+
+    /// Whether a moment's `check_after` is over. Once it is, no step of the plan comes any more.
+    fn ends_load_early(&self) -> bool;
 
     /// Changes the storms that the seed draws.
     fn vary(&self, variation: Vec<Branch>);
@@ -48,14 +63,24 @@ pub trait Steering {
 }
 
 impl Steering for Session {
-    fn start(
-        seed: Seed,
-        trace: Option<Box<dyn Write>>,
-        has_report: bool,
-        gives_feedback: bool,
-        show: impl Fn(String) + 'static,
-    ) -> Self {
-        Self::varied(seed, trace, has_report, gives_feedback.then(Vec::new), show)
+    fn start(seed: Seed, trace: Option<Box<dyn Write>>, listeners: Listeners, show: impl Fn(String) + 'static) -> Self {
+        let Listeners { has_report, gives_feedback, surveys } = listeners;
+        Self::varied(seed, trace, has_report, gives_feedback.then(Vec::new), surveys, show)
+    }
+
+    fn survey_next_storm(&self, kinds: BTreeSet<String>) {
+        if let Some(enumerated) = &mut self.sim.storms.borrow_mut().enumerated {
+            enumerated.is_armed = true;
+            enumerated.kinds = Some(kinds);
+        }
+    }
+
+    fn add_faults(&self, small: &Small, steps: Vec<Planned>) {
+        self.sim.add_faults(small, steps);
+    }
+
+    fn ends_load_early(&self) -> bool {
+        self.sim.ends_load_early()
     }
 
     fn vary(&self, variation: Vec<Branch>) {
@@ -121,6 +146,9 @@ pub trait Findings {
 
     /// Takes its feedback for a corpus.
     fn take_feedback(&mut self) -> Option<Feedback>;
+
+    /// Takes its survey for the enumeration.
+    fn take_survey(&mut self) -> Option<Survey>;
 }
 
 impl Findings for Answer {
@@ -166,6 +194,10 @@ impl Findings for Answer {
 
     fn take_feedback(&mut self) -> Option<Feedback> {
         self.feedback.take()
+    }
+
+    fn take_survey(&mut self) -> Option<Survey> {
+        self.survey.take()
     }
 }
 

@@ -10,7 +10,7 @@ use super::system::{Test, variation_of};
 use super::totals::Totals;
 use super::{Failed, Seeds, env, folder};
 use crate::base::Seed;
-use crate::driver::{self, Ending, Event, Execution, Hunt, REPEAT_EVERY, SystemKind};
+use crate::driver::{self, Ending, Enumeration, Event, Execution, Hunt, REPEAT_EVERY, SystemKind};
 use crate::harness::report::junit;
 use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;
@@ -147,6 +147,7 @@ impl<'a> Sweep<'a> {
             }
         })?;
         totals.learning.history = hunted.history;
+        totals.sites = hunted.sites;
 
         let void = hunted.void.and_then(|finished| {
             let Ending::Void(why) = finished.run.ending else { return None };
@@ -170,7 +171,8 @@ impl<'a> Sweep<'a> {
             limits: self.limits,
             // Only a hunt is resumed.
             log: self.limits.time.map(|_| self.folder.as_path()),
-            corpus: self.corpus.as_deref(),
+            corpus: self.corpus.as_deref().filter(|_| !self.seeds.enumerates),
+            enumeration: self.seeds.enumerates.then_some(Enumeration::Whole),
             contents: Vec::new(),
             settings: [("test".to_owned(), self.test.name.into())].into_iter().collect(),
             execution: Execution {
@@ -216,8 +218,9 @@ impl<'a> Sweep<'a> {
         let (mut text, command) = finished.unwrap_or_else(|text| (text, self.command(seed, variation)));
         let _ = write!(
             text,
-            "\n{count} of {} seeds failed this way, the lowest being {seed}. {}",
+            "\n{count} of {} {} failed this way, the lowest being {seed}. {}",
             totals.runs,
+            if self.seeds.enumerates { "runs" } else { "seeds" },
             self.again(seed, variation)
         );
         Found { signature: signature.into(), text, command }
@@ -231,7 +234,14 @@ impl<'a> Sweep<'a> {
             say("the other shards have all of this test's seeds");
             return Ok(());
         }
-        say(&format!("{} seeds passed", totals.runs));
+        match &totals.sites {
+            Some(sites) if sites.tried() == 0 && self.limits.shard.is_none() => {
+                let why = "the enumeration found no site; call `sim.storm` or `sim.full_storm` while the clients work";
+                return Err(Failed::Vacuous(why.into()));
+            }
+            Some(sites) => say(&format!("{}{} runs passed", sites.table(), totals.runs)),
+            None => say(&format!("{} seeds passed", totals.runs)),
+        }
         totals.storms.summary().iter().for_each(|summary| say(summary));
         totals.storms.warning().iter().for_each(|warning| warn(&format!("{}: {warning}", self.test.name)));
         let missed = markers().into_iter().filter(|name| !totals.reached.contains_key(*name));

@@ -134,9 +134,10 @@ impl SystemUnderTest for Test<'_> {
     }
 }
 
-/// As JSON; empty without a corpus.
+/// As JSON; empty for a seed's own run without a corpus.
 pub(super) fn variation_of(input: &Input) -> String {
-    input.variation.as_ref().map(|branches| serde_json::json!(branches).to_string()).unwrap_or_default()
+    let branches = input.variation.as_ref().map(|branches| serde_json::json!(branches).to_string());
+    branches.or_else(|| input.variation_text()).unwrap_or_default()
 }
 
 /// A path that no other run of this process uses.
@@ -146,7 +147,7 @@ fn scratch_plan() -> PathBuf {
 }
 
 fn void(why: String) -> Run<Outcome> {
-    Run { ending: Ending::Void(why), fingerprint: None, feedback: None, outcome: Outcome::default() }
+    Run { ending: Ending::Void(why), fingerprint: None, feedback: None, survey: None, outcome: Outcome::default() }
 }
 
 impl Test<'_> {
@@ -198,7 +199,13 @@ impl Test<'_> {
         };
 
         let log = shortened(ended.err.rsplit(env::RESTART).next().unwrap_or_default());
-        Run { ending, fingerprint, feedback: answer.feedback.take(), outcome: Outcome { answer, log } }
+        Run {
+            ending,
+            fingerprint,
+            feedback: answer.feedback.take(),
+            survey: answer.survey.take(),
+            outcome: Outcome { answer, log },
+        }
     }
 
     /// Why a run shows nothing about the system: it was killed, or the test has a mistake.

@@ -58,6 +58,7 @@ pub(super) struct Totals {
     /// By signature: how many runs, and the lowest seed with its variation.
     pub failures: BTreeMap<String, (u64, (u64, String))>,
     pub learning: Learning,
+    pub sites: Option<crate::driver::SiteCoverage>,
     pub gaps: Gaps,
     covered: Covered,
 }

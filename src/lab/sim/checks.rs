@@ -65,6 +65,8 @@ struct Findings {
     gaps: Gaps,
     aiming: bool,
     watching: bool,
+    /// Whether processes yield as for a moment all the time, so that a moment's start does not change the run.
+    keeps_watching: bool,
     threads: Option<Box<dyn Fn() -> Vec<String>>>,
     at_finish: Vec<AtFinish>,
     counts: BTreeMap<String, u64>,
@@ -264,7 +266,12 @@ impl Reporter {
     }
 
     pub(crate) fn has_moments(&self) -> bool {
-        self.0.borrow().watching
+        let findings = self.0.borrow();
+        findings.watching || findings.keeps_watching
+    }
+
+    pub(super) fn keep_watching(&self) {
+        self.0.borrow_mut().keeps_watching = true;
     }
 
     pub(super) fn set_watching(&self, watching: bool) {

@@ -72,7 +72,8 @@ impl Sim {
                     self.miss(index, format!("a moment has delayed `{}` beyond the end of the faults", late.label()));
                 }
                 Planned::Moment(moment) => {
-                    let is_waited_for = moment.then.is_none();
+                    let is_waited_for = moment.is_waited_for();
+                    let at = at + moment.delay.unwrap_or_default().0;
                     // Tasks run before the steps of the same instant, so a server's first lines would pass unseen.
                     if (self.now() + at).is_zero() {
                         self.begin_moment(&course, index, moment);
@@ -93,11 +94,11 @@ impl Sim {
         self.storms.borrow_mut().results[index].missed = Some(why);
     }
 
-    fn begin_moment(&self, course: &Rc<Course>, index: usize, mut moment: Moment) {
+    pub(super) fn begin_moment(&self, course: &Rc<Course>, index: usize, mut moment: Moment) {
         moment.within = moment.within.min(Span(course.ends.saturating_sub(self.now())));
         if let Err(why) = self.resolve(moment.on.iter_mut()) {
             self.miss(index, format!("the moment `{}` has no host to watch: {why}", moment.says));
-            if moment.then.is_none() {
+            if moment.is_waited_for() {
                 self.schedule(course, index + 1);
             }
             return;
@@ -113,18 +114,28 @@ impl Sim {
             if !has_come {
                 sim.miss(index, format!("the moment `{}` did not come within {}", moment.says, moment.within));
             }
+            if let Some(time) = moment.check_after.filter(|_| has_come) {
+                sim.storms.borrow_mut().early_end = Some(sim.now() + time.0);
+            }
+
+            let is_waited_for = moment.is_waited_for();
             match moment.then {
-                Some(act) if has_come => sim.strike(&course, index, *act),
-                Some(_) => {}
-                None => {
-                    sim.storms.borrow_mut().results[index].has_acted = has_come;
-                    sim.schedule(&course, index + 1);
+                Some(act) if has_come => {
+                    sim.lab.disks.with_crash_state(moment.crash_state, || sim.strike(&course, index, *act));
                 }
+                Some(_) => {}
+                None => sim.storms.borrow_mut().results[index].has_acted = has_come,
+            }
+            if is_waited_for {
+                sim.schedule(&course, index + 1);
             }
         });
     }
 
     fn strike(&self, course: &Rc<Course>, index: usize, mut act: Act) {
+        if course.end > 0 && self.storms.borrow().has_ended_early {
+            return self.miss(index, format!("`check_after` has ended the load before `{}`", act.kind.name));
+        }
         if course.aimed_again.contains(&index) {
             (course.aim)(self, &mut act, &mut self.seed.stream("aim", index as u64));
             self.storms.borrow_mut().steps[index] = Planned::Act(act.clone());

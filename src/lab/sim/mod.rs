@@ -11,6 +11,7 @@ mod crash_loop;
 mod disks;
 mod draw;
 pub(crate) mod effects;
+pub(crate) mod enumerated;
 pub(crate) mod excuse;
 pub(crate) mod failure;
 mod faults;

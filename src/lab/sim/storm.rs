@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::Sim;
 use super::course::{Carrier, Course, Resolver, StepResult, end_within};
+use super::enumerated::Enumerated;
 use super::shapes::{Cast, Role, Shapes};
 use super::step::{Act, Damage, Detail, Moment, Planned};
 use super::styles::{Drawing, SLOW_CPU};
@@ -72,6 +73,11 @@ pub(crate) struct Storms {
     pub variation: Vec<Branch>,
     /// In a hunt with a corpus.
     pub probe: Option<Probe>,
+    /// In a calm run and in a try.
+    pub enumerated: Option<Enumerated>,
+    /// When a moment's `check_after` ends the load, and whether it has.
+    pub early_end: Option<Duration>,
+    pub has_ended_early: bool,
     count: u64,
     /// From the start of the first storm to the end of the last: plan time passes then.
     span: Option<(Duration, Duration)>,
@@ -110,6 +116,7 @@ impl Sim {
             probe.calm(SimTime::ZERO + end);
         }
 
+        let servers = cast.as_ref().map(|cast| cast.servers.clone());
         let written;
         let mut aimed_again = BTreeSet::new();
         if let Some(plan) = &storms.replay {
@@ -190,8 +197,14 @@ impl Sim {
         for result in &mut storms.results[first + written..] {
             result.is_drawn = true;
         }
+        let has_delay = |step: &Planned| matches!(step, Planned::Moment(Moment { delay: Some(_), .. }));
+        if storms.steps[first..].iter().any(has_delay) {
+            self.reporter.keep_watching();
+        }
         drop(storms);
-        self.schedule(&Rc::new(Course { aim, carrier, on_pods, ends: self.now() + lasts, end, aimed_again }), first);
+        let course = Rc::new(Course { aim, carrier, on_pods, ends: self.now() + lasts, end, aimed_again });
+        self.begin_enumerated(&course, first, kinds, servers);
+        self.schedule(&course, first);
     }
 }
 

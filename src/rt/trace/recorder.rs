@@ -17,8 +17,8 @@ pub type Listener = Box<dyn FnMut(&Event)>;
 /// Hears of every event that [`Awaited`] can match, with the name of its host. It must not ask the world anything.
 pub type Tap = Box<dyn FnMut(&Event, Option<&str>)>;
 
-/// Something to look out for: what a line of the trace says after its time and host. Turns of tasks and segments on the network are
-/// not looked at: there are too many.
+/// Something to look out for: what a line of the trace says after its time and host. Turns of tasks are not looked at,
+/// since there are too many. For the same reason, the lines of the network need a text that begins with `net `.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Awaited {
     /// A part of the line; `*` stands for anything.
@@ -41,13 +41,16 @@ impl Awaited {
 
     /// The first of them that an event is.
     fn first(all: &[Self], event: &Event) -> Option<usize> {
-        if all.is_empty() || matches!(event.kind, Kind::Poll(_) | Kind::Spawn(..) | Kind::End(_) | Kind::Net { .. }) {
+        if all.is_empty() || matches!(event.kind, Kind::Poll(_) | Kind::Spawn(..) | Kind::End(_)) {
             return None;
         }
         let here = |hosts: &Vec<HostId>| event.host.is_some_and(|host| hosts.contains(&host));
         // A line is written only where one of them looks.
         let line = OnceCell::new();
-        let fits = |one: &Self| one.fits(line.get_or_init(|| event.kind.to_string()));
+        let is_of_network = matches!(event.kind, Kind::Net { .. });
+        let fits = |one: &Self| {
+            (!is_of_network || one.says.starts_with("net ")) && one.fits(line.get_or_init(|| event.kind.to_string()))
+        };
         all.iter().position(|one| one.hosts.as_ref().is_none_or(here) && fits(one))
     }
 }
@@ -62,6 +65,8 @@ pub struct Recorder {
     out: Option<Box<dyn Write>>,
     listener: Option<Listener>,
     tap: Option<Tap>,
+    /// As `tap`, for every event.
+    surveyor: Option<Tap>,
     awaited: Vec<Awaited>,
     came: Option<usize>,
     written: u64,
@@ -86,6 +91,7 @@ impl Recorder {
             out,
             listener: None,
             tap: None,
+            surveyor: None,
             awaited: Vec::new(),
             came: None,
             written: 0,
@@ -111,6 +117,13 @@ impl Recorder {
     #[must_use]
     pub fn tapped(self, tap: Option<Tap>) -> Self {
         Self { tap, ..self }
+    }
+
+    /// With a tap that hears of every event.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn surveyed(self, surveyor: Option<Tap>) -> Self {
+        Self { surveyor, ..self }
     }
 
     /// Looks out for the first of these from now on.
@@ -140,6 +153,9 @@ impl Recorder {
             (&mut self.listener, &event.kind)
         {
             listener(&event);
+        }
+        if let Some(surveyor) = &mut self.surveyor {
+            surveyor(&event, host.and_then(|host| self.names.get(host.0 as usize)).map(String::as_str));
         }
         // Turns of tasks are most of a trace and tell a reader least.
         if !matches!(event.kind, Kind::Poll(_) | Kind::Spawn(..) | Kind::End(_)) {

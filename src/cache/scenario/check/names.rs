@@ -58,6 +58,18 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
                     "`nth` is 0",
                     "write 1 for the first line",
                 );
+                found.unless(
+                    moment.delay.is_none() || moment.then.is_some(),
+                    &format!("{place}.delay"),
+                    "`delay` needs `then`",
+                    "write a `wait` before the moment",
+                );
+                found.unless(
+                    moment.crash_state.is_none() || matches!(moment.then.as_deref(), Some(Fault::PowerLoss(_))),
+                    &format!("{place}.crash_state"),
+                    "`crash_state` needs a `power_loss` in `then`",
+                    "leave it out",
+                );
                 if let Some(on) = &moment.on {
                     hosts.check(&mut found, &format!("{place}.on"), on);
                 }

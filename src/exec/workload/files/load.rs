@@ -13,6 +13,7 @@ use stormglass_lab::rt::time::sleep;
 use super::model::{Damage, File, Piece, Seen};
 use super::{FileWorkload, RETRY_AFTER};
 use crate::scenario::Operation;
+use crate::workload::EndOfLoad;
 use crate::workload::{host_name, say};
 
 /// The mean pause between two operations of a host.
@@ -24,7 +25,7 @@ const LONG_WRITES: std::ops::RangeInclusive<u64> = 100_000..=300_000;
 const MOST_CHANGES: usize = 5;
 
 impl FileWorkload {
-    pub(super) async fn make_load(self: Rc<Self>, index: usize, settings: Settings, seed: Seed, until: Duration) {
+    pub(super) async fn make_load(self: Rc<Self>, index: usize, settings: Settings, seed: Seed, until: EndOfLoad) {
         let rng = &mut seed.stream("files", self.next_number());
         let operations = self.settings.operations.clone().unwrap_or_else(|| Operation::ALL.into());
 
@@ -32,7 +33,7 @@ impl FileWorkload {
         let mut is_stalled = false;
         for turn in 0.. {
             // A stall has a length only once it has ended.
-            if self.world.world_now().elapsed() >= until && !is_stalled {
+            if self.world.world_now().elapsed() >= until.get() && !is_stalled {
                 return;
             }
 

@@ -35,6 +35,7 @@ use super::{UNBOUNDED, Workload, say};
 use crate::runner::{Duty, Task};
 use crate::scenario::Files;
 use crate::stage::{Stage, kernel};
+use crate::workload::EndOfLoad;
 
 /// A call outside of the load is given up after this time. Some daemons retry a lost block for minutes.
 const CALL_WITHIN: Duration = Duration::from_secs(20);
@@ -146,10 +147,12 @@ impl Workload for FileWorkload {
         self.tasks(Duty::Workload, within, Self::wait_until_writable)
     }
 
-    fn load(self: Rc<Self>, sim: &Sim, until: Duration) -> Vec<Task> {
+    fn load(self: Rc<Self>, sim: &Sim, until: EndOfLoad) -> Vec<Task> {
         let seed = Seed(sim.chance(&self.directory).bits());
         let within = self.within;
-        self.tasks(Duty::Client, within, move |own, index, settings| own.make_load(index, settings, seed, until))
+        self.tasks(Duty::Client, within, move |own, index, settings| {
+            own.make_load(index, settings, seed, until.clone())
+        })
     }
 
     fn caching_servers(&self, stage: &Stage) -> Vec<String> {

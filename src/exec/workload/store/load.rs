@@ -13,6 +13,7 @@ use super::model::{Change, Key};
 use super::promise::Order;
 use super::report::Wrong;
 use crate::scenario::System;
+use crate::workload::EndOfLoad;
 use crate::workload::wire::Result;
 use crate::workload::{host_name, say};
 
@@ -40,17 +41,18 @@ pub enum Access {
 }
 
 impl Client {
-    pub async fn make_load(mut self, index: usize, settings: Settings, until: Duration) {
+    pub async fn make_load(mut self, index: usize, settings: Settings, until: EndOfLoad) {
         let workload = self.workload.clone();
         let now = || workload.world.world_now().elapsed();
 
         // Each object is a request in the final reads, and a directory on most servers.
         let usual = if workload.system == System::S3 { 4 * PAUSE } else { PAUSE };
-        let pause = usual.max(until.saturating_sub(now()) / MOST_OPERATIONS);
+        let pause = usual.max(until.get().saturating_sub(now()) / MOST_OPERATIONS);
 
         let mut is_stalled = false;
-        while now() < until || is_stalled && now() < until + LONGEST_OVERTIME {
-            let result = if now() < until { self.operate(index).await } else { self.create(None).await.map(drop) };
+        while now() < until.get() || is_stalled && now() < until.get() + LONGEST_OVERTIME {
+            let result =
+                if now() < until.get() { self.operate(index).await } else { self.create(None).await.map(drop) };
             is_stalled = result.is_err();
 
             if let Err(error) = result {

@@ -50,6 +50,7 @@ use super::{Administration, OBSERVER, UNBOUNDED, Workload, host_name};
 use crate::runner::{Duty, Task};
 use crate::scenario::{self, Store, System};
 use crate::stage::{Stage, kernel};
+use crate::workload::EndOfLoad;
 
 /// The timeout of a request during the faults, and that of any other.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
@@ -212,12 +213,12 @@ impl StoreWorkload {
     }
 
     /// Keeps asking the member with this index for its role.
-    async fn watch_role(self: Rc<Self>, index: usize, until: Duration) {
+    async fn watch_role(self: Rc<Self>, index: usize, until: EndOfLoad) {
         let mut client = Client::new(self.clone(), chance::stream("client"), LOAD_TIMEOUT);
 
         // A failover during the recovery can take writes too.
         let may_fail_over = !self.names_with(|role| *role == Role::Replica).is_empty();
-        while may_fail_over || self.world.world_now().elapsed() < until {
+        while may_fail_over || self.world.world_now().elapsed() < until.get() {
             if let Some(member) = self.names().get(index).filter(|name| !self.sentinels().contains(name)) {
                 let _keeps_its_last_role = client.status_of(member).await;
             }
@@ -243,17 +244,18 @@ impl Workload for StoreWorkload {
         self.calm_task(Self::make_first_survey)
     }
 
-    fn load(self: Rc<Self>, sim: &Sim, until: Duration) -> Vec<Task> {
+    fn load(self: Rc<Self>, sim: &Sim, until: EndOfLoad) -> Vec<Task> {
         for index in (0..self.names().len()).filter(|_| self.system.has_leader()) {
-            let _has_no_result = sim.start_command(OBSERVER, self.clone().watch_role(index, until));
+            let _has_no_result = sim.start_command(OBSERVER, self.clone().watch_role(index, until.clone()));
         }
 
         let mut tasks = Vec::new();
         for (index, host) in self.client_hosts.iter().enumerate() {
             let own = self.clone();
             let seed = Seed(sim.chance(host).bits());
+            let until = until.clone();
             let work = move |settings: Settings| {
-                Client::new(own.clone(), seed.stream("load", 0), LOAD_TIMEOUT).make_load(index, settings, until)
+                Client::new(own.clone(), seed.stream("load", 0), LOAD_TIMEOUT).make_load(index, settings, until.clone())
             };
             tasks.push(Task::built_in(
                 host,

@@ -10,7 +10,7 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 
 use super::files;
-use super::probe::Feedback;
+use super::probe::{Class, Feedback};
 use crate::base::Seed;
 use crate::harness::variation::Branch;
 use crate::trace::{Digest, Rolling};
@@ -120,7 +120,10 @@ impl Corpus {
     pub fn offer(&mut self, input: Input, build: Digest, feedback: Feedback) -> io::Result<()> {
         let key = input.digest();
         let known = self.take(key).is_some();
-        if !known && feedback.seen.iter().all(|seen| self.holders.contains_key(&seen.id)) {
+
+        // Nearly every run has a new pair of a fault with a state, since the injector draws those.
+        let mut of_code = feedback.seen.iter().filter(|seen| matches!(seen.class, Class::Event | Class::Marker));
+        if !known && of_code.all(|seen| self.holders.contains_key(&seen.id)) {
             return Ok(());
         }
         let entry = Entry { format: FORMAT, build, input, feedback };

@@ -54,14 +54,17 @@ impl Hunt {
         self.failed.fetch_add(1, Ordering::Relaxed);
     }
 
+    /// Whether its time is over, or enough runs have failed.
+    pub(crate) fn is_over(&self) -> bool {
+        let Limits { time, failures, .. } = self.limits;
+        time.is_some_and(|time| self.spent() >= time)
+            || failures.is_some_and(|most| self.failed.load(Ordering::Relaxed) >= most.max(1))
+    }
+
     /// The numbers of this shard's runs. The limits are checked as each is taken.
     pub fn numbers(&self) -> impl Iterator<Item = u64> + Send {
-        let Limits { time, runs, failures, shard } = self.limits;
-        let within = move |number: &u64| {
-            time.is_none_or(|time| self.spent() < time)
-                && runs.is_none_or(|runs| *number < runs)
-                && failures.is_none_or(|most| self.failed.load(Ordering::Relaxed) < most.max(1))
-        };
+        let Limits { runs, shard, .. } = self.limits;
+        let within = move |number: &u64| !self.is_over() && runs.is_none_or(|runs| *number < runs);
         (0u64..).take_while(within).filter(move |number| shard.is_none_or(|shard| shard.has(*number)))
     }
 }

@@ -179,7 +179,7 @@ impl Notes {
     }
 }
 
-fn hash(parts: &[&str]) -> u64 {
+pub(crate) fn hash(parts: &[&str]) -> u64 {
     let mut rolling = Rolling::default();
     parts.iter().for_each(|part| rolling.bytes(part.as_bytes()));
     rolling.digest().0 as u64
@@ -225,7 +225,7 @@ fn phrase_of(line: &str) -> Option<&str> {
 }
 
 /// Writes a pattern that matches the event's line in the trace and others of its kind; none for events that tell nothing of a program.
-fn pattern(kind: &Kind, out: &mut String) -> Option<()> {
+pub(crate) fn pattern(kind: &Kind, out: &mut String) -> Option<()> {
     match kind {
         Kind::Disk { what, file, .. } => {
             out.extend(["disk ", what, " *"]);

@@ -70,12 +70,28 @@ pub struct Moment {
     /// The hosts to watch; all hosts if the list is empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub on: Vec<String>,
+    /// Lines count only after this time. The plan goes on at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay: Option<Span>,
     /// How long it waits.
     #[serde(default = "a_minute")]
     pub within: Span,
     /// With a fault here, the plan goes on at once. Without one, the plan's next step comes at the line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<Box<Act>>,
+    /// The number of the state that a power loss in `then` leaves. Without it, the seed draws a state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crash_state: Option<u8>,
+    /// The load of executables ends so long after the line, and the checks begin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_after: Option<Span>,
+}
+
+impl Moment {
+    /// Whether the next step comes only at its line.
+    pub const fn is_waited_for(&self) -> bool {
+        self.then.is_none() && self.delay.is_none()
+    }
 }
 
 const fn a_minute() -> Span {

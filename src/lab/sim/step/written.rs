@@ -43,6 +43,10 @@ impl TryFrom<Value> for Planned {
                 if moment.nth == Some(0) {
                     return Err("`nth` counts from 1".into());
                 }
+                let has_power_loss = moment.then.as_ref().is_some_and(|act| act.kind.name == "power_loss");
+                if moment.crash_state.is_some() && !has_power_loss {
+                    return Err("`crash_state` needs a `power_loss` in `then`".into());
+                }
                 Ok(Self::Moment(moment))
             }
             _ => Act::try_from(value).map(Self::Act),

@@ -76,6 +76,12 @@ impl<'a> ByStream<'a> {
         };
         Self { stream, shape }
     }
+
+    /// As [`Self::new`], without the shapes that keep nothing or everything.
+    pub(super) fn partial(stream: &'a mut Stream, first: u64, last: u64) -> Self {
+        let shape = if stream.ratio(1, 3) { Shape::UpTo(stream.range(first..=last)) } else { Shape::Mixed };
+        Self { stream, shape }
+    }
 }
 
 impl Survival for ByStream<'_> {

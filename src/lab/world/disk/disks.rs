@@ -110,14 +110,24 @@ impl Disk {
     }
 
     pub(super) fn crash(&mut self, now: SimTime) {
+        self.crash_to(now, None);
+    }
+
+    /// With a `number`, that state is left, and the result says how many there are.
+    fn crash_to(&mut self, now: SimTime, number: Option<u8>) -> Option<u8> {
         self.write_back(now);
         if self.config.volatile {
             self.replace(FileSystem::new(self.config.capacity), now);
         }
 
         self.has_used_posix |= self.fs.is_open_to_posix_losses();
-        self.fs.crash(&mut ByStream::new(&mut self.crash_chance, self.flusher.flushed, self.fs.seq()));
         self.device.reset();
+
+        if let Some(number) = number {
+            return Some(super::numbered_states::crash(&mut self.fs, number, self.flusher.flushed));
+        }
+        self.fs.crash(&mut ByStream::new(&mut self.crash_chance, self.flusher.flushed, self.fs.seq()));
+        None
     }
 
     fn replace(&mut self, mut fs: FileSystem, now: SimTime) {
@@ -145,7 +155,13 @@ pub struct Disks {
     kind: Cell<FileSystemKind>,
     /// Above 0, every disk is ext4, and this number varies what its crashes keep.
     ext4_attempt: Cell<u64>,
+    crash_state: Cell<Option<u8>>,
+    crash_states: Cell<u8>,
+    pub(super) read_listener: RefCell<Option<ReadListener>>,
 }
+
+/// Gets the time, the host and the path of a read.
+pub(crate) type ReadListener = Box<dyn Fn(SimTime, HostId, &str)>;
 
 pub(super) struct State {
     pub(super) disks: Vec<Disk>,
@@ -182,6 +198,9 @@ impl Disks {
     ) -> Self {
         let state = State { disks: Vec::new(), mounts: BTreeMap::new(), tables: Tables::default() };
         Self {
+            crash_state: Cell::new(None),
+            crash_states: Cell::new(0),
+            read_listener: RefCell::new(None),
             now: Rc::new(now),
             process: Rc::new(process),
             state: RefCell::new(state),
@@ -335,10 +354,30 @@ impl Disks {
             let elsewhere = state.mounts.iter().any(|(other, m)| *other != host && m.iter().any(|m| m.disk == id));
             if let Some(disk) = state.disk(id)
                 && !elsewhere
+                && let Some(count) = disk.crash_to((self.now)(), self.crash_state.get())
             {
-                disk.crash((self.now)());
+                self.crash_states.update(|most| most.max(count));
             }
         }
+    }
+
+    /// The power losses within `act` leave the state with this number, if there is one, and no drawn state.
+    #[doc(hidden)]
+    pub fn with_crash_state(&self, number: Option<u8>, act: impl FnOnce()) {
+        self.crash_state.set(number);
+        act();
+        self.crash_state.set(None);
+    }
+
+    /// The most states that such a power loss could choose from.
+    #[doc(hidden)]
+    pub fn crash_states(&self) -> u8 {
+        self.crash_states.get()
+    }
+
+    /// Tells `listener` of every read from now on, since the trace has no line for a read.
+    pub(crate) fn tell_reads(&self, listener: ReadListener) {
+        self.read_listener.replace(Some(listener));
     }
 
     /// The process is gone: its handles close; what it wrote stays in the page cache.

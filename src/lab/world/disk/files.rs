@@ -363,6 +363,9 @@ impl Files for Disks {
             if !handle.flags.read {
                 return Err(errno(libc::EBADF));
             }
+            if let Some(listener) = &*self.read_listener.borrow() {
+                listener((self.now)(), handle.owner.host, &handle.path);
+            }
             if !disk.faults.none() && disk.faults.read_fails(&handle.path, &mut disk.chance) {
                 return Err(errno(libc::EIO));
             }

@@ -34,6 +34,7 @@ mod flusher;
 mod fs;
 mod history;
 pub(crate) mod page_cache;
+mod numbered_states;
 mod ranges;
 mod status;
 mod watched;

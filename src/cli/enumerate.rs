@@ -1,0 +1,102 @@
+//! `stormglass enumerate`: one calm run, and then each fault at each of its sites.
+
+use std::path::PathBuf;
+
+use super::hunt::{self, Searching};
+use super::run::Format;
+use super::seeds::Seeds;
+use super::timeout::Timeout;
+use super::upstream;
+use crate::base::Seed;
+use crate::base::planted::Bugs;
+use crate::cache::search::results::FailOn;
+use crate::harness::search::shard::Shard;
+use crate::harness::value::Span;
+
+const EXAMPLES: &str = "\
+A site is a kind of disk call, message or request, on one kind of host in one state. Each site of a run without faults gets each fault that fits it, in a run of its own. The new sites of a recovery get a second fault. Each failure signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted enumeration. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
+
+Examples:
+  stormglass enumerate etcd.yaml
+  stormglass enumerate etcd.yaml --for 10m
+  stormglass enumerate goosefs-storm --seeds 0..5
+  stormglass enumerate etcd.yaml --shard 3/16 --failures /shared/found";
+
+/// Try each fault at each disk call, message and request of a small run.
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub struct Args {
+    /// Scenario files, scenario names, or folders of scenarios.
+    #[arg(required = true, value_name = "SCENARIO")]
+    scenarios: Vec<String>,
+    /// The seed of the calm run [default: 0; with --for, one seed after another from 0].
+    #[arg(long, value_name = "N", conflicts_with = "seeds")]
+    seed: Option<Seed>,
+    /// Enumerate each of these seeds: A..B excludes B, A..=B includes it.
+    #[arg(long, value_name = "A..B")]
+    seeds: Option<Seeds>,
+    /// Wall-clock time after which no new run starts, such as 10m or 8h.
+    #[arg(long = "for", value_name = "TIME")]
+    lasting: Option<Span>,
+    /// Stop after this many failed runs.
+    #[arg(long, value_name = "N")]
+    until_failures: Option<u64>,
+    /// Run one shard of the tries, such as 3/16, or `auto` as in `hunt`. Each shard writes to a subfolder of --failures;
+    /// see `merge`.
+    #[arg(long, value_name = "K/N")]
+    shard: Option<Shard>,
+    /// Parallel runs [default: the number of cores].
+    #[arg(long, value_name = "N")]
+    jobs: Option<usize>,
+    /// Enable this planted bug in every run, or several with commas between them.
+    #[arg(long, value_name = "BUG")]
+    plant: Option<Bugs>,
+    /// Output folder for failures, the log and the list of sites.
+    #[arg(long, value_name = "DIR", default_value = "failures")]
+    failures: PathBuf,
+    /// Treat this verdict as a failure.
+    #[arg(long, value_enum, value_name = "VERDICT")]
+    fail_on: Option<FailOn>,
+    /// Wall-clock time after which one run is killed and counts as over budget, such as 90s or 20m.
+    #[arg(long, value_name = "TIME", default_value = "5m")]
+    timeout: Timeout,
+    /// A file of known bugs of executables, with one failure signature on each line. They are counted and do not fail a run.
+    #[arg(long, value_name = "FILE")]
+    known: Option<PathBuf>,
+    /// Output format.
+    #[arg(long, value_enum, default_value_t = Format::Text)]
+    format: Format,
+    /// Print the summary's tables to a terminal too. A pipe always gets them.
+    #[arg(long)]
+    full: bool,
+    /// Print no progress.
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+/// Enumerates; gives the exit code.
+pub fn run(args: Args) -> u8 {
+    let one_seed = args.seed.or(args.lasting.is_none().then_some(Seed(0)));
+    let seeds = args.seeds.or(one_seed.map(Seeds::one));
+
+    hunt::run(&hunt::Args {
+        scenarios: args.scenarios,
+        lasting: args.lasting,
+        seeds,
+        seed_base: Some(Seed(0)),
+        until_failures: args.until_failures,
+        shard: args.shard,
+        jobs: args.jobs,
+        plant: args.plant,
+        failures: args.failures,
+        corpus: None,
+        search: Some(Searching::Sites),
+        fail_on: args.fail_on,
+        timeout: args.timeout,
+        known: args.known,
+        format: args.format,
+        full: args.full,
+        quiet: args.quiet,
+        upstream: upstream::Flag::default(),
+    })
+}

@@ -1,0 +1,358 @@
+//! Groups the calls of a run into sites, and finds the lines by which a plan aims at one call of each.
+//!
+//! Two calls are at the same site if they agree in all of these:
+//!
+//! - the kind of their host, and whether that host has logged more lines of its own than its peers, as a leader does;
+//! - the call, without the numbers in its path; for a message, its receiver and the order of magnitude of its size;
+//! - except for a message, the call before it and the last rare log line.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::site::{Anchor, Call, Part, Party, Site};
+use super::surveyor::{Line, Meaning, Notes};
+use crate::base::seed::mix;
+use crate::base::{HostId, ProcessId, Seed, SimTime};
+use crate::harness::search::probe::{hash, host_kind, pattern};
+use crate::harness::value::Span;
+use crate::trace::{Awaited, Event, Kind};
+
+/// A log line is rare if its host has it no more often than this under the load.
+const RARE: usize = 8;
+
+/// One who makes calls.
+struct Actor {
+    party: Party,
+    /// Whether it has logged more lines of its own before the load than its peers.
+    stands_out: bool,
+    previous_call: String,
+    rare_line: Option<usize>,
+    /// The place of its last line of a disk.
+    disk_line: Option<usize>,
+}
+
+/// One call, by the places of its line and of the actors.
+struct Occurrence {
+    line: usize,
+    actor: usize,
+    peer: Option<usize>,
+    previous_disk_line: Option<usize>,
+}
+
+struct Group {
+    call: Call,
+    call_id: u64,
+    text: String,
+    chosen: Occurrence,
+    /// How many of its calls came in time for a long fault.
+    timely: u64,
+}
+
+pub(super) struct Analysis<'a> {
+    lines: &'a [Line],
+    templates: Vec<&'a str>,
+    load: (SimTime, SimTime),
+    actors: Vec<Actor>,
+    /// By line.
+    actor_of: Vec<Option<usize>>,
+    /// The actor that stands for a whole host.
+    actor_on: BTreeMap<HostId, Option<usize>>,
+}
+
+impl<'a> Analysis<'a> {
+    pub fn new(
+        notes: &'a Notes,
+        load: (SimTime, SimTime),
+        party: &dyn Fn(&str, Option<&str>) -> Option<Party>,
+    ) -> Self {
+        let mut templates = vec![""; notes.templates.len()];
+        for (template, number) in &notes.templates {
+            templates[*number] = template.trim_start_matches("log *: ").trim_start_matches('*');
+        }
+
+        let mut parties: Vec<Party> = Vec::new();
+        let mut known: BTreeMap<(HostId, Option<ProcessId>), Option<usize>> = BTreeMap::new();
+        let mut place_of = |host: HostId, process: Option<ProcessId>| {
+            *known.entry((host, process)).or_insert_with(|| {
+                let name = process.and_then(|process| notes.processes.get(&process));
+                let own = party(notes.hosts.get(&host)?, name.map(String::as_str))?;
+                if !parties.contains(&own) {
+                    parties.push(own.clone());
+                }
+                parties.iter().position(|other| *other == own)
+            })
+        };
+
+        let mut actor_of = Vec::new();
+        let mut actor_on = BTreeMap::new();
+        for line in &notes.lines {
+            actor_of.push(place_of(line.host, line.process));
+            if let Some(receiver) = receiver_of(line) {
+                actor_on.insert(receiver, place_of(receiver, None));
+            }
+        }
+
+        let actor =
+            |party| Actor { party, stands_out: false, previous_call: String::new(), rare_line: None, disk_line: None };
+        let actors = parties.into_iter().map(actor).collect();
+
+        let mut analysis = Self { lines: &notes.lines, templates, load, actors, actor_of, actor_on };
+        analysis.find_roles();
+        analysis
+    }
+
+    /// The log lines of the actors, each with its time.
+    fn log_lines(&self) -> impl Iterator<Item = (SimTime, usize, usize)> {
+        self.lines.iter().zip(&self.actor_of).filter_map(|(line, actor)| match line.meaning {
+            Meaning::Log(template) => Some((line.at, (*actor)?, template)),
+            _ => None,
+        })
+    }
+
+    fn kind_of(&self, actor: usize) -> &str {
+        host_kind(&self.actors[actor].party.name)
+    }
+
+    /// Among the servers of each kind, marks the one with the most log lines that no peer has.
+    fn find_roles(&mut self) {
+        let mut authors: BTreeMap<(&str, usize), BTreeSet<usize>> = BTreeMap::new();
+        for (_, actor, template) in self.log_lines().filter(|(at, ..)| *at <= self.load.0) {
+            authors.entry((self.kind_of(actor), template)).or_default().insert(actor);
+        }
+
+        let mut own_lines = vec![0; self.actors.len()];
+        for only in authors.values().filter(|authors| authors.len() == 1).flatten() {
+            own_lines[*only] += 1;
+        }
+
+        for actor in 0..self.actors.len() {
+            let peers =
+                (0..self.actors.len()).filter(|peer| *peer != actor && self.kind_of(*peer) == self.kind_of(actor));
+            let is_ahead = peers.map(|peer| own_lines[peer]).max().is_some_and(|most| own_lines[actor] > most);
+            self.actors[actor].stands_out = is_ahead && self.actors[actor].party.part == Part::Server;
+        }
+    }
+
+    fn label(&self, actor: usize) -> String {
+        let role = if self.actors[actor].stands_out { " (distinct)" } else { "" };
+        format!("{}{role}", self.kind_of(actor))
+    }
+
+    /// The sites whose calls came from this time on.
+    pub fn sites(mut self, seed: Seed, from: SimTime) -> Vec<Site> {
+        let mut counts: BTreeMap<(usize, usize), usize> = BTreeMap::new();
+        for (_, actor, template) in self.log_lines().filter(|(at, ..)| *at > self.load.0) {
+            *counts.entry((actor, template)).or_default() += 1;
+        }
+
+        let requesting = self.requesting_hosts();
+        let mut groups: BTreeMap<u64, Group> = BTreeMap::new();
+        let mut senders: BTreeMap<HostId, Option<usize>> = BTreeMap::new();
+
+        for (place, line) in self.lines.iter().enumerate() {
+            if let Some(receiver) = receiver_of(line) {
+                senders.insert(receiver, self.actor_of[place]);
+            }
+            let Some(actor) = self.actor_of[place] else { continue };
+
+            if let Meaning::Log(template) = line.meaning {
+                if line.at > self.load.0 && counts[&(actor, template)] <= RARE {
+                    self.actors[actor].rare_line = Some(template);
+                }
+                continue;
+            }
+
+            let peer = match receiver_of(line) {
+                // The lines of requests say more than those of the messages that carry them.
+                Some(receiver) if requesting.contains(&pair(line.host, receiver)) => continue,
+                Some(receiver) => self.actor_on[&receiver],
+                None if is_request(line) => senders.get(&line.host).copied().flatten(),
+                None => None,
+            };
+            let occurrence = Occurrence {
+                line: place,
+                actor,
+                peer: peer.filter(|peer| *peer != actor),
+                previous_disk_line: self.actors[actor].disk_line,
+            };
+
+            let described = self.describe(&occurrence);
+            if let Some((call, text, state)) = described.filter(|_| line.at > from) {
+                self.count(&mut groups, (call, text, state), occurrence, seed);
+            }
+        }
+
+        groups.into_iter().map(|(id, group)| self.site(id, group)).collect()
+    }
+
+    /// The pairs of hosts whose requests have lines of their own.
+    fn requesting_hosts(&self) -> BTreeSet<(HostId, HostId)> {
+        let mut senders = BTreeMap::new();
+        let mut pairs = BTreeSet::new();
+
+        for line in self.lines {
+            if let Some(receiver) = receiver_of(line) {
+                senders.insert(receiver, line.host);
+            } else if is_request(line) {
+                pairs.extend(senders.get(&line.host).map(|sender| pair(*sender, line.host)));
+            }
+        }
+        pairs
+    }
+
+    /// The kind of a call, its description, and the state of its host. It also brings that state up to date.
+    fn describe(&mut self, occurrence: &Occurrence) -> Option<(Call, String, String)> {
+        let Occurrence { actor, peer, .. } = *occurrence;
+        let mut words = String::new();
+
+        let call = match &self.lines[occurrence.line].meaning {
+            Meaning::Log(_) => return None,
+            Meaning::Read(file) => {
+                pattern(&Kind::Disk { what: "read", file: file.clone(), bytes: 0 }, &mut words)?;
+                Some(Call::Read)
+            }
+            Meaning::Traced(Event { kind: Kind::Net { bytes, .. }, .. }) => {
+                return self.describe_message(occurrence, *bytes);
+            }
+            Meaning::Traced(event) => {
+                pattern(&event.kind, &mut words)?;
+                call_of(&event.kind)
+            }
+        };
+
+        // A service does the same for everyone, so the state that matters is its caller's.
+        let is_service = call == Some(Call::Request) && self.actors[actor].party.part != Part::Server;
+        let subject = peer.filter(|_| is_service).unwrap_or(actor);
+        let state = self.state_of(subject);
+
+        if call != Some(Call::Read) {
+            self.actors[subject].previous_call.clone_from(&words);
+        }
+        if matches!(call, Some(Call::Write | Call::Change | Call::Sync)) {
+            self.actors[actor].disk_line = Some(occurrence.line);
+        }
+
+        let caller = peer.map(|peer| format!(" from {}", self.label(peer))).unwrap_or_default();
+        Some((call?, format!("{}: {words}{caller}", self.label(actor)), state))
+    }
+
+    fn describe_message(&self, occurrence: &Occurrence, bytes: u32) -> Option<(Call, String, String)> {
+        let ends = [occurrence.actor, occurrence.peer?];
+        if ends.iter().all(|end| self.actors[*end].party.part != Part::Server) {
+            return None;
+        }
+
+        let [sender, receiver] = ends.map(|end| self.label(end));
+        let size = 8_u64.pow(bytes.max(1).ilog(8) + 1);
+        Some((Call::Message, format!("{sender}: message to {receiver}"), format!(", below {size} bytes")))
+    }
+
+    fn state_of(&self, actor: usize) -> String {
+        let Actor { previous_call, rare_line, .. } = &self.actors[actor];
+        let mut state = String::new();
+
+        if !previous_call.is_empty() {
+            state += &format!(", after {previous_call}");
+        }
+        if let Some(template) = rare_line {
+            state += &format!(", last log line \"{}\"", self.templates[*template]);
+        }
+        state
+    }
+
+    /// Adds a call to its site. Each call that leaves time for a long fault is equally likely to stand for the site.
+    fn count(
+        &self,
+        groups: &mut BTreeMap<u64, Group>,
+        (call, text, state): (Call, String, String),
+        occurrence: Occurrence,
+        seed: Seed,
+    ) {
+        let id = hash(&[&text, &state]);
+        let (begin, end) = self.load;
+        let is_timely = self.lines[occurrence.line].at.since(begin) <= end.since(begin) / 2;
+
+        let Some(group) = groups.get_mut(&id) else {
+            let group = Group { call, call_id: hash(&[&text]), text: text + &state, chosen: occurrence, timely: 1 };
+            groups.insert(id, group);
+            return;
+        };
+
+        group.timely += u64::from(is_timely);
+        if is_timely && mix(mix(seed.0 ^ id) ^ group.timely).is_multiple_of(group.timely) {
+            group.chosen = occurrence;
+        }
+    }
+
+    fn site(&self, id: u64, Group { call, call_id, text, chosen, .. }: Group) -> Site {
+        let line = &self.lines[chosen.line];
+        let is_earlier_turn = |place: &usize| self.lines[*place].turn < line.turn;
+        let last = (0..chosen.line).rev().filter(is_earlier_turn).find_map(|place| self.anchor(place));
+
+        // A sync has its line at its end, and other hosts' lines may lie within it.
+        let previous_disk_line = chosen.previous_disk_line.filter(|_| call == Call::Sync).filter(is_earlier_turn);
+        let before = previous_disk_line.and_then(|place| self.anchor(place)).or_else(|| last.clone());
+
+        Site {
+            id,
+            call_id,
+            text,
+            call,
+            party: self.actors[chosen.actor].party.clone(),
+            peer: chosen.peer.map(|peer| self.actors[peer].party.clone()),
+            at: Span(line.at.since(self.load.0)),
+            before: before.filter(|_| call != Call::Message),
+            within: last.filter(|_| call == Call::Sync),
+            after: self.anchor(chosen.line),
+        }
+    }
+
+    /// How a plan finds this line. None for a line that the trace lacks, and for one at the very start of the load.
+    fn anchor(&self, place: usize) -> Option<Anchor> {
+        let line = &self.lines[place];
+        let Meaning::Traced(event) = &line.meaning else { return None };
+        let delay = line.at.since(self.load.0).checked_sub(Duration::from_nanos(1))?;
+
+        let mut says = String::new();
+        match event.kind {
+            Kind::Net { .. } => says.push_str("net data"),
+            _ => pattern(&event.kind, &mut says)?,
+        }
+
+        let on = self.actor_of[place].map(|actor| self.actors[actor].party.name.clone());
+        let awaited = Awaited { says, hosts: on.as_ref().map(|_| vec![line.host]) };
+
+        // The world stops once after each turn that has such a line.
+        let at_once = self.lines[..=place].iter().rev().take_while(|other| other.at == line.at);
+        let matching = at_once.filter(|other| matches!(&other.meaning, Meaning::Traced(own) if awaited.matches(own)));
+        let turns = BTreeSet::from_iter(matching.map(|other| other.turn));
+
+        Some(Anchor { delay: Span(delay), says: awaited.says, on, nth: turns.len() as u32 })
+    }
+}
+
+fn pair(one: HostId, other: HostId) -> (HostId, HostId) {
+    (one.min(other), one.max(other))
+}
+
+const fn receiver_of(line: &Line) -> Option<HostId> {
+    match &line.meaning {
+        Meaning::Traced(Event { kind: Kind::Net { peer, .. }, .. }) => Some(*peer),
+        _ => None,
+    }
+}
+
+fn is_request(line: &Line) -> bool {
+    matches!(&line.meaning, Meaning::Traced(event) if call_of(&event.kind) == Some(Call::Request))
+}
+
+/// None for a stage of longer work, which is a state and no call.
+fn call_of(kind: &Kind) -> Option<Call> {
+    match kind {
+        Kind::Disk { what: "sync", .. } => Some(Call::Sync),
+        Kind::Disk { what: "write", .. } => Some(Call::Write),
+        Kind::Disk { .. } => Some(Call::Change),
+        Kind::Harness { what: "request", .. } => Some(Call::Request),
+        _ => None,
+    }
+}

@@ -1,0 +1,289 @@
+//! The faults that fit a site, as steps of a plan. Those steps have the same spelling in every system.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::site::{Anchor, Call, FinalState, Part, Party, Site, Terms};
+use crate::base::{Seed, Stream};
+use crate::harness::value::Span;
+
+/// A server decides on a request within this time of its line in the trace.
+const HANDLING: Duration = Duration::from_millis(1);
+
+/// A way to break a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Harm {
+    /// The call fails, and a retry succeeds.
+    ErrorOnce,
+    /// The call and its retries fail.
+    Errors,
+    /// The write finds no space.
+    FullDisk,
+    /// The connection breaks, although the request may be carried out.
+    LostAnswer,
+    /// The call or its process hangs.
+    Stall,
+    /// The network drops what follows.
+    Cut,
+    /// The process is killed right after the call.
+    Kill,
+    /// The sender of the request is killed.
+    KillCaller,
+    /// The host loses power.
+    PowerLoss,
+}
+
+impl Harm {
+    /// All of them, in the order of a report.
+    pub const ALL: [Self; 9] = [
+        Self::ErrorOnce,
+        Self::Errors,
+        Self::FullDisk,
+        Self::LostAnswer,
+        Self::Stall,
+        Self::Cut,
+        Self::Kill,
+        Self::KillCaller,
+        Self::PowerLoss,
+    ];
+
+    /// How long the fault lasts. The seed varies that, since nobody knows the timeouts of the system.
+    fn draw_length(self, terms: &Terms, rng: &mut Stream) -> Duration {
+        let is_long = match self {
+            Self::ErrorOnce | Self::LostAnswer => return Duration::ZERO,
+            Self::Stall | Self::Cut => true,
+            Self::Errors | Self::FullDisk | Self::Kill | Self::KillCaller | Self::PowerLoss => rng.ratio(1, 4),
+        };
+        let longest = if is_long { terms.long.0 } else { terms.brief.0 };
+
+        Duration::from_millis(rng.duration(longest * 3 / 4, longest).as_millis().max(1) as u64)
+    }
+}
+
+impl fmt::Display for Harm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::ErrorOnce => "error once",
+            Self::Errors => "lasting error",
+            Self::FullDisk => "full disk",
+            Self::LostAnswer => "lost answer",
+            Self::Stall => "stall",
+            Self::Cut => "cut",
+            Self::Kill => "kill",
+            Self::KillCaller => "kill of the caller",
+            Self::PowerLoss => "power loss",
+        })
+    }
+}
+
+/// A run that is smaller than its seed's storm.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Small {
+    /// A short storm under a light load.
+    Storm {},
+    /// No fault comes, and the run tells its sites.
+    Calm {},
+    /// The calm run with faults at sites.
+    Try(Try),
+}
+
+/// One or two faults, each at a site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Try {
+    /// The keys of a `moment` step for each fault, in the order of their times.
+    pub moments: Vec<Value>,
+    /// When the checks may begin, from the start of the load.
+    pub ends: Span,
+    /// Whether the run tells the sites after its fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub surveys: bool,
+    /// The end of the calm run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub twin: Option<FinalState>,
+}
+
+impl Small {
+    /// The faults of a try. Any other run has none of these.
+    pub fn moments(&self) -> &[Value] {
+        if let Self::Try(own) = self { &own.moments } else { &[] }
+    }
+
+    /// Up to this time of the load, the run is the calm run.
+    pub fn calm_for(&self) -> Duration {
+        if let Self::Try(own) = self { own.calm_for() } else { Duration::ZERO }
+    }
+
+    /// Whether the run tells its sites.
+    pub const fn surveys(&self) -> bool {
+        matches!(self, Self::Calm {} | Self::Try(Try { surveys: true, .. }))
+    }
+}
+
+/// The `delay` among the keys of a moment.
+fn delay_of(moment: &Value) -> Duration {
+    Span::deserialize(&moment["delay"]).unwrap_or_default().0
+}
+
+impl Try {
+    /// Up to this time of the load, the run is the calm run.
+    pub fn calm_for(&self) -> Duration {
+        self.moments.first().map(delay_of).unwrap_or_default()
+    }
+
+    /// The same try, in which its power loss leaves another state.
+    #[must_use]
+    pub fn with_crash_state(&self, state: u8) -> Self {
+        let mut other = self.clone();
+        if let Some(last) = other.moments.last_mut() {
+            last["crash_state"] = state.into();
+        }
+        other
+    }
+
+    /// This try, and then the fault of another one. None if that fault would come first.
+    pub fn followed_by(&self, second: &Self) -> Option<Self> {
+        let is_later = delay_of(second.moments.first()?) > delay_of(self.moments.last()?);
+
+        is_later.then(|| Self {
+            moments: [&self.moments[..], &second.moments].concat(),
+            ends: self.ends.max(second.ends),
+            surveys: false,
+            twin: self.twin.clone(),
+        })
+    }
+}
+
+impl Anchor {
+    fn moment(&self, fault: Value) -> Value {
+        let mut moment = json!({"delay": self.delay, "says": self.says, "then": fault});
+        if let Some(host) = &self.on {
+            moment["on"] = json!([host]);
+        }
+        if self.nth > 1 {
+            moment["nth"] = self.nth.into();
+        }
+        moment
+    }
+}
+
+impl Site {
+    /// The faults that fit it.
+    pub fn harms(&self, terms: &Terms) -> Vec<Harm> {
+        Harm::ALL.into_iter().filter(|harm| self.aim(*harm, Duration::ZERO, terms).is_some()).collect()
+    }
+
+    /// The try with this fault here; none if the fault does not fit.
+    pub fn try_with(&self, harm: Harm, terms: &Terms, seed: Seed) -> Option<Try> {
+        let length = harm.draw_length(terms, &mut seed.stream("length", self.id ^ harm as u64));
+        let (anchor, fault) = self.aim(harm, length, terms)?;
+
+        let mut moment = anchor.moment(fault);
+        if harm == Harm::PowerLoss {
+            moment["crash_state"] = 0.into();
+        }
+
+        // The clients go on for a moment, so that they meet the recovery.
+        let ends = Duration::from_millis((self.at.0 + length + 2 * terms.brief.0).as_millis() as u64);
+        Some(Try { moments: vec![moment], ends: Span(ends), surveys: false, twin: None })
+    }
+
+    /// The line to wait for, and the step.
+    fn aim(&self, harm: Harm, length: Duration, terms: &Terms) -> Option<(&Anchor, Value)> {
+        let (anchor, fault) = match (self.call, self.party.part) {
+            (Call::Message, _) | (Call::Request, Part::Server) => self.on_connection(harm, length)?,
+            (Call::Request, _) => self.on_service(harm, length)?,
+            (_, Part::Server) => self.on_disk(harm, length)?,
+            _ => return None,
+        };
+
+        let kind = fault.as_object()?.keys().next()?;
+        terms.kinds.contains(kind).then_some((anchor, fault))
+    }
+
+    /// The length of a fault that begins at the anchor, and lasts for `length` after the call.
+    fn beyond_call(&self, anchor: &Anchor, length: Duration) -> Span {
+        Span(self.at.0.saturating_sub(anchor.delay.0) + length)
+    }
+
+    fn on_disk(&self, harm: Harm, length: Duration) -> Option<(&Anchor, Value)> {
+        let target = &self.party.name;
+        let calls = match self.call {
+            Call::Read => "read",
+            Call::Sync => "sync",
+            _ => "write",
+        };
+        let before = || self.before.as_ref().map(|anchor| (anchor, self.beyond_call(anchor, length)));
+
+        Some(match (harm, self.call) {
+            (Harm::ErrorOnce | Harm::Errors, _) => {
+                let (anchor, lasting) = before()?;
+                (anchor, json!({"disk_error": {"target": target, "on": calls, "odds": "1/1", "for": lasting}}))
+            }
+            (Harm::FullDisk, Call::Write) => {
+                let (anchor, lasting) = before()?;
+                (anchor, json!({"disk_full": {"target": target, "for": lasting}}))
+            }
+            (Harm::Stall, Call::Write | Call::Change | Call::Sync) => {
+                let (anchor, lasting) = before()?;
+                (anchor, json!({"disk_stall": {"target": target, "for": lasting}}))
+            }
+            (Harm::Kill, _) => (self.after.as_ref()?, crash("kill", &self.party, length)?),
+            // Most is acknowledged, and not yet durable, just before the end of a sync.
+            (Harm::PowerLoss, Call::Sync) => (self.within.as_ref()?, crash("power_loss", &self.party, length)?),
+            (Harm::PowerLoss, _) => (self.after.as_ref()?, crash("power_loss", &self.party, length)?),
+            _ => return None,
+        })
+    }
+
+    /// For a message, and for a request to a server under test.
+    fn on_connection(&self, harm: Harm, length: Duration) -> Option<(&Anchor, Value)> {
+        let Party { name, part } = &self.party;
+        let lasting = Span(length);
+        let peer = self.peer.as_ref();
+
+        let fault = match harm {
+            Harm::LostAnswer => json!({"reset_connections": {"from": name, "to": peer?.name}}),
+            Harm::Stall if *part == Part::Server => json!({"freeze": {"target": name, "for": lasting}}),
+            // Between servers, one cut link seldom matters, since each has other peers.
+            Harm::Cut if *part == Part::Server && peer?.part == Part::Server && self.call == Call::Message => {
+                json!({"partition": {"from": name, "for": lasting}})
+            }
+            Harm::Cut => json!({"partition": {"from": name, "to": peer?.name, "for": lasting}}),
+            Harm::Kill => crash("kill", &self.party, length)?,
+            Harm::KillCaller if self.call == Call::Request => crash("kill", peer?, length)?,
+            _ => return None,
+        };
+        Some((self.after.as_ref()?, fault))
+    }
+
+    /// For a request to an under-store or to the API server.
+    fn on_service(&self, harm: Harm, length: Duration) -> Option<(&Anchor, Value)> {
+        let (answers, length) = match harm {
+            Harm::ErrorOnce | Harm::Errors => ("error", length),
+            Harm::LostAnswer if self.party.part == Part::Mirror => ("truncated", length),
+            Harm::LostAnswer => ("lost", length),
+            // The service itself delays the one answer.
+            Harm::Stall => ("slow", Duration::ZERO),
+            Harm::Cut if self.party.part != Part::Api => return self.on_connection(harm, length),
+            Harm::KillCaller => return self.on_connection(harm, length),
+            _ => return None,
+        };
+
+        let anchor = self.before.as_ref()?;
+        let lasting = self.beyond_call(anchor, length.max(HANDLING));
+        let (kind, target) =
+            if self.party.part == Part::Api { ("api_fails", "all") } else { ("store_fails", &*self.party.name) };
+        Some((anchor, json!({kind: {"target": target, "answers": answers, "for": lasting}})))
+    }
+}
+
+/// None for a party that no crash may hit.
+fn crash(kind: &str, party: &Party, downtime: Duration) -> Option<Value> {
+    (party.part == Part::Server).then(|| json!({kind: {"target": party.name, "restart_after": Span(downtime)}}))
+}

@@ -1,0 +1,21 @@
+//! The sites of a run: the disk calls, messages and requests at which a fault can come, and the steps that put one there.
+//!
+//! | module | job |
+//! |---|---|
+//! | `surveyor` | listens to a run |
+//! | `analysis` | groups the calls of that run into sites |
+//! | `site` | what a run tells of its sites |
+//! | `harm` | the faults that fit a site, as steps of a plan |
+//!
+//! No list names a site. All of them come from the lines of the trace, and from the reads of the disks.
+
+mod analysis;
+mod harm;
+mod site;
+mod surveyor;
+#[cfg(test)]
+mod tests;
+
+pub use self::harm::{Harm, Small, Try};
+pub use self::site::{FinalState, Part, Party, Site, Survey, Terms};
+pub use self::surveyor::Surveyor;

@@ -1,0 +1,125 @@
+//! What a run tells of its sites.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::harness::value::Span;
+
+/// What a host or a process is to the faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Part {
+    /// Every fault may hit it.
+    Server,
+    /// Faults hit only its links to servers.
+    Client,
+    /// An under-store that can lose an answer.
+    Store,
+    /// An under-store that is only read.
+    Mirror,
+    /// The API server of Kubernetes.
+    Api,
+}
+
+/// A host or a process that a step can name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Party {
+    /// Its name as the target of a step.
+    pub name: String,
+    /// What it is to the faults.
+    pub part: Part,
+}
+
+/// The kind of call at a site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Call {
+    Read,
+    /// A write that may need space.
+    Write,
+    /// Any other change of a file or of its name.
+    Change,
+    Sync,
+    /// The party has sent data to its peer.
+    Message,
+    /// The party has received a request from its peer.
+    Request,
+}
+
+/// One line of the trace, as a `moment` finds it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Anchor {
+    /// The time just before the line, from the start of the load.
+    pub delay: Span,
+    pub says: String,
+    pub on: Option<String>,
+    pub nth: u32,
+}
+
+/// One kind of call on one kind of host in one state, and one time at which it came.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Site {
+    /// A hash of its description, which is the same in every run.
+    pub id: u64,
+    /// The same without the state of its host.
+    pub call_id: u64,
+    /// Its description, for the report.
+    pub text: String,
+    pub(super) call: Call,
+    pub(super) party: Party,
+    pub(super) peer: Option<Party>,
+    /// When the call came, from the start of the load.
+    pub(super) at: Span,
+    /// A line before the start of the call.
+    pub(super) before: Option<Anchor>,
+    /// Of a sync: the last line before its end.
+    pub(super) within: Option<Anchor>,
+    /// The call's own line. A read has none.
+    pub(super) after: Option<Anchor>,
+}
+
+/// What a system allows the faults at its sites.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Terms {
+    /// The keys of the steps that may be used.
+    pub kinds: BTreeSet<String>,
+    /// A fault of this length ends before the peers react.
+    pub brief: Span,
+    /// A fault of about this length outlasts the timeouts of the peers.
+    pub long: Span,
+}
+
+impl Terms {
+    /// For a system whose timeouts are unknown, and whose load lasts so long.
+    pub fn of_load(kinds: BTreeSet<String>, lasting: Duration) -> Self {
+        Self { kinds, brief: Span(lasting / 20), long: Span(lasting * 2 / 5) }
+    }
+}
+
+/// The end of a run, for a comparison with its twin.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct FinalState {
+    /// A hash of the clients' changes and of their results.
+    pub changes: String,
+    /// What each path has at the end.
+    pub paths: BTreeMap<String, String>,
+}
+
+/// What a calm run or a try tells the enumeration.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Survey {
+    /// Of a try: only the sites after its fault.
+    pub sites: Vec<Site>,
+    /// What the faults may be.
+    pub terms: Terms,
+    /// Of a try: whether its last fault had an effect.
+    pub has_struck: bool,
+    /// Of a try: how many states its power loss could choose from.
+    pub crash_states: u8,
+    /// Of a calm run whose changes do not depend on timing: the state in which each try must end that makes them too.
+    pub twin: Option<FinalState>,
+}

@@ -1,0 +1,148 @@
+//! Listens to a run, and keeps its calls. It changes nothing in the run.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use stormglass_rt::__private::masked;
+
+use super::analysis::Analysis;
+use super::site::{Party, Site};
+use crate::base::{HostId, ProcessId, Seed, SimTime};
+use crate::harness::search::probe::pattern;
+use crate::trace::{Event, Kind, Tap};
+use crate::world::engine::World;
+use crate::world::lab::Lab;
+
+/// The most lines that it keeps. Later calls are no sites.
+const MOST_LINES: usize = 1_000_000;
+
+/// What a line is to the sites.
+pub(super) enum Meaning {
+    /// A call that has a line in the trace.
+    Traced(Event),
+    /// A read of this file. The trace has no line for it.
+    Read(Rc<str>),
+    /// A log line, by the number of its template.
+    Log(usize),
+}
+
+pub(super) struct Line {
+    pub at: SimTime,
+    pub host: HostId,
+    pub process: Option<ProcessId>,
+    /// The number of the task's turn. A fault can come only between two turns.
+    pub turn: u64,
+    pub meaning: Meaning,
+}
+
+#[derive(Default)]
+pub(super) struct Notes {
+    world: Option<Weak<dyn World>>,
+    turn: u64,
+    pub lines: Vec<Line>,
+    /// The number of each template of a log line.
+    pub templates: BTreeMap<String, usize>,
+    pub processes: BTreeMap<ProcessId, String>,
+    pub hosts: BTreeMap<HostId, String>,
+    /// When the load begins and ends.
+    pub load: Option<(SimTime, SimTime)>,
+    /// Reused, since most lines have a known template.
+    template: String,
+}
+
+/// Collects the sites of a run. Clones share them.
+#[derive(Clone, Default)]
+pub struct Surveyor(Rc<RefCell<Notes>>);
+
+impl Surveyor {
+    /// For the run's trace.
+    pub fn tap(&self) -> Tap {
+        let notes = self.0.clone();
+        Box::new(move |event, host| notes.borrow_mut().hear(event, host))
+    }
+
+    /// Lets it hear of reads, and of the process that makes each call.
+    pub fn attach(&self, lab: &Lab) {
+        self.0.borrow_mut().world = Some(Rc::downgrade(&lab.world));
+
+        let notes = self.0.clone();
+        lab.disks.tell_reads(Box::new(move |at, host, path| notes.borrow_mut().read(at, host, path)));
+    }
+
+    /// The calls from now on are sites.
+    pub fn begin(&self, now: SimTime) {
+        self.0.borrow_mut().load = Some((now, SimTime::NEVER));
+    }
+
+    /// No call after this time is a site.
+    pub fn end(&self, at: SimTime) {
+        if let Some((_, end)) = &mut self.0.borrow_mut().load {
+            *end = at.min(*end);
+        }
+    }
+
+    /// The sites from this time of the load on. The seed picks one call of each.
+    ///
+    /// `party` gets the name of a host, and that of the process that has made a call if it is known.
+    pub fn sites(&self, seed: Seed, from: Duration, party: &dyn Fn(&str, Option<&str>) -> Option<Party>) -> Vec<Site> {
+        let notes = self.0.borrow();
+        let Some(load) = notes.load else { return Vec::new() };
+        Analysis::new(&notes, load, party).sites(seed, load.0 + from)
+    }
+}
+
+impl Notes {
+    fn is_under_load(&self, at: SimTime) -> bool {
+        self.load.is_some_and(|(_, end)| at <= end)
+    }
+
+    fn hear(&mut self, event: &Event, host: Option<&str>) {
+        let meaning = match &event.kind {
+            Kind::Poll(_) => {
+                self.turn += 1;
+                return;
+            }
+            Kind::Boot(process, name) => {
+                self.processes.insert(*process, name.clone());
+                self.hosts.extend(event.host.zip(host.map(String::from)));
+                return;
+            }
+            // The lines before the load show the roles.
+            Kind::Log { .. } if self.load.is_none() || self.is_under_load(event.at) => self.log_line(&event.kind),
+            Kind::Disk { .. } | Kind::Net { what: "data", .. } | Kind::Harness { what: "request" | "stage", .. } => {
+                self.is_under_load(event.at).then(|| Meaning::Traced(event.clone()))
+            }
+            _ => None,
+        };
+
+        if let Some((host, meaning)) = event.host.zip(meaning) {
+            self.add(event.at, host, meaning);
+        }
+    }
+
+    fn log_line(&mut self, kind: &Kind) -> Option<Meaning> {
+        self.template.clear();
+        pattern(kind, &mut self.template)?;
+
+        let next = self.templates.len();
+        let known = self.templates.get(&self.template).copied();
+        Some(Meaning::Log(known.unwrap_or_else(|| *self.templates.entry(self.template.clone()).or_insert(next))))
+    }
+
+    fn read(&mut self, at: SimTime, host: HostId, path: &str) {
+        // A program reads a file in many pieces, and the first one stands for them all.
+        let is_same = |line: &Line| line.host == host && matches!(&line.meaning, Meaning::Read(own) if **own == *path);
+        if self.is_under_load(at) && !self.lines.last().is_some_and(is_same) {
+            self.add(at, host, Meaning::Read(masked(path).into()));
+        }
+    }
+
+    fn add(&mut self, at: SimTime, host: HostId, meaning: Meaning) {
+        if self.lines.len() < MOST_LINES {
+            let process = self.world.as_ref().and_then(Weak::upgrade).and_then(|world| world.process());
+            self.lines.push(Line { at, host, process, turn: self.turn, meaning });
+        }
+    }
+}
