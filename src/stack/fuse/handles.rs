@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::errno::Errno;
+use crate::base::always;
 
 /// Names an open file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -27,7 +28,9 @@ impl<T: Clone> Handles<T> {
         self.room()?;
         let id = HandleId(self.next);
         self.next += 1;
-        self.open.insert(id, file);
+
+        let replaced = self.open.insert(id, file);
+        always!(replaced.is_none(), "handle {} was given out while it was still open", id.0);
         Ok(id)
     }
 

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::errno::Errno;
+use crate::base::always;
 
 /// Linux's NAME_MAX, bytes.
 const NAME_MAX: usize = 255;
@@ -96,6 +97,8 @@ impl Nodes {
             return Ok(*known);
         }
         self.make_room(parent)?;
+        always!(self.nodes.contains_key(&parent), "{parent:?} was dropped to make room for its own child");
+
         let id = NodeId(self.next);
         self.next += 1;
         let node = Node { parent, name: name.into(), children: BTreeMap::new(), lookups: 0 };
@@ -166,7 +169,8 @@ impl Nodes {
         }
         let Some(found) = self.nodes.remove(&node) else { return };
         if let Some(above) = self.nodes.get_mut(&found.parent) {
-            above.children.remove(&found.name);
+            let removed = above.children.remove(&found.name);
+            always!(removed == Some(node), "the entry of {node:?} in {:?} pointed to {removed:?}", found.parent);
         }
     }
 

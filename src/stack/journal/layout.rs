@@ -120,6 +120,11 @@ impl Layout {
         self.places.front().map(|place| place.segment)
     }
 
+    /// Whether every index of `first..next` has an entry. That is not so yet while a recovery reads the segments.
+    pub(super) fn is_contiguous(&self) -> bool {
+        self.places.len() as u64 == self.next - self.first
+    }
+
     /// Epoch of the last entry.
     pub(super) fn last_epoch(&self) -> Option<u64> {
         self.places.back().map(|place| place.epoch)

@@ -12,7 +12,7 @@ use super::layout::{Layout, Place};
 use super::record::{self, Batch, Entry, HEADER, Slot};
 use super::recover;
 use crate::base::planted::{Bug, planted};
-use crate::base::{lock, reachable};
+use crate::base::{always, lock, reachable};
 use crate::rt::fs::{self, File, OpenOptions};
 
 /// How a journal is kept.
@@ -126,7 +126,21 @@ impl Journal {
         self.active.len += frame.len() as u64;
         self.frame = frame;
         self.retire().await;
+        self.assert_readable();
         Ok(())
+    }
+
+    /// Checks that readers can find every entry that was not purged.
+    fn assert_readable(&self) {
+        let Shared { layout, segments } = &*lock(&self.shared);
+        always!(layout.is_contiguous(), "journal {} lacks entries in {}..{}", self.dir, layout.first, layout.next);
+
+        let oldest = layout.oldest_segment().unwrap_or(self.active.number);
+        always!(
+            segments.contains_key(&oldest),
+            "journal {} has removed segment {oldest}, which it still needs",
+            self.dir
+        );
     }
 
     /// Begins the next segment. The old one is sealed once the new one is durable, so that a new one that vanishes is

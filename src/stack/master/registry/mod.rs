@@ -15,7 +15,7 @@ pub use worker::Known;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::base::Stream;
+use crate::base::{Stream, always};
 use crate::stack::wire::master::{WorkerCommand, WorkerSummary};
 use crate::stack::wire::{BlockId, FsError, FsResult, TierUsage, WorkerAddress, WorkerId};
 use worker::{Standing, Worker};
@@ -162,6 +162,15 @@ impl Registry {
     pub fn free(&mut self, blocks: &[BlockId]) {
         for block in blocks {
             for id in self.places.remove(block).unwrap_or_default() {
+                always!(
+                    self.workers
+                        .get(&id)
+                        .is_some_and(|worker| worker.standing == Standing::Live && worker.blocks.contains(block)),
+                    "block {} was located on worker {}, which is not live or does not hold it",
+                    block.0,
+                    id.0
+                );
+
                 if let Some(worker) = self.workers.get_mut(&id) {
                     worker.doom(*block);
                     worker.freed.insert(*block);
@@ -263,12 +272,22 @@ impl Registry {
 
 fn place(places: &mut BTreeMap<BlockId, Vec<WorkerId>>, block: BlockId, id: WorkerId) {
     let holders = places.entry(block).or_default();
-    if let Err(at) = holders.binary_search(&id) {
+    let found = holders.binary_search(&id);
+    always!(found.is_err(), "block {} was located on worker {} before that worker held it", block.0, id.0);
+
+    if let Err(at) = found {
         holders.insert(at, id);
     }
 }
 
 fn displace(places: &mut BTreeMap<BlockId, Vec<WorkerId>>, block: BlockId, id: WorkerId) {
+    always!(
+        places.get(&block).is_some_and(|holders| holders.contains(&id)),
+        "worker {} held block {} but was not among its locations",
+        id.0,
+        block.0
+    );
+
     if let Some(holders) = places.get_mut(&block) {
         holders.retain(|holder| *holder != id);
         if holders.is_empty() {

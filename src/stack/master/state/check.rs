@@ -55,7 +55,7 @@ impl State {
         if again.hash() != self.lineages.hash() { Err("lineages: hash differs".into()) } else { Ok(()) }
     }
 
-    fn check_mounts(&self) -> Result<(), String> {
+    pub(super) fn check_mounts(&self) -> Result<(), String> {
         for (point, mount) in self.mounts.iter() {
             let inode = FsPath::parse(point).and_then(|path| self.tree.walk(path));
             let stands = |inode: &super::Inode| inode.ufs.as_ref().is_some_and(|ufs| ufs.url == mount.url);
@@ -83,7 +83,7 @@ impl State {
         Ok(())
     }
 
-    fn check_wanted(&self) -> Result<(), String> {
+    pub(super) fn check_wanted(&self) -> Result<(), String> {
         let mut again = WantedFiles::default();
         for file in self.wanted() {
             again.insert(file);

@@ -96,6 +96,8 @@ enum KindImage {
 impl State {
     /// The whole state. Equal states give equal bytes.
     pub fn encode(&self) -> Vec<u8> {
+        self.assert_indexes();
+
         let image = Image {
             retries_max: self.retries.capacity() as u64,
             applied: self.applied,

@@ -13,6 +13,7 @@ mod extras;
 mod hash;
 mod image;
 mod intents;
+mod invariants;
 mod lineage;
 mod load;
 mod mounts;
@@ -122,6 +123,8 @@ impl State {
             return Reply { index, result, freed };
         }
         self.applied = index;
+
+        let before = self.namespace_hashes();
         let result = match command {
             Command::Change { op, wall_ms, change } | Command::Through { op, wall_ms, change } => {
                 if let Some(reply) = self.recall(*op) {
@@ -176,7 +179,10 @@ impl State {
             Command::Want { file } => self.want_anyway(*file),
             Command::Restore { image } => self.restore(index, &image.0),
         };
-        Reply { index, result, freed }
+
+        let reply = Reply { index, result, freed };
+        self.assert_applied(command, &reply, before);
+        reply
     }
 
     /// What an operation answered, if it is one that was applied and is still remembered.

@@ -3,7 +3,7 @@
 //! Such a file is its head, which is the shared blocks, followed by blocks of its own. A block keeps the id of the file that it was
 //! written for, and is freed with the last file that has it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,7 @@ use super::State;
 use super::command::Outcome;
 use super::hash::SetHash;
 use super::tree::Kind;
+use crate::base::always;
 use crate::base::planted::Defect;
 use crate::stack::wire::{BlockId, FsError, FsResult, InodeId};
 
@@ -54,6 +55,13 @@ impl Shares {
         let head = self.heads.remove(&file)?;
         self.hash.remove(&(file, &head));
         for (block, _) in &head.blocks {
+            always!(
+                self.users(*block).contains(&file),
+                "file {} shares block {} but is not among its users",
+                file.0,
+                block.0
+            );
+
             let last = self.users.get_mut(block).is_some_and(|(_, files)| {
                 files.retain(|user| *user != file);
                 files.is_empty()
@@ -84,12 +92,33 @@ impl Shares {
         self.users.get(&block).map(|(length, _)| *length)
     }
 
-    fn users(&self, block: BlockId) -> &[InodeId] {
+    /// The files that have the block in their heads.
+    pub(super) fn users(&self, block: BlockId) -> &[InodeId] {
         self.users.get(&block).map_or(&[], |(_, files)| files)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (InodeId, &Head)> {
         self.heads.iter().map(|(file, head)| (*file, head))
+    }
+
+    /// The index of users lists exactly the blocks of the heads.
+    pub(super) fn check_users(&self) -> Result<(), String> {
+        let mut in_heads = BTreeSet::new();
+        for (file, head) in &self.heads {
+            in_heads.extend(head.blocks.iter().map(|(block, _)| (*block, *file)));
+        }
+
+        let mut in_index = BTreeSet::new();
+        for (block, (_, files)) in &self.users {
+            in_index.extend(files.iter().map(|file| (*block, *file)));
+        }
+
+        match in_heads.symmetric_difference(&in_index).next() {
+            Some((block, file)) => {
+                Err(format!("file {} and block {} disagree on whether it is shared", file.0, block.0))
+            }
+            None => Ok(()),
+        }
     }
 
     pub fn hash(&self) -> u128 {

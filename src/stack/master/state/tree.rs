@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::hash::SetHash;
 use super::path::{FsPath, valid_name};
+use crate::base::always;
 use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, InodeId, UfsRef};
 
 /// `/`.
@@ -66,6 +67,14 @@ impl Inode {
     /// A directory with entries.
     pub fn has_children(&self) -> bool {
         self.children().is_some_and(|children| !children.is_empty())
+    }
+
+    /// The length and the block size of a completed file.
+    fn completed_content(&self) -> Option<(u64, u64)> {
+        match self.kind {
+            Kind::File { length, block_size, completed: true } => Some((length, block_size)),
+            _ => None,
+        }
     }
 
     /// What `stat` tells.
@@ -232,7 +241,9 @@ impl Tree {
         self.next += 1;
         let (name, ufs) = (Arc::from(name), ufs.map(Box::new));
         self.enter(parent, &name, id);
-        self.put(Inode { id, parent, name, version: at.index, mtime_ms: at.wall_ms, ufs, kind });
+
+        let is_new = self.put(Inode { id, parent, name, version: at.index, mtime_ms: at.wall_ms, ufs, kind });
+        always!(is_new, "a new inode got the id {}, which is in use", id.0);
         id
     }
 
@@ -273,22 +284,50 @@ impl Tree {
     /// Changes anything but id and entries.
     pub fn edit(&mut self, id: InodeId, change: impl FnOnce(&mut Inode)) {
         if let Some(inode) = self.inodes.get_mut(&id) {
+            let content = inode.completed_content();
+            let was_stored = inode.ufs.is_some();
+
             self.hash.remove(inode);
             change(inode);
             self.hash.add(inode);
+
+            // Workers and clients cache blocks by id, so other content must be another inode.
+            always!(
+                content.is_none() || content == inode.completed_content(),
+                "the length and block size of completed file {} changed from {content:?} to {:?}",
+                id.0,
+                inode.completed_content()
+            );
+
+            // Workers may already have evicted the blocks of a stored file.
+            always!(!was_stored || inode.ufs.is_some(), "inode {} lost its location in the under-store", id.0);
         }
     }
 
     fn enter(&mut self, parent: InodeId, name: &Arc<str>, id: InodeId) {
+        always!(
+            self.get(parent).is_some_and(Inode::is_dir),
+            "inode {} is linked into inode {}, which is not a directory",
+            id.0,
+            parent.0
+        );
+
         if let Some(Kind::Dir { children, .. }) = self.inodes.get_mut(&parent).map(|inode| &mut inode.kind) {
-            children.insert(name.clone(), id);
+            let replaced = children.insert(name.clone(), id);
+            always!(replaced.is_none(), "inode {} overwrote the entry of {replaced:?} in directory {}", id.0, parent.0);
         }
     }
 
     fn leave(&mut self, id: InodeId) {
         let Some((parent, name)) = self.inodes.get(&id).map(|inode| (inode.parent, inode.name.clone())) else { return };
         if let Some(Kind::Dir { children, .. }) = self.inodes.get_mut(&parent).map(|inode| &mut inode.kind) {
-            children.remove(&name);
+            let removed = children.remove(&name);
+            always!(
+                removed == Some(id),
+                "the entry of inode {} in directory {} pointed to {removed:?}",
+                id.0,
+                parent.0
+            );
         }
     }
 
@@ -336,7 +375,8 @@ impl Tree {
         if hash != self.hash { Err("tree: hash differs from its content".into()) } else { Ok(()) }
     }
 
-    fn check_reach(&self) -> Result<(), String> {
+    /// Entries and inodes name each other, and every inode is reached from the root.
+    pub(super) fn check_reach(&self) -> Result<(), String> {
         let mut reached = 1;
         let mut stack = vec![ROOT];
         while let Some(id) = stack.pop() {

@@ -33,7 +33,7 @@ use self::plan::{Dir, Leaving, Level, NoPlace, Plan};
 use super::report::{Delta, Report};
 use super::unanswered::Claim;
 use crate::base::planted::{Bug, Defect, planted};
-use crate::base::{lock, reachable};
+use crate::base::{always, lock, reachable};
 use crate::rt::chan::{self, Notify, watch};
 use crate::rt::fs::{self, File};
 use crate::rt::time::{Duration, timeout};
@@ -403,6 +403,12 @@ impl Store {
             match self.remove_files(leaving).await {
                 Ok(()) => {
                     let mut inner = lock(&self.inner);
+                    always!(
+                        !inner.metas.contains_key(&leaving.block) && !inner.report.told(leaving.block),
+                        "the file of block {:?} was removed, but the worker still offers the block",
+                        leaving.block
+                    );
+
                     inner.plan.gone(leaving.block);
                     inner.kept.remove(&leaving.block);
                     drop(inner);

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use super::format::{HEADER_BYTES, Header, Origin, Summer, encode_table};
 use super::{InUse, Meta, StoreError, block_path, blocks_dir, temp_path};
-use crate::base::lock;
 use crate::base::planted::{Bug, planted};
+use crate::base::{always, lock};
 use crate::rt::fs::{self, File, OpenOptions};
 
 /// A block that is not whole yet.
@@ -125,6 +125,10 @@ impl NewBlock {
             return Err(StoreError::Gone);
         }
         self.claim.sealed = true;
+
+        let reserved = inner.plan.reserved(block);
+        always!(length <= reserved, "block {block:?} has {length} bytes, but only {reserved} count against the quota");
+
         inner.metas.insert(block, Arc::new(Meta { length, origin: header.origin, table, adopted: false }));
         drop(inner);
         self.claim.place.store.sweep.notify_one();

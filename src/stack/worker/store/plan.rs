@@ -84,7 +84,8 @@ impl Space {
         if slot.is_going() {
             self.going += slot.bytes;
         } else if slot.may_leave() {
-            self.idle.insert(slot.used_at, block);
+            let other = self.idle.insert(slot.used_at, block);
+            always!(other.is_none(), "block {block:?} took the place of {other:?} in the eviction order");
         }
     }
 
@@ -94,7 +95,8 @@ impl Space {
         if slot.is_going() {
             self.going -= slot.bytes;
         } else if slot.may_leave() {
-            self.idle.remove(&slot.used_at);
+            let listed = self.idle.remove(&slot.used_at);
+            always!(listed.is_some(), "an evictable block was missing from the eviction order: {slot:?}");
         }
     }
 
@@ -144,7 +146,7 @@ impl Plan {
             && let Some(block) = self.dirs[dir].idle.values().next().copied()
         {
             bytes = bytes.saturating_sub(self.slots[&block].bytes);
-            self.go(block);
+            self.evict_block(block);
         }
     }
 
@@ -188,7 +190,7 @@ impl Plan {
         let newest = |victims: &[BlockId]| victims.last().map_or(0, |b| self.slots[b].used_at);
         let best = able.min_by_key(|(dir, victims)| (self.dirs[*dir].level, newest(victims), *dir));
         let (dir, victims) = best.ok_or(NoPlace::Full)?;
-        victims.iter().for_each(|victim| self.go(*victim));
+        victims.iter().for_each(|victim| self.evict_block(*victim));
         Ok(dir)
     }
 
@@ -199,7 +201,7 @@ impl Plan {
     pub fn choose_growth(&mut self, block: BlockId, more: u64) -> Result<(), NoPlace> {
         let dir = self.slots.get(&block).filter(|s| s.phase == Phase::Writing).ok_or(NoPlace::Full)?.dir;
         let victims = self.victims(dir, more).ok_or(NoPlace::Full)?;
-        victims.iter().for_each(|victim| self.go(*victim));
+        victims.iter().for_each(|victim| self.evict_block(*victim));
         Ok(())
     }
 
@@ -269,6 +271,11 @@ impl Plan {
         self.slots.get(&block).is_some_and(|s| s.phase == Phase::Held)
     }
 
+    /// The bytes that are set aside for a block; 0 if it is not here.
+    pub(super) fn reserved(&self, block: BlockId) -> u64 {
+        self.slots.get(&block).map_or(0, |slot| slot.bytes)
+    }
+
     /// Whether a block is to go and has not gone yet.
     pub fn is_going(&self, block: BlockId) -> bool {
         self.going.contains(&block)
@@ -306,7 +313,7 @@ impl Plan {
                 all.push(block);
             }
         }
-        all.iter().for_each(|block| self.go(*block));
+        all.iter().for_each(|block| self.evict_block(*block));
         all
     }
 
@@ -409,6 +416,14 @@ impl Plan {
             slot.used_at = now;
             change(slot);
         });
+    }
+
+    /// Lets a block go to make room. Unlike a dropped block, it must be whole, unused and not pinned.
+    fn evict_block(&mut self, block: BlockId) {
+        let slot = self.slots.get(&block);
+        always!(slot.is_some_and(Slot::may_leave), "block {block:?} is evicted although it must stay: {slot:?}");
+
+        self.go(block);
     }
 
     fn go(&mut self, block: BlockId) {
