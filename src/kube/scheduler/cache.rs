@@ -11,6 +11,7 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use super::event::ClusterEvent;
 use super::pod::{Key, PodInfo, key_of};
 use super::snapshot::{AssumedClaim, Catalog, NodeInfo, Snapshot};
+use crate::base::always;
 
 /// The snapshot and how it came about.
 #[derive(Debug, Default)]
@@ -100,7 +101,9 @@ impl Cache {
     pub fn forget(&mut self, key: &Key) {
         if let Some(claims) = self.assumed.remove(key) {
             self.release(&claims);
-            self.take(key);
+
+            let was_placed = self.take(key);
+            always!(was_placed, "pod {key:?} was assumed but had no node");
         }
     }
 
@@ -125,6 +128,11 @@ impl Cache {
     fn put(&mut self, node: &str, pod: Arc<PodInfo>) {
         self.take(&pod.key);
         if let Some(info) = self.snapshot.node_mut(node) {
+            always!(
+                !info.pods.contains_key(&pod.key),
+                "pod {:?} counted on node {node} without being placed there",
+                pod.key
+            );
             info.add(pod.clone());
         }
         self.placed.insert(pod.key.clone(), (node.into(), pod));
@@ -133,7 +141,8 @@ impl Cache {
     fn take(&mut self, key: &Key) -> bool {
         let Some((node, _)) = self.placed.remove(key) else { return false };
         if let Some(info) = self.snapshot.node_mut(&node) {
-            info.remove(key);
+            let counted = info.remove(key);
+            always!(counted.is_some(), "pod {key:?} was placed on node {node} but did not count there");
         }
         true
     }

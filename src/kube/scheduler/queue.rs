@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::config::SchedulerConfig;
 use super::filter::Plugin;
 use super::pod::{Key, PodInfo};
-use crate::base::SimTime;
+use crate::base::{SimTime, always};
 
 /// Where a pod is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,6 +92,14 @@ impl Queue {
     pub fn pop(&mut self, now: SimTime) -> Option<Arc<PodInfo>> {
         self.flush(now);
         let (_, _, key) = self.active.pop_first()?;
+
+        // A pod that is in flight already would be bound twice.
+        let room = self.entries.get(&key).map(|entry| entry.room);
+        always!(
+            room == Some(Room::Active),
+            "pod {key:?} got a turn in the scheduling queue while its state was {room:?}"
+        );
+
         let entry = self.entries.get_mut(&key)?;
         entry.room = Room::InFlight;
         entry.attempts = entry.attempts.saturating_add(1);

@@ -10,6 +10,7 @@ mod budget;
 pub mod delete;
 pub mod failure;
 mod history;
+mod invariants;
 mod meta;
 pub mod object;
 pub mod patch;
@@ -197,6 +198,10 @@ impl Store {
             Some(old) => Some(std::mem::replace(old, object.clone())),
             None => objects.insert(object.key.clone(), object.clone()),
         };
+        if let Some(previous) = &previous {
+            invariants::assert_successor(self.kinds.get(kind), previous, &object);
+        }
+
         let change = if previous.is_some() { Change::Modified } else { Change::Added };
         self.note(kind, Event { version: self.revision, change, object: object.clone(), previous });
         object

@@ -36,6 +36,7 @@ pub use self::container::RestartPolicy;
 use self::container::{ContainerMachine, State};
 use self::status::{Picture, wall};
 use super::config::PodConfig;
+use crate::base::always;
 use crate::kube::runtime::{PodId, Sandbox};
 use crate::rt::time::Duration;
 
@@ -323,6 +324,14 @@ impl PodMachine {
         self.status = self.picture(now);
         let wanted_gone = self.pod.metadata.deletion_timestamp.is_some();
         if self.life == Life::Left && wanted_gone && !self.removed && !self.deleted {
+            // The deletion frees the pod's name, and a successor may then want the same volumes.
+            always!(
+                self.volumes == Volumes::Gone,
+                "pod {:?} is deleted while its volumes are {:?}",
+                self.id,
+                self.volumes
+            );
+
             self.deleted = true;
             plan.push(Action::Delete);
         }
@@ -365,6 +374,13 @@ impl PodMachine {
         match &self.net {
             Net::None { retry: Some(retry) } if *retry > now.mono => plan.look_at(*retry),
             Net::None { .. } | Net::Stopped => {
+                always!(
+                    self.volumes == Volumes::Mounted,
+                    "pod {:?} gets a sandbox while its volumes are {:?}",
+                    self.id,
+                    self.volumes
+                );
+
                 plan.push(Action::RunSandbox { attempt: self.sandboxes });
                 self.sandboxes = self.sandboxes.saturating_add(1);
                 self.net = Net::Asked;

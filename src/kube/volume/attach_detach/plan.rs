@@ -13,7 +13,7 @@ use k8s_openapi::api::storage::v1::VolumeAttachment;
 use super::AttachDetachConfig;
 use super::view::{Needed, Place, View, attachment_name, multi_attach, unique_name};
 use crate::base::planted::{Bug, planted};
-use crate::base::{SimTime, sometimes};
+use crate::base::{SimTime, always, sometimes};
 
 /// What the controller does.
 #[derive(Debug, Clone)]
@@ -146,6 +146,7 @@ impl AttachDetach {
             }
         }
         report(view, &attached, &leaving, &mut actions);
+        assert_safe(view, &needed, &attached, &actions);
         actions
     }
 
@@ -301,6 +302,33 @@ impl AttachDetach {
             let message = format!("AttachVolume.Attach failed for volume \"{}\" : {error}", place.0);
             tell(pods, true, "FailedAttachVolume", &message, actions);
             self.errors.insert(place.clone(), error);
+        }
+    }
+}
+
+/// Checks that a plan takes no volume from a pod that needs it, and puts no single-attach volume on a second node.
+fn assert_safe(view: &View, needed: &Needed, attached: &BTreeMap<Place, &Arc<VolumeAttachment>>, actions: &[Action]) {
+    let is_single_attach = |name: &String| view.volumes.get(name).is_some_and(|volume| !multi_attach(volume));
+    let mut planned = BTreeMap::new();
+
+    for action in actions {
+        match action {
+            Action::Detach { volume, node, .. } => {
+                let place = (volume.clone(), node.clone());
+                always!(
+                    !needed.contains_key(&place),
+                    "volume {volume} is detached from node {node}, where a pod needs it"
+                );
+            }
+            Action::Attach { volume, node, .. } if is_single_attach(volume) => {
+                let existing = attached.keys().find(|place| place.0 == *volume).map(|place| &place.1);
+                let other = planned.insert(volume, node).or(existing);
+                always!(
+                    other.is_none(),
+                    "single-attach volume {volume} is attached to node {node} while {other:?} has it"
+                );
+            }
+            _ => {}
         }
     }
 }
