@@ -29,7 +29,7 @@ pub struct Args {
     /// Scenario files, scenario names, or folders of scenarios.
     #[arg(required = true, value_name = "SCENARIO")]
     scenarios: Vec<String>,
-    /// The seed of the calm run [default: 0; with --for, one seed after another from 0].
+    /// The seed of the calm run [default: 0; with --for, one seed after another from a random one].
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     seed: Option<Seed>,
     /// Enumerate each of these seeds: A..B excludes B, A..=B includes it.
@@ -83,7 +83,7 @@ pub fn run(args: Args) -> u8 {
         scenarios: args.scenarios,
         lasting: args.lasting,
         seeds,
-        seed_base: Some(Seed(0)),
+        seed_base: None,
         until_failures: args.until_failures,
         shard: args.shard,
         jobs: args.jobs,

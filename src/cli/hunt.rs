@@ -114,7 +114,7 @@ impl Args {
                 Err("--seeds runs the storms of those seeds and nothing else; use --seed-base, or `enumerate`".into())
             }
             (Some(Searching::Both), None) if share.scenarios.is_empty() => {
-                Err("--search both needs a scenario with a `storm` that can be enumerated; see `enumerate`".into())
+                Err("--search both needs a storm that can be enumerated; add `storm: {}`, or use `enumerate`".into())
             }
             (search, None) if search.unwrap_or(usual) == Searching::Both && !share.scenarios.is_empty() => {
                 Ok(Some(Enumeration::Beside(share)))

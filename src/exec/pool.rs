@@ -43,13 +43,13 @@ pub struct Outputs {
 struct Booted {
     boot: u64,
     gives_feedback: bool,
-    /// The seed whose calm run it follows.
-    trunk: Option<u64>,
+    /// The seed whose calm run it follows, and the attempt on ext4 that this run is.
+    trunk: Option<(u64, Option<u64>)>,
 }
 
 impl Booted {
     fn of(order: &Order) -> Self {
-        let trunk = order.small.as_ref().map(|_| order.seed);
+        let trunk = order.small.as_ref().map(|_| (order.seed, order.ext4_attempt));
         Self { boot: boot_of(order.seed), gives_feedback: order.variation.is_some(), trunk }
     }
 }

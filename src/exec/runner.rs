@@ -223,6 +223,12 @@ impl Runner<'_> {
         true
     }
 
+    /// Whether the history judges each program among these clients. Any other program may check something at its end.
+    pub fn may_stop(&self, clients: &[Task]) -> bool {
+        let mut programs = clients.iter().filter(|task| matches!(task.code, Code::Program(..)));
+        programs.all(|task| kernel(self.sim).reports().has_history_of(task.host()))
+    }
+
     /// Kills the programs among these clients. Their open operations have an unknown outcome.
     pub fn stop_programs(&self, clients: &mut Vec<Task>) {
         for task in clients.extract_if(.., |task| matches!(task.code, Code::Program(..))) {

@@ -94,8 +94,10 @@ impl Executables {
 
     /// Runs a seed from its boot on, and writes these files.
     pub fn run_alone(&self, input: &Input, outputs: &Outputs) -> Run<Outcome> {
-        let outcome = self.pool.carry_out(self.order(input), Some(outputs), &Surroundings::default());
-        let mut outcome = self.look_behind_loss(outcome);
+        let order = self.order(input);
+        let outcome = self.pool.carry_out(order.clone(), Some(outputs), &Surroundings::default());
+
+        let mut outcome = self.look_behind_loss(self.rule_out_early_check(&order, Some(outputs), outcome));
         self.rerun(input, &mut outcome);
         judged(outcome)
     }
@@ -192,26 +194,32 @@ impl Executables {
         Order { small: input.small.clone(), steps, has_storm: false, must_act: MustAct::Nothing, recorded: None, ..own }
     }
 
-    /// A check may rely on clients that have run to their end. If it fails without the fault too, the try runs to its end.
-    fn rule_out_early_check(&self, order: &Order, outcome: Outcome) -> Outcome {
+    /// A check may rely on clients that have run to their end. So a failure of an early check stands only if that check
+    /// passes without the fault, with as many clients stopped. Otherwise the try runs to its end.
+    fn rule_out_early_check(&self, order: &Order, alone: Option<&Outputs>, outcome: Outcome) -> Outcome {
         let Some(Small::Try(own)) = &order.small else { return outcome };
-        if outcome.signature().is_none() || !outcome.answer.counts.contains_key(STOPPED_EARLY) {
+        let stopped = |outcome: &Outcome| outcome.answer.counts.get(STOPPED_EARLY).copied();
+        if outcome.signature().is_none() || stopped(&outcome).is_none() {
             return outcome;
         }
-        let run = |own: Try| {
+        let run = |own: Try, alone| {
             let order = Order { small: Some(Small::Try(own)), ..order.clone() };
-            self.pool.carry_out(order, None, &Surroundings::default())
+            self.pool.carry_out(order, alone, &Surroundings::default())
         };
 
+        // Without the first fault, the line of a second one would never come.
         let mut without_faults = own.clone();
-        for keys in without_faults.moments.iter_mut().filter_map(Value::as_object_mut) {
+        without_faults.moments.truncate(1);
+        if let Some(keys) = without_faults.moments.first_mut().and_then(Value::as_object_mut) {
             keys.retain(|key, _| key != "then" && key != "crash_state");
         }
-        if run(without_faults).signature().is_none() {
+
+        let control = run(without_faults, None);
+        if control.signature().is_none() && stopped(&control) == stopped(&outcome) {
             return outcome;
         }
 
-        run(Try { ends: self.scenario().lasting, ..own.clone() })
+        run(Try { ends: self.scenario().lasting, ..own.clone() }, alone)
     }
 }
 
@@ -281,7 +289,7 @@ impl SystemUnderTest for Executables {
 
         let order = Order { avoided_kinds, ..self.order(input) };
         let outcome = self.pool.carry_out(order.clone(), alone.as_ref(), &start.surroundings());
-        let mut outcome = self.look_behind_loss(self.rule_out_early_check(&order, outcome));
+        let mut outcome = self.look_behind_loss(self.rule_out_early_check(&order, alone.as_ref(), outcome));
         if !start.is_fresh {
             self.rerun(input, &mut outcome);
         }

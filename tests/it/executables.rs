@@ -17,6 +17,7 @@ mod compose;
 mod containers;
 mod crashes;
 mod databases;
+mod enumeration;
 mod evidence;
 mod excuses;
 mod faults;

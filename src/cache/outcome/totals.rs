@@ -14,6 +14,9 @@ const STATUS_MINIMUM: u8 = 85;
 /// Fewer runs of a storm are too small a sample to hold against its minimum.
 const SAMPLE: u64 = 100;
 
+/// The row of the small runs of all scenarios.
+pub(crate) const SMALL_RUNS: &str = "small runs";
+
 /// The counts of one oracle.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

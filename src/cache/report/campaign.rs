@@ -8,7 +8,7 @@ use super::table::{render, table};
 use crate::base::thresholds::Threshold;
 use crate::base::visible_line;
 use crate::cache::outcome::campaign::Campaign;
-use crate::cache::outcome::totals::Totals;
+use crate::cache::outcome::totals::{SMALL_RUNS, Totals};
 use crate::cache::outcome::{Table, crossing};
 use crate::driver::first_lines;
 use crate::harness::report::hunt::{Learning, Report, Section};
@@ -173,7 +173,12 @@ fn headline(campaign: &Campaign, totals: &Totals, took: Duration, paint: Paint) 
         .get(&crate::cache::oracle::Verdict::DataLoss)
         .map(|runs| format!("; {runs} lost data by design"))
         .unwrap_or_default();
-    format!("{runs} storms in {} s: {word}{lost}", took.as_secs())
+    let runs = match totals.scenarios.get(SMALL_RUNS).map(|small| small.runs.of) {
+        None => format!("{runs} storms"),
+        Some(small) if small == runs => format!("{small} small runs"),
+        Some(small) => format!("{} storms and {small} small runs", runs.saturating_sub(small)),
+    };
+    format!("{runs} in {} s: {word}{lost}", took.as_secs())
 }
 
 #[cfg(test)]

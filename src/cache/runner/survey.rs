@@ -48,7 +48,6 @@ impl Surveyed<'_> {
             terms: Terms { kinds: self.kinds(), brief: BRIEF, long: LONG },
             has_struck: self.has_struck(small),
             crash_states: self.crash_states,
-            twin: None,
         }
     }
 

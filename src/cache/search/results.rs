@@ -8,15 +8,12 @@ use crate::base::Seed;
 use crate::cache::oracle::Verdict;
 use crate::cache::outcome::Outcome;
 use crate::cache::outcome::campaign::{Campaign, Record};
-use crate::cache::outcome::totals::{Sum, Totals};
+use crate::cache::outcome::totals::{SMALL_RUNS, Sum, Totals};
 use crate::cache::scenario::ExpectedVerdict;
 use crate::driver::{self, SiteCoverage, Small};
 use crate::harness::report::hunt::Learning;
 use crate::harness::search::guide::Novelty;
 use crate::harness::variation::Branch;
-
-/// The row of the small runs of all scenarios, in the table of what was checked.
-const SMALL_RUNS: &str = "small runs";
 
 /// A verdict that `by_budget` accepts, and that the user does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -139,7 +139,8 @@ fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judge
                     named.print_json(&finished.input, outcome);
                 }
                 if outcome.verdict != Verdict::Pass {
-                    watcher.print(&outcome.headline(named.name()));
+                    let small = finished.input.small.as_ref().map(|small| format!("\n  in: {small}"));
+                    watcher.print(&(outcome.headline(named.name()) + &small.unwrap_or_default()));
                 }
 
                 audience.results.cases.push(named.case(&finished.input, outcome));

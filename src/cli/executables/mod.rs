@@ -110,7 +110,10 @@ impl Named {
         let failure = |kind| ci::Failure { kind, text: outcome.message.clone(), again: self.again(input) };
         ci::Case {
             group: self.name().into(),
-            name: format!("seed {}", input.seed),
+            name: match &input.small {
+                Some(small) => format!("seed {}, {small}", input.seed),
+                None => format!("seed {}", input.seed),
+            },
             failure: outcome.signature().filter(|_| self.system.has_failed(outcome)).map(failure),
         }
     }

@@ -456,7 +456,7 @@ impl<'s> Play<'s> {
 
         while sim.now() < end {
             checkpoint(self, sim.now() - began + SLICE);
-            if self.session.ends_load_early() {
+            if self.runner().may_stop(&clients) && self.session.ends_load_early() {
                 self.end_of_faults.set(sim.now());
                 self.runner().stop_programs(&mut clients);
                 break;

@@ -92,6 +92,10 @@ impl Operations {
         })
     }
 
+    pub fn has_client_on(&self, host: &str) -> bool {
+        self.hosts.iter().any(|own| own == host)
+    }
+
     fn numbered(&mut self, key: &str, function: Function, action: Action) -> Call {
         self.count += 1;
         self.ends.push(SimTime::NEVER);

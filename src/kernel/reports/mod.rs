@@ -119,6 +119,11 @@ impl Reports {
         self.operations.borrow_mut().is_closed = true;
     }
 
+    /// Whether the history has an operation of this host.
+    pub fn has_history_of(&self, host: &str) -> bool {
+        self.operations.borrow().has_client_on(host)
+    }
+
     /// Whether any program has opened the history.
     pub fn has_history(&self) -> bool {
         self.operations.borrow().expected

@@ -145,7 +145,8 @@ pub fn hunt<S: SystemUnderTest>(
 
     let is_whole = request.enumeration == Some(Enumeration::Whole);
     let resumed = std::mem::take(&mut earlier.enumerated);
-    let enumerator = request.enumeration.as_ref().map(|own| Enumerator::new(own, request.limits.shard, resumed));
+    let enumerator =
+        request.enumeration.as_ref().map(|own| Enumerator::new(own, &request.storms, request.limits.shard, resumed));
 
     let numbers = budget.numbers().take_while(|_| !is_whole).filter(|number| !earlier.done.contains(&(*number, false)));
     let storms = numbers.map(|number| request.storm(number, &turns, earlier.base, guide.as_ref()));
@@ -206,7 +207,7 @@ pub fn hunt<S: SystemUnderTest>(
     // An enumeration of given seeds is complete only with its last try.
     let has_seeds_left = is_whole
         && request.seeds.is_some()
-        && (enumerator.as_ref().is_some_and(Enumerator::is_within_round) || rounds.next().is_some());
+        && (enumerator.as_ref().is_some_and(Enumerator::has_runs_left) || rounds.next().is_some());
 
     // A hunt that a void run has ended is not complete: `merge` must say so, and the same command runs that seed again.
     if let Some(log) = log.filter(|_| void.is_none() && !has_seeds_left && !(request.execution.interrupted)()) {

@@ -39,7 +39,7 @@ mod version;
 #[cfg(test)]
 mod tests;
 
-pub use crate::harness::sites::{FinalState, Part, Party, Small, Survey, Surveyor, Terms, Try};
+pub use crate::harness::sites::{Part, Party, Small, Survey, Surveyor, Terms, Try};
 pub use command::shell_word;
 pub use enumeration::{Enumeration, SITES, Share, SiteCoverage};
 pub use execution::{Execution, Finished, sweep};

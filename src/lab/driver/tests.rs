@@ -45,7 +45,7 @@ impl Record for Line {
 
 fn ended(ending: Ending, trace_hash: &str) -> Run<()> {
     let fingerprint = Some(Fingerprint { trace_hash: trace_hash.into(), result: Value::Null });
-    Run { ending, fingerprint, feedback: None, outcome: () }
+    Run { ending, fingerprint, feedback: None, survey: None, outcome: () }
 }
 
 impl SystemUnderTest for Toy {
@@ -122,6 +122,7 @@ fn hunt_in(toy: &Toy, folder: &Path, seeds: u64, shard: Option<Shard>, most_runs
         limits: Limits { runs: Some(seeds), shard, ..Limits::default() },
         log: Some(folder),
         corpus: None,
+        enumeration: None,
         contents: Vec::new(),
         settings: serde_json::Map::new(),
         execution: execution(Some(folder), &interrupted),

@@ -235,9 +235,13 @@ impl<'a> Sweep<'a> {
             return Ok(());
         }
         match &totals.sites {
-            Some(sites) if sites.tried() == 0 && self.limits.shard.is_none() => {
+            // The other shards may have all tries, but every shard knows the sites.
+            Some(sites) if sites.is_empty() || sites.tried() == 0 && self.limits.shard.is_none() => {
                 let why = "the enumeration found no site; call `sim.storm` or `sim.full_storm` while the clients work";
                 return Err(Failed::Vacuous(why.into()));
+            }
+            Some(sites) if sites.left() > 0 && self.range.is_some() && self.limits.shard.is_none() => {
+                return Err(Failed::Vacuous(format!("the time ended before the last try; {}", sites.summary())));
             }
             Some(sites) => say(&format!("{}{} runs passed", sites.table(), totals.runs)),
             None => say(&format!("{} seeds passed", totals.runs)),

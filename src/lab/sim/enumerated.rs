@@ -160,6 +160,6 @@ impl Sim {
 
         let party = |host: &str, _: Option<&str>| Some(Party { name: host.into(), part: *parts.get(host)? });
         let sites = if small.surveys() { surveyor.sites(self.seed, small.calm_for(), &party) } else { Vec::new() };
-        Some(Survey { sites, terms, has_struck, crash_states: self.lab.disks.crash_states(), twin: None })
+        Some(Survey { sites, terms, has_struck, crash_states: self.lab.disks.crash_states() })
     }
 }

@@ -71,7 +71,7 @@ impl Chooser {
 
         let build = |(aim, (site, harm)): (Aim, (&Site, Harm))| {
             let run = site.try_with(harm, &calm.terms, seed)?;
-            Some(Candidate { aim, run: Try { surveys: true, twin: calm.twin.clone(), ..run } })
+            Some(Candidate { aim, run: Try { surveys: true, ..run } })
         };
         in_passes(self.pick(all, seed, most).into_iter().filter_map(build).collect())
     }

@@ -1,6 +1,6 @@
 //! Which faults were tried at which sites, and what a hunt's log keeps of that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use std::io;
 use std::path::Path;
@@ -14,6 +14,9 @@ use crate::harness::sites::{Harm, Survey};
 
 /// The list of all sites, in a hunt's folder.
 pub const SITES: &str = "sites.jsonl";
+
+/// A summary names so many sites with a failure.
+const FAILED_SITES: usize = 8;
 
 /// What a try does at its site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -78,6 +81,9 @@ pub(super) struct Aim {
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Note {
+    /// Only a whole enumeration of several scenarios names it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) scenario: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) tried: Option<(Aim, Status)>,
     /// What no earlier line of the log has offered.
@@ -98,11 +104,13 @@ struct Known {
 #[derive(Debug, Default, Clone)]
 pub struct SiteCoverage {
     sites: BTreeMap<u64, Known>,
+    /// For each scenario that the notes name: whether a fault had an effect in it.
+    struck: BTreeMap<String, bool>,
 }
 
 impl SiteCoverage {
     /// The columns of [`Self::rows`].
-    pub const COLUMNS: [&'static str; 5] = ["FAULT", "SITES", "TRIED", "NO EFFECT", "LEFT"];
+    pub const COLUMNS: [&'static str; 6] = ["FAULT", "SITES", "PASSED", "FAILED", "NO EFFECT", "LEFT"];
 
     /// Adds attacks that are left to try. Returns those that are new.
     pub(super) fn offer(&mut self, site: u64, text: &str, attacks: impl IntoIterator<Item = Attack>) -> Option<Offer> {
@@ -132,6 +140,11 @@ impl SiteCoverage {
             let known = self.sites.entry(aim.site).or_default().attacks.entry(aim.attack).or_insert(status);
             *known = status.max(*known);
         }
+
+        if let Some(scenario) = &note.scenario {
+            *self.struck.entry(scenario.clone()).or_default() |=
+                note.tried.is_some_and(|(_, status)| status > Status::NoEffect);
+        }
     }
 
     fn all(&self) -> impl Iterator<Item = (Attack, Status)> {
@@ -145,8 +158,19 @@ impl SiteCoverage {
 
     /// Why a whole enumeration shows nothing, if it does.
     pub fn why_vacuous(&self) -> Option<String> {
-        let why = "no fault had an effect at any site; let the clients use the servers, and allow the storm more kinds";
-        (self.tried() == 0).then(|| why.into())
+        let subject = match self.struck.iter().find(|(_, has_struck)| !**has_struck) {
+            Some((scenario, _)) => format!("any site of {}", visible_line(scenario)),
+            None if self.tried() == 0 => "any site".into(),
+            None => return None,
+        };
+
+        let advice = "let the clients use the servers, and let the storm have kills, disk faults or partitions";
+        Some(format!("no fault had an effect at {subject}; {advice}"))
+    }
+
+    /// Whether no fault fits any site.
+    pub fn is_empty(&self) -> bool {
+        self.all().next().is_none()
     }
 
     /// How many are still to be tried.
@@ -156,18 +180,19 @@ impl SiteCoverage {
 
     /// One row for each kind of fault.
     pub fn rows(&self) -> Vec<Vec<String>> {
-        let mut counts: BTreeMap<Attack, [usize; 4]> = BTreeMap::new();
+        let mut counts: BTreeMap<Attack, [usize; 5]> = BTreeMap::new();
         for (attack, status) in self.all() {
-            let [sites, tried, without_effect, left] = counts.entry(attack.row()).or_default();
+            let [sites, passed, failed, without_effect, left] = counts.entry(attack.row()).or_default();
             *sites += 1;
             match status {
                 Status::Left => *left += 1,
                 Status::NoEffect => *without_effect += 1,
-                Status::Passed | Status::Failed => *tried += 1,
+                Status::Passed => *passed += 1,
+                Status::Failed => *failed += 1,
             }
         }
 
-        let row = |(attack, counts): (Attack, [usize; 4])| {
+        let row = |(attack, counts): (Attack, [usize; 5])| {
             [attack.to_string()].into_iter().chain(counts.map(|count| count.to_string())).collect()
         };
         counts.into_iter().map(row).collect()
@@ -184,7 +209,27 @@ impl SiteCoverage {
         )
     }
 
-    /// The table of the faults, and the totals.
+    /// One line for each of the first sites at which a try has failed.
+    fn failed_sites(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+
+        for known in self.sites.values() {
+            let failed = known.attacks.iter().filter(|(_, status)| **status == Status::Failed);
+            let faults = BTreeSet::from_iter(failed.map(|(attack, _)| attack.to_string()));
+            if !faults.is_empty() {
+                lines.push(format!("failed at {}: {}", visible_line(&known.text), Vec::from_iter(faults).join(", ")));
+            }
+        }
+
+        lines.sort();
+        if lines.len() > FAILED_SITES {
+            let more = lines.split_off(FAILED_SITES).len();
+            lines.push(format!("failed at {more} more sites; see {SITES}"));
+        }
+        lines
+    }
+
+    /// The table of the faults, the totals, and the sites of the failures.
     pub fn table(&self) -> String {
         let mut text = String::new();
 
@@ -195,7 +240,11 @@ impl SiteCoverage {
             }
             text.push('\n');
         }
-        text + &self.summary() + "\n"
+
+        for line in [self.summary()].into_iter().chain(self.failed_sites()) {
+            let _ = writeln!(text, "{line}");
+        }
+        text
     }
 
     /// Writes the list of all sites into a hunt's folder.

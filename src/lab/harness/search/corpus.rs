@@ -10,7 +10,7 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 
 use super::files;
-use super::probe::{Class, Feedback};
+use super::probe::Feedback;
 use crate::base::Seed;
 use crate::harness::variation::Branch;
 use crate::trace::{Digest, Rolling};
@@ -121,9 +121,7 @@ impl Corpus {
         let key = input.digest();
         let known = self.take(key).is_some();
 
-        // Nearly every run has a new pair of a fault with a state, since the injector draws those.
-        let mut of_code = feedback.seen.iter().filter(|seen| matches!(seen.class, Class::Event | Class::Marker));
-        if !known && of_code.all(|seen| self.holders.contains_key(&seen.id)) {
+        if !known && !feedback.has_new_site(|id| self.holders.contains_key(&id)) {
             return Ok(());
         }
         let entry = Entry { format: FORMAT, build, input, feedback };
@@ -179,7 +177,7 @@ pub(super) mod tests {
     use crate::harness::value::Span;
 
     pub fn feedback(ids: impl IntoIterator<Item = u64>) -> Feedback {
-        let seen = |id| Sighting { id, class: Class::State, at: Some(Span::millis(id % 9_000)), trigger: None };
+        let seen = |id| Sighting { id, class: Class::Marker, at: Some(Span::millis(id % 9_000)), trigger: None };
         Feedback { cost: 1, length: Duration::from_secs(9), seen: ids.into_iter().map(seen).collect() }
     }
 
@@ -220,6 +218,18 @@ pub(super) mod tests {
         offer(&mut corpus, 1, [3]);
         let again = open(folder.path(), 9);
         assert_eq!((again.entries().len(), again.behaviours().collect()), (1, vec![3]));
+    }
+
+    #[test]
+    fn a_new_state_alone_earns_no_entry() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut corpus = open(folder.path(), 9);
+        let mut of_state = feedback([1]);
+        of_state.seen[0].class = Class::State;
+
+        let input = Input { scenario: "storm".into(), seed: Seed(1), variation: Vec::new() };
+        corpus.offer(input, Digest(1), of_state).unwrap();
+        assert_eq!(corpus.entries().len(), 0);
     }
 
     #[test]

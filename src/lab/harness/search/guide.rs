@@ -163,7 +163,10 @@ impl<'a> Guide<'a> {
     /// A run has ended. One that failed gives no feedback: its variations would find the same failure again and again.
     pub fn report(&self, choice: &Choice, feedback: Option<Feedback>) -> Novelty {
         let (mut state, mut new) = (lock(&self.state), Novelty::new());
-        for seen in feedback.iter().flat_map(|feedback| &feedback.seen).filter(|seen| state.known.insert(seen.id)) {
+
+        // The corpus forgets any other run, so each later hunt would count its behaviours again.
+        let kept = feedback.as_ref().filter(|feedback| feedback.has_new_site(|id| state.known.contains(&id)));
+        for seen in kept.iter().flat_map(|feedback| &feedback.seen).filter(|seen| state.known.insert(seen.id)) {
             *new.entry(seen.class).or_default() += 1;
         }
         state.past = Past {

@@ -208,11 +208,15 @@ impl<'a> Analysis<'a> {
         let call = match &self.lines[occurrence.line].meaning {
             Meaning::Log(_) => return None,
             Meaning::Read(file) => {
-                pattern(&Kind::Disk { what: "read", file: file.clone(), bytes: 0 }, &mut words)?;
+                words = format!("disk read {}", path_template(file));
                 Some(Call::Read)
             }
             Meaning::Traced(Event { kind: Kind::Net { bytes, .. }, .. }) => {
                 return self.describe_message(occurrence, *bytes);
+            }
+            Meaning::Traced(Event { kind: kind @ Kind::Disk { what, file, .. }, .. }) => {
+                words = format!("disk {what} {}", path_template(file));
+                call_of(kind)
             }
             Meaning::Traced(event) => {
                 pattern(&event.kind, &mut words)?;
@@ -315,6 +319,7 @@ impl<'a> Analysis<'a> {
 
         let mut says = String::new();
         match event.kind {
+            Kind::Net { what: "fin", bytes, .. } => says = format!("net fin * {bytes}B"),
             Kind::Net { .. } => says.push_str("net data"),
             _ => pattern(&event.kind, &mut says)?,
         }
@@ -329,6 +334,25 @@ impl<'a> Analysis<'a> {
 
         Some(Anchor { delay: Span(delay), says: awaited.says, on, nth: turns.len() as u32 })
     }
+}
+
+/// The last two names of a path, with `*` for each part that looks like a number or a random name. Of a rename, that is the new path.
+fn path_template(path: &str) -> String {
+    /// A longer run of letters is no word.
+    const LONGEST_WORD: usize = 16;
+
+    let path = path.rsplit(" to ").next().unwrap_or(path);
+    let tail = path.rmatch_indices('/').nth(1).map_or(path, |(at, _)| &path[at..]);
+
+    let mut template = String::new();
+    for piece in tail.split_inclusive(|c: char| !c.is_alphanumeric()) {
+        let part = piece.trim_end_matches(|c: char| !c.is_alphanumeric());
+        let has_one_case = part.chars().all(char::is_lowercase) || part.chars().all(char::is_uppercase);
+
+        template += if has_one_case && part.len() <= LONGEST_WORD { part } else { "*" };
+        template += &piece[part.len()..];
+    }
+    template
 }
 
 fn pair(one: HostId, other: HostId) -> (HostId, HostId) {

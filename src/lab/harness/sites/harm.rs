@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::site::{Anchor, Call, FinalState, Part, Party, Site, Terms};
+use super::site::{Anchor, Call, Part, Party, Site, Terms};
 use crate::base::{Seed, Stream};
 use crate::harness::value::Span;
 
@@ -103,9 +103,6 @@ pub struct Try {
     /// Whether the run tells the sites after its fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub surveys: bool,
-    /// The end of the calm run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub twin: Option<FinalState>,
 }
 
 impl Small {
@@ -123,6 +120,32 @@ impl Small {
     pub const fn surveys(&self) -> bool {
         matches!(self, Self::Calm {} | Self::Try(Try { surveys: true, .. }))
     }
+}
+
+impl fmt::Display for Small {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Storm {} => f.write_str("small storm"),
+            Self::Calm {} => f.write_str("calm run"),
+            Self::Try(own) => f.write_str(&Vec::from_iter(own.moments.iter().map(describe)).join(", then ")),
+        }
+    }
+}
+
+/// The keys of a moment in a few words, which differ between the tries of a seed.
+fn describe(moment: &Value) -> String {
+    let (kind, keys) = moment["then"].as_object().and_then(|step| step.iter().next()).unzip();
+    let state = moment["crash_state"].as_u64().map(|state| format!(" with crash state {state}"));
+    let keys = keys.and_then(Value::as_object).into_iter().flat_map(|keys| keys.values().filter_map(Value::as_str));
+
+    format!(
+        "{} ({}){} at `{}` after {:.6} s",
+        kind.map_or("no fault", String::as_str),
+        Vec::from_iter(keys).join(", "),
+        state.unwrap_or_default(),
+        moment["says"].as_str().unwrap_or_default(),
+        delay_of(moment).as_secs_f64()
+    )
 }
 
 /// The `delay` among the keys of a moment.
@@ -154,7 +177,6 @@ impl Try {
             moments: [&self.moments[..], &second.moments].concat(),
             ends: self.ends.max(second.ends),
             surveys: false,
-            twin: self.twin.clone(),
         })
     }
 }
@@ -190,7 +212,7 @@ impl Site {
 
         // The clients go on for a moment, so that they meet the recovery.
         let ends = Duration::from_millis((self.at.0 + length + 2 * terms.brief.0).as_millis() as u64);
-        Some(Try { moments: vec![moment], ends: Span(ends), surveys: false, twin: None })
+        Some(Try { moments: vec![moment], ends: Span(ends), surveys: false })
     }
 
     /// The line to wait for, and the step.

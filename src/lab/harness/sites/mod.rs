@@ -13,9 +13,7 @@ mod analysis;
 mod harm;
 mod site;
 mod surveyor;
-#[cfg(test)]
-mod tests;
 
 pub use self::harm::{Harm, Small, Try};
-pub use self::site::{FinalState, Part, Party, Site, Survey, Terms};
+pub use self::site::{Part, Party, Site, Survey, Terms};
 pub use self::surveyor::Surveyor;

@@ -1,6 +1,6 @@
 //! What a run tells of its sites.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -98,17 +98,6 @@ impl Terms {
     }
 }
 
-/// The end of a run, for a comparison with its twin.
-#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct FinalState {
-    /// A hash of the clients' changes and of their results.
-    pub changes: String,
-    /// What each path has at the end.
-    pub paths: BTreeMap<String, String>,
-}
-
 /// What a calm run or a try tells the enumeration.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
@@ -120,6 +109,4 @@ pub struct Survey {
     pub has_struck: bool,
     /// Of a try: how many states its power loss could choose from.
     pub crash_states: u8,
-    /// Of a calm run whose changes do not depend on timing: the state in which each try must end that makes them too.
-    pub twin: Option<FinalState>,
 }

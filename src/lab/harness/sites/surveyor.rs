@@ -111,7 +111,10 @@ impl Notes {
             }
             // The lines before the load show the roles.
             Kind::Log { .. } if self.load.is_none() || self.is_under_load(event.at) => self.log_line(&event.kind),
-            Kind::Disk { .. } | Kind::Net { what: "data", .. } | Kind::Harness { what: "request" | "stage", .. } => {
+            // The last message of a connection can share its segment with the end of that connection.
+            Kind::Net { what: "data" | "fin", bytes: 1.., .. }
+            | Kind::Disk { .. }
+            | Kind::Harness { what: "request" | "stage", .. } => {
                 self.is_under_load(event.at).then(|| Meaning::Traced(event.clone()))
             }
             _ => None,

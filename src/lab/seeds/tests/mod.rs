@@ -3,6 +3,7 @@
 mod escapes;
 mod like_tokio;
 mod ported;
+mod sites;
 mod tools;
 
 use std::io;
@@ -224,4 +225,43 @@ fn a_program_that_may_crash_comes_back() {
 fn a_deadlock_is_told_at_once() {
     let Some(said) = said(|sim| sim.run(std::future::pending())) else { return };
     assert!(said.contains("`test` does not end: deadlock, no event is scheduled"), "{said}");
+}
+
+/// The client sends ten numbers, each until it is answered.
+fn numbers_under_a_storm(sim: &Sim, synced: bool) -> io::Result<()> {
+    sim.host("db", move || keep(synced));
+    sim.may_crash("db");
+    sim.run_for(SEC);
+
+    let client = sim.start_client("client", async {
+        for number in 0..10 {
+            while !matches!(crate::names::time::timeout(SEC, send(number)).await, Ok(Ok(_))) {
+                sleep(SEC / 10).await;
+            }
+            sleep(SEC / 10).await;
+        }
+    });
+    sim.storm_named(&["kill", "power_loss"], 4 * SEC);
+    sim.run_for(5 * SEC);
+    sim.wait(client);
+
+    let kept = sim.run_on("db", read_to_string("/numbers"))?;
+    assert!((0..10).all(|number| kept.contains(&number.to_string())), "a number that was answered for is gone");
+    Ok(())
+}
+
+#[test]
+fn an_enumeration_passes_a_server_that_syncs() {
+    seeds(0..1).enumerate().run(|sim| numbers_under_a_storm(sim, true));
+}
+
+#[test]
+fn an_enumeration_of_one_seed_finds_a_missing_sync() {
+    seeds(0..1).enumerate().catch(|sim| numbers_under_a_storm(sim, false));
+}
+
+#[test]
+fn an_enumeration_without_a_storm_shows_nothing() {
+    let Some(result) = seeds(0..1).enumerate().carry_out(&|sim: &Sim| power_goes(sim, true), false) else { return };
+    assert!(result.unwrap_err().said().contains("the enumeration found no site"));
 }

@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn few_states_all_have_a_number() {
-        assert_eq!(contents(0), [[]]);
+        assert_eq!(contents(0), [b""]);
         assert_eq!(contents(3), [vec![], vec![0; 3], vec![7; 3]]);
     }
 
