@@ -19,6 +19,7 @@ mod determinism;
 mod docs;
 mod elsewhere;
 mod engines;
+mod enumeration;
 mod examples;
 mod executables;
 mod explained;

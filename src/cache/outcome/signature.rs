@@ -103,7 +103,7 @@ fn detail(violation: &Violation) -> Option<String> {
         Violation::NotRecovered { wanted, .. } => role(wanted),
         Violation::FinalCheckFailed { script, .. } => dashed(&format!("{script} passes")),
         Violation::NotConverged { seen, .. } => role(seen),
-        Violation::ProgramBroken { program, .. } if program == "edits" => program.clone(),
+        Violation::ProgramBroken { program, .. } if program == "edits" || program == "twin" => program.clone(),
         Violation::UnexplainedClientError { seen } => {
             // The workload does not tell causes apart, and the last call does.
             let (error, last) = seen.split_once(" for client ")?;

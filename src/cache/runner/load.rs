@@ -20,13 +20,15 @@ use crate::cache::workload::keys::Keys;
 use crate::cache::workload::outside::Outside;
 use crate::cache::workload::pace::Pacer;
 use crate::cache::workload::probe::probe;
+use crate::cache::workload::programs::edits::Mismatch;
 use crate::cache::workload::redirects::misdirected;
 use crate::cache::workload::rereads::{Rereads, scan_cold_and_warm};
+use crate::cache::workload::turns::Turns;
 use crate::cache::workload::{Load, LoadSpec, Program, Recorder, made_of, run_with};
 use crate::kube::fluid::api::Mount;
 use crate::rt::backend::world_now;
 use crate::stack::client::FileSystemClient;
-use crate::stack::fuse::{DataTimes, Fuse, FuseOptions};
+use crate::stack::fuse::{DataTimes, Errno, Fuse, FuseOptions};
 use crate::stack::ufs::Stores;
 use crate::stack::wire::InodeId;
 use crate::stack::wire::master::Change;
@@ -111,6 +113,7 @@ impl Workload {
         let usage = scenario.spec.usage.unwrap_or_default();
         load.pacer.set(usage.pace);
         load.shares_mounts.store(usage.shared_mounts, std::sync::atomic::Ordering::Relaxed);
+        load.has_twin.store(usage.twin, std::sync::atomic::Ordering::Relaxed);
         load.warm.store(scenario.profile().is_some(), std::sync::atomic::Ordering::Relaxed);
         Self {
             lives,
@@ -271,12 +274,18 @@ impl Workload {
         self.load.paused.store(paused, std::sync::atomic::Ordering::Relaxed);
     }
 
-    pub fn wrong_edit(&self) -> Option<String> {
-        self.load.wrong_edit()
+    /// See [`Load::wrong_edits`].
+    pub fn wrong_edits(&self, tree: Option<&FinalTree>) -> Option<Vec<Mismatch>> {
+        self.load.wrong_edits(tree)
     }
 
-    pub fn edits_held_until(&self, at: SimTime) -> bool {
-        self.load.edits_held_until(at)
+    pub fn turns(&self) -> &Turns {
+        &self.load.turns
+    }
+
+    /// The errors with which the clients' steps have ended.
+    pub fn errnos(&self) -> Vec<Errno> {
+        self.load.failed().into_keys().collect()
     }
 
     /// The errors that clients saw.

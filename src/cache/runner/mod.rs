@@ -39,6 +39,7 @@ mod survey;
 mod system;
 mod timers;
 mod touched;
+mod twin;
 mod unfinished;
 mod observers;
 mod feedback;

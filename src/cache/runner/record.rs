@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::Simulated;
 use super::pending::Check;
+use super::twin::Ending;
 use super::{End, Runner, missing};
-use crate::base::points;
 use crate::base::thresholds::Threshold;
+use crate::base::{SimTime, points};
 use crate::cache::oracle::coverage::{Loss, LossKind};
 use crate::cache::oracle::deadlines::{AFTERMATH, REST, TAKEOVER, election};
 use crate::cache::oracle::evidence::{Evidence, Run};
@@ -77,6 +78,10 @@ impl Runner<'_, Simulated<'_>> {
         outcome.tables.extend(outcome.violations.first().and_then(|first| self.stuck_table(first)));
         outcome.tables.extend(self.touched_table(&outcome, &record));
         outcome.counters.extend(has_dataset.then(|| (STATUS_COMPARED.into(), u64::from(status_fields > 0))));
+
+        if let Some(slot) = self.system.ending.take() {
+            *slot = Some(Ending::of(&self, &record, &evidence));
+        }
         outcome
     }
 
@@ -104,6 +109,17 @@ impl Runner<'_, Simulated<'_>> {
         panics.chain(points::passed().1).collect()
     }
 
+    /// What `edits` has found wrong, if anything. None if it has nothing to say. A restore excuses only the names that it has met.
+    fn judge_edits(&mut self, lives: &[SimTime]) -> Option<Option<String>> {
+        for mismatch in self.system.workload.wrong_edits(self.final_tree.as_ref())? {
+            if !lives.iter().any(|life| mismatch.may_follow_from(*life)) {
+                return Some(Some(mismatch.seen));
+            }
+            self.system.auditor.skip("S14", Reason::OlderState);
+        }
+        self.final_tree.is_some().then_some(None)
+    }
+
     fn record(&mut self) -> RunRecord {
         let (lives, setup, taken_down) = (self.lives(), self.setup(), self.had_a_cache());
         let cluster = self.cluster_record();
@@ -118,16 +134,10 @@ impl Runner<'_, Simulated<'_>> {
         }
         let (mut left, destroyed) = match &self.final_tree {
             Some(tree) => self.system.workload.left(tree, &self.faults.rotten),
-            None => (Vec::from_iter(self.system.workload.wrong_edit().map(|wrong| ("edits".into(), Some(wrong)))), 0),
+            None => (Vec::new(), 0),
         };
         (0..destroyed).for_each(|_| self.system.auditor.skip("S14", Reason::CopiesDestroyed));
-        if let Some(&restarted) = lives.first()
-            && self.system.workload.edits_held_until(restarted)
-        {
-            // Its model does not survive the loss of the metadata.
-            left.retain(|(program, _)| program != "edits");
-            self.system.auditor.skip("S14", Reason::OlderState);
-        }
+        left.extend(self.judge_edits(&lives).map(|wrong| ("edits".into(), wrong)));
         self.judge_claims(&lives);
         RunRecord {
             seed: self.seed.0,

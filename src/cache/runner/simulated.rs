@@ -13,7 +13,7 @@ use super::observers::Observers;
 use super::prompt::Prompt;
 use super::restore::Requests;
 use super::unfinished::Unfinished;
-use super::{End, Runner, SLICE, System, chaos, panics, recovery, shell, stuck};
+use super::{End, Runner, SLICE, System, chaos, panics, recovery, shell, stuck, twin};
 use crate::base::{ProcessId, Seed, SimTime};
 use crate::cache::deployment::cluster::{Life, build};
 use crate::cache::deployment::kubernetes::{DRAIN_HELD_UP, Kubernetes};
@@ -44,6 +44,8 @@ pub(crate) struct Simulated<'a> {
     pub(super) prompt: Option<&'a mut dyn Prompt>,
     /// With this time, the scenario's own steps run until then, and only then is the prompt asked.
     pub(super) pause: Option<SimTime>,
+    /// It gets what the clients did and left, for the comparison with a twin.
+    pub(super) ending: Option<&'a mut Option<twin::Ending>>,
     /// Set from outside to end a step that was asked for.
     pub(super) stop: Arc<AtomicBool>,
     /// Programs to be started again: when, which.
@@ -92,6 +94,10 @@ impl System for Simulated<'_> {
     fn under_load(runner: &mut Runner<'_, Self>) -> Result<(), End> {
         runner.system.workload.start();
         runner.keep_clients_up();
+        if runner.system.workload.turns().is_prescribed() {
+            return runner.repeat_steps();
+        }
+
         match runner.system.prompt.take_if(|_| runner.system.pause.is_none()) {
             Some(prompt) => runner.prompted(prompt),
             None => runner.steps(),
@@ -175,6 +181,7 @@ impl<'a> Runner<'a> {
             workload,
             prompt: None,
             pause: None,
+            ending: None,
             stop: Arc::default(),
             restarts: Vec::new(),
             moments: Moments::default(),

@@ -6,6 +6,7 @@ use tracing_subscriber::filter::LevelFilter;
 
 use super::prompt::Prompt;
 use super::survey::{Surveyed, Surveying};
+use super::twin::{self, Ending};
 use super::{Runner, feedback};
 use crate::base::Seed;
 use crate::base::SimTime;
@@ -16,6 +17,7 @@ use crate::cache::outcome::{Outcome, redact};
 use crate::cache::scenario::profile::PROMOTION;
 use crate::cache::scenario::{self, Scenario};
 use crate::cache::storm;
+use crate::cache::workload::turns::Turn;
 use crate::driver::{Small, Survey, Surveyor};
 use crate::harness::search::probe::{Feedback, Probe};
 use crate::harness::variation::Branch;
@@ -103,28 +105,49 @@ pub(crate) fn visit(
 
 /// What only some runs have.
 #[derive(Default)]
-struct Extras<'a> {
+pub(super) struct Extras<'a> {
     /// It is asked for the steps, from the start or from this time on.
-    prompt: Option<(&'a mut dyn Prompt, Option<SimTime>)>,
-    variation: &'a [Branch],
-    tap: Option<Tap>,
-    surveyor: Option<&'a Surveyor>,
+    pub prompt: Option<(&'a mut dyn Prompt, Option<SimTime>)>,
+    pub variation: &'a [Branch],
+    pub tap: Option<Tap>,
+    pub surveyor: Option<&'a Surveyor>,
     /// It gets the number of states that a power loss with a `crash_state` could choose from.
-    crash_states: Option<&'a mut u8>,
+    pub crash_states: Option<&'a mut u8>,
+    /// The order of the clients' steps, for a twin.
+    pub turns: Option<Vec<Turn>>,
 }
 
 fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, extras: Extras<'_>) -> Outcome {
-    let Extras { prompt, variation, tap, surveyor, crash_states } = extras;
+    let Options { seed, engine, .. } = options;
 
     // A storm is a plain scenario from here on.
-    let plan = match storm::varied(scenario, options.seed, variation) {
+    let plan = match storm::varied(scenario, seed, extras.variation) {
         Ok(plan) => plan,
-        Err(why) => {
-            let why = format!("the storm's plan is not a valid scenario: {why}");
-            return unrun(scenario, options.seed, options.engine, why);
-        }
+        Err(why) => return unrun(scenario, seed, engine, format!("the storm's plan is not a valid scenario: {why}")),
     };
-    let scenario = plan.as_ref().unwrap_or(scenario);
+    let plan = plan.as_ref().unwrap_or(scenario);
+
+    // The plan lacks the steps that came from a prompt.
+    let is_prompted = extras.prompt.is_some();
+    let (mut outcome, ending) = play(plan, options, progress, extras);
+
+    if let Some(ending) = ending.filter(|_| !is_prompted) {
+        twin::compare(plan, &mut outcome, ending, |twin, turns| {
+            let extras = Extras { turns: Some(turns), ..Extras::default() };
+            play(twin, Options { seed, engine, trace: None }, &mut Silent, extras)
+        });
+    }
+    outcome
+}
+
+/// Runs a plain scenario in a world of its own. A scenario with `usage.twin` also gives its ending.
+pub(super) fn play(
+    scenario: &Scenario,
+    options: Options,
+    progress: &mut dyn Progress,
+    extras: Extras<'_>,
+) -> (Outcome, Option<Ending>) {
+    let Extras { prompt, tap, surveyor, crash_states, turns, .. } = extras;
     let Options { seed, engine, trace } = options;
     let mut progress = redact::Redacted::new(scenario, progress);
     let trace = trace.map(|trace| progress.trace(trace));
@@ -132,7 +155,7 @@ fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, extras
     points::begin();
     let _plant = match scenario.bugs().unwrap_or_default().plant() {
         Ok(plant) => plant,
-        Err(why) => return unrun(scenario, seed, engine, why),
+        Err(why) => return (unrun(scenario, seed, engine, why), None),
     };
     let spec = &scenario.spec;
     let _lowered = thresholds::lower(spec.parameters.low_thresholds.iter().map(|low| low.0));
@@ -152,7 +175,7 @@ fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, extras
     let trace = Recorder::new(trace).tapped(tap).surveyed(surveyor.map(Surveyor::tap));
     let world = match build(engine, Plan { seed, schedule, budget, trace }) {
         Ok(world) => world,
-        Err(why) => return unrun(scenario, seed, engine, why.to_string()),
+        Err(why) => return (unrun(scenario, seed, engine, why.to_string()), None),
     };
     let lab = Lab::of(seed, world);
     let disks = lab.disks.clone();
@@ -164,7 +187,14 @@ fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, extras
     }
 
     let _log = WorldLog::install(LevelFilter::INFO);
+    let mut ending = None;
     let mut runner = Runner::new(scenario, seed, lab, &mut progress);
+    if spec.usage.is_some_and(|usage| usage.twin) {
+        runner.system.ending = Some(&mut ending);
+    }
+    if let Some(turns) = turns {
+        runner.system.workload.turns().prescribe(turns);
+    }
     if let Some((prompt, pause)) = prompt {
         runner.system.prompt = Some(prompt);
         runner.system.pause = pause;
@@ -174,7 +204,7 @@ fn go(scenario: &Scenario, options: Options, progress: &mut dyn Progress, extras
     if let Some(count) = crash_states {
         *count = disks.crash_states();
     }
-    progress.outcome(outcome)
+    (progress.outcome(outcome), ending)
 }
 
 /// The outcome of a run that could not begin.

@@ -11,6 +11,9 @@ pub struct Usage {
     pub pace: Pace,
     /// Give the mount of each `mix`, `rewrites` and `edits` client a second program, which keeps files open across faults.
     pub shared_mounts: bool,
+    /// Repeat the clients' steps without the faults. If the same changes succeed, both runs must end in the same state.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub twin: bool,
 }
 
 /// When the clients work.

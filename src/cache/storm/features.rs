@@ -32,7 +32,7 @@ pub(super) fn draw_usage(spec: &mut Spec, storm: &Storm, seed: Seed) {
     // Some states take more operations than the bursts have. Quick clients at a steady pace would cost as much as ten storms.
     let is_light = spec.workload.think_time == Workload::default().think_time;
     let pace = if rng.ratio(1, 6) && is_light || keeps_its_pace { Pace::Steady } else { Pace::AroundFaults };
-    spec.usage = Some(Usage { pace, shared_mounts: rng.ratio(3, 4) });
+    spec.usage = Some(Usage { pace, shared_mounts: rng.ratio(3, 4), twin: false });
 }
 
 /// `sized` has the drawn stores.

@@ -3,6 +3,7 @@
 //! Each draw depends only on the seed, the storm's name and its own key, so removing a step changes no other. A plan is serialized before it runs, so a
 //! saved plan gives the same run.
 //!
+//! - A seed also has small runs: a calm one for the enumeration, and a small storm. `small.rs` sizes those.
 //! - Many faults wait up to 30 s for a trigger. A storm leaves out the triggers of another runtime, and of volumes, pods or operations
 //!   that it does not have.
 //! - Some partitions of the leader begin at a write to its journal, so that it has entries to truncate. A third of the storms with
@@ -28,6 +29,7 @@ mod knobs;
 mod lingering;
 mod losses;
 
+mod numbers;
 mod operations;
 mod postponed;
 
@@ -128,6 +130,7 @@ pub(crate) fn small_plan(scenario: &Scenario, seed: Seed, small: &Small) -> Resu
             if spec.limits.time == Limits::default().time {
                 spec.limits.time.0 *= 2;
             }
+            spec.usage.get_or_insert_default().twin = true;
             Scenario { spec, is_as_written: false, ..scenario.clone() }
         }
     };
@@ -175,7 +178,10 @@ fn draw(scenario: &Scenario, mut storm: Storm, seed: Seed, size: Size<'_>) -> Re
         spec.limits.time.0 *= 2;
     }
     if storm.vary.sizes {
-        sizes::draw(&mut spec, scenario, seed);
+        if !is_whole {
+            small::keep_few_nodes(&mut spec);
+        }
+        sizes::draw(&mut spec, scenario, if is_whole { sizes::SMALL } else { sizes::TINY }, seed);
     }
     if storm.vary.stores {
         stores::draw(&mut spec, scenario, storm.vary.restores, seed);
@@ -192,6 +198,7 @@ fn draw(scenario: &Scenario, mut storm: Storm, seed: Seed, size: Size<'_>) -> Re
         features::draw_objects(&mut spec, &mut storm, scenario, seed);
     }
     if !is_whole {
+        numbers::draw(&mut spec, seed);
         small::lighten(&mut spec, seed);
     }
     draw_scripts(&mut spec, scenario, seed)?;

@@ -9,10 +9,12 @@ use crate::cache::scenario::{ManifestSource, RuntimeManifest, Scenario, Spec};
 use crate::kube::fluid::flavor::Flavor;
 
 /// Caches that are too small for what is read and written, so that blocks are evicted and read again.
-const SMALL: [&str; 3] = ["1Mi", "4Mi", "16Mi"];
+pub(super) const SMALL: [&str; 3] = ["1Mi", "4Mi", "16Mi"];
+/// The same for the files of a small run.
+pub(super) const TINY: [&str; 3] = ["96Ki", "192Ki", "1Mi"];
 
 /// Draws the sizes within what the nodes can take. The runtime's manifest then stands in the scenario itself.
-pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
+pub fn draw(spec: &mut Spec, scenario: &Scenario, quotas: [&str; 3], seed: Seed) {
     if spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand) {
         return;
     }
@@ -30,7 +32,7 @@ pub fn draw(spec: &mut Spec, scenario: &Scenario, seed: Seed) {
     let fewest = if spec.kubernetes.is_some() { nodes } else { nodes.div_ceil(2) };
     let workers = dice.range(fewest..=nodes);
     let mut dice = chance(seed, "cache", 0);
-    let small = dice.ratio(1, 2).then(|| dice.pick(&SMALL).copied()).flatten();
+    let small = dice.ratio(1, 2).then(|| dice.pick(&quotas).copied()).flatten();
     if let Some(tachyon) = &mut spec.tachyon {
         // Whoever stands by is enough: the journal counts no votes.
         tachyon.masters = dice.range((1 + spare).min(nodes)..=nodes.min(3)) as u32;

@@ -26,6 +26,13 @@ const SETUP: Duration = Duration::from_secs(50);
 /// A file has so many blocks at most.
 const BLOCKS: u64 = 3;
 
+/// Three nodes have room for a quorum. A file that can name a node keeps them all.
+pub(super) fn keep_few_nodes(spec: &mut Spec) {
+    if spec.steps.is_empty() && spec.links.is_empty() && spec.kubernetes.is_none() {
+        spec.nodes.truncate(3);
+    }
+}
+
 /// Makes the load light, as far as the file has not written it.
 pub(super) fn lighten(spec: &mut Spec, seed: Seed) {
     let mut rng = chance(seed, "light load", 0);
@@ -43,12 +50,14 @@ pub(super) fn lighten(spec: &mut Spec, seed: Seed) {
         }
     }
 
-    let clients = spec.workload.clients.min(rng.range(1..=2) as u32);
+    let clients = spec.workload.clients.min(if rng.ratio(1, 4) { 2 } else { 1 });
     let paths = spec.workload.paths.min(rng.range(3..=8) as u32);
     unless_written(spec, |spec| spec.workload.clients = clients);
     unless_written(spec, |spec| spec.workload.paths = paths);
     unless_written(spec, |spec| keep_few_programs(&mut spec.workload.programs, &mut rng));
-    unless_written(spec, |spec| spec.workload.think_time = SpanRange { min: Span::millis(50), max: Span::millis(600) });
+    unless_written(spec, |spec| {
+        spec.workload.think_time = SpanRange { min: Span::millis(100), max: Span::millis(700) }
+    });
 
     // The checks come at once, before later operations overwrite the damage.
     spec.workload.tail = Span::default();
@@ -59,13 +68,13 @@ pub(super) fn lighten(spec: &mut Spec, seed: Seed) {
 
 fn keep_few_programs(programs: &mut Vec<Program>, rng: &mut Stream) {
     rng.shuffle(programs);
-    programs.truncate(rng.range(0..=2) as usize);
+    programs.truncate(1);
 }
 
 /// The steps of the calm run: those of the file, and a few of its storm's commands under a steady load.
 pub(super) fn calm_steps(spec: &mut Spec, storm: &Storm, seed: Seed) -> Vec<Step> {
     let mut rng = chance(seed, "calm steps", 0);
-    spec.usage = spec.usage.map(|usage| Usage { pace: Pace::Steady, ..usage });
+    spec.usage = spec.usage.map(|usage| Usage { pace: Pace::Steady, twin: true, ..usage });
 
     let mut steps = spec.steps.clone();
     if spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand) {

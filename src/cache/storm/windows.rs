@@ -1,4 +1,5 @@
-//! Faults inside work of several steps: at the n-th request of an operation, at a stage of journaled work, or in the recovery from another fault.
+//! Faults inside work of several steps: at a stage of journaled work, or in the recovery from another fault.
+//! The disk calls and requests of an operation need no window, because the enumeration tries each of them.
 //!
 //! Such a window is open for milliseconds. A storm picks a few windows, and aims several faults at those who work in each.
 
@@ -6,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use self::Needs::{Blocks, Changes, Election, LaggingFollower, Reads, Restart, Store, Uploads};
+use self::Needs::{Blocks, Changes, Election, LaggingFollower, Reads, Restart, Uploads};
 use self::Party::{Client, Follower, Leader, Masters, UnderStore, Worker};
 use super::{Scene, step_of};
 use crate::base::Stream;
@@ -40,8 +41,6 @@ enum Needs {
     Reads,
     /// Files that are written to an under-store.
     Uploads,
-    /// The same, and that store is a server.
-    Store,
     Election,
     /// A master that was away for long.
     LaggingFollower,
@@ -62,20 +61,6 @@ struct Window {
 
 const WINDOWS: &[Window] = &[
     Window {
-        needs: Changes,
-        after: &["op * begins: create", "op * begins: complete", "op * begins: rename", "op * begins: delete"],
-        says: &["disk *.journal"],
-        steps: 6,
-        parties: &[Client, Leader, Masters],
-    },
-    Window {
-        needs: Blocks,
-        after: &["op * begins: create"],
-        says: &["request worker", "request worker", "request master commit"],
-        steps: 4,
-        parties: &[Client, Worker, Leader],
-    },
-    Window {
         needs: Blocks,
         after: &[],
         says: &["stage block", "op * begins: complete"],
@@ -90,13 +75,6 @@ const WINDOWS: &[Window] = &[
         parties: &[Worker, Worker, Masters],
     },
     Window {
-        needs: Reads,
-        after: &["op * begins: read"],
-        says: &["request worker", "request store"],
-        steps: 3,
-        parties: &[Client, Worker, UnderStore],
-    },
-    Window {
         needs: Uploads,
         after: &["stage intent"],
         says: &["stage "],
@@ -108,20 +86,6 @@ const WINDOWS: &[Window] = &[
         after: &[],
         says: &["stage upload", "stage persisted", "stage through"],
         steps: 4,
-        parties: &[Worker, Leader, UnderStore],
-    },
-    Window {
-        needs: Store,
-        after: &["stage intent journaled", "request store COPY"],
-        says: &["request store"],
-        steps: 8,
-        parties: &[Leader, UnderStore, UnderStore],
-    },
-    Window {
-        needs: Store,
-        after: &["op * begins: complete"],
-        says: &["request store"],
-        steps: 5,
         parties: &[Worker, Leader, UnderStore],
     },
     Window {
@@ -227,7 +191,6 @@ impl<'a> Cast<'a> {
             _ if !workload.writes() => false,
             Changes | Blocks | Restart(_) => true,
             Uploads => self.upload_store.is_some(),
-            Store => self.upload_store.is_some_and(|store| !store.is_directory()),
             LaggingFollower => self.scene.has_standbys() && !self.scene.shares_journal(),
         }
     }
@@ -288,7 +251,7 @@ impl<'a> Cast<'a> {
 
         let hits_journal = window.needs == Changes && self.scene.shares_journal() && rng.ratio(1, 2);
         let fault = match *rng.pick(window.parties)? {
-            party if party == UnderStore || hits_journal => self.store_fault(window.needs, rng)?,
+            party if party == UnderStore || hits_journal => self.store_fault(rng)?,
             Worker if window.needs == Reads && rng.ratio(1, 2) => {
                 json!({"disk_error": {"target": self.worker, "on": "read", "for": Span::secs(rng.range(1..=15))}})
             }
@@ -320,11 +283,11 @@ impl<'a> Cast<'a> {
     }
 
     /// The five tries of a request take up to 750 ms. Most of these faults outlast them, and end in time for the next request.
-    fn store_fault(&self, needs: Needs, rng: &mut Stream) -> Option<Value> {
+    fn store_fault(&self, rng: &mut Stream) -> Option<Value> {
         let millis = if rng.ratio(3, 4) { 750..=1_100 } else { 1_100..=15_000 };
         let lasting = Span::millis(rng.range(millis));
 
-        let (target, kind) = match self.upload_store.filter(|_| needs != Reads) {
+        let (target, kind) = match self.upload_store {
             Some(store) if store.is_directory() => {
                 return Some(
                     json!({"disk_error": {"target": store.host(), "on": rng.pick(&["write", "sync"]), "for": lasting}}),
@@ -335,7 +298,6 @@ impl<'a> Cast<'a> {
         };
 
         let failures: &[StoreFailure] = match kind {
-            _ if needs == Reads => &[StoreFailure::Error, StoreFailure::Truncated],
             StoreKind::Hdfs => &[StoreFailure::Error, StoreFailure::Lost, StoreFailure::Torn, StoreFailure::Slow],
             StoreKind::Bucket => &[StoreFailure::Error, StoreFailure::Error, StoreFailure::Lost, StoreFailure::Slow],
             StoreKind::Mirror => &[StoreFailure::Error],

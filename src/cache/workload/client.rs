@@ -16,6 +16,7 @@ use super::pace::{Pacer, Pauses};
 use super::plan::LoadSpec;
 use super::programs::{Program, edits, neighbour};
 use super::record::Recorder;
+use super::turns::{Actor, Seat, Turns};
 use super::user::User;
 use crate::base::{SimTime, Stream, lock};
 use crate::cache::oracle::FinalTree;
@@ -42,6 +43,9 @@ pub struct Load {
     /// The operations of those programs.
     pub(crate) of_neighbours: Mutex<BTreeSet<OpId>>,
     pub(crate) pacer: Pacer,
+    /// A twin repeats the steps, so the pauses must not use the dice of the steps.
+    pub(crate) has_twin: AtomicBool,
+    pub(crate) turns: Turns,
     pub(crate) errors: Mutex<Vec<ClientError>>,
     running: AtomicU32,
     /// When each client began its latest step.
@@ -66,6 +70,8 @@ impl Load {
             shares_mounts: AtomicBool::new(false),
             of_neighbours: Mutex::default(),
             pacer: Pacer::default(),
+            has_twin: AtomicBool::new(false),
+            turns: Turns::default(),
             errors: Mutex::default(),
             running: AtomicU32::new(0),
             last_steps: Mutex::default(),
@@ -114,6 +120,7 @@ impl Load {
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::Relaxed);
         self.pacer.burst();
+        self.turns.wake();
     }
 
     /// Client programs that have begun and neither ended nor died.
@@ -129,7 +136,7 @@ impl Load {
     /// Whether no more operations will begin.
     pub fn over(&self) -> bool {
         let all = self.spec.operations.is_some_and(|most| self.begun() >= most);
-        all || self.stopped.load(Ordering::Relaxed)
+        all || self.stopped.load(Ordering::Relaxed) || self.turns.are_used_up()
     }
 
     /// Steps that were begun.
@@ -139,23 +146,15 @@ impl Load {
 
     /// What the programs say of the tree that everybody left: whose, and what is wrong, if anything is.
     pub(crate) fn left(&self, tree: &FinalTree) -> Vec<(String, Option<String>)> {
-        let wrong = |program: Program| match program {
-            Program::Edits => Some(lock(&self.edits).check(self.spec.root(), tree)),
-            _ => program.check(self.spec.root(), tree).map(Result::err),
-        };
         let all = Program::ALL.into_iter().filter(|program| self.spec.programs.contains(program));
-        all.filter_map(|program| Some((program.name().to_owned(), wrong(program)?))).collect()
+        all.filter_map(|program| Some((program.name().to_owned(), program.check(self.spec.root(), tree)?.err())))
+            .collect()
     }
 
-    /// The first wrong read of `edits`.
-    pub(crate) fn wrong_edit(&self) -> Option<String> {
-        lock(&self.edits).wrong.clone()
-    }
-
-    /// Whether `edits` ran, and read nothing wrong before this time.
-    pub(crate) fn edits_held_until(&self, at: SimTime) -> bool {
-        self.spec.programs.contains(&Program::Edits)
-            && lock(&self.edits).wrong_at.is_none_or(|wrong| wrong + SHORT >= at)
+    /// What `edits` has found wrong, under way and in the final tree. None if that program does not run.
+    pub(crate) fn wrong_edits(&self, tree: Option<&FinalTree>) -> Option<Vec<edits::Mismatch>> {
+        let runs = self.spec.programs.contains(&Program::Edits);
+        runs.then(|| lock(&self.edits).mismatches(self.spec.root(), tree))
     }
 
     /// What steps failed with, and how often.
@@ -214,21 +213,23 @@ pub(crate) async fn run_with(
     }
 }
 
-/// Which of the programs on a mount.
-#[derive(Clone, Copy)]
-enum Seat {
-    First,
-    Neighbour,
-}
-
 async fn work(load: &Load, user: &User<'_>, seat: Seat, mut stream: Stream) {
     let client = user.number();
     let program = load.spec.program(client);
     let neighbours = load.spec.programs.iter().filter(|program| load.has_neighbour(**program)).count();
     let mut pauses = Pauses::new(&load.pacer, load.spec.think, (load.spec.programs.len() + neighbours) as u32);
 
+    let has_twin = load.has_twin.load(Ordering::Relaxed);
+    let mut pause_dice = has_twin.then(|| chance::stream("pauses"));
+    let actor = Actor { client, seat };
+    load.turns.start(actor);
+
     while !load.over() {
-        pauses.wait(&mut stream).await;
+        if load.turns.is_prescribed() {
+            load.turns.wait_for(actor, || load.over()).await;
+        } else {
+            pauses.wait(pause_dice.as_mut().unwrap_or(&mut stream)).await;
+        }
         if load.over() {
             return;
         }
@@ -238,6 +239,9 @@ async fn work(load: &Load, user: &User<'_>, seat: Seat, mut stream: Stream) {
         }
 
         load.begun.fetch_add(1, Ordering::Relaxed);
+        if has_twin {
+            load.turns.begin(actor, user.recent());
+        }
         let from = load.recorder.now();
         lock(&load.last_steps).insert(client, from);
         let mut idle = Duration::ZERO;
@@ -245,6 +249,7 @@ async fn work(load: &Load, user: &User<'_>, seat: Seat, mut stream: Stream) {
             Seat::First => program.step(user, &mut stream).await,
             Seat::Neighbour => load.as_neighbour(neighbour::step(program, user, &mut idle, &mut stream)).await,
         };
+        load.turns.end();
 
         if let Err(errno) = done {
             *lock(&load.failed).entry(errno).or_default() += 1;

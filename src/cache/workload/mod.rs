@@ -10,6 +10,7 @@
 //! | `operator` | [`Operator`]: who types the cache's commands |
 //! | `check` | reads, compared with what the bytes must be |
 //! | `pace` | when a client takes its next step |
+//! | `turns` | the order of the steps, which a twin repeats |
 //! | `probe` | [`probe`](probe::probe): one client that asks whether a change goes through |
 //! | `scan` | [`scan`](scan::scan): the whole tree, after everything settled |
 //!
@@ -29,6 +30,7 @@ pub mod programs;
 pub mod record;
 pub(crate) mod rereads;
 pub mod scan;
+pub(crate) mod turns;
 mod user;
 
 pub use check::{CheckedFile, OpenFile};

@@ -12,6 +12,8 @@ use crate::rt::time::sleep;
 use crate::stack::client::{ClientOptions, FileSystemClient};
 use crate::stack::wire::master::Change;
 
+/// The name of the directory.
+pub(crate) const PROBED: &str = "/.in-service";
 /// Between two questions.
 const EVERY: Duration = Duration::from_secs(1);
 
@@ -28,7 +30,7 @@ impl Drop for Asking<'_> {
 pub async fn probe(recorder: Arc<Recorder>, client: ClientOptions, root: String) {
     let _asking = Asking(&recorder);
     let client = FileSystemClient::audited(client, recorder.audit(PROBE));
-    let path = format!("{}/.in-service", root.trim_end_matches('/'));
+    let path = format!("{}{PROBED}", root.trim_end_matches('/'));
     loop {
         // What came of them is in the history.
         let made = Change::Mkdir { path: path.clone(), recursive: true };

@@ -100,7 +100,7 @@ impl<'a> User<'a> {
 
     /// Files that were there lately.
     pub(super) fn recent(&self) -> Vec<String> {
-        self.recorder().recent()
+        self.load.turns.prescribed_files().unwrap_or_else(|| self.recorder().recent())
     }
 
     /// The path `name` below the root of the work.
@@ -197,7 +197,8 @@ impl<'a> User<'a> {
     /// Makes no call until something has happened to the cluster, and adds that time to `idle`.
     pub(super) async fn linger(&self, idle: &mut Duration, rng: &mut Stream) {
         let since = self.recorder().now();
-        self.load.pacer.linger(rng, || self.over()).await;
+        // A twin has no fault to wait for.
+        self.load.pacer.linger(rng, || self.over() || self.load.turns.is_prescribed()).await;
         *idle += self.recorder().now().since(since);
     }
 

@@ -1,23 +1,22 @@
 //! Changes files in place, with the calls that Linux sends for everyday commands, and compares what it reads with a model.
 //!
 //! Only this client touches its directory. After a call that failed, a file may be in any state that the command went through, and is
-//! only read from then on. The model does not survive a restore of older metadata.
+//! only read from then on.
 
 pub(super) mod held;
+mod model;
 mod shared;
 
-use std::collections::BTreeMap;
-
+pub(crate) use self::model::Mismatch;
+pub(in crate::cache::workload) use self::model::Model;
+use self::model::State;
 use super::{User, Work};
-use crate::base::{Content, SimTime, Stream, lock};
-use crate::cache::oracle::FinalTree;
-use crate::stack::fuse::posix::{Kind, Owner, Posix, SetAttr, Stat};
+use crate::base::{Content, Stream, lock};
+use crate::stack::fuse::posix::{Kind, Owner, Posix, SetAttr};
 use crate::stack::fuse::{Errno, NodeId};
 
 const DIR: &str = "edited";
 pub(in crate::cache::workload) const OWNER: Owner = Owner { uid: 0, gid: 0 };
-/// Files that are changed at a time.
-const FILES: usize = 3;
 /// Bytes of one write. A file stays small enough for the spool in memory.
 const WRITE_MAX: u64 = 5000;
 const LENGTH_MAX: u64 = 100_000;
@@ -27,101 +26,9 @@ pub(in crate::cache::workload) fn owns(path: &str) -> bool {
     path.rsplit('/').skip(1).take(2).any(|dir| dir == DIR)
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum State {
-    Absent,
-    File { bytes: Vec<u8>, mode: u16 },
-    Link(String),
-}
-
-/// What each name may be. It outlives the client.
-#[derive(Default)]
-pub(in crate::cache::workload) struct Model {
-    may_be: BTreeMap<String, Vec<State>>,
-    /// The names whose state is certain, and that no command is at work on.
-    settled: Vec<String>,
-    /// The log that both mounts append to, and its content.
-    log: Option<(String, Vec<u8>)>,
-    /// The file that the second program goes on with, and its content.
-    held: Option<(String, Vec<u8>)>,
-    numbers: u64,
-    pub wrong: Option<String>,
-    pub wrong_at: Option<SimTime>,
-}
-
-impl Model {
-    /// A name to work on, and what it is.
-    fn take(&mut self, dice: &mut Stream) -> (String, State) {
-        if self.settled.len() < FILES {
-            let name = format!("f{}", self.may_be.len());
-            self.may_be.insert(name.clone(), vec![State::Absent]);
-            return (name, State::Absent);
-        }
-        let name = self.settled.swap_remove(dice.below(self.settled.len() as u64) as usize);
-        let state = self.may_be[&name][0].clone();
-        (name, state)
-    }
-
-    /// One that no name has had.
-    const fn number(&mut self) -> u64 {
-        self.numbers += 1;
-        self.numbers
-    }
-
-    fn allow(&mut self, name: &str, states: &[State]) {
-        self.may_be.entry(name.into()).or_default().extend_from_slice(states);
-    }
-
-    fn settle(&mut self, name: String, state: State) {
-        self.may_be.insert(name.clone(), vec![state]);
-        self.settled.push(name);
-    }
-
-    fn judge(&mut self, name: &str, may_be: &[State], seen: &State, at: SimTime) {
-        let words = |state: &State| match state {
-            State::Absent => "absent".into(),
-            State::File { bytes, mode } => format!(
-                "{} bytes of mode {mode:o} and sum {}",
-                bytes.len(),
-                bytes.iter().map(|byte| u64::from(*byte)).sum::<u64>()
-            ),
-            State::Link(target) => format!("a link to {target}"),
-        };
-        if !may_be.contains(seen) {
-            self.wrong_at.get_or_insert(at);
-            let may_be: Vec<String> = may_be.iter().map(words).collect();
-            self.wrong.get_or_insert(format!("{DIR}/{name} is {}, and should be {}", words(seen), may_be.join(" or ")));
-        }
-    }
-
-    fn judge_stat(&mut self, name: &str, seen: Option<Stat>, at: SimTime) {
-        let is = self.may_be[name][0].clone();
-        let seen = match (seen, &is) {
-            (None, _) => State::Absent,
-            (Some(stat), State::Link(_)) if stat.kind == Kind::Link => is.clone(),
-            (Some(stat), State::File { bytes, .. }) if stat.size == bytes.len() as u64 => {
-                State::File { bytes: bytes.clone(), mode: stat.mode }
-            }
-            (Some(stat), _) => State::File { bytes: vec![0; stat.size as usize], mode: stat.mode },
-        };
-        self.judge(name, &[is], &seen, at);
-    }
-
-    /// The first wrong read, or the first name whose length in the final tree is wrong.
-    pub fn check(&self, root: &str, tree: &FinalTree) -> Option<String> {
-        let wrong = |(name, may_be): (&String, &Vec<State>)| {
-            let path = format!("{root}/{DIR}/{name}");
-            let length = tree.entries.iter().find(|(own, _)| *own == path).map(|(_, seen)| seen.length);
-            let fits = |state: &State| match state {
-                State::Absent => length.is_none(),
-                State::File { bytes, .. } => length == Some(bytes.len() as u64),
-                State::Link(_) => length == Some(0),
-            };
-            (!may_be.iter().any(fits))
-                .then(|| format!("in the end {path} has the length {length:?}, which no command left"))
-        };
-        self.wrong.clone().or_else(|| self.may_be.iter().find_map(wrong))
-    }
+/// Whether the path is in a directory that another program writes to in the under-store.
+pub(crate) fn is_shared_with_another_program(path: &str) -> bool {
+    path.rsplit('/').nth(2) == Some(DIR)
 }
 
 /// The kernel's side of one command. It forgets its nodes at the end, so that the next command asks the masters.
@@ -247,7 +154,7 @@ impl Work for Program {
             shared::append_in_turn(&mut kernel, user, dice).await?;
             return if dice.ratio(1, 8) { change_key(user).await } else { Ok(()) };
         }
-        let names: Vec<String> = lock(model).may_be.keys().filter(|name| !held::owns(name)).cloned().collect();
+        let names: Vec<String> = lock(model).names().filter(|name| !held::owns(name)).cloned().collect();
         if let Some(name) = dice.pick(&names).filter(|_| dice.ratio(1, 2)) {
             let seen = kernel.look(name).await?;
             let mut model = lock(model);
@@ -354,7 +261,7 @@ async fn edit(
                 let node = kernel.open(name, libc::O_WRONLY | libc::O_APPEND).await?;
                 kernel.close(node, posix.write(node, bytes.len() as u64, &data).await).await?;
             }
-            let (other, _) = lock(model).take(dice);
+            let other = lock(model).take_target_for(name, dice);
             may_become(&[State::Absent]);
             lock(model).allow(&other, std::slice::from_ref(&old));
             kernel.lookup(name).await?;
@@ -375,30 +282,5 @@ async fn edit(
             };
             kernel.close(node, read.await).await
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_state_that_no_command_left_is_wrong() {
-        let file = |bytes: &[u8], mode| State::File { bytes: bytes.to_vec(), mode };
-        let may_be = [file(b"old", 0o644), file(b"new", 0o644)];
-        let table = [
-            (file(b"old", 0o644), false),
-            (file(b"nld", 0o644), true),
-            (file(b"new", 0o600), true),
-            (State::Absent, true),
-        ];
-        for (seen, wrong) in table {
-            let mut model = Model::default();
-            model.judge("f0", &may_be, &seen, SimTime::ZERO);
-            assert_eq!(model.check("/work", &FinalTree::default()).is_some(), wrong, "{seen:?}");
-        }
-        let mut model = Model::default();
-        model.settle("f0".into(), file(b"new", 0o644));
-        assert!(model.check("/work", &FinalTree::default()).is_some_and(|why| why.contains("/work/edited/f0")));
     }
 }

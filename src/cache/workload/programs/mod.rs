@@ -5,7 +5,7 @@
 
 mod copies;
 mod crowd;
-pub(super) mod edits;
+pub(crate) mod edits;
 mod jobs;
 mod mix;
 pub(super) mod neighbour;

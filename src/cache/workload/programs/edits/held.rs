@@ -64,7 +64,8 @@ pub(in crate::cache::workload) async fn step(
 
 fn next_file(user: &User<'_>) -> (String, Vec<u8>) {
     let mut model = lock(user.edits());
-    if let Some(last) = model.held.take().filter(|(_, bytes)| (bytes.len() as u64) < LENGTH_MAX / 4) {
+    let last = model.held.take().filter(|(name, bytes)| (bytes.len() as u64) < LENGTH_MAX / 4 && model.knows(name));
+    if let Some(last) = last {
         return last;
     }
 

@@ -36,7 +36,7 @@ pub(super) async fn append_in_turn(first: &mut Kernel<'_>, user: &User<'_>, dice
     let mut second = Kernel::enter(user.second_posix(), &user.at(DIR)).await?;
     let (name, mut bytes) = {
         let mut model = lock(model);
-        let log = model.log.take().filter(|(_, bytes)| (bytes.len() as u64) < LENGTH_MAX);
+        let log = model.log.take().filter(|(name, bytes)| (bytes.len() as u64) < LENGTH_MAX && model.knows(name));
         log.unwrap_or_else(|| (format!("log{}", model.number()), Vec::new()))
     };
     let file = |bytes: &[u8]| State::File { bytes: bytes.to_vec(), mode: 0o644 };
@@ -70,6 +70,9 @@ pub(super) async fn append_in_turn(first: &mut Kernel<'_>, user: &User<'_>, dice
 pub(super) async fn rename_in_use(first: &mut Kernel<'_>, user: &User<'_>, dice: &mut Stream) -> Result<(), Errno> {
     let (posix, number) = (first.posix, lock(user.edits()).number());
     let (old, new, began) = (format!("d{number}"), format!("e{number}"), Instant::now());
+    let moved = format!("{new}/f");
+    lock(user.edits()).nest(&moved);
+
     let (dir, theirs) = (posix.mkdir(first.dir, &old, 0o755, OWNER).await?.node, format!("{DIR}/{old}"));
     let mut inside = Kernel { posix, dir, nodes: vec![dir] };
     if let Some(outside) = user.another_program() {
@@ -95,6 +98,6 @@ pub(super) async fn rename_in_use(first: &mut Kernel<'_>, user: &User<'_>, dice:
     closed.or_else(|errno| if errno == Errno::ENOENT { Ok(()) } else { Err(errno) })?;
     second.dir = second.lookup(&new).await?;
     let seen = second.look("f").await?;
-    lock(user.edits()).judge(&format!("{new}/f"), &[State::File { bytes, mode: 0o644 }], &seen, user.recorder().now());
+    lock(user.edits()).judge(&moved, &[State::File { bytes, mode: 0o644 }], &seen, user.recorder().now());
     if dice.ratio(1, 4) { Ok(()) } else { user.remove_all(user.at(&format!("{DIR}/{new}"))).await }
 }
