@@ -67,6 +67,23 @@ fn run(words: &[&str]) -> Outcome {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
 }
 
+/// The plan with faults that it does not depend on. The last two mounts have no client in any case.
+fn with_unrelated_faults(path: &str) -> String {
+    let faults =
+        ["{kill: fuse/4}", "{freeze: {target: fuse/3, for: 10m}}", "{hold: {from: masters, to: fuse/3, for: 10m}}"];
+    let plan = fs::read_to_string(path).unwrap();
+
+    let changed = if plan.contains("steps: [") {
+        plan.replace("steps: [", &format!("steps: [{}, ", faults.join(", ")))
+    } else {
+        plan.replace("steps: \n", "steps:\n").replace("steps:\n", &format!("steps:\n  - {}\n", faults.join("\n  - ")))
+    };
+    assert_ne!(changed, plan);
+
+    fs::write(path, changed).unwrap();
+    path.into()
+}
+
 fn plan(dir: &tempfile::TempDir, rest: &str) -> String {
     let path = dir.path().join("plan.yaml");
     fs::write(&path, format!("{}{rest}\n", include_str!("detection/plan.yaml"))).unwrap();
@@ -81,6 +98,9 @@ fn a_plan_passes_without_its_bug_and_names_the_cause_with_it() {
         assert_eq!(run(&[&plan]).violations, [], "{bug}");
         let found = signature(&run(&[&plan, "--plant", bug])).unwrap_or_default();
         assert!(found.contains(part), "{bug}: {found}");
+
+        let found = signature(&run(&[&with_unrelated_faults(&plan), "--plant", bug])).unwrap_or_default();
+        assert!(found.contains(part), "{bug}, with unrelated faults: {found}");
     }
 }
 

@@ -164,6 +164,8 @@ impl Faults {
         (fault, aim): (&Fault, &inject::Aim),
         Aim { leader, chance }: Aim<'_>,
     ) {
+        self.ledger.note_peers(&aim.text, aim.peers.iter().map(|peer| cluster.members[*peer].host));
+
         inject(&mut Site { lab, cluster, faults: self }, fault, aim, |site, number| {
             let site = Site { lab, cluster: site.cluster, faults: site.faults };
             begin_own(fault, &mut Strike { site, number, members: &aim.members, leader, chance })

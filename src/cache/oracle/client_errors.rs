@@ -14,6 +14,7 @@ use super::evidence::{ImportKind, Run};
 use super::fault_ledger::{Cause, Effect, Entry, Layer, before};
 use super::forgotten::meets_forgotten_name;
 use super::model::within;
+use super::reach::{Needs, needs_no_worker};
 use super::tally::Tally;
 use super::{Answer, Call, Core, Operation, Outcome, Reason, Refusal, Violation};
 use crate::base::{HostId, SimTime};
@@ -42,6 +43,20 @@ impl ClientError {
     /// Whether it says that something did not answer or could not be read. That is all that most faults can cause.
     fn is_outage(&self) -> bool {
         matches!(self.errno, Errno::EIO | Errno::EAGAIN)
+    }
+
+    /// Whether it can say that a file or a directory was taken away, or replaced.
+    fn fits_a_removal(&self) -> bool {
+        let is_of_a_name = is_answer(self.errno) && self.errno != Errno::EROFS;
+        is_of_a_name || self.is_outage() || self.errno == Errno::ESTALE
+    }
+
+    /// What its step depends on. The history has no line for a write of data, so only a failed call rules the workers out.
+    fn needs<'a>(&self, run: Run<'a>, own: &[&Operation]) -> Needs<'a> {
+        let has_failed_at_masters = own.last().is_some_and(|op| needs_no_worker(op) && op.answer().is_none());
+        let is_of_masters =
+            has_failed_at_masters && own.iter().all(|op| needs_no_worker(op)) && self.program != "edits";
+        Needs::of_client(run, self.client, !is_of_masters)
     }
 }
 
@@ -163,6 +178,7 @@ fn fails_at_once(run: Run<'_>, errors: &ClientErrors, entry: &Entry, error: &Cli
     let uses = |(store, point): &(HostId, String)| store == host && own.iter().any(|op| within(op.call.path(), point));
 
     can_cause
+        && error.needs(run, own).is_hit(run, entry)
         && match layer {
             Layer::Service => errors.stores.iter().any(uses),
             // Clients retry through a master's failure. On Kubernetes its disk is the node's, which workers use too.
@@ -180,6 +196,10 @@ fn follows_from(violation: &Violation, errors: &ClientErrors, error: &ClientErro
 /// Whether such a delete or rename, by another step and until the error, took a file that the step used.
 fn removed(run: Run<'_>, error: &ClientError, own: &[&Operation], such: impl Fn(&Operation) -> bool) -> bool {
     let takes = move |gone: &str| own.iter().any(|op| within(op.call.path(), gone));
+    if !error.fits_a_removal() {
+        return false;
+    }
+
     run.record.history.iter().any(|op| {
         op.invoked <= error.until
             && such(op)
@@ -281,9 +301,11 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     });
     let whole_since = run.evidence.whole_since.filter(|whole| *whole <= from);
     let faults_since = whole_since.unwrap_or_else(|| before(from, lingers(run)));
+    let needs = error.needs(run, own);
     let timed_out = error.is_outage()
         && (error.waited() >= errors.timeout || undelivered)
-        && (stalled(run, errors, from, until) || ledger.blocked(faults_since, until).is_some());
+        && (stalled(run, errors, from, until)
+            || ledger.blocking(faults_since, until).any(|entry| needs.is_hit(run, entry)));
     let named = |url: &str, op: &Operation| op.call.path().rsplit('/').next() == url.rsplit('/').next();
     let fails = |entry: &Entry| match &entry.effect {
         Effect::ObjectReplaced(url) => is_unreadable && own.iter().any(|op| named(url, op)),

@@ -11,6 +11,7 @@ use super::history::{Answer, Call, Operation};
 use super::last_copies::{self, Loss};
 use super::model::within;
 use super::observation::FinalTree;
+use super::reach::Needs;
 use super::record::{Core, Outage};
 use super::tally::Tally;
 use super::violation::Violation;
@@ -373,7 +374,11 @@ pub(super) fn interrupted(run: Run<'_>, path: &str, from: SimTime, until: SimTim
             Layer::Service => Some(entry.until.min(run.ended) + SLOW_STORE),
             _ => None,
         });
-        from <= lands.fold(ended, SimTime::max) && run.ledger().blocked(op.invoked, returned).is_some()
+        // A leader finishes the change whatever becomes of its client or of the workers.
+        let is_interrupted = run.ledger().blocking(op.invoked, ended).any(|entry| Needs::MASTERS.is_hit(run, entry));
+        from <= lands.fold(ended, SimTime::max)
+            && is_interrupted
+            && run.ledger().blocked(op.invoked, returned).is_some()
     })
 }
 

@@ -34,6 +34,9 @@ pub(crate) struct Evidence {
     pub workers: Vec<String>,
     /// The members that no master or worker needs to reach another: FUSE processes and under-stores.
     pub bystanders: Vec<String>,
+    /// The FUSE processes and the workers, with the hosts that they began on.
+    pub mount_places: Vec<super::reach::Place>,
+    pub worker_places: Vec<super::reach::Place>,
     /// The entries right below a mount point whose listings a fault had made stale when it was mounted, and when that was.
     pub stale: Vec<(String, SimTime)>,
     /// The mount points that the masters refused to Fluid as not empty, and when.

@@ -2,7 +2,7 @@
 //!
 //! Only the harness writes it. Only an entry here excuses a loss or a delay, and only for its data and its time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
@@ -14,7 +14,11 @@ use crate::stack::wire::BlockId;
 
 /// The harness's ledger, with the cache's effects.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct FaultLedger(Ledger<Effect>);
+pub(crate) struct FaultLedger {
+    ledger: Ledger<Effect>,
+    /// By the step of a fault on links: the hosts at their other ends.
+    peers: BTreeMap<String, BTreeSet<HostId>>,
+}
 
 pub(crate) type Entry = ledger::Entry<Effect>;
 
@@ -22,13 +26,13 @@ impl Deref for FaultLedger {
     type Target = Ledger<Effect>;
 
     fn deref(&self) -> &Ledger<Effect> {
-        &self.0
+        &self.ledger
     }
 }
 
 impl DerefMut for FaultLedger {
     fn deref_mut(&mut self) -> &mut Ledger<Effect> {
-        &mut self.0
+        &mut self.ledger
     }
 }
 
@@ -84,10 +88,34 @@ impl Effect {
 }
 
 impl FaultLedger {
+    /// Notes the hosts at the other ends of the links that a step hits.
+    pub fn note_peers(&mut self, step: &str, peers: impl IntoIterator<Item = HostId>) {
+        self.peers.entry(step.into()).or_default().extend(peers);
+    }
+
+    /// None for an entry that is not on links, and for one that may hit any link of its host.
+    pub fn peers_of(&self, entry: &Entry) -> Option<&BTreeSet<HostId>> {
+        self.peers.get(&entry.cause.step).filter(|peers| !peers.is_empty())
+    }
+
+    /// Whether the entry of a fault on links is on the link between these hosts.
+    fn is_between(&self, entry: &Entry, one: HostId, other: HostId) -> bool {
+        let Effect::Blocked { host, .. } = entry.effect else { return false };
+        let reaches = |peer| self.peers_of(entry).is_none_or(|peers| peers.contains(&peer));
+
+        host == one && reaches(other) || host == other && reaches(one)
+    }
+
     /// The latest entry that blocked or removed a component in this time.
     pub fn blocked(&self, from: SimTime, until: SimTime) -> Option<&Entry> {
-        self.during(from, until)
-            .find(|entry| matches!(entry.effect, Effect::Blocked { .. } | Effect::PodRemoved(_) | Effect::Reconfigured))
+        self.blocking(from, until).next()
+    }
+
+    /// All such entries, the latest first.
+    pub fn blocking(&self, from: SimTime, until: SimTime) -> impl Iterator<Item = &Entry> {
+        self.during(from, until).filter(|entry| {
+            matches!(entry.effect, Effect::Blocked { .. } | Effect::PodRemoved(_) | Effect::Reconfigured)
+        })
     }
 
     /// The time since which this member has run for `span`. The time for which it was frozen or its disk was stalled does not count.
@@ -115,7 +143,7 @@ impl FaultLedger {
     pub fn held_until(&self, sender: HostId, name: &str, host: HostId, sent: SimTime) -> SimTime {
         let holds = |entry: &&Entry| {
             if holds_segments(entry) || drops_segments(entry) {
-                matches!(entry.effect, Effect::Blocked { host: struck, .. } if struck == sender || struck == host)
+                self.is_between(entry, sender, host)
             } else {
                 freezes(entry) && entry.effect.hits(name, host)
             }

@@ -2,12 +2,15 @@
 //!
 //! The bounds apply while the faults are within tolerance, and again from the heal or from the end of the last outage.
 
+use super::client_errors::lingers;
 use super::coverage::Reason;
 use super::deadlines::RESPONSE;
 use super::evidence::{Run, Window};
+use super::fault_ledger::{Entry, before};
 use super::history::{Call, Operation, Outcome};
 use super::judge::Finding;
 use super::observation::Role;
+use super::reach::{Needs, needs_no_worker};
 use super::record::{Core, RunRecord};
 use super::tally::{Tally, alone};
 use super::violation::Violation;
@@ -78,6 +81,7 @@ pub(super) fn tally_completion(run: Run<'_>) -> Tally {
         let overlaps = |window: &&Window| window.from <= ended && op.invoked < window.until;
         let calm = calm.filter(overlaps);
         let in_storm = calm.map(|window| ended.min(window.until).since(op.invoked.max(window.from))).max();
+        let in_storm = in_storm.max(is_untouched(run, op, ended).then(|| ended.since(op.invoked)));
         // A write-through close waits for a worker with its blocks before it fails.
         let needs_worker =
             matches!(op.call, Call::Complete { .. }) && run.evidence.silent_workers.iter().any(|own| overlaps(&own));
@@ -115,6 +119,23 @@ pub(super) fn tally_completion(run: Run<'_>) -> Tally {
         }));
     }
     finding
+}
+
+/// Whether the masters had a quorum during the operation, and no fault hit anything that it depends on. It then has the
+/// bound of a calm time, whatever the faults do elsewhere.
+fn is_untouched(run: Run<'_>, op: &Operation, ended: SimTime) -> bool {
+    let has_quorum = |(window, _): &(Window, Window)| window.from <= op.invoked && ended <= window.until;
+    if !run.evidence.tolerated.iter().any(has_quorum) {
+        return false;
+    }
+
+    // A read may wait for a block that was destroyed at any earlier time.
+    let is_read = matches!(op.call, Call::Read { .. });
+    let since = before(op.invoked, lingers(run));
+    let needs = Needs::of_client(run, op.client, !needs_no_worker(op));
+
+    let has_ended = |entry: &Entry| entry.until < since && (entry.effect.layer().is_some() || !is_read);
+    run.ledger().during(SimTime::ZERO, ended).all(|entry| has_ended(entry) || !needs.is_hit(run, entry))
 }
 
 /// L3: what is due after the heal comes. The first that does not is told: without it the others cannot come.

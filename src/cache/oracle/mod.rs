@@ -42,6 +42,7 @@ pub(crate) mod deadlines;
 pub(crate) mod client_errors;
 pub(crate) mod evidence;
 pub(crate) mod fault_ledger;
+pub(crate) mod reach;
 pub(crate) mod forgotten;
 mod incarnations;
 mod journals;

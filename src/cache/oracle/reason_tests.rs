@@ -5,6 +5,7 @@
 mod errors;
 mod forgotten_names;
 mod findings;
+mod reach;
 mod restores;
 
 use std::time::Duration;
@@ -380,7 +381,10 @@ fn a_power_loss_excuses_only_the_close_that_was_open_and_only_until_its_timeout(
 fn not_due_ends_at_the_bound() {
     let leaderless = |ms| {
         let window = Window { from: at(0), until: at(ms) };
-        healthy().with(|case| case.evidence.tolerated.push((window, window)))
+        healthy().with(|case| {
+            case.evidence.tolerated.push((window, window));
+            case.evidence.calm.1 = Duration::from_secs(5);
+        })
     };
     leaderless(45_000).excused("L1", Reason::NotDue, Verdict::Pass);
     leaderless(45_001).caught("NoLeader");

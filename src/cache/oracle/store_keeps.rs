@@ -11,6 +11,7 @@ use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};
 use super::forgotten::{incarnation_start, is_behind_inherited_directory, is_taken_before_mount};
 use super::model::within;
+use super::reach::Needs;
 use super::tally::Tally;
 use super::{Call, Core, Operation, Reason, Violation};
 use crate::base::SimTime;
@@ -321,6 +322,7 @@ impl<'a> Store<'a> {
                 || self.log.slow.contains(&position))
                 && entry.from <= at
                 && at <= entry.until.min(self.run.ended) + REACTION
+                && Needs::MASTERS.is_hit(self.run, entry)
         };
         self.run.ledger().entries.iter().enumerate().any(delays)
     }
@@ -417,8 +419,11 @@ impl<'a> Store<'a> {
             run.imports().filter(|import| matches!(import.kind, ImportKind::Unmount)).map(|import| import.at);
         if let Some(at) = unmounted.find(unmounts) {
             // A file whose worker is lost does not hold it up.
-            let loses =
-                |entry: &Entry| entry.effect.layer() != Some(Layer::Service) && entry.effect != Effect::Reconfigured;
+            let loses = |entry: &Entry| {
+                entry.effect.layer() != Some(Layer::Service)
+                    && entry.effect != Effect::Reconfigured
+                    && Needs::CLUSTER.is_hit(run, entry)
+            };
             return match run.ledger().during(from, at).any(loses) {
                 true => Ok(Reason::Blocked),
                 false => Err((
@@ -435,7 +440,7 @@ impl<'a> Store<'a> {
                 Effect::Blocked { layer: Layer::Service, member, .. } if self.log.hosts.contains(member) => REACTION,
                 _ => super::client_errors::lingers(run),
             };
-            entry.from <= due && entry.until >= before(from, lingers)
+            entry.from <= due && entry.until >= before(from, lingers) && Needs::CLUSTER.is_hit(run, entry)
         };
         let busy = run.record.history.iter().filter(|op| (before(from, REACTION)..=due).contains(&op.invoked));
         if no_quorum || others().any(holds_up) {

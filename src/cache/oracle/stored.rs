@@ -10,9 +10,10 @@ use super::deadlines::REACTION;
 use super::evidence::{Copies, ImportKind, Run};
 use super::fault_ledger::{Effect, Layer, before};
 use super::forgotten::reveals_forgotten_name;
-use super::history::Call;
+use super::history::{Call, Operation};
 use super::judge::Finding;
 use super::model::within;
+use super::reach::Needs;
 use super::record::RunRecord;
 use super::tally::Tally;
 use super::violation::Violation;
@@ -72,15 +73,26 @@ fn discovered(run: Run<'_>, path: &str, at: SimTime, tally: &mut Tally) {
     let earlier = || run.record.history.iter().filter(|op| op.invoked <= at);
     let is_of_a_client = earlier()
         .any(|op| matches!(&op.call, Call::Create { path: made } | Call::Rename { to: made, .. } if made == path));
+    let puts_it_there = |op: &Operation| match &op.call {
+        Call::Create { path: made } => made == path,
+        // The file may have had any name before.
+        Call::Rename { to, .. } => within(path, to),
+        _ => false,
+    };
     let removal = earlier().rfind(|op| op.acked_change() && super::copies::removes(op, path));
     let is_seeded = run.record.under_store.iter().any(|version| version.path == path);
     let Some(removal) = removal.filter(|_| is_of_a_client || is_seeded) else { return tally.check(None) };
 
     // A request to the store can be held up until after the removal.
     let mut faults = run.ledger().during(before(removal.invoked, REACTION), removal.returned().unwrap_or(at));
-    let is_delayed = faults.any(|entry| can_delay_the_store(run, &entry.effect));
+    let is_delayed = faults.any(|entry| can_delay_the_store(run, &entry.effect) && Needs::MASTERS.is_hit(run, entry));
 
-    if run.lives.iter().any(|life| *life <= at) {
+    // A restore can bring back, or hide, only what was there before it.
+    let was_moved_there = earlier().any(|op| matches!(op.call, Call::Rename { .. }) && puts_it_there(op));
+    let predates = |life: &SimTime| {
+        is_seeded || was_moved_there || earlier().take_while(|op| op.invoked < *life).any(puts_it_there)
+    };
+    if run.lives.iter().any(|life| *life <= at && predates(life)) {
         tally.skip(Reason::OlderState);
     } else if let Some(reason) = store_differs(run, path, at).or(is_delayed.then_some(Reason::Blocked)) {
         tally.skip(reason);

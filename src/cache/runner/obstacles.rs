@@ -110,7 +110,15 @@ impl Runner<'_, Simulated<'_>> {
             seen.slow_by_spec = now;
         }
 
-        for pod in self.objects("pods") {
+        // The back-off of a pod ends with that pod.
+        let pods = self.objects("pods");
+        for ((uid, _), end) in &mut seen.back_offs {
+            if *end > now && !pods.iter().any(|pod| pod.uid() == uid) {
+                *end = now;
+            }
+        }
+
+        for pod in pods {
             if is_slow_by_its_spec(&pod) {
                 seen.slow_by_spec = now;
             }

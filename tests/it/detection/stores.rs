@@ -1,6 +1,6 @@
 //! Each way to lose data in the under-store has a plan that catches it.
 
-use super::{fs, run, signature};
+use super::{fs, run, signature, with_unrelated_faults};
 use crate::wide::sample;
 
 const BUCKET: &str = "s3://bucket/";
@@ -157,5 +157,8 @@ fn a_plan_passes_without_its_bug_and_names_the_loss_with_it() {
         assert_eq!(run(&[&path]).violations, [], "{bug}");
         let found = signature(&run(&[&path, "--plant", bug])).unwrap_or_default();
         assert!(found.contains(part), "{bug}: {found}");
+
+        let found = signature(&run(&[&with_unrelated_faults(&path), "--plant", bug])).unwrap_or_default();
+        assert!(found.contains(part), "{bug}, with unrelated faults: {found}");
     }
 }

@@ -40,7 +40,9 @@ use std::sync::Arc;
 use super::Runner;
 use crate::base::SimTime;
 use crate::cache::deployment::cluster::Cluster;
+use crate::cache::deployment::cluster::Member;
 use crate::cache::oracle::evidence::{Audit, Checkpoint, Copies, Evidence};
+use crate::cache::oracle::reach::Place;
 use crate::cache::oracle::{LogId, Reason};
 use crate::cache::runner::Simulated;
 use crate::cache::scenario::target::Role;
@@ -106,8 +108,13 @@ pub(super) struct Auditor {
 impl Auditor {
     pub fn new(lab: &Lab, cluster: &Cluster, logs: Logs) -> Self {
         let names = |role| cluster.names(&cluster.of(role).collect::<Vec<_>>());
+        let place = |member: &Member| Place { name: member.plan.name.clone(), host: member.host };
+        let places = |role| cluster.members[cluster.of(role)].iter().map(place).collect();
+
         Self {
             evidence: Evidence {
+                mount_places: places(Role::Fuse),
+                worker_places: places(Role::Worker),
                 masters: names(Role::Master),
                 workers: names(Role::Worker),
                 bystanders: [names(Role::Fuse), names(Role::UnderStore)].concat(),

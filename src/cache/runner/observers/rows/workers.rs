@@ -24,7 +24,12 @@ impl Workers {
     /// Adds a worker that ran until then, which no sample may have seen.
     pub fn note_ended(&mut self, node: &str, until: SimTime) {
         let worker = self.by_node.entry(node.to_owned()).or_default();
-        worker.last_ran = until.max(worker.last_ran);
+
+        // A later worker needs an exemption of its own.
+        if until > worker.last_ran {
+            worker.last_ran = until;
+            worker.is_exempt = false;
+        }
     }
 
     /// Records the workers that run now, with their bytes.
