@@ -67,7 +67,7 @@ pub struct Args {
     /// can use the same folder.
     #[arg(long, value_name = "DIR")]
     pub corpus: Option<PathBuf>,
-    /// What to run [default: `both` for the cache without --seeds, and `storms` otherwise].
+    /// What to run [default: `both`, or `storms` with --seeds].
     #[arg(long, value_enum, value_name = "RUNS")]
     pub search: Option<Searching>,
     /// Treat this verdict as a failure even in scenarios with `verdict: by_budget`.
@@ -106,8 +106,8 @@ pub enum Searching {
 }
 
 impl Args {
-    /// The hunt's enumeration. `share` is that of `--search both`, and `usual` is the system's default.
-    pub fn enumeration(&self, usual: Searching, share: Share) -> Result<Option<Enumeration>, String> {
+    /// The hunt's enumeration. `share` is that of `--search both`.
+    pub fn enumeration(&self, share: Share) -> Result<Option<Enumeration>, String> {
         match (self.search, self.seeds) {
             (Some(Searching::Sites), _) => Ok(Some(Enumeration::Whole)),
             (Some(Searching::Both), Some(_)) => {
@@ -116,9 +116,7 @@ impl Args {
             (Some(Searching::Both), None) if share.scenarios.is_empty() => {
                 Err("--search both needs a storm that can be enumerated; add `storm: {}`, or use `enumerate`".into())
             }
-            (search, None) if search.unwrap_or(usual) == Searching::Both && !share.scenarios.is_empty() => {
-                Ok(Some(Enumeration::Beside(share)))
-            }
+            (Some(Searching::Both) | None, None) if !share.scenarios.is_empty() => Ok(Some(Enumeration::Beside(share))),
             _ => Ok(None),
         }
     }

@@ -88,3 +88,12 @@ fn a_stored_plan_of_a_try_replays() {
 
     assert!(output.status.success() && printed.contains("power_loss"), "{printed}");
 }
+
+#[test]
+fn a_stored_plan_with_a_twin_is_compared() {
+    let output = stormglass(&["run", "tests/it/detection/plan-4.yaml", "--format", "json"]);
+    let outcome: Value = serde_json::from_slice(&output.stdout).unwrap();
+
+    assert!(output.status.success());
+    assert_eq!(outcome["reached"]["compared with its twin"], 1, "{}", outcome["notes"]);
+}

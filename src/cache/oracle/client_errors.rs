@@ -346,9 +346,10 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
         (Call::Rename { to, .. }, None) if error.errno == Errno::ENOTEMPTY => Some(to),
         _ => None,
     });
-    // The model of `edits` does not survive a restore.
-    let has_old_model = error.program == "edits" && is_answer(error.errno);
-    if (occupied.is_some() || has_old_model) && run.lives.iter().any(|life| *life <= until) {
+    // A restore makes the model of `edits` wrong about the names of that time.
+    let has_old_model =
+        |life: SimTime| error.program == "edits" && is_answer(error.errno) && uses_older_name(run, own, life);
+    if run.lives.iter().any(|life| *life <= until && (occupied.is_some() || has_old_model(*life))) {
         return Some(Reason::OlderState);
     }
 
@@ -362,6 +363,15 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
         .map(|op| op.call.path())
         .chain(occupied.into_iter().chain(&below).map(String::as_str))
         .find_map(|path| store_differs(run, path, until))
+}
+
+/// Whether a step has ended at a path that was in use before this time. A step without a call can have used any path.
+fn uses_older_name(run: Run<'_>, own: &[&Operation], time: SimTime) -> bool {
+    let is_older = |path: &str| {
+        let mut earlier = run.history.iter().take_while(|op| op.invoked <= time);
+        earlier.any(|op| op.call.path() == path || matches!(&op.call, Call::Rename { to, .. } if to == path))
+    };
+    own.last().is_none_or(|last| is_older(last.call.path()))
 }
 
 /// A local store cannot hold a file and a directory of one name. The masters learn of such a name only when they try to use it.

@@ -388,7 +388,7 @@ impl Runner<'_, Simulated<'_>> {
             self.system.workload.look_at_stores(&self.system.lab, &self.cluster, self.now());
         }
         self.note_injected(fault, &aim.members);
-        self.system.workload.pacer().burst();
+        self.system.workload.pacer().strike();
     }
 
     fn leave_out(&mut self, fault: &Fault, why: String) {

@@ -12,8 +12,8 @@ use crate::driver::{Part, Party, Small, Survey, Surveyor, Terms};
 
 /// It outlasts the five tries of a request to an under-store, and ends in time for the next request.
 const BRIEF: Span = Span::millis(1_100);
-/// It outlasts an election, and the timeout of a request.
-const LONG: Span = Span::secs(30);
+/// Three quarters of it outlast an election, and a client's wait for an answer or for a block.
+const LONG: Span = Span::secs(44);
 
 /// Tells a surveyor when the load begins and ends.
 pub(super) struct Surveying(pub Surveyor);

@@ -25,4 +25,6 @@ pub enum Pace {
     Steady,
     /// In a burst when a fault begins or ends, and slowly in between.
     AroundFaults,
+    /// Steadily until the first fault, and around the faults from then on.
+    SteadyUntilFault,
 }

@@ -72,9 +72,10 @@ fn keep_few_programs(programs: &mut Vec<Program>, rng: &mut Stream) {
 }
 
 /// The steps of the calm run: those of the file, and a few of its storm's commands under a steady load.
+/// That load slows down at the fault of a try, so that a long fault costs few operations.
 pub(super) fn calm_steps(spec: &mut Spec, storm: &Storm, seed: Seed) -> Vec<Step> {
     let mut rng = chance(seed, "calm steps", 0);
-    spec.usage = spec.usage.map(|usage| Usage { pace: Pace::Steady, twin: true, ..usage });
+    spec.usage = spec.usage.map(|usage| Usage { pace: Pace::SteadyUntilFault, twin: true, ..usage });
 
     let mut steps = spec.steps.clone();
     if spec.kubernetes.as_ref().is_some_and(|kubernetes| kubernetes.by_hand) {

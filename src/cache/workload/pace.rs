@@ -37,7 +37,13 @@ impl Pacer {
     }
 
     fn is_steady(&self) -> bool {
-        *lock(&self.pace) == Pace::Steady
+        *lock(&self.pace) != Pace::AroundFaults
+    }
+
+    /// A fault has just begun.
+    pub fn strike(&self) {
+        let pace = *lock(&self.pace);
+        self.set(if pace == Pace::SteadyUntilFault { Pace::AroundFaults } else { pace });
     }
 
     /// Something is about to happen to the cluster, or just has.

@@ -142,7 +142,7 @@ fn enumeration(storms: &[Scenario], args: &Args) -> Result<Option<Enumeration>, 
     }
 
     // With these numbers, the small runs take about as long as the storms.
-    args.enumeration(Searching::Both, Share { scenarios, storms: 4, small_storms: 2, tries: 16 })
+    args.enumeration(Share { scenarios, storms: 4, small_storms: 2, tries: 16 })
 }
 
 fn print_run(run: Logged, outcome: &Outcome, args: &Args, watcher: &Watcher) {

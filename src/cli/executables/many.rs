@@ -7,7 +7,7 @@ use stormglass_exec::{Coverage, Record, Totals, Verdict};
 
 use super::{Judged, Named, Results, each};
 use crate::cache::report::ci;
-use crate::command_line::hunt::{Searching, Watcher};
+use crate::command_line::hunt::Watcher;
 use crate::command_line::run::Format;
 use crate::command_line::seeds::Seeds;
 use crate::command_line::summary::Style;
@@ -72,7 +72,7 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
             limits,
             log: Some(&folder),
             corpus: args.corpus.as_deref(),
-            enumeration: args.enumeration(Searching::Storms, share(named))?,
+            enumeration: args.enumeration(share(named))?,
             contents: named.system.contents()?,
             canaries: (0..1, named.system.may_check_data().into()),
             ..request(named, args.jobs, Some(&folder), &is_over)

@@ -78,3 +78,20 @@ fn a_concurrent_removal_explains_no_error_of_another_kind() {
 
     assert_eq!([Errno::ESTALE, Errno::EROFS, Errno::ENOSPC].map(findings), [0, 1, 1]);
 }
+
+#[test]
+fn a_restore_explains_a_missing_file_of_edits_only_if_that_name_is_older() {
+    let findings = |path: &'static str| {
+        let case = failed(Errno::ENOENT, 5).with(|case| {
+            case.record.lives = vec![at(100_000)];
+            case.evidence.client_errors.as_mut().unwrap().all[0].program = "edits";
+        });
+        let case = case.asked(|history| {
+            history.ops.pop();
+            history.stat(path).span(200_002, 200_003).acked_with(3, Answer::Refused(Refusal::NotFound));
+        });
+        crate::cache::oracle::client_errors::tally(Run::new(&case.record, &case.evidence)).violations.len()
+    };
+
+    assert_eq!(["/f", "/new"].map(findings), [0, 1]);
+}
