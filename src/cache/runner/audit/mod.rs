@@ -357,7 +357,11 @@ impl Runner<'_, Simulated<'_>> {
             has_object.insert(*file, object);
 
             if object != Some(true) {
-                needed.extend(blocks.iter().map(|(block, _)| *block));
+                // A power loss can undo the removal of a block that the journal has released. That file is no copy any
+                // more.
+                needed.extend(
+                    blocks.iter().map(|(block, _)| *block).filter(|block| state.block_length(*block).is_some()),
+                );
             }
         }
 
