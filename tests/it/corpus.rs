@@ -64,7 +64,7 @@ fn a_branch_at_an_event_strikes_at_that_event_after_the_same_run() {
 fn a_failure_of_a_variation_replays_alone_and_the_page_links_it() {
     let (dir, storm) = (tempfile::tempdir().expect("a folder"), short_storm("learning"));
     let [corpus, found] = ["corpus", "found"].map(|name| dir.path().join(name).to_string_lossy().into_owned());
-    let own = ["hunt", &storm, "--plant", "completed-early", "--seeds", "6..12", "--format", "json"];
+    let own = ["hunt", &storm, "--plant", "completed-early", "--seeds", "0..6", "--format", "json"];
     let runs = lines(&[&own[..], &["--corpus", &corpus, "--failures", &found]].concat());
     let failed = runs.iter().find(|run| run["failure"].is_string() && run["variation"].is_array());
     let signature = failed.and_then(|run| run["failure"].as_str()).expect("a variation that fails");

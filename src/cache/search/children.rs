@@ -1,7 +1,8 @@
 //! Runs a scenario in a child process.
 //!
 //! The protocol is `stormglass run SCENARIO --seed N --engine E --format json --quiet`: one outcome as one line of JSON on
-//! standard output. With `--variation`, a second line has the feedback or the survey. A child that ends without an outcome has crashed.
+//! standard output. With `--variation`, a second line has the feedback or the survey. A child that ends without an
+//! outcome has crashed.
 
 use std::path::Path;
 use std::sync::Mutex;

@@ -1,4 +1,5 @@
-//! Small runs of a storm: a few clients with tiny files, for seconds. The seed draws the same features as for the storm.
+//! Small runs of a storm: a few clients with tiny files, for seconds. The seed draws the same features as for the
+//! storm.
 //!
 //! One or two faults leave the oracles little to excuse, and such a run costs a tenth of a storm.
 

@@ -1,3 +1,5 @@
+//! When a run and its twin are compared, and what counts as a difference.
+
 use super::*;
 use crate::base::Seed;
 use crate::cache::outcome::progress::Silent;

@@ -1,7 +1,8 @@
 //! What each file of `edits` may be.
 //!
-//! A restore of older metadata makes the model wrong about the files of that time. So after a mismatch the model retires
-//! all of its names, and the program goes on with new ones. A restore then excuses only a mismatch of names that it has met.
+//! A restore of older metadata makes the model wrong about the files of that time. So after a mismatch the model
+//! retires all of its names, and the program goes on with new ones. A restore then excuses only a mismatch of names
+//! that it has met.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
