@@ -209,8 +209,8 @@ pub trait Reporting {
     /// Whether a fault waits for a line of the trace. A process then yields after each line of its output.
     fn is_watching(&self) -> bool;
 
-    /// Whether this run cuts any spin loop.
-    fn has_cuts(&self) -> bool;
+    /// Whether this run has any of these cuts of spin loops.
+    fn has_cut_among(&self, cuts: std::ops::Range<u64>) -> bool;
 
     /// Lists a call in the result.
     fn note_gap(&self, gap: Gap, call: String);
@@ -255,8 +255,8 @@ impl Reporting for Reporter {
         self.has_moments()
     }
 
-    fn has_cuts(&self) -> bool {
-        self.any_cut()
+    fn has_cut_among(&self, cuts: std::ops::Range<u64>) -> bool {
+        self.any_cut(cuts)
     }
 
     fn note_gap(&self, gap: Gap, call: String) {

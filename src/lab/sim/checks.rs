@@ -230,8 +230,8 @@ impl Reporter {
         cuts
     }
 
-    pub(crate) fn any_cut(&self) -> bool {
-        !self.0.borrow().cuts.is_empty()
+    pub(crate) fn any_cut(&self, among: std::ops::Range<u64>) -> bool {
+        self.0.borrow().cuts.range(among).next().is_some()
     }
 
     pub(crate) fn add_cuts(&self, cuts: &[u64]) {

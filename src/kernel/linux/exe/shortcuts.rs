@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use stormglass_lab::__private::Reporting;
 
+use super::spin::cuts_near;
 use super::thread::Thread;
 use crate::linux::names::call_name;
 use crate::linux::process::Process;
@@ -54,7 +55,7 @@ impl Process {
         let Some(space) = &memory.space else { return };
 
         // A signal arrives at the next call. A cut can begin at any call, and the stub does not know which.
-        if self.exe().signals.waiting(thread) & !thread.mask.get() != 0 || self.kernel.reporter.has_cuts() {
+        if self.exe().signals.waiting(thread) & !thread.mask.get() != 0 || self.is_near_cut() {
             return;
         }
 
@@ -81,6 +82,14 @@ impl Process {
         let waiters = memory.futex_waiters.addresses();
         let are_all = !self.kernel.futexes.any_in_shared_memory();
         space.shortcuts().offer(offer, are_all.then_some(&waiters));
+    }
+
+    /// Whether one of the turns that an offer would cover may have a cut.
+    fn is_near_cut(&self) -> bool {
+        let next = self.kernel.executables.turns.get() + 1;
+        let last = next + Offer::MOST_CALLS as u64;
+
+        [next, last].into_iter().any(|turn| self.kernel.reporter.has_cut_among(cuts_near(turn)))
     }
 
     fn is_drained(&self, fd: i32) -> bool {

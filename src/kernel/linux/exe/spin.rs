@@ -286,9 +286,21 @@ impl Process {
     }
 }
 
+/// The cuts that this turn can have. It shares them with some thousand turns around it.
+pub(super) const fn cuts_near(turn: u64) -> std::ops::Range<u64> {
+    const TURNS_PER_WINDOW: u64 = 4096;
+    const CUTS_PER_WINDOW: u64 = 1 << 28;
+    const WINDOWS: u64 = 1 << 20;
+
+    let first = turn / TURNS_PER_WINDOW % WINDOWS * CUTS_PER_WINDOW;
+    first..first + CUTS_PER_WINDOW
+}
+
 /// Names a turn. Under another plan the same number is another turn.
 const fn cut_of(start: Start) -> u64 {
-    mix(start.number ^ mix(start.instruction ^ mix(start.stack ^ mix(start.clock)))) >> 16
+    let near = cuts_near(start.number);
+    near.start
+        + mix(start.number ^ mix(start.instruction ^ mix(start.stack ^ mix(start.clock)))) % (near.end - near.start)
 }
 
 fn stopped(turn: &Turn, spins: &mut Spins) -> Stop {
