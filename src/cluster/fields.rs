@@ -7,6 +7,7 @@ use stormglass_kube::kube::compiled::documents;
 use stormglass_kube::kube::kind::Kinds;
 use stormglass_kube::kube::kind::fields::{Place, judge_for};
 use stormglass_lab::Sim;
+use stormglass_lab::sim::mistake;
 
 use crate::network::is_tcp;
 use crate::plane::{Plane, list};
@@ -20,7 +21,7 @@ const HARMLESS: &str = "allocateLoadBalancerNodePorts externalTrafficPolicy heal
 
 /// The field as a manifest has it, with the field above it if it says little alone.
 fn short_name(Place(steps): &Place) -> String {
-    const VAGUE: [&str; 5] = ["ephemeral-storage", "maxUnavailable", "maxSurge", "nameservers", "scheme"];
+    const VAGUE: [&str; 4] = ["ephemeral-storage", "maxUnavailable", "maxSurge", "nameservers"];
 
     match &steps[..] {
         [.., above, last] if VAGUE.contains(&last.as_str()) => format!("{above}.{last}"),
@@ -43,22 +44,31 @@ pub fn check_objects(sim: &Sim, plane: &Plane) {
     for policy in plane.objects("networkpolicies") {
         warn(format!("NetworkPolicy `{}` does not stop DNS or other UDP", policy.name));
     }
-    if ["rolebindings", "clusterrolebindings"].iter().any(|kind| !plane.objects(kind).is_empty()) {
-        warn("roles have no effect: pods cannot call the Kubernetes API".into());
+    let has_roles = ["rolebindings", "clusterrolebindings"].iter().any(|kind| !plane.objects(kind).is_empty());
+    if has_roles && plane.as_real().is_none() {
+        warn("roles have no effect: pods cannot call the Kubernetes API without `control_plane`".into());
     }
 
     let mut idle = BTreeSet::new();
     for object in KINDS.iter().flat_map(|kind| plane.objects(kind)) {
         if list(&object.value["metadata"]["ownerReferences"]).is_empty() {
             let kind = object.value["kind"].as_str().unwrap_or_default();
-            idle.extend(judge_for(kind, &object.value, true).idle.iter().map(short_name));
+            let places = judge_for(kind, &object.value, true).idle;
+
+            // The real controllers know every field of their own objects.
+            let is_of_pod = |place: &&Place| kind == "Pod" || place.0.iter().any(|step| step == "template");
+            idle.extend(places.iter().filter(|place| plane.as_real().is_none() || is_of_pod(place)).map(short_name));
         }
     }
     for name in idle.iter().filter(|name| !HARMLESS.split(' ').any(|harmless| harmless == *name)) {
-        warn(match name.as_str() {
-            "httpGet.scheme" => "a probe with HTTPS only opens a connection".into(),
-            _ => format!("`{name}` has no effect"),
-        });
+        warn(format!("`{name}` has no effect"));
+    }
+}
+
+/// The real API server takes every field, so the node refuses a pod with one that is not simulated.
+pub fn refuse_unsimulated(name: &str, pod: &Value) {
+    if let Some(field) = judge_for("Pod", pod, true).refused.first() {
+        mistake(&format!("pod `{name}`: {}: {}", field.place, field.why));
     }
 }
 
@@ -100,4 +110,5 @@ impl Reviewer {
     }
 }
 
-pub const UNKNOWN_KIND: &str = "The usual built-in kinds are simulated, not custom resources; leave this object out";
+pub const UNKNOWN_KIND: &str =
+    "The usual built-in kinds are simulated, not custom resources; leave this object out, or add `control_plane`";

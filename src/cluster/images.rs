@@ -44,7 +44,7 @@ impl Images {
         let name = spec.image.split('@').next().unwrap_or_default();
         let untagged = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(name, _)| name);
         self.0.get(&spec.image).or_else(|| self.0.get(untagged)).unwrap_or_else(|| {
-            let how = "register it with `cluster.register` or `cluster.register_executable`, or name it in a scenario's `images`";
+            let how = "add it to the scenario's `images`; in a Rust test, register it with `cluster.register` or `cluster.register_executable`";
             mistake(&format!("pod {} runs the image `{}`; {how}", spec.pod, spec.image))
         })
     }

@@ -4,6 +4,8 @@
 //! It does not depend on `stormglass-guest`, which would replace `malloc` and other symbols of the program `stormglass`.
 #![expect(missing_docs, reason = "only the packages of Stormglass use it")]
 
+mod api_access;
+mod conditions;
 mod context;
 mod faults;
 mod fields;
@@ -18,6 +20,7 @@ mod policies;
 mod projection;
 mod readiness;
 mod restarts;
+mod snapshot;
 mod storm;
 mod troubles;
 mod volumes;
@@ -26,19 +29,28 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
-use stormglass_kernel::settings::Settings;
+use stormglass_kernel::Exit;
+use stormglass_kernel::settings::{Capture, Settings};
+use stormglass_kube::kube::compiled::documents;
 pub use stormglass_kube::kube::csi::disk::DISK_DRIVER;
 use stormglass_kube::kube::volume::cloud::{CloudTimes, MemoryCloud};
 use stormglass_lab::Sim;
 use stormglass_lab::base::ProcessId;
 use stormglass_lab::sim::{Client, mistake};
 
+pub use self::conditions::Condition;
+use self::conditions::Required;
 pub use self::fields::Reviewer;
 use self::images::Image;
 pub use self::images::{Launch, Process, Program};
 use self::machines::Machines;
-use self::plane::{Model, Plane};
+use self::plane::real::Real;
+pub use self::plane::real::{Activity, KUBECONFIG, PROGRAMS, Programs};
+pub use self::plane::{API_SERVER, USER};
+use self::plane::{Model, Plane, Printed};
+pub use self::snapshot::{CalmRuns, Difference, Snapshot};
 pub use self::storm::KINDS;
 pub use self::troubles::GROUPS;
 
@@ -50,22 +62,36 @@ pub struct Cluster {
     machines: Rc<RefCell<Machines>>,
     /// The UIDs of the pods that were deleted without an eviction. No drain or taint counts them as evicted.
     deleted: Rc<RefCell<BTreeSet<String>>>,
+    required: Rc<RefCell<Vec<Required>>>,
 }
 
 impl Cluster {
     /// With a default StorageClass of cloud disks, `standard`.
     pub fn start(sim: &Sim, nodes: usize) -> Self {
+        Self::start_with(sim, nodes, None)
+    }
+
+    /// With `programs`, its control plane is the real one.
+    pub fn start_with(sim: &Sim, nodes: usize, programs: Option<&Programs>) -> Self {
         if !(1..=100).contains(&nodes) {
             mistake(&format!("a cluster has 1 to 100 nodes, not {nodes}"));
         }
 
         let cloud = Arc::new(MemoryCloud::new(CloudTimes::default()));
-        let plane: Plane = Rc::new(Model::start(sim, cloud.clone()));
+        let plane: Plane = match programs {
+            Some(programs) => Rc::new(Real::start(sim, cloud.clone(), programs)),
+            None => Rc::new(Model::start(sim, cloud.clone())),
+        };
         let machines = Machines::start(sim, &plane, &cloud, nodes);
 
-        let cluster = Self { plane, cloud, machines, deleted: Rc::default() };
-        cluster.apply(sim, &plane::storage_class()).unwrap_or_else(|why| mistake(&why));
+        let cluster = Self { plane, cloud, machines, deleted: Rc::default(), required: Rc::default() };
+        let class = ("the default StorageClass".into(), plane::storage_class());
+        cluster.apply_all(sim, &[class], Duration::ZERO).unwrap_or_else(|why| mistake(&why));
         cluster.wait_for_nodes(sim);
+
+        if let Some(real) = cluster.plane.as_real() {
+            real.finish_boot(sim, &cluster.nodes());
+        }
         cluster
     }
 
@@ -100,9 +126,69 @@ impl Cluster {
         Ok(())
     }
 
+    /// Applies these manifests, each of which comes after its place in a file. On a real control plane, an object may
+    /// wait for this long, as for the webhook of an operator.
+    pub fn apply_all(&self, sim: &Sim, manifests: &[(String, String)], within: Duration) -> Result<(), String> {
+        let Some(real) = self.plane.as_real() else {
+            return manifests
+                .iter()
+                .try_for_each(|(place, text)| self.apply(sim, text).map_err(|why| format!("{place}: {why}")));
+        };
+
+        let mut objects = Vec::new();
+        for (place, text) in manifests {
+            for document in documents(text).map_err(|why| format!("{place}: {}", why.without_snippet()))? {
+                let items =
+                    if document["kind"] == "List" { plane::list(&document["items"]).to_vec() } else { vec![document] };
+                objects.extend(items.into_iter().map(|object| (place.clone(), object)));
+            }
+        }
+
+        real.apply(sim, objects, within)?;
+        fields::check_objects(sim, &self.plane);
+        Ok(())
+    }
+
     /// The client gives what kubectl prints.
     pub fn start_kubectl(&self, sim: &Sim, words: Vec<String>) -> Client<Result<String, String>> {
-        sim.start_client(plane::USER, self.plane.kubectl(words, ""))
+        sim.start_client(USER, self.kubectl_of_user(sim)(words))
+    }
+
+    /// Runs kubectl on the calling host. On a real control plane, that is the real program.
+    pub fn kubectl_of_user(&self, sim: &Sim) -> Box<dyn Fn(Vec<String>) -> Printed> {
+        let plane = self.plane.clone();
+        let Some(settings) = plane.as_real().map(Real::kubectl_settings) else {
+            return Box::new(move |words| plane.kubectl(words, ""));
+        };
+
+        let kernel = images::kernel(sim);
+        Box::new(move |words| {
+            let capture = Rc::new(Capture { quiet: true, ..Capture::default() });
+            let mut settings = Settings { capture: Some(capture.clone()), ..settings.clone() };
+            settings.add_args(words);
+
+            let process = kernel.clone().execute(settings);
+            Box::pin(async move {
+                let (exit, _) = process.await;
+                let [stdout, stderr] = capture.streams.each_ref().map(|stream| stream.text());
+                if exit == Exit::Code(0) { Ok(stdout) } else { Err(stderr.trim_end().into()) }
+            })
+        })
+    }
+
+    /// The administrator's kubeconfig; none on the model.
+    pub fn kubeconfig(&self) -> Option<String> {
+        self.plane.as_real().map(Real::kubeconfig)
+    }
+
+    /// What the pods have done with the API; nothing on the model.
+    pub fn activity(&self) -> Activity {
+        self.plane.as_real().map(Real::activity).unwrap_or_default()
+    }
+
+    /// The objects now; none on the model.
+    pub fn snapshot(&self) -> Option<Snapshot> {
+        self.plane.as_real().map(|real| real.observed(Snapshot::of))
     }
 
     /// Lets time pass until kubectl ends, and warns of what it may have added.

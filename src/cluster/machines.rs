@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +12,12 @@ use stormglass_kernel::settings::Tail;
 use stormglass_kube::kube::runtime::{ContainerId, ContainerSpec, ExitReason, SandboxId, Signal};
 use stormglass_kube::kube::volume::cloud::MemoryCloud;
 use stormglass_lab::Sim;
+use stormglass_lab::rt::select2;
 use stormglass_lab::sim::mistake;
 use stormglass_lab::world::disk::DiskId;
 
+use crate::api_access::ApiAccess;
+use crate::fields::refuse_unsimulated;
 use crate::images::Images;
 use crate::network::Network;
 use crate::node::{Node, Order};
@@ -32,6 +35,12 @@ const FILES_EVERY: u64 = 3000;
 /// The host name of a pod.
 pub fn host_of(namespace: &str, pod: &str) -> String {
     if namespace == "default" { pod.into() } else { format!("{pod}.{namespace}") }
+}
+
+/// The address of a host, which is added if it is new. None on another engine than glass.
+pub fn address_of(sim: &Sim, name: &str) -> Option<Ipv4Addr> {
+    let (host, _) = sim.machine(name);
+    sim.lab().world.as_glass()?.network(|net, _| net.address(host))
 }
 
 /// A lasting pod that is being deleted counts as down, since only a step deletes one after the boot.
@@ -61,6 +70,7 @@ pub struct Machines {
     /// By the name of a pod that has stopped: its claims.
     last_claims: BTreeMap<String, Vec<DiskId>>,
     pub exits: Rc<Exits>,
+    api_access: ApiAccess,
 }
 
 impl Machines {
@@ -68,12 +78,23 @@ impl Machines {
         let add = |number: usize| {
             let node = Node::new(number as u8, cloud.clone());
             let (own, world) = (node.clone(), sim.lab().world.clone());
+            let port = plane.as_real().map(|real| real.kubelet_port());
+
             sim.host(&node.base.name, move || {
                 let address = world
                     .as_glass()
                     .zip(world.host())
                     .and_then(|(glass, host)| glass.network(|net, _| net.address(host)));
-                own.clone().kubelet(address.unwrap_or_else(|| mistake("pods need the glass engine")))
+                let address = address.unwrap_or_else(|| mistake("pods need the glass engine"));
+
+                let kubelet = own.clone().kubelet(address);
+                let port = port.as_ref().map(|serve| serve(address.into()));
+                async move {
+                    match port {
+                        Some(port) => drop(select2(kubelet, port).await),
+                        None => kubelet.await,
+                    }
+                }
             });
             (node, 0)
         };
@@ -87,6 +108,7 @@ impl Machines {
             disks,
             last_claims: BTreeMap::new(),
             exits: Rc::default(),
+            api_access: ApiAccess::default(),
         }));
         Self::keep_serving(machines.clone(), sim, 0);
         machines
@@ -98,10 +120,13 @@ impl Machines {
         sim.after(SLICE, move |sim| Self::keep_serving(later, sim, slice + 1));
 
         let mut own = machines.borrow_mut();
-        let Self { plane, network, pods, exits, .. } = &mut *own;
+        let Self { plane, network, pods, exits, api_access, .. } = &mut *own;
         if slice.is_multiple_of(NETWORK_EVERY) {
             network.update(sim, plane, &exits.directory);
             observe_outages(sim, plane, exits);
+            if let Some(real) = plane.as_real() {
+                api_access.observe(sim, real, pods.values(), exits);
+            }
         }
         if slice.is_multiple_of(FILES_EVERY) {
             for pod in pods.values_mut() {
@@ -176,6 +201,7 @@ impl Machines {
 
     fn carry_out(&mut self, sim: &Sim, node: &Node, order: Order) {
         match order {
+            Order::Start(_, ref spec, ..) if self.is_unseen(node, spec) => node.order(order),
             Order::Start(id, spec, log, started) => {
                 let _ = started.send(true);
                 if self.start_container(sim, node, id.clone(), &spec, log).is_none() {
@@ -202,6 +228,18 @@ impl Machines {
         }
     }
 
+    /// Whether a kubelet has heard of a new pod before the observer of the real control plane has.
+    fn is_unseen(&self, node: &Node, spec: &ContainerSpec) -> bool {
+        let is_new = !self.pods.contains_key(&(node.base.number, spec.sandbox.clone()));
+        if !is_new || self.plane.as_real().is_none() {
+            return false;
+        }
+
+        let is_wanted = node.base.state().sandboxes.iter().any(|own| own.sandbox.id == spec.sandbox && own.ready);
+        let object = self.plane.find("pods", &spec.pod.namespace, &spec.pod.name);
+        is_wanted && (object["metadata"]["uid"] != *spec.pod.uid || object["spec"]["nodeName"].is_null())
+    }
+
     /// Gives a sandbox its host. The host of an earlier pod of that name is used again, with the new address.
     fn add_pod(&mut self, sim: &Sim, node: &Node, spec: &ContainerSpec) -> Option<()> {
         let status = node.base.state().sandboxes.iter().find(|status| status.sandbox.id == spec.sandbox).cloned();
@@ -222,6 +260,11 @@ impl Machines {
         self.exits.directory.note_pod(Peer::Address(ip), name.clone());
 
         let object = self.plane.find("pods", &spec.pod.namespace, &spec.pod.name);
+        if let Some(real) = self.plane.as_real() {
+            refuse_unsimulated(&name, &object);
+            real.note_pod(ip.into(), &name);
+        }
+
         let pod = Pod::new(name, host, node.clone(), object, self.exits.clone());
         self.pods.insert((node.base.number, spec.sandbox.clone()), pod);
         Some(())
@@ -246,6 +289,8 @@ impl Machines {
         let image = self.images.of(spec);
         let variables = self.network.variables(&pod.object);
         pod.refresh(sim, &self.plane);
-        pod.start(sim, id, spec, Surroundings { image, known: &mut self.disks, variables, log })
+
+        let has_admission = self.plane.as_real().is_some();
+        pod.start(sim, id, spec, Surroundings { image, known: &mut self.disks, variables, log, has_admission })
     }
 }

@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
-use std::rc::Rc;
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -14,8 +13,8 @@ use crate::machines::host_of;
 use crate::plane::{Plane, Watched, list, text};
 use crate::policies::Policies;
 
-/// As in kubeadm's default range. Nothing answers at the address of the API, since pods cannot call it.
-const API: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 1);
+/// As in kubeadm's default range. Only a real control plane answers at the address of the API.
+pub const API: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 1);
 pub const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
 /// The addresses of Services begin here.
 const FIRST: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 11);
@@ -79,7 +78,7 @@ impl Directory {
 #[derive(Default)]
 pub struct Network {
     /// The objects that the network was last set up from.
-    seen: Vec<Rc<Watched>>,
+    seen: Vec<Arc<Watched>>,
     /// By the UID of a Service.
     addresses: BTreeMap<String, Ipv4Addr>,
     /// The Services that have an address.
@@ -170,7 +169,7 @@ impl Network {
         let [pods, namespaces] =
             ["pods", "namespaces"].map(|kind| if policies.is_empty() { Vec::new() } else { plane.objects(kind) });
         let all = [services, slices, policies, pods, namespaces];
-        if all.iter().flatten().map(Rc::as_ptr).eq(self.seen.iter().map(Rc::as_ptr)) {
+        if all.iter().flatten().map(Arc::as_ptr).eq(self.seen.iter().map(Arc::as_ptr)) {
             return;
         }
         self.seen = all.concat();
@@ -192,6 +191,8 @@ impl Network {
                     Some((SocketAddrV4::new(*address, port(own)?), backends(service, own, &slices)))
                 }));
         }
+        table.extend(plane.as_real().map(|real| (SocketAddrV4::new(API, 443), vec![real.endpoint])));
+
         let policies = (!policies.is_empty()).then_some(Policies { policies, pods, namespaces });
         sim.lab().world.as_glass().inspect(|glass| {
             glass.network(|net, _| {

@@ -59,7 +59,7 @@ impl Node {
         std::mem::take(&mut *lock(&self.orders))
     }
 
-    fn order(&self, order: Order) {
+    pub fn order(&self, order: Order) {
         lock(&self.orders).push(order);
     }
 

@@ -21,12 +21,13 @@ use stormglass_lab::rt::backend;
 use stormglass_lab::rt::chan::oneshot;
 use stormglass_lab::sim::Client;
 
+use crate::api_access::access_of;
 use crate::context::Context;
 use crate::images::{self, Image, Process};
 use crate::liveness;
 use crate::network::Directory;
 use crate::node::Node;
-use crate::plane::{Plane, list, text};
+use crate::plane::{API_SERVER, Plane, list, text};
 use crate::restarts::Restarts;
 use crate::volumes::{self, Known, Volumes};
 
@@ -107,6 +108,8 @@ pub struct Surroundings<'a> {
     /// Of the Services.
     pub variables: Vec<(String, String)>,
     pub log: Tail,
+    /// Whether the API server itself gives a pod the volume of its service account.
+    pub has_admission: bool,
 }
 
 const fn code_of(exit: Option<Exit>) -> i32 {
@@ -291,7 +294,10 @@ impl Pod {
         let is_retried = list(&self.object["metadata"]["ownerReferences"]).iter().any(|owner| owner["kind"] == "Job");
         let starts_again = is_retried || self.object["spec"]["restartPolicy"] != "Never";
 
-        let peers = self.exits.directory.hosts_of(&container.view.take_peers());
+        let mut peers = self.exits.directory.hosts_of(&container.view.take_peers());
+        if peers.iter().any(|peer| peer == API_SERVER) {
+            peers.push(access_of(&self.name));
+        }
         starts_again && self.exits.outages.borrow().explain(&*sim.lab().world, end, &self.name, &peers)
     }
 
@@ -340,6 +346,7 @@ impl Pod {
         spec: &ContainerSpec,
         settings: &Settings,
         known: &mut Known,
+        has_admission: bool,
         view: &mut View,
     ) -> Option<()> {
         let own = &self.object["spec"];
@@ -362,7 +369,7 @@ impl Pod {
         }
 
         let mut of_runtime = vec![self.volumes.shared_memory(sim)?];
-        if own["automountServiceAccountToken"] != false {
+        if !has_admission && own["automountServiceAccountToken"] != false {
             of_runtime.push(volumes::account(&spec.pod.namespace, image));
         }
         // Below a writable root, a volume of the image is no different from a directory.
@@ -383,7 +390,7 @@ impl Pod {
 
     /// None if it cannot start now.
     pub fn start(&mut self, sim: &Sim, id: ContainerId, spec: &ContainerSpec, around: Surroundings<'_>) -> Option<()> {
-        let Surroundings { image, known, variables, log } = around;
+        let Surroundings { image, known, variables, log, has_admission } = around;
         self.settle(sim);
         if self.containers.is_empty() {
             let _ = sim.lab().disks.wipe(sim.machine(&self.name).1);
@@ -401,7 +408,7 @@ impl Pod {
         let full_name = context.full_name(&hostname).filter(|_| self.object["spec"]["setHostnameAsFQDN"] == true);
         settings.set_hostname(full_name.unwrap_or(hostname));
 
-        self.mount(sim, spec, &settings, known, &mut view)?;
+        self.mount(sim, spec, &settings, known, has_admission, &mut view)?;
         let view = Rc::new(view);
         let child_crashes = if image.may_crash { ChildCrashes::Excused } else { ChildCrashes::Fail };
         settings.container = Some(view.clone());

@@ -10,7 +10,7 @@ use crate::context::volume_group;
 use crate::plane::{Plane, list, text};
 
 const KINDS: [&str; 4] = ["configMap", "secret", "downwardAPI", "projected"];
-/// It opens nothing.
+/// On the model, every pod has this token. It opens nothing.
 pub const TOKEN: &str = "simulated";
 
 /// The path, the content and the mode of a file.
@@ -90,7 +90,7 @@ fn files_of(plane: &Plane, pod: &Value, volume: &Value) -> Option<Vec<File>> {
             add(text(&item["path"]), item, downward::file(item, &current)?.as_bytes());
         }
         if let Some(path) = source["serviceAccountToken"]["path"].as_str() {
-            add(path, &Value::Null, TOKEN.as_bytes());
+            add(path, &Value::Null, plane.token(pod, &source["serviceAccountToken"])?.as_bytes());
         }
     }
     Some(files)

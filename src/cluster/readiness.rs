@@ -6,7 +6,7 @@ use serde_json::Value;
 use stormglass_lab::Sim;
 
 use crate::Cluster;
-use crate::plane::{list, text};
+use crate::plane::{API_SERVER, list, text};
 
 pub fn has_condition(object: &Value, kind: &str) -> bool {
     list(&object["status"]["conditions"])
@@ -90,6 +90,10 @@ impl Cluster {
     /// The pods, sets and jobs that are not ready, each with the reason.
     pub fn unready(&self, now: Duration) -> Vec<(String, String)> {
         let mut all = Vec::new();
+        if self.plane.as_real().is_some_and(|real| !real.is_serving()) {
+            all.push((API_SERVER.into(), "the API server does not serve".into()));
+        }
+
         for ((job, container), how) in self.machines.borrow().exits.failed_jobs.borrow().iter() {
             all.push((format!("job/{job}"), format!("the container `{container}` has failed: {how}")));
         }

@@ -3,21 +3,29 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::{Act, ClusterStorm, Detail, Staging, TaintEffect};
+use stormglass_lab::__private::{Act, ApiAnswer, ClusterStorm, Detail, Staging, TaintEffect};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;
 use stormglass_lab::harness::inject::kinds::freeze::Freeze;
 use stormglass_lab::harness::inject::kinds::kill::Kill;
 use stormglass_lab::harness::inject::kinds::partition::Partition;
 use stormglass_lab::harness::inject::kinds::power_loss::PowerLoss;
-use stormglass_lab::harness::value::Span;
+use stormglass_lab::harness::value::{Odds, Span};
 use stormglass_lab::sim::mistake;
 
 use crate::Cluster;
+use crate::machines::host_of;
+use crate::plane::real::ETCD;
+use crate::plane::{API_SERVER, CONTROLLER_MANAGER, SCHEDULER};
 
 /// The kinds of fault that a cluster draws itself.
 pub const KINDS: [&str; 9] =
     ["delete_pod", "drain", "taint", "rolling_update", "power_loss", "kill", "freeze", "partition", "restore_volumes"];
+
+/// Those that it draws too on a real control plane.
+const API_KINDS: [&str; 3] = ["api_fails", "api_lags", "watch_stall"];
+/// There, one in so many crashes, freezes and faults of links hits the control plane or a pod that calls it.
+const PER_HIT_OF_PLANE: u64 = 2;
 
 /// Pods take seconds to move, so these storms are thinner than the lab's.
 const DENSITY: u32 = 2;
@@ -27,11 +35,35 @@ const TEST_HOST: &str = "test";
 impl Cluster {
     /// A storm of the default kinds, without these. A restore loses acknowledged writes, so it is no default.
     pub fn storm_without(&self, sim: &Sim, names: &[&str], lasts: Duration) {
-        self.start_storm(sim, &Sim::kinds_without(&KINDS, &[names, &["restore_volumes"]].concat()), lasts);
+        self.start_storm(sim, &Sim::kinds_without(&self.own_kinds(), &[names, &["restore_volumes"]].concat()), lasts);
     }
 
     pub fn storm_named(&self, sim: &Sim, names: &[&str], lasts: Duration) {
-        self.start_storm(sim, &Sim::kinds_named(&KINDS, names), lasts);
+        self.start_storm(sim, &Sim::kinds_named(&self.own_kinds(), names), lasts);
+    }
+
+    fn own_kinds(&self) -> Vec<&'static str> {
+        KINDS.into_iter().chain(API_KINDS.into_iter().filter(|_| self.plane.as_real().is_some())).collect()
+    }
+
+    /// Those of these pods that have called the API, or else all of them. A pattern stands for a pod whose name does
+    /// not last.
+    fn api_clients(&self, pods: &[String]) -> Vec<String> {
+        let Some(real) = self.plane.as_real() else { return Vec::new() };
+        let callers = real.activity().callers;
+        let has_any = pods.iter().any(|pod| callers.contains(pod));
+
+        let mut clients = Vec::new();
+        for pod in self.plane.objects("pods") {
+            let name = host_of(&pod.namespace, &pod.name);
+            if !pods.contains(&name) || has_any && !callers.contains(&name) {
+                continue;
+            }
+
+            let prefix = pod.lasting_prefix();
+            clients.push(prefix.map_or(name, |prefix| host_of(&pod.namespace, &format!("{prefix}*"))));
+        }
+        clients
     }
 
     fn start_storm(&self, sim: &Sim, kinds: &[&'static str], lasts: Duration) {
@@ -53,7 +85,12 @@ impl Cluster {
             mistake("a storm needs pods: apply a manifest and wait for it, as with `kubectl(\"rollout status ...\")`");
         }
 
+        let api_clients = self.api_clients(&pods);
         let draw = |name: &str, rng: &mut Stream, lasting: Span| {
+            if let Some(fault) = draw_on_real_plane(name, &api_clients, lasts, lasting, rng) {
+                return Some(fault);
+            }
+
             let pod = rng.pick(&pods)?.clone();
             let node = rng.pick(&nodes)?.clone();
             let lasting = Some(lasting);
@@ -86,4 +123,39 @@ impl Cluster {
             carrier: self.carrier(),
         });
     }
+}
+
+/// A fault of the API, or at times one of a usual kind that hits the control plane. The model has no `clients`, and
+/// gets none.
+fn draw_on_real_plane(kind: &str, clients: &[String], whole: Duration, lasting: Span, rng: &mut Stream) -> Option<Act> {
+    const ANSWERS: [ApiAnswer; 5] =
+        [ApiAnswer::Error, ApiAnswer::Slow, ApiAnswer::Lost, ApiAnswer::Conflict, ApiAnswer::Expired];
+
+    if clients.is_empty() || !API_KINDS.contains(&kind) && !rng.ratio(1, PER_HIT_OF_PLANE) {
+        return None;
+    }
+    let client = rng.pick(clients)?.clone();
+    let component = String::from(*rng.pick(&[API_SERVER, API_SERVER, ETCD, CONTROLLER_MANAGER, SCHEDULER])?);
+    if ["connect_fails", "degrade", "hold", "partition", "reset_connections"].contains(&kind) {
+        return Act::draw(kind, client, |_, _| Some(API_SERVER.into()), lasting, rng);
+    }
+
+    let process = if rng.ratio(1, 2) { component } else { client.clone() };
+    let lasting = Some(lasting);
+    Some(match kind {
+        "api_fails" => {
+            let odds = Odds { num: 1, den: rng.range(1..=2) };
+            Act::new(Detail::ApiFails { answers: *rng.pick(&ANSWERS)?, odds }, client, lasting)
+        }
+        "api_lags" => {
+            let by = Span::millis(rng.range(1..=whole.as_millis().max(2) as u64 / 2));
+            Act::new(Detail::ApiLags { by }, client, lasting)
+        }
+        "watch_stall" => Act::new(Detail::WatchStall {}, client, lasting),
+        // A lone etcd is no subject of these tests, so it keeps its power.
+        "power_loss" => Act::on_host(&PowerLoss {}, API_SERVER.into(), lasting),
+        "kill" => Act::on_host(&Kill {}, process, lasting),
+        "freeze" => Act::on_host(&Freeze {}, process, lasting),
+        _ => return None,
+    })
 }

@@ -95,8 +95,13 @@ fn why_idle((step, result): (&Planned, &StepResult)) -> String {
 }
 
 /// The kinds of fault that a system has. A crash at a disk call counts as that crash.
-pub fn possible_faults(is_on_kubernetes: bool) -> BTreeSet<String> {
-    let has = |kind: &&StepKind| kind.needs != if is_on_kubernetes { Needs::Servers } else { Needs::Cluster };
+pub fn possible_faults(is_on_kubernetes: bool, has_control_plane: bool) -> BTreeSet<String> {
+    let has = |kind: &&StepKind| match kind.needs {
+        Needs::Hosts | Needs::Files => true,
+        Needs::Servers => !is_on_kubernetes,
+        Needs::Cluster => is_on_kubernetes,
+        Needs::ControlPlane => has_control_plane,
+    };
     let kinds =
         StepKind::all().iter().filter(has).filter(|kind| kind.is_fault() && !kind.name.ends_with("_at_disk_call"));
 
@@ -114,7 +119,7 @@ pub fn complete(answer: &mut Answer, scenario: &Scenario, has_history: bool) {
     }
 
     let covered = answer.covered_mut();
-    covered.set_possible_faults(possible_faults(scenario.is_on_kubernetes()));
+    covered.set_possible_faults(possible_faults(scenario.is_on_kubernetes(), scenario.control_plane.is_some()));
     covered.require("a history was checked", has_history, Lack::optional("the data, since there is no history"));
 
     if scenario.is_plan() && scenario.recorded.is_none() {

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use stormglass_cluster::PROGRAMS;
 use stormglass_kernel::Image;
 use stormglass_kernel::runtime::{self, Copies, Reference, SharedImage, Wanted};
 use stormglass_lab::__private::driver::shell_word;
@@ -14,6 +15,7 @@ use stormglass_lab::__private::driver::shell_word;
 use crate::Scenario;
 use crate::deployment::ImageUse;
 use crate::deployment::compose::Source;
+use crate::scenario::control_plane::{INSTALL, Programs};
 use crate::scenario::{Program, Sources, User};
 use crate::workload::templates;
 
@@ -102,6 +104,7 @@ impl Images {
             }
         }
 
+        images.add_control_plane(scenario)?;
         for program in scenario.all_programs() {
             if !images.of_programs.contains_key(&program.image) {
                 images.add_for_programs(scenario, &program.image).map_err(|error| format!("image: {error}"))?;
@@ -123,11 +126,36 @@ impl Images {
         Ok(images)
     }
 
+    /// Makes an image of each program in the folder of the control plane.
+    fn add_control_plane(&mut self, scenario: &Scenario) -> Result<(), String> {
+        let Some(programs @ Programs::Folder(folder)) = scenario.control_plane.as_ref().map(|plane| &plane.programs)
+        else {
+            return Ok(());
+        };
+
+        for program in PROGRAMS {
+            // A package manager may have linked the program into that folder.
+            let copy = |path| Image::default().with_copy(&format!("/usr/local/bin/{program}"), path);
+            let image = folder.join(program).canonicalize().and_then(copy).map_err(|error| {
+                let advice = format!("`{INSTALL}` puts all programs into kubernetes/bin");
+                format!("control_plane: cannot read {}: {error}\n  {advice}", folder.join(program).display())
+            })?;
+            self.named.insert(programs.image_of(program), image);
+        }
+        Ok(())
+    }
+
     /// Its error names all images that are missing.
     fn add_named(&mut self, scenario: &Scenario) -> Result<(), String> {
         let mut wanted = scenario.deployment.images.clone();
         for name in scenario.all_programs().filter_map(|program| program.image.as_ref()) {
             wanted.entry(name.clone()).or_insert(ImageUse { place: "the scenario".into(), build: None });
+        }
+
+        if let Some(Programs::Images(names)) = scenario.control_plane.as_ref().map(|plane| &plane.programs) {
+            for name in names.values() {
+                wanted.entry(name.clone()).or_insert(ImageUse { place: "`control_plane`".into(), build: None });
+            }
         }
 
         for name in &scenario.deployment.upgrades {

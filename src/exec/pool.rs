@@ -234,7 +234,8 @@ impl Pool {
         }
     }
 
-    /// An idle worker that has booted so, and has not passed this time of the calm run. If there is none, another one makes room.
+    /// An idle worker that has booted so, and has not passed this time of the calm run. If there is none, another one
+    /// makes room.
     fn take(&self, wanted: Booted, time: Duration) -> Option<Worker> {
         let mut idle = lock(&self.idle);
         if idle.is_empty() {

@@ -136,6 +136,7 @@ pub struct Coverage {
     must_reach: BTreeSet<String>,
     has_storm: bool,
     is_on_kubernetes: bool,
+    has_control_plane: bool,
     known: BTreeSet<String>,
 }
 
@@ -145,6 +146,7 @@ impl Coverage {
             must_reach: scenario.must_reach.iter().cloned().collect(),
             has_storm: scenario.storm.is_some(),
             is_on_kubernetes: scenario.is_on_kubernetes(),
+            has_control_plane: scenario.control_plane.is_some(),
             known: scenario.known.clone(),
         }
     }
@@ -156,6 +158,7 @@ impl Coverage {
         self.must_reach.extend(other.must_reach);
         self.has_storm |= other.has_storm;
         self.is_on_kubernetes |= other.is_on_kubernetes;
+        self.has_control_plane |= other.has_control_plane;
         self.known.extend(other.known);
     }
 
@@ -273,7 +276,7 @@ impl Totals {
             return self.problems.push((Verdict::Vacuous, "no seed ran".into()));
         }
 
-        self.covered.set_possible_faults(possible_faults(coverage.is_on_kubernetes));
+        self.covered.set_possible_faults(possible_faults(coverage.is_on_kubernetes, coverage.has_control_plane));
         self.problems.extend(self.covered.missing().into_iter().map(|why| (Verdict::Vacuous, why)));
         self.note_canary();
 

@@ -123,11 +123,27 @@ fn answer(outcome: &Outcome) {
     let _ = writeln!(out, "{}", serde_json::json!(outcome)).and_then(|()| out.flush());
 }
 
+/// A file that only this process writes to. Its copies make the runs without faults, which are no part of the trace.
+struct OwnFile {
+    file: File,
+    process: u32,
+}
+
+impl Write for OwnFile {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        if std::process::id() == self.process { self.file.write(bytes) } else { Ok(bytes.len()) }
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        self.file.flush()
+    }
+}
+
 fn open_trace(outputs: Option<&Outputs>) -> Result<Option<Box<dyn Write>>, String> {
     let Some(Outputs { trace: Some(path), perfetto: is_perfetto, .. }) = outputs else { return Ok(None) };
 
     let file = File::create(path).map_err(|error| format!("cannot write the trace to {}: {error}", path.display()))?;
-    let trace: Box<dyn Write> = Box::new(BufWriter::new(file));
+    let trace: Box<dyn Write> = Box::new(BufWriter::new(OwnFile { file, process: std::process::id() }));
     Ok(Some(if *is_perfetto { perfetto(trace) } else { trace }))
 }
 
@@ -160,6 +176,9 @@ fn serve(lines: &Receiver<String>) {
     };
 
     let boot_failure = play.boot_within(first.timeout).err();
+    if boot_failure.is_none() {
+        play.learn_calm_runs(&first);
+    }
     if boot.alone.is_some() || boot_failure.is_some() {
         return run(play, &boot, &first, boot_failure);
     }
@@ -204,7 +223,8 @@ fn fork(play: &Play<'_>, order: &Order) -> Forked {
     Forked::Lost
 }
 
-/// Follows the calm run, and forks it just before the first fault of each order. The orders come in the order of those times.
+/// Follows the calm run, and forks it just before the first fault of each order. The orders come in the order of those
+/// times.
 fn run_trunk(mut play: Play<'_>, first: Order, mut orders: impl Iterator<Item = Order>) {
     let mut order = first.clone();
     let mut is_copy = false;

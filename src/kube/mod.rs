@@ -21,7 +21,11 @@ pub mod client;
 
 pub mod kubectl;
 
-mod query;
+#[doc(hidden)]
+pub mod query;
+
+#[doc(hidden)]
+pub mod tls;
 
 mod digest;
 

@@ -15,6 +15,7 @@ use crate::cli::{program, text};
 mod antithesis;
 mod compose;
 mod containers;
+mod control_plane;
 mod crashes;
 mod databases;
 mod enumeration;

@@ -51,7 +51,8 @@ impl ClientError {
         is_of_a_name || self.is_outage() || self.errno == Errno::ESTALE
     }
 
-    /// What its step depends on. The history has no line for a write of data, so only a failed call rules the workers out.
+    /// What its step depends on. The history has no line for a write of data, so only a failed call rules the workers
+    /// out.
     fn needs<'a>(&self, run: Run<'a>, own: &[&Operation]) -> Needs<'a> {
         let has_failed_at_masters = own.last().is_some_and(|op| needs_no_worker(op) && op.answer().is_none());
         let is_of_masters =

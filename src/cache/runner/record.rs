@@ -109,7 +109,8 @@ impl Runner<'_, Simulated<'_>> {
         panics.chain(points::passed().1).collect()
     }
 
-    /// What `edits` has found wrong, if anything. None if it has nothing to say. A restore excuses only the names that it has met.
+    /// What `edits` has found wrong, if anything. None if it has nothing to say. A restore excuses only the names that
+    /// it has met.
     fn judge_edits(&mut self, lives: &[SimTime]) -> Option<Option<String>> {
         for mismatch in self.system.workload.wrong_edits(self.final_tree.as_ref())? {
             if !lives.iter().any(|life| mismatch.may_follow_from(*life)) {

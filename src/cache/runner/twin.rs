@@ -1,4 +1,5 @@
-//! The twin of a run repeats the clients' steps without the faults. If the same changes succeed in both, both must end alike.
+//! The twin of a run repeats the clients' steps without the faults. If the same changes succeed in both, both must end
+//! alike.
 //!
 //! The comparison needs no model of the cache, so it does not share a mistake with the oracles.
 

@@ -36,6 +36,7 @@ pub(super) fn refusal(key: &str) -> Option<String> {
         "slow_cpu" => "the cache makes no system calls; use `freeze` or `disk_stall`",
         "admin" => "the cache has no built-in workload of a database; use `run`",
         "upgrade_image" => "the cache has no images; use the scenario's `upgrade`",
+        "api_lags" | "watch_stall" => "the cache runs on the model of the control plane; use `api_fails`",
         _ => return None,
     };
     Some(format!("`{key}` needs executables, since {why}"))
@@ -202,12 +203,17 @@ mod tests {
             );
 
             let (on_cache, on_hosts) = match kind.needs {
+                Needs::ControlPlane => ("no", "no"),
                 _ if !is_own && !is_respelled => ("no", "yes"),
                 Needs::Cluster => ("on Kubernetes", "no"),
                 _ if kind.name == "out_of_memory" => ("on Kubernetes", "yes"),
                 Needs::Hosts | Needs::Files | Needs::Servers => ("yes", "yes"),
             };
-            let on_pods = if kind.needs == Needs::Servers { "no" } else { "yes" };
+            let on_pods = match kind.needs {
+                Needs::Servers => "no",
+                Needs::ControlPlane => "with `control_plane`",
+                Needs::Hosts | Needs::Files | Needs::Cluster => "yes",
+            };
             table += &format!("| `{}` | {on_cache} | {on_hosts} | {on_pods} |\n", kind.name);
         }
         for (name, _) in CACHE_ONLY {

@@ -1,10 +1,14 @@
-//! The control plane, as the nodes, the network and the faults of a cluster see it. `model` is the simulated one.
+//! The control plane, as the nodes, the network and the faults of a cluster see it. `model` is the simulated one, and
+//! `real` runs the programs of Kubernetes.
 
+mod add_ons;
 mod model;
+pub mod real;
 
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 use stormglass_kube::kube::csi::disk::DISK_DRIVER;
@@ -13,6 +17,12 @@ use stormglass_lab::base::Stream;
 use stormglass_lab::harness::value::Odds;
 
 pub use self::model::Model;
+use self::real::Real;
+
+/// The hosts of three components.
+pub const API_SERVER: &str = "apiserver";
+pub const SCHEDULER: &str = "kube-scheduler";
+pub const CONTROLLER_MANAGER: &str = "kube-controller-manager";
 
 /// The host on which `kubectl` runs.
 pub const USER: &str = "kubectl";
@@ -20,7 +30,7 @@ pub const USER: &str = "kubectl";
 /// What kubectl has printed, or its error.
 pub type Printed = Pin<Box<dyn Future<Output = Result<String, String>>>>;
 
-/// An object of the API, as it was last seen. It is the same `Rc` until the object changes.
+/// An object of the API, as it was last seen. It is the same `Arc` until the object changes.
 pub struct Watched {
     pub namespace: String,
     pub name: String,
@@ -41,7 +51,7 @@ pub trait ControlPlane {
     fn components(&self) -> Vec<String>;
 
     /// The objects of a kind, such as `pods`.
-    fn objects(&self, kind: &str) -> Vec<Rc<Watched>>;
+    fn objects(&self, kind: &str) -> Vec<Arc<Watched>>;
 
     /// Runs kubectl on the calling host. Every file that the command names has the content `file`.
     fn kubectl(&self, words: Vec<String>, file: &str) -> Printed;
@@ -51,6 +61,14 @@ pub trait ControlPlane {
 
     /// Makes the API server answer a client badly.
     fn inject_errors(&self, client: IpAddr, answer: ApiAnswer, odds: Odds, chance: Stream) -> InjectedErrors;
+
+    /// The token for a `serviceAccountToken` of a pod's projected volume.
+    fn token(&self, pod: &Value, source: &Value) -> Option<String>;
+
+    /// None for the model, whose API no pod can call.
+    fn as_real(&self) -> Option<&Real> {
+        None
+    }
 }
 
 pub type Plane = Rc<dyn ControlPlane>;
@@ -69,6 +87,19 @@ impl dyn ControlPlane {
 }
 
 impl Watched {
+    /// What stays of its name when it is replaced, if that name is random. A rollout also changes the hash in a pod's
+    /// name.
+    pub fn lasting_prefix(&self) -> Option<&str> {
+        let metadata = &self.value["metadata"];
+        if list(&metadata["ownerReferences"]).iter().any(|owner| owner["kind"] == "StatefulSet") {
+            return None;
+        }
+
+        let prefix = metadata["generateName"].as_str()?;
+        let hash = format!("{}-", text(&metadata["labels"]["pod-template-hash"]));
+        Some(prefix.strip_suffix(&hash).filter(|_| hash.len() > 1).unwrap_or(prefix))
+    }
+
     pub fn uid(&self) -> &str {
         text(&self.value["metadata"]["uid"])
     }

@@ -8,13 +8,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stormglass_cluster::{DISK_DRIVER, Reviewer};
 
+use super::secrets::Secrets;
 use super::yaml::{self, Content, Document, Node};
-use super::{Deployment, ImageUse, outline};
+use super::{Deployment, ImageUse, operators, outline};
 
 /// Charts often have these. They need traffic from outside, metrics, a schedule, or a program that calls the API.
-const IDLE_KINDS: &str = "APIService CronJob CustomResourceDefinition Gateway GRPCRoute HTTPRoute HorizontalPodAutoscaler Ingress \
-    IngressClass LimitRange MutatingWebhookConfiguration PodMonitor PodSecurityPolicy PrometheusRule ResourceQuota Route \
-    ServiceMonitor ValidatingWebhookConfiguration VerticalPodAutoscaler";
+const IDLE_KINDS: &str = "APIService CronJob CustomResourceDefinition HorizontalPodAutoscaler Ingress IngressClass LimitRange \
+    MutatingWebhookConfiguration ResourceQuota ValidatingWebhookConfiguration";
+/// The same holds for these, which a real API server does not know either unless the manifests define them.
+const KINDS_OF_ADD_ONS: &str = "Gateway GRPCRoute HTTPRoute PodMonitor PodSecurityPolicy PrometheusRule Route ServiceMonitor VerticalPodAutoscaler";
 
 const HOST_NETWORK: &str = "`hostNetwork` is not simulated, so a run is refused when this pod starts";
 
@@ -51,7 +53,8 @@ fn files_at(path: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(files)
 }
 
-pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
+/// `is_real` says whether the real control plane runs them. Without it, that is so if they have an operator.
+pub fn load(paths: &[PathBuf], is_real: Option<bool>) -> Result<Deployment, String> {
     let mut documents = Vec::new();
     for path in paths {
         for file in files_at(path)? {
@@ -59,7 +62,9 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
         }
     }
 
-    let mut deployment = Deployment::default();
+    let mut deployment = Deployment { operators: operators::find(&documents), ..Deployment::default() };
+    let is_real = is_real.unwrap_or(deployment.operators.sign.is_some());
+
     add_namespaces(&mut deployment, &documents);
     let reviewer = Reviewer::default();
     let mut refusals = Vec::from_iter(refuse_foreign_claims(&documents).err());
@@ -77,14 +82,23 @@ pub fn load(paths: &[PathBuf]) -> Result<Deployment, String> {
             continue;
         }
 
-        if IDLE_KINDS.split(' ').any(|idle| idle == kind) {
+        let is_listed = |kinds: &str| kinds.split(' ').any(|listed| listed == kind);
+        let is_defined = is_real && deployment.operators.defined_kinds.contains(kind);
+        if is_listed(IDLE_KINDS) && !is_real || is_listed(KINDS_OF_ADD_ONS) && !is_defined {
             deployment.warnings.insert(root.error(format_args!("the kind {kind} has no effect")));
             continue;
         }
 
-        collect(&mut deployment, &root)?;
+        // The schema of a CRD names containers, and has none.
+        if kind != "CustomResourceDefinition" {
+            collect(&mut deployment, &root)?;
+        }
+        if is_defined {
+            add_credentials(&mut deployment.secrets, &root);
+        }
         on_host_network.extend(host_network_of(&root).map(|field| field.error(HOST_NETWORK)));
-        for (path, why) in reviewer.refusals(&text) {
+        // The real API server judges the objects itself, and a node then refuses what it does not simulate.
+        for (path, why) in if is_real { Vec::new() } else { reviewer.refusals(&text) } {
             refusals.push(nearest(&root, &path).error(why));
         }
         for object in root.items_at("items").iter().chain([&root]) {
@@ -201,6 +215,23 @@ fn collect(deployment: &mut Deployment, node: &Node) -> Result<(), String> {
         Content::List(items) => items.iter().try_for_each(|item| collect(deployment, item)),
         Content::Map(entries) => entries.values().try_for_each(|value| collect(deployment, value)),
         Content::Null | Content::Text { .. } => Ok(()),
+    }
+}
+
+/// A custom resource can have a password in any field, and in any list of variables.
+fn add_credentials(secrets: &mut Secrets, node: &Node) {
+    match &node.content {
+        Content::List(items) => items.iter().for_each(|item| add_credentials(secrets, item)),
+        Content::Map(entries) => {
+            for (key, value) in entries {
+                let name = node.text_at("name").ok().flatten().filter(|_| key == "value").unwrap_or(key);
+                match value.text() {
+                    Ok(text) => secrets.add_if_credential(name, text),
+                    Err(_) => add_credentials(secrets, value),
+                }
+            }
+        }
+        Content::Null | Content::Text { .. } => {}
     }
 }
 

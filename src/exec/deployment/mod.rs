@@ -6,6 +6,7 @@ pub mod compose;
 pub mod manifests;
 mod command_passwords;
 mod configuration_passwords;
+mod operators;
 mod outline;
 mod plain_values;
 mod secrets;
@@ -30,6 +31,8 @@ pub struct Deployment {
     /// No run needs them, so no worker gets them.
     #[serde(skip)]
     pod_outlines: Vec<Outline>,
+    #[serde(skip)]
+    pub operators: operators::Operators,
     /// By name.
     pub images: BTreeMap<String, ImageUse>,
     /// What `env_from` can name: the variables of each service, Secret and ConfigMap.

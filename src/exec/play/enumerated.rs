@@ -43,9 +43,13 @@ impl Play<'_> {
         self.session.add_faults(small, steps);
     }
 
-    /// Without checks, only the clients can notice a loss. Written steps and test templates have a course of their own.
+    /// Without checks, only the clients can notice a loss. Written steps, changes and test templates have a course of
+    /// their own.
     fn may_end_early(&self) -> bool {
         let has_steps = self.scenario.script.as_ref().is_some_and(|script| !script.is_empty());
-        self.scenario.has_checks() && !has_steps && self.commands.borrow().is_empty()
+        self.scenario.has_checks()
+            && !has_steps
+            && self.scenario.changes().is_empty()
+            && self.commands.borrow().is_empty()
     }
 }

@@ -29,8 +29,11 @@ impl Play<'_> {
     pub(super) fn start_faults(&self, order: &Order, steps: &[Planned], lasting: Duration, drawn_for: Option<Span>) {
         // A step may name the host of a check, which does not exist yet. Pods get their hosts in the same order in a storm and in its plan.
         for step in steps.iter().filter(|step| self.stage.cluster().is_none() || matches!(step, Planned::Moment(_))) {
-            let targets =
-                step.act().filter(|act| act.kind.needs != Needs::Cluster).into_iter().flat_map(|act| act.names());
+            let targets = step
+                .act()
+                .filter(|act| ![Needs::Cluster, Needs::ControlPlane].contains(&act.kind.needs))
+                .into_iter()
+                .flat_map(|act| act.names());
             let is_host = |name: &&String| !self.scenario.roles.contains_key(*name) && !name.contains('*');
             for host in step.watched().iter().chain(targets).filter(is_host) {
                 self.session.sim.machine(host);

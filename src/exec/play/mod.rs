@@ -1,5 +1,6 @@
 //! The phases of a run: boot and setup; clients and faults; recovery and checks.
 
+mod calm;
 mod enumerated;
 mod faults;
 
@@ -20,6 +21,7 @@ use stormglass_lab::Sim;
 use stormglass_lab::base::{Seed, SimTime};
 use stormglass_lab::session::{Answer, MISTAKE, Panic, Session};
 
+use self::calm::Calm;
 use crate::evidence;
 use crate::log::Log;
 use crate::outages::Outages;
@@ -74,6 +76,7 @@ pub struct Play<'s> {
     is_canary: bool,
     /// Of a canary, until it has wiped the disks.
     fresh_disks: RefCell<Option<FreshDisks>>,
+    calm: Calm,
 }
 
 impl<'s> Play<'s> {
@@ -104,6 +107,7 @@ impl<'s> Play<'s> {
             is_only_run: boot.alone.as_ref().is_some_and(|outputs| outputs.is_only_run),
             is_canary: boot.is_canary,
             fresh_disks: RefCell::default(),
+            calm: Calm::default(),
         }
     }
 
@@ -186,7 +190,8 @@ impl<'s> Play<'s> {
             self.commands.replace(templates::find(&self.stage, sim));
         }
 
-        if self.scenario.clients.is_empty() && !self.scenario.has_checks() && self.commands.borrow().is_empty() {
+        let has_programs = !self.scenario.clients.is_empty() || self.scenario.has_checks();
+        if !has_programs && self.commands.borrow().is_empty() && self.scenario.control_plane.is_none() {
             let warning = "without `workloads`, `clients` or `checks`, only crashes, readiness and ports are checked, and no data";
             sim.reporter().warn(warning.into());
         }
@@ -256,8 +261,10 @@ impl<'s> Play<'s> {
             self.load.update(|[began, _]| [began, self.session.sim.lab().now()]);
             let last_command = schedule.as_mut().and_then(Schedule::end_drivers);
             self.wipe_if_canary();
+            self.judge_deletions();
             self.wait_until_ready("the faults");
             self.restart_caching_servers();
+            self.settle_calm_run();
 
             self.session.phase("checks");
             self.kernel().reports().begin_final_reads();
@@ -268,6 +275,7 @@ impl<'s> Play<'s> {
 
             self.kernel().reports().close_history();
             self.watch_recovery();
+            self.judge_objects();
         }))?;
         if self.is_skipped {
             return Ok(());

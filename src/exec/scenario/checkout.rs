@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::control_plane::Programs;
 use super::{Scenario, tidy};
 
 /// The top of the checkout that has both a scenario's folder and the working directory.
@@ -37,8 +38,12 @@ impl Scenario {
         let of_images = self.image.iter_mut().chain(self.images.values_mut()).flat_map(|image| image.sources_mut());
         let of_compose = self.compose.iter_mut().flat_map(|compose| compose.paths_mut());
         let of_manifests = self.manifests.iter_mut().flat_map(|manifests| manifests.paths_mut());
+        let of_plane = self.control_plane.iter_mut().filter_map(|plane| match &mut plane.programs {
+            Programs::Folder(folder) => Some(folder),
+            Programs::Images(_) => None,
+        });
 
-        of_images.chain(of_compose).chain(of_manifests).collect()
+        of_images.chain(of_compose).chain(of_manifests).chain(of_plane).collect()
     }
 
     /// The paths below a folder that images have at the same place as this machine, without that folder.

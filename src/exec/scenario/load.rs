@@ -62,7 +62,7 @@ pub fn read_text(path: &Path) -> Result<String, String> {
 impl Scenario {
     /// Whether a file is a scenario of executables: those have one of these keys, which the cache's lack.
     pub fn is_at(path: &Path) -> bool {
-        const KEYS: [&str; 4] = ["servers", "image", "images", "compose"];
+        const KEYS: [&str; 5] = ["servers", "image", "images", "compose", "control_plane"];
         /// A file with one of these is the cache's, even with a stray `for`.
         const OF_CACHE: [&str; 6] = ["kubernetes", "under_stores", "workload", "parameters", "expect", "links"];
 

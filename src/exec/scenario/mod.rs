@@ -1,6 +1,7 @@
 //! The file format. A plan is the same format with a seed, the faults as `steps`, and the cuts.
 
 mod checkout;
+pub(crate) mod control_plane;
 mod deployed;
 mod image;
 mod load;
@@ -26,6 +27,7 @@ use stormglass_lab::FileSystemKind;
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::session::Machine;
 
+use self::control_plane::ControlPlane;
 use self::deployed::{Compose, Inputs, Paths};
 pub(crate) use self::deployed::{environment, tidy};
 pub(crate) use self::image::Sources;
@@ -66,6 +68,12 @@ pub struct Scenario {
     /// The nodes of that Kubernetes. Default: 4.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) nodes: Option<usize>,
+    /// Run the real control plane, whose API the pods can call. Without this key, a model of it runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) control_plane: Option<ControlPlane>,
+    /// Conditions that must hold before and after the faults, as arguments of `kubectl wait`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) ready: Vec<String>,
     /// The sources of images, by name. Any other image comes from the local Docker or Podman.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) images: BTreeMap<String, Sources>,

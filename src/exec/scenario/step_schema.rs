@@ -91,7 +91,7 @@ fn with_shared_keys(kind: &StepKind, mut schema: Value, hosts: &Value, span: &Va
     }
 
     let mut required = schema["required"].as_array().cloned().unwrap_or_default();
-    required.extend(kind.target_key().filter(|_| kind.targets != Targets::ApiClient).map(Value::from));
+    required.extend(kind.target_key().filter(|_| kind.name != "api_fails").map(Value::from));
     schema["required"] = required.into();
     schema
 }

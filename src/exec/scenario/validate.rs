@@ -41,6 +41,7 @@ impl Scenario {
             }
         }
         self.validate_deployment()?;
+        self.validate_control_plane()?;
         self.validate_boot().map_err(|why| format!("boot: {why}"))?;
         require((Duration::from_millis(1)..=LONGEST).contains(&self.lasting.0), "for: write a time from 1ms to 24h")?;
 
@@ -100,7 +101,13 @@ impl Scenario {
         )?;
 
         let known: BTreeSet<&str> = if self.is_on_kubernetes() {
-            self.deployment.images.keys().flat_map(|name| [name, Reference::parse(name).repository]).collect()
+            // An operator may start pods of an image that no manifest names.
+            self.deployment
+                .images
+                .keys()
+                .chain(self.images.keys())
+                .flat_map(|name| [name, Reference::parse(name).repository])
+                .collect()
         } else {
             self.deployment.containers.iter().map(|container| container.service.as_str()).collect()
         };
@@ -254,6 +261,13 @@ impl Scenario {
 
         if let Some(Detail::Admin { command, .. }) = step.act().map(|act| &act.detail) {
             self.validate_admin(command)?;
+        }
+
+        if let Some(act) = step.act().filter(|act| act.kind.needs == Needs::ControlPlane) {
+            require(
+                self.control_plane.is_some(),
+                &format!("`{}` needs a scenario with `control_plane`", act.kind.name),
+            )?;
         }
 
         // The names of pods are checked once they run.

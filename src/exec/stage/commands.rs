@@ -12,6 +12,7 @@ use stormglass_lab::harness::value::Span;
 use stormglass_lab::sim::Client;
 
 use super::{Place, Stage, WITHIN, kernel};
+use crate::scenario::control_plane::split;
 use crate::workload::OBSERVER;
 
 /// A command of a step.
@@ -27,13 +28,6 @@ struct Started {
     process: ProcessId,
     /// None if the command was killed.
     result: Box<dyn FnOnce() -> Option<Result<(), String>>>,
-}
-
-fn split(command: &Words) -> Result<Vec<String>, String> {
-    match command {
-        Words::List(words) => Ok(words.clone()),
-        Words::Text(text) => shlex::split(text).ok_or_else(|| "a quote is not closed".into()),
-    }
 }
 
 impl Place {

@@ -12,7 +12,7 @@ mod services;
 mod volumes;
 mod wipe;
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
@@ -61,6 +61,9 @@ pub struct Stage {
     damaged: RefCell<BTreeSet<String>>,
     /// Why commands have failed that had to succeed.
     pub failed_commands: RefCell<Vec<String>>,
+    /// Whether a step has run a command, which the runs without faults lack.
+    pub has_run_commands: Cell<bool>,
+    has_booted: Cell<bool>,
 }
 
 /// A host, and what a command on it starts with.
@@ -95,6 +98,8 @@ impl Stage {
             upgrades: RefCell::default(),
             damaged: RefCell::default(),
             failed_commands: RefCell::default(),
+            has_run_commands: Cell::new(false),
+            has_booted: Cell::new(false),
         })
     }
 
@@ -120,6 +125,7 @@ impl Stage {
 
     /// From now on, an exit of a container is a crash.
     pub fn end_boot(&self) {
+        self.has_booted.set(true);
         if let Some(services) = self.services.get() {
             services.is_booting.set(false);
         }
@@ -144,7 +150,13 @@ impl Stage {
     /// What is not ready, each with the reason.
     pub fn unready(&self, now: Duration) -> Vec<(String, String)> {
         let of_services = self.services.get().map(|services| services.unready(now));
-        of_services.or_else(|| self.cluster().map(|cluster| cluster.unready(now))).unwrap_or_default()
+        let Some(cluster) = self.cluster() else { return of_services.unwrap_or_default() };
+
+        // Before the faults, the scenario has yet to make its own changes.
+        let scenario = &self.scenario;
+        let has_programs = !scenario.setup.is_empty() || !scenario.clients.is_empty();
+        let has_changes = has_programs || !scenario.changes().is_empty() || scenario.script.is_some();
+        [cluster.unready(now), cluster.unmet_conditions(has_changes && !self.has_booted.get())].concat()
     }
 
     /// A server may refuse to start on a damaged file, if the scenario lets it crash.
@@ -232,6 +244,9 @@ impl Stage {
             return true;
         }
         let target = &act.target;
+        if act.is_command() {
+            self.has_run_commands.set(true);
+        }
 
         match &mut act.detail {
             Detail::FlipBit(damage) => self.damage(sim, damage::Kind::FlipBit, target, damage),

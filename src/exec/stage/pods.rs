@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stormglass_cluster::{Cluster, GROUPS, Program};
+use stormglass_cluster::{Cluster, GROUPS, PROGRAMS, Program, Programs};
 use stormglass_kernel::runtime::{Reference, matches};
 use stormglass_lab::__private::{Planned, Staging, Targets};
 use stormglass_lab::Sim;
@@ -19,7 +19,7 @@ const NTH: char = '#';
 
 impl Stage {
     pub(super) fn start_cluster(&self, sim: &Sim) {
-        let started = Cluster::start(sim, self.scenario.nodes.unwrap_or(NODES));
+        let started = Cluster::start_with(sim, self.scenario.nodes.unwrap_or(NODES), self.control_plane().as_ref());
         let cluster = self.cluster.get_or_init(|| started);
         let taken = sim.host_names();
         cluster.set_booting(true);
@@ -30,8 +30,15 @@ impl Stage {
                 cluster.may_crash(name);
             }
         }
-        for object in &self.scenario.deployment.objects {
-            cluster.apply(sim, &object.text).unwrap_or_else(|why| mistake(&format!("{}: {why}", object.place)));
+
+        let objects = self.scenario.deployment.objects.iter().map(|object| (object.place.clone(), object.text.clone()));
+        cluster.apply_all(sim, &Vec::from_iter(objects), self.ready_within()).unwrap_or_else(|why| {
+            let unready = cluster.unready(sim.now()).into_iter().filter(|_| self.scenario.control_plane.is_some());
+            mistake(&unready.fold(why, |text, (name, why)| format!("{text}\n  `{name}` is not ready: {why}")))
+        });
+
+        for condition in self.scenario.conditions().unwrap_or_else(|why| mistake(&why)) {
+            cluster.require(sim, condition).unwrap_or_else(|why| mistake(&format!("ready: {why}")));
         }
 
         // A storm needs pods to aim at.
@@ -54,6 +61,26 @@ impl Stage {
         self.join_cluster_dns(sim);
     }
 
+    /// What the programs of a real control plane start with.
+    fn control_plane(&self) -> Option<Programs> {
+        let plane = self.scenario.control_plane.as_ref()?;
+
+        let mut programs = Programs::new();
+        for program in PROGRAMS {
+            let mut settings = self.defaults_of(&self.images.named[&plane.programs.image_of(program)]);
+            settings.args = vec![program.into()];
+            // Go then has the fewest threads, and an image's own user could not write to the host's disk.
+            settings.set_cpus(1);
+            settings.user = [0; 2];
+
+            for (path, text) in self.scenario.files.iter().filter(|_| program == "kubectl") {
+                settings.add_file(path, text.text().as_bytes());
+            }
+            programs.insert(program, settings);
+        }
+        Some(programs)
+    }
+
     fn may_image_crash(&self, name: &str) -> bool {
         [name, Reference::parse(name).repository].iter().any(|name| self.scenario.may_crash.contains(*name))
     }
@@ -68,15 +95,16 @@ impl Stage {
         self.cluster()?.names("pods").into_iter().find(|pod| matches(pattern, pod))
     }
 
-    /// As [`Self::pod_named`], but a pod whose main container runs comes first.
+    /// As [`Self::pod_named`], but a pod whose main container runs comes first. Of the replicas of an operator, the one
+    /// that has last written to the API is the active one.
     pub(super) fn running_pod_named(&self, sim: &Sim, pattern: &str) -> Option<String> {
-        let (pattern, index) = match pattern.split_once(NTH) {
-            Some((own, nth)) => (own, nth.parse().unwrap_or(0)),
-            None => (pattern, 0),
+        let (pattern, index, writers) = match pattern.split_once(NTH) {
+            Some((own, nth)) => (own, nth.parse().unwrap_or(0), Vec::new()),
+            None => (pattern, 0, self.cluster().map(Cluster::activity).unwrap_or_default().writers),
         };
 
         let is_running = |pod: &String| matches(pattern, pod) && self.incarnation(sim, pod).is_some();
-        let running = self.servers().into_iter().filter(is_running).nth(index);
+        let running = writers.into_iter().rev().chain(self.servers()).filter(is_running).nth(index);
         running.or_else(|| self.pod_named(pattern).filter(|_| index == 0))
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_cluster::{Cluster, KUBECONFIG};
 use stormglass_kernel::container::Container;
 use stormglass_kernel::settings::Settings;
 use stormglass_kernel::{Executable, Image, runtime, serve_changing};
@@ -109,6 +110,7 @@ impl Stage {
         let host = container.as_ref().map_or(&program.hosts[index], |place| &place.host).clone();
         let expand = |text: &str| text.replace("$(HOSTNAME)", &host).replace("$(NUMBER)", &(index + 1).to_string());
 
+        let kubeconfig = self.cluster().and_then(Cluster::kubeconfig).filter(|_| container.is_none());
         let args = program.command.iter().map(|word| expand(word)).collect();
         let mut executable = match container {
             Some(place) => Executable::from(Settings { args, ..place.settings }),
@@ -121,6 +123,9 @@ impl Stage {
             None => {}
         }
 
+        if let Some(kubeconfig) = kubeconfig {
+            executable = executable.env("KUBECONFIG", KUBECONFIG).file(KUBECONFIG, kubeconfig);
+        }
         executable = executable.env("STORMGLASS_SECONDS", scenario.lasting.0.as_secs_f64().to_string());
         for (name, value) in program.env_from.iter().flat_map(|source| &scenario.deployment.environments[source]) {
             executable = executable.env(name, value);

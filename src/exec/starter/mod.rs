@@ -9,7 +9,8 @@ use serde_json::json;
 use stormglass_kernel::runtime::Reference;
 
 use crate::deployment::compose::{self, Options};
-use crate::deployment::{Format, manifests};
+use crate::deployment::{Deployment, Format, manifests};
+use crate::scenario::control_plane::INSTALL;
 use crate::scenario::{environment, tidy};
 
 pub struct Starter {
@@ -36,6 +37,25 @@ fn format_of(path: &Path) -> Result<Format, String> {
     })
 }
 
+/// The keys for manifests that have an operator; empty for any others.
+fn control_plane(deployment: &Deployment) -> String {
+    let operators = &deployment.operators;
+    if operators.sign.is_none() {
+        return String::new();
+    }
+
+    let example = operators.custom_objects.first().map_or("TYPE/NAME", String::as_str);
+    let conditions = operators
+        .custom_objects
+        .iter()
+        .map(String::as_str)
+        .chain(operators.custom_objects.is_empty().then_some(example));
+    let ready: String =
+        conditions.map(|object| format!("#   - {}\n", json!(format!("{object} --for=condition=Ready")))).collect();
+
+    format!(include_str!("control_plane.yaml.in"), install = INSTALL, example = example.escape_debug(), ready = ready)
+}
+
 /// The scenario is for a folder that is one level below the working directory.
 pub fn starter(name: &str, sources: &[PathBuf]) -> Result<Starter, String> {
     let here = std::env::current_dir().map_err(|error| error.to_string())?;
@@ -43,7 +63,7 @@ pub fn starter(name: &str, sources: &[PathBuf]) -> Result<Starter, String> {
 
     let (key, mut deployment, lasting) = match format_of(sources.first().ok_or("name a file")?)? {
         Format::Compose => ("compose", compose::load(&Options { files, ..Options::default() }, environment())?, "30s"),
-        Format::Manifests => ("manifests", manifests::load(&files)?, "2m"),
+        Format::Manifests => ("manifests", manifests::load(&files, None)?, "2m"),
     };
 
     if let [file] = sources
@@ -69,11 +89,17 @@ pub fn starter(name: &str, sources: &[PathBuf]) -> Result<Starter, String> {
     }
     coverage.extend(picked.uncovered.iter().map(|what| format!("not covered: {what}")));
 
+    if let Some(sign) = &deployment.operators.sign {
+        coverage
+            .push(format!("{sign}, so the scenario runs the real control plane; install that here with `{INSTALL}`"));
+    }
+
     let text = format!(
         include_str!("starter.yaml.in"),
         name = json!(name),
         key = key,
         paths = paths,
+        control_plane = control_plane(&deployment),
         images = images,
         workloads = workloads,
         lasting = lasting

@@ -2,6 +2,7 @@
 //!
 //! Each goes through the same phases, and each phase is a list of tasks for the runner.
 
+mod changes;
 mod files;
 mod ports;
 mod store;
@@ -23,6 +24,7 @@ use stormglass_lab::base::HostId;
 use stormglass_lab::sim::mistake;
 use stormglass_lab::world::engine::World;
 
+use self::changes::Changes;
 use self::files::FileWorkload;
 use self::ports::Ports;
 use self::store::StoreWorkload;
@@ -90,6 +92,9 @@ pub fn all_of(stage: &Rc<Stage>, sim: &Sim) -> Vec<Rc<dyn Workload>> {
         }
     }
 
+    if !stage.scenario.changes().is_empty() {
+        all.push(Rc::new(Changes(stage.clone())));
+    }
     all.push(Rc::new(Ports::new(stage, sim)));
     all
 }

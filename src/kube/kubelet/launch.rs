@@ -212,16 +212,16 @@ impl Launcher {
         let port = port(&get.port, of).ok_or("couldn't find port")?;
         let to = get.host.as_ref().and_then(|host| host.parse().ok()).unwrap_or(ip);
 
-        // Differs: there is no TLS, so a connection is all that is asked of such a port.
-        if get.scheme.as_deref() == Some("HTTPS") {
-            let connected = self.runtime.tcp_connect(to, port).await;
-            return connected.map(|()| 200).map_err(|error| format!("dial tcp {to}:{port}: {error}"));
-        }
-
         let written = get.path.as_deref().unwrap_or_default().split('#').next().unwrap_or_default();
         let path = format!("/{}", written.strip_prefix('/').unwrap_or(written)).replace(' ', "%20");
-        let headers = get.http_headers.iter().flatten().map(|h| (h.name.clone(), h.value.clone())).collect();
-        let url = format!("http://{to}:{port}{path}");
+        let mut headers = Vec::from_iter(get.http_headers.iter().flatten().map(|h| (h.name.clone(), h.value.clone())));
+
+        let has_tls = get.scheme.as_deref() == Some("HTTPS");
+        if has_tls {
+            headers.push((super::probe::OVER_TLS.into(), String::new()));
+        }
+
+        let url = format!("{}://{to}:{port}{path}", if has_tls { "https" } else { "http" });
         let answer = self.runtime.http_get(HttpGet { ip: to, port, path, headers }).await;
         answer.map_err(|error| format!("Get \"{url}\": {error}"))
     }

@@ -33,6 +33,8 @@ impl ProbeKind {
 
 /// Names the service of a gRPC probe.
 pub(crate) const GRPC_SERVICE: &str = ":grpc";
+/// In the same way, this header without a value marks a request as one over TLS.
+pub(crate) const OVER_TLS: &str = ":tls";
 
 /// What a probe does.
 #[derive(Debug, Clone, PartialEq)]

@@ -7,9 +7,11 @@ use http::header::{ACCEPT, CONNECTION, HOST, LOCATION, USER_AGENT};
 use http::{Request, Uri};
 use http_body_util::Empty;
 use hyper::client::conn::http1;
+use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::kube::kubelet::probe::GRPC_SERVICE;
+use crate::kube::kubelet::probe::{GRPC_SERVICE, OVER_TLS};
 use crate::kube::runtime::HttpGet;
+use crate::kube::tls;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
 use crate::rt::net::TcpStream;
@@ -45,7 +47,8 @@ fn redirected(from: &HttpGet, location: &str) -> Option<HttpGet> {
         let uri: Uri = format!("http://{rest}").parse().ok()?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str()).into();
         let is_same_host = uri.host()?.parse() == Ok(from.ip);
-        return is_same_host.then(|| HttpGet { port: uri.port_u16().unwrap_or(80), path, ..from.clone() });
+        let headers = from.headers.iter().filter(|(name, _)| name != OVER_TLS).cloned().collect();
+        return is_same_host.then(|| HttpGet { port: uri.port_u16().unwrap_or(80), path, headers, ..from.clone() });
     }
     if location.split(['/', '?']).next()?.contains(':') {
         return None;
@@ -83,6 +86,19 @@ async fn ask(get: &HttpGet) -> Result<(u16, Option<String>), String> {
             super::grpc::is_serving(stream, &to.to_string(), service).await.map_err(|error| error.to_string())?;
         return serving.then_some((200, None)).ok_or_else(|| "service unhealthy".into());
     }
+
+    if get.headers.iter().any(|(name, _)| name == OVER_TLS) {
+        let secured = tls::connect(get.ip, stream).await.map_err(|error| format!("tls: {error}"))?;
+        return exchange(get, secured).await;
+    }
+    exchange(get, stream).await
+}
+
+async fn exchange(
+    get: &HttpGet,
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+) -> Result<(u16, Option<String>), String> {
+    let to = SocketAddr::new(get.ip, get.port);
     let broken = |error: hyper::Error| error.to_string();
     let (mut sender, connection) =
         http1::Builder::new().title_case_headers(true).handshake(HyperIo::new(stream)).await.map_err(broken)?;

@@ -110,8 +110,8 @@ impl Seeds {
         self
     }
 
-    /// Replaces the test's first storm by an enumeration. Each seed runs once without faults. It then runs again for each
-    /// fault of that storm at each of its disk calls and messages. Any later storm of the test has no faults.
+    /// Replaces the test's first storm by an enumeration. Each seed runs once without faults. It then runs again for
+    /// each fault of that storm at each of its disk calls and messages. Any later storm of the test has no faults.
     pub const fn enumerate(mut self) -> Self {
         self.enumerates = true;
         self

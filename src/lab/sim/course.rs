@@ -187,6 +187,7 @@ impl Sim {
         match act.kind.needs {
             Needs::Hosts => {}
             Needs::Files | Needs::Servers => mistake(&format!("`{name}` needs a scenario of executables")),
+            Needs::ControlPlane => mistake(&format!("`{name}` needs a scenario with `control_plane`")),
             Needs::Cluster => {
                 mistake(&format!("`{name}` needs a storm of a cluster, from the package `stormglass-pods`"))
             }

@@ -131,14 +131,17 @@ impl Sim {
 
     /// `known` are the pods that the fault was drawn for.
     fn aim_at_pods(&self, fault: &mut Act, known: &[String], mut now: Vec<String>, rng: &mut Stream) {
-        if !matches!(fault.kind.targets, Targets::Host | Targets::Link | Targets::Container | Targets::Pod) {
+        let names_pods =
+            matches!(fault.kind.targets, Targets::Host | Targets::Link | Targets::Container | Targets::Pod);
+        if !names_pods || fault.hits_api_server() {
             return;
         }
         let other_pods = now.len().saturating_sub(1);
 
         // A Deployment's pods get new names. One that is only being replaced keeps its faults.
         if now.iter().any(|pod| !known.contains(pod)) {
-            for pod in fault.names_mut() {
+            // Any other name is a host of the control plane.
+            for pod in fault.names_mut().filter(|name| known.contains(name) || *name == TEST) {
                 if !now.is_empty() {
                     *pod = now.swap_remove(rng.below(now.len() as u64) as usize);
                 }

@@ -69,16 +69,20 @@ impl Shapes<'_> {
         self.cast.machines != self.cast.servers
     }
 
+    fn hits_api_server(&self, act: &Act) -> bool {
+        self.is_on_pods() && act.hits_api_server()
+    }
+
     /// One fault, which hits a role every second time.
     pub fn aimed(&self, kind: &str, rng: &mut Stream, lasting: Span) -> Option<Episode> {
         let mut act = (self.draw)(kind, rng, lasting)?;
 
-        let takes_role = !matches!(act.kind.targets, Targets::Set | Targets::ApiClient | Targets::Nothing);
+        let takes_role = !matches!(act.kind.targets, Targets::Set | Targets::Nothing);
         let role = rng.pick(self.roles).filter(|_| takes_role && !self.spares_majority());
         let Some(role) = role.filter(|_| rng.ratio(1, 2)) else { return Some(Episode::single(act)) };
 
         act.target.clone_from(&role.name);
-        if act.to.is_some() {
+        if act.to.is_some() && !self.hits_api_server(&act) {
             act.to = rng.pick(&self.cast.servers).cloned();
         }
         Some(Episode::fixed(vec![act]))
@@ -90,6 +94,7 @@ impl Shapes<'_> {
         let target = &episode.acts[0].target;
 
         let acts = match kind {
+            _ if self.hits_api_server(&episode.acts[0]) => Vec::new(),
             "partition" if rng.ratio(3, 4) => self.partition(target, rng, lasting),
             "kill" | "power_loss" if !self.spares_majority() && rng.ratio(1, crashes_per_outage) => {
                 self.outage(kind, target, rng, lasting)

@@ -46,6 +46,7 @@ fn weight(kind: &str, has_peers: bool) -> usize {
         "kill" | "power_loss" if !has_peers => 12,
         "kill" | "power_loss" => 5,
         "partition" if has_peers => 5,
+        "api_fails" | "api_lags" | "watch_stall" => 5,
         "freeze" | "disk_stall" | "taint" if has_peers => 3,
         "terminate" | "disk_error" | "disk_full" | "disk_stall" => 2,
         _ => 1,

@@ -73,6 +73,7 @@ const DOORS: [(&str, &[&str]); 11] = [
         "hyper::",
         &[
             "src/rt/rt/hyper_io.rs",
+            "src/cluster/plane/real/",
             "src/stack/ufs/",
             "src/lab/world/hdfs/",
             "src/lab/world/s3/",

@@ -143,7 +143,7 @@ const PROBE: &Fields = &[
         "httpGet",
         In(&[
             ("host httpHeaders path port", Acts),
-            ("scheme", ByPods(&Only("HTTP", "nothing here speaks TLS"), &ActsAs("HTTP"))),
+            ("scheme", ByPods(&Only("HTTP", "nothing here speaks TLS"), &Acts)),
         ]),
     ),
 ];

@@ -1,4 +1,5 @@
-//! The order of the runs. A round has one seed: its calm run, the tries with one fault, and the tries that follow those.
+//! The order of the runs. A round has one seed: its calm run, the tries with one fault, and the tries that follow
+//! those.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Mutex;

@@ -271,7 +271,8 @@ pub(crate) fn pattern(kind: &Kind, out: &mut String) -> Option<()> {
 }
 
 impl Feedback {
-    /// Whether the run has reached an unknown event or marker. Nearly every run has a new state or pair, since the injector draws those.
+    /// Whether the run has reached an unknown event or marker. Nearly every run has a new state or pair, since the
+    /// injector draws those.
     pub(super) fn has_new_site(&self, is_known: impl Fn(u64) -> bool) -> bool {
         self.seen.iter().any(|seen| matches!(seen.class, Class::Event | Class::Marker) && !is_known(seen.id))
     }

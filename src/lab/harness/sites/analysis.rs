@@ -9,7 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::site::{Anchor, Call, Part, Party, Site};
+use super::api_line::ApiLine;
+use super::site::{Anchor, Call, EarlierWrite, Part, Party, Site};
 use super::surveyor::{Line, Meaning, Notes};
 use crate::base::seed::mix;
 use crate::base::{HostId, ProcessId, Seed, SimTime};
@@ -17,6 +18,8 @@ use crate::harness::search::probe::{hash, host_kind, pattern};
 use crate::harness::value::Span;
 use crate::trace::{Awaited, Event, Kind};
 
+/// So many calls of one kind to the API each have a site of their own.
+const NUMBERED_API_CALLS: u32 = 16;
 /// A log line is rare if its host has it no more often than this under the load.
 const RARE: usize = 8;
 
@@ -26,6 +29,8 @@ struct Actor {
     /// Whether it has logged more lines of its own before the load than its peers.
     stands_out: bool,
     previous_call: String,
+    /// How often it has made each kind of call to the API.
+    api_calls: BTreeMap<String, u32>,
     rare_line: Option<usize>,
     /// The place of its last line of a disk.
     disk_line: Option<usize>,
@@ -92,8 +97,14 @@ impl<'a> Analysis<'a> {
             }
         }
 
-        let actor =
-            |party| Actor { party, stands_out: false, previous_call: String::new(), rare_line: None, disk_line: None };
+        let actor = |party| Actor {
+            party,
+            stands_out: false,
+            previous_call: String::new(),
+            api_calls: BTreeMap::new(),
+            rare_line: None,
+            disk_line: None,
+        };
         let actors = parties.into_iter().map(actor).collect();
 
         let mut analysis = Self { lines: &notes.lines, templates, load, actors, actor_of, actor_on };
@@ -195,6 +206,10 @@ impl<'a> Analysis<'a> {
                 senders.insert(receiver, line.host);
             } else if is_request(line) {
                 pairs.extend(senders.get(&line.host).map(|sender| pair(*sender, line.host)));
+            } else if let Meaning::Traced(Event { host: Some(server), kind, .. }) = &line.meaning
+                && ApiLine::of(kind).is_some()
+            {
+                pairs.insert(pair(*server, line.host));
             }
         }
         pairs
@@ -218,6 +233,11 @@ impl<'a> Analysis<'a> {
                 words = format!("disk {what} {}", path_template(file));
                 call_of(kind)
             }
+            Meaning::Traced(Event { kind: kind @ Kind::Harness { what: "api", .. }, .. }) => {
+                let line = ApiLine::of(kind)?;
+                words = line.words();
+                Some(line.call)
+            }
             Meaning::Traced(event) => {
                 pattern(&event.kind, &mut words)?;
                 call_of(&event.kind)
@@ -227,7 +247,16 @@ impl<'a> Analysis<'a> {
         // A service does the same for everyone, so the state that matters is its caller's.
         let is_service = call == Some(Call::Request) && self.actors[actor].party.part != Part::Server;
         let subject = peer.filter(|_| is_service).unwrap_or(actor);
-        let state = self.state_of(subject);
+        let mut state = self.state_of(subject);
+
+        // An operator makes few writes, and the same write can be a creation now and an update later.
+        if matches!(call, Some(Call::ApiWrite | Call::ApiEvent)) {
+            let count = self.actors[actor].api_calls.entry(words.clone()).or_default();
+            *count += 1;
+            if *count <= NUMBERED_API_CALLS {
+                state = format!(", number {count}{state}");
+            }
+        }
 
         if call != Some(Call::Read) {
             self.actors[subject].previous_call.clone_from(&words);
@@ -308,7 +337,23 @@ impl<'a> Analysis<'a> {
             before: before.filter(|_| call != Call::Message),
             within: last.filter(|_| call == Call::Sync),
             after: self.anchor(chosen.line),
+            earlier_writes: if call == Call::ApiWrite { self.writes_before(chosen.line) } else { Vec::new() },
         }
+    }
+
+    /// The latest writes to the API by the host of this line.
+    fn writes_before(&self, place: usize) -> Vec<EarlierWrite> {
+        const MOST: usize = 64;
+
+        let own = &self.lines[place];
+        let write = |line: &Line| {
+            let Meaning::Traced(event) = &line.meaning else { return None };
+            let write =
+                ApiLine::of(&event.kind).filter(|write| write.call == Call::ApiWrite && line.host == own.host)?;
+
+            Some(EarlierWrite { age: Span(own.at.since(line.at)), is_deletion: write.is_deletion() })
+        };
+        self.lines[..place].iter().rev().filter_map(write).take(MOST).collect()
     }
 
     /// How a plan finds this line. None for a line that the trace lacks, and for one at the very start of the load.
@@ -317,14 +362,16 @@ impl<'a> Analysis<'a> {
         let Meaning::Traced(event) = &line.meaning else { return None };
         let delay = line.at.since(self.load.0).checked_sub(Duration::from_nanos(1))?;
 
+        let api_line = ApiLine::of(&event.kind);
         let mut says = String::new();
         match event.kind {
+            Kind::Harness { what: "api", .. } => says = api_line.as_ref()?.pattern(),
             Kind::Net { what: "fin", bytes, .. } => says = format!("net fin * {bytes}B"),
             Kind::Net { .. } => says.push_str("net data"),
             _ => pattern(&event.kind, &mut says)?,
         }
 
-        let on = self.actor_of[place].map(|actor| self.actors[actor].party.name.clone());
+        let on = self.actor_of[place].filter(|_| api_line.is_none()).map(|actor| self.actors[actor].party.name.clone());
         let awaited = Awaited { says, hosts: on.as_ref().map(|_| vec![line.host]) };
 
         // The world stops once after each turn that has such a line.
@@ -336,7 +383,8 @@ impl<'a> Analysis<'a> {
     }
 }
 
-/// The last two names of a path, with `*` for each part that looks like a number or a random name. Of a rename, that is the new path.
+/// The last two names of a path, with `*` for each part that looks like a number or a random name. Of a rename, that is
+/// the new path.
 fn path_template(path: &str) -> String {
     /// A longer run of letters is no word.
     const LONGEST_WORD: usize = 16;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::api_line::API_SERVER;
 use super::site::{Anchor, Call, Part, Party, Site, Terms};
 use crate::base::{Seed, Stream};
 use crate::harness::value::Span;
@@ -35,11 +36,13 @@ pub enum Harm {
     KillCaller,
     /// The host loses power.
     PowerLoss,
+    /// The process starts again, and reads from an API server that lags.
+    StaleView,
 }
 
 impl Harm {
     /// All of them, in the order of a report.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::ErrorOnce,
         Self::Errors,
         Self::FullDisk,
@@ -49,13 +52,14 @@ impl Harm {
         Self::Kill,
         Self::KillCaller,
         Self::PowerLoss,
+        Self::StaleView,
     ];
 
     /// How long the fault lasts. The seed varies that, since nobody knows the timeouts of the system.
     fn draw_length(self, terms: &Terms, rng: &mut Stream) -> Duration {
         let is_long = match self {
             Self::ErrorOnce | Self::LostAnswer => return Duration::ZERO,
-            Self::Stall | Self::Cut => true,
+            Self::Stall | Self::Cut | Self::StaleView => true,
             Self::Errors | Self::FullDisk | Self::Kill | Self::KillCaller | Self::PowerLoss => rng.ratio(1, 4),
         };
         let longest = if is_long { terms.long.0 } else { terms.brief.0 };
@@ -76,6 +80,7 @@ impl fmt::Display for Harm {
             Self::Kill => "kill",
             Self::KillCaller => "kill of the caller",
             Self::PowerLoss => "power loss",
+            Self::StaleView => "stale view",
         })
     }
 }
@@ -202,12 +207,16 @@ impl Site {
 
     /// The try with this fault here; none if the fault does not fit.
     pub fn try_with(&self, harm: Harm, terms: &Terms, seed: Seed) -> Option<Try> {
-        let length = harm.draw_length(terms, &mut seed.stream("length", self.id ^ harm as u64));
+        let mut rng = seed.stream("length", self.id ^ harm as u64);
+        let length = harm.draw_length(terms, &mut rng);
         let (anchor, fault) = self.aim(harm, length, terms)?;
 
         let mut moment = anchor.moment(fault);
         if harm == Harm::PowerLoss {
             moment["crash_state"] = 0.into();
+        }
+        if harm == Harm::StaleView {
+            moment["then"]["api_lags"]["by"] = json!(Span(self.draw_lag(&mut rng)));
         }
 
         // The clients go on for a moment, so that they meet the recovery.
@@ -219,6 +228,7 @@ impl Site {
     fn aim(&self, harm: Harm, length: Duration, terms: &Terms) -> Option<(&Anchor, Value)> {
         let (anchor, fault) = match (self.call, self.party.part) {
             (Call::Message, _) | (Call::Request, Part::Server) => self.on_connection(harm, length)?,
+            (Call::ApiWrite | Call::ApiEvent, _) => self.on_api(harm, length)?,
             (Call::Request, _) => self.on_service(harm, length)?,
             (_, Part::Server) => self.on_disk(harm, length)?,
             _ => return None,
@@ -279,6 +289,41 @@ impl Site {
             Harm::Cut => json!({"partition": {"from": name, "to": peer?.name, "for": lasting}}),
             Harm::Kill => crash("kill", &self.party, length)?,
             Harm::KillCaller if self.call == Call::Request => crash("kill", peer?, length)?,
+            _ => return None,
+        };
+        Some((self.after.as_ref()?, fault))
+    }
+
+    /// The age of a stale view. An operator that sees the state before one of its writes makes that write again, and a
+    /// repeated deletion does the most harm.
+    fn draw_lag(&self, rng: &mut Stream) -> Duration {
+        /// A write has its line at its end, and the fault comes just after the site's own line.
+        const INTO_WRITE: Duration = Duration::from_micros(200);
+
+        let wants_deletion = self.earlier_writes.iter().any(|write| write.is_deletion) && rng.ratio(2, 3);
+        let writes = Vec::from_iter(self.earlier_writes.iter().filter(|write| write.is_deletion || !wants_deletion));
+
+        match rng.pick(&writes).filter(|_| wants_deletion || rng.ratio(1, 2)) {
+            Some(write) => write.age.0 + INTO_WRITE,
+            None => Duration::from_millis(rng.range(1..=self.at.0.as_millis().max(1) as u64)),
+        }
+    }
+
+    /// For what a pod writes to a real API server, and for what it hears from there.
+    fn on_api(&self, harm: Harm, length: Duration) -> Option<(&Anchor, Value)> {
+        let target = &self.party.name;
+
+        let fault = match (self.call, harm) {
+            _ if self.party.part != Part::Server => return None,
+            (Call::ApiWrite, Harm::Kill) => crash("kill", &self.party, length)?,
+            (Call::ApiWrite, Harm::LostAnswer) => {
+                json!({"api_fails": {"target": target, "answers": "lost", "for": Span(HANDLING)}})
+            }
+            (Call::ApiWrite, Harm::Cut) => {
+                json!({"partition": {"from": target, "to": API_SERVER, "for": Span(length)}})
+            }
+            (Call::ApiWrite, Harm::StaleView) => json!({"api_lags": {"target": target, "for": Span(length)}}),
+            (Call::ApiEvent, Harm::Stall) => json!({"watch_stall": {"target": target, "for": Span(length)}}),
             _ => return None,
         };
         Some((self.after.as_ref()?, fault))

@@ -1,4 +1,5 @@
-//! The sites of a run: the disk calls, messages and requests at which a fault can come, and the steps that put one there.
+//! The sites of a run: the disk calls, messages and requests at which a fault can come, and the steps that put one
+//! there.
 //!
 //! | module | job |
 //! |---|---|
@@ -10,10 +11,12 @@
 //! No list names a site. All of them come from the lines of the trace, and from the reads of the disks.
 
 mod analysis;
+mod api_line;
 mod harm;
 mod site;
 mod surveyor;
 
+pub(crate) use self::api_line::API_SERVER;
 pub use self::harm::{Harm, Small, Try};
 pub use self::site::{Part, Party, Site, Survey, Terms};
 pub use self::surveyor::Surveyor;

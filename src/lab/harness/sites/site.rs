@@ -46,6 +46,10 @@ pub(super) enum Call {
     Message,
     /// The party has received a request from its peer.
     Request,
+    /// The API server has carried out a write of the party, and has not answered yet.
+    ApiWrite,
+    /// The API server has an event for a watch of the party, and has not sent it yet.
+    ApiEvent,
 }
 
 /// One line of the trace, as a `moment` finds it.
@@ -78,6 +82,16 @@ pub struct Site {
     pub(super) within: Option<Anchor>,
     /// The call's own line. A read has none.
     pub(super) after: Option<Anchor>,
+    /// Of a write to the API: the party's earlier writes. A stale view can show the state that has led to one of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) earlier_writes: Vec<EarlierWrite>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct EarlierWrite {
+    /// How long before the site's call it came.
+    pub age: Span,
+    pub is_deletion: bool,
 }
 
 /// What a system allows the faults at its sites.

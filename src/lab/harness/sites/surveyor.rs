@@ -8,6 +8,7 @@ use std::time::Duration;
 use stormglass_rt::__private::masked;
 
 use super::analysis::Analysis;
+use super::api_line::ApiLine;
 use super::site::{Party, Site};
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::harness::search::probe::pattern;
@@ -114,13 +115,18 @@ impl Notes {
             // The last message of a connection can share its segment with the end of that connection.
             Kind::Net { what: "data" | "fin", bytes: 1.., .. }
             | Kind::Disk { .. }
-            | Kind::Harness { what: "request" | "stage", .. } => {
+            | Kind::Harness { what: "request" | "stage" | "api", .. } => {
                 self.is_under_load(event.at).then(|| Meaning::Traced(event.clone()))
             }
             _ => None,
         };
 
-        if let Some((host, meaning)) = event.host.zip(meaning) {
+        // A line of the API server is a call of the pod that it names.
+        let host = match ApiLine::of(&event.kind) {
+            Some(line) => self.hosts.iter().find(|(_, name)| *name == line.pod).map(|(id, _)| *id),
+            None => event.host,
+        };
+        if let Some((host, meaning)) = host.zip(meaning) {
             self.add(event.at, host, meaning);
         }
     }

@@ -105,7 +105,7 @@ pub enum Detail {
         #[serde(default, skip_serializing_if = "TaintEffect::evicts")]
         effect: TaintEffect,
     },
-    /// Make the API server answer kubelets and controllers badly.
+    /// Make the API server answer kubelets, controllers or pods badly.
     ApiFails {
         /// What becomes of a request.
         answers: ApiAnswer,
@@ -113,6 +113,13 @@ pub enum Detail {
         #[serde(default = "always")]
         odds: Odds,
     },
+    /// Restart a pod's main container, and connect it to an API server whose cache shows the past.
+    ApiLags {
+        /// The age of that cache when the fault begins.
+        by: Span,
+    },
+    /// Hold the events of a pod's watches. A watch that has missed one expires when the fault ends.
+    WatchStall {},
     /// Fail the cloud's calls that attach disks to a node and detach them.
     AttachFails {
         /// What becomes of a call.

@@ -15,6 +15,8 @@ pub enum Needs {
     Servers,
     /// Kubernetes.
     Cluster,
+    /// Kubernetes with the real control plane, whose API pods can call.
+    ControlPlane,
 }
 
 /// What a kind of step may name.
@@ -36,7 +38,7 @@ pub enum Targets {
     Pod,
     /// A set of pods, such as `statefulset/db`.
     Set,
-    /// A node, a component of the control plane, or `all`.
+    /// A node, a pod, a component of the control plane, or `all`.
     ApiClient,
     /// The step has no target.
     Nothing,
@@ -91,6 +93,14 @@ static ALL: LazyLock<Vec<StepKind>> = LazyLock::new(|| {
         kind("drain", Needs::Cluster, Targets::Node, FOR, "a pod must be evicted"),
         kind("taint", Needs::Cluster, Targets::Node, FOR, "a pod must be evicted, or a new pod kept off the node"),
         kind("api_fails", Needs::Cluster, Targets::ApiClient, FOR, "a request must be affected"),
+        kind(
+            "api_lags",
+            Needs::ControlPlane,
+            Targets::ApiClient,
+            FOR,
+            "the pod must read from the cache, or an event of a watch must be held",
+        ),
+        kind("watch_stall", Needs::ControlPlane, Targets::ApiClient, FOR, "an event of a watch must be held"),
         kind("attach_fails", Needs::Cluster, Targets::Nodes, FOR, "a disk must be attached or detached meanwhile"),
     ];
     REGISTRY.iter().map(StepKind::of_fault).chain(others).collect()

@@ -21,6 +21,7 @@ use crate::base::Stream;
 use crate::harness::inject::Placed;
 use crate::harness::inject::kinds::{Entry, Kind};
 use crate::harness::link::Direction;
+use crate::harness::sites::API_SERVER;
 use crate::harness::value::Span;
 
 /// A step.
@@ -145,7 +146,7 @@ impl Act {
     }
 
     /// A fault on a host with random keys; none if there is no such kind, or no peer for a link.
-    pub(super) fn draw(
+    pub fn draw(
         kind: &str,
         target: String,
         peer: impl FnOnce(&str, &mut Stream) -> Option<String>,
@@ -167,6 +168,11 @@ impl Act {
     /// As [`Self::names`].
     pub fn names_mut(&mut self) -> impl Iterator<Item = &mut String> {
         (self.kind.targets != Targets::Nothing).then_some(&mut self.target).into_iter().chain(&mut self.to)
+    }
+
+    /// Whether it hits the API server of a cluster, or a link to that server.
+    pub(super) fn hits_api_server(&self) -> bool {
+        self.names().any(|name| name == API_SERVER)
     }
 
     /// Whether it is a command, and no fault.

@@ -183,6 +183,7 @@ mod tests {
             "snapshot_volumes" => json!({"name": "before"}),
             "clock_step" => json!({"seconds": -5}),
             "slow_cpu" => json!({"per_call": "1ms"}),
+            "api_lags" => json!({"by": "5s"}),
             "upgrade_image" => json!({"image": "next"}),
             "run" | "admin" | "kubectl" => json!({"command": "get pods"}),
             "api_fails" | "attach_fails" => json!({"answers": "lost", "odds": "1/2"}),

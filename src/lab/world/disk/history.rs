@@ -86,7 +86,8 @@ struct Pin<T> {
     value: T,
     /// A failed sync has dropped those changes. Otherwise they were made durable ahead of the rest of the file.
     is_lost: bool,
-    /// A truncation has cut the data of this write, whose page had no block. The platter has a hole until the writeback.
+    /// A truncation has cut the data of this write, whose page had no block. The platter has a hole until the
+    /// writeback.
     awaits_block: Option<u64>,
 }
 

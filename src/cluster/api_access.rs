@@ -1,0 +1,50 @@
+//! When faults have kept a pod from the real API server. Many operators then exit on purpose, as when they lose their
+//! lease.
+
+use std::collections::BTreeMap;
+
+use stormglass_kernel::container::Peer;
+use stormglass_lab::__private::Staging;
+use stormglass_lab::Sim;
+use stormglass_lab::harness::inject::ledger::Layer;
+
+use crate::machines::address_of;
+use crate::network::API;
+use crate::plane::API_SERVER;
+use crate::plane::real::{ETCD, Real};
+use crate::pod::{Exits, Pod};
+
+/// Among the outages, this name stands for what one pod gets of the API. No host can have it.
+pub fn access_of(pod: &str) -> String {
+    format!("{API_SERVER}/{pod}")
+}
+
+#[derive(Default)]
+pub struct ApiAccess {
+    /// By pod: how many of its requests had been spoiled at the last look.
+    spoiled: BTreeMap<String, u64>,
+}
+
+impl ApiAccess {
+    /// Call it often.
+    pub fn observe<'p>(&mut self, sim: &Sim, real: &Real, pods: impl Iterator<Item = &'p Pod>, exits: &Exits) {
+        let mut outages = exits.outages.borrow_mut();
+        for host in [API_SERVER, ETCD] {
+            exits.directory.note_pod(Peer::Address(API), host.into());
+            outages.observe(sim, host, None, real.is_serving());
+        }
+
+        for pod in pods {
+            let Some(address) = address_of(sim, &pod.name) else { continue };
+            let spoiled = real.troubles().spoiled(address.into());
+            let has_failed = self.spoiled.insert(pod.name.clone(), spoiled).unwrap_or_default() < spoiled;
+
+            // A frozen pod cannot renew its lease either.
+            let is_frozen = sim.is_blocked(&pod.name, &[Layer::Scheduling]);
+            let is_node_cut_off = sim.is_blocked(&pod.node.base.name, &[Layer::Network]);
+            if has_failed || is_frozen || is_node_cut_off || sim.is_blocked(ETCD, &[Layer::Network, Layer::Disk]) {
+                outages.note_down(&access_of(&pod.name), sim.now());
+            }
+        }
+    }
+}

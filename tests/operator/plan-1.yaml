@@ -1,0 +1,55 @@
+# Written by stormglass 0.1.6 (build 299bfb111f44).
+name: webhook
+about: >-
+  On the real control plane, a pod serves a webhook, has only its own rights, and
+  can see the past. kubectl reads its log, and runs commands in it.
+seed: 0
+manifests:
+- tests/operator/webhook-manifests.yaml
+nodes: 1
+control_plane:
+  programs: target/control-plane/bin
+ready:
+- configmap/letter --for=jsonpath={.data.stamp}=seen
+images:
+  webhook:
+    paths:
+    - /usr/bin/python3
+    - /usr/lib/python3.*
+    - /usr/bin/openssl
+    - /bin/sh
+    copy:
+      /webhook.py: tests/operator/webhook.py
+image:
+  paths:
+  - /bin/sh
+  - /bin/grep
+  copy:
+    /usr/bin/kubectl: target/control-plane/bin/kubectl
+files:
+  /check.sh: |
+    set -ex
+    kubectl logs deployment/stamp | grep -x 'secrets: 403'
+    kubectl logs deployment/stamp | grep -x 'letter: 404 in the cache, 200 now'
+    
+    for websockets in true false; do
+      export KUBECTL_REMOTE_COMMAND_WEBSOCKETS=$websockets
+      code=0
+      printed=$(kubectl exec deployment/stamp -- sh -c 'echo out; echo error >&2; exit 7' 2>/tmp/errors) || code=$?
+      [ "$code $printed" = "7 out" ]
+      grep -x error /tmp/errors
+    done
+checks:
+- hosts:
+  - admin
+  command:
+  - sh
+  - /check.sh
+for: 20s
+inputs:
+  digest: 889beb296c70df0c899630818f6681c6
+root: /another/checkout
+steps:
+  - kill: {target: apiserver, restart_after: 2s}
+  - wait: 10s
+  - api_lags: {target: "stamp-*", by: 1h, for: 8s}
