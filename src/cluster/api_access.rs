@@ -21,8 +21,8 @@ pub fn access_of(pod: &str) -> String {
 
 #[derive(Default)]
 pub struct ApiAccess {
-    /// By pod: how many of its requests had been spoiled at the last look.
-    spoiled: BTreeMap<String, u64>,
+    /// By pod: how many of its requests had got an injected error at the last look.
+    errors: BTreeMap<String, u64>,
 }
 
 impl ApiAccess {
@@ -36,8 +36,8 @@ impl ApiAccess {
 
         for pod in pods {
             let Some(address) = address_of(sim, &pod.name) else { continue };
-            let spoiled = real.troubles().spoiled(address.into());
-            let has_failed = self.spoiled.insert(pod.name.clone(), spoiled).unwrap_or_default() < spoiled;
+            let errors = real.troubles().errors_of(address.into());
+            let has_failed = self.errors.insert(pod.name.clone(), errors).unwrap_or_default() < errors;
 
             // A frozen pod cannot renew its lease either.
             let is_frozen = sim.is_blocked(&pod.name, &[Layer::Scheduling]);

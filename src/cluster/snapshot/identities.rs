@@ -53,7 +53,7 @@ impl<'a> Identities<'a> {
     }
 }
 
-/// An operator may make its certificates anew at each start.
+/// An operator may make new certificates at each start.
 pub fn is_pem(text: &str) -> bool {
     const IN_BASE64: &str = "LS0tLS1CRUdJTi";
 

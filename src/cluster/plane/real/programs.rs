@@ -162,8 +162,11 @@ impl<'a> Launcher<'a> {
         let log = self.log.clone();
 
         sim.host(host, move || {
-            let (kernel, reporter, log) = (kernel.clone(), reporter.clone(), log.clone());
-            let (settings, beside) = (settings.clone(), beside.clone());
+            let kernel = kernel.clone();
+            let reporter = reporter.clone();
+            let log = log.clone();
+            let settings = settings.clone();
+            let beside = beside.clone();
 
             async move {
                 loop {

@@ -77,8 +77,8 @@ impl ApiTroubles {
         lock(&self.overtaken).insert((client, path));
     }
 
-    /// How many requests of a client `api_fails` has spoiled so far.
-    pub fn spoiled(&self, client: IpAddr) -> u64 {
+    /// How many requests of a client `api_fails` has hit so far.
+    pub fn errors_of(&self, client: IpAddr) -> u64 {
         self.answers.hits_of(|whom, _| *whom == client)
     }
 }
