@@ -160,9 +160,14 @@ impl Play<'_> {
     /// A lost volume says more than the pod that then is not ready, so call it before the wait for the pods too.
     pub(super) fn judge_deletions(&self) {
         let Some(cluster) = self.stage.cluster() else { return };
-        let Some(now) = cluster.snapshot() else { return };
 
-        if let Some(deleted) = self.comparable(&now).and_then(|calm| calm.extra_deletion(&now)) {
+        if let Some(now) = cluster.snapshot() {
+            self.judge_deletions_in(cluster, &now);
+        }
+    }
+
+    fn judge_deletions_in(&self, cluster: &Cluster, now: &Snapshot) {
+        if let Some(deleted) = self.comparable(now).and_then(|calm| calm.extra_deletion(now)) {
             let author = cluster.activity().deletions.remove(&deleted.subject()).map(|author| format!("\n  {author}"));
             let text = format!("has deleted {deleted} more often than without faults{}", author.unwrap_or_default());
             self.report_objects(FailureKind::Violation, "a claim or a volume was deleted".into(), text);
@@ -196,8 +201,9 @@ impl Play<'_> {
         let within = self.stage.ready_within();
         let deadline = sim.now() + within;
         let is_compared = loop {
-            self.judge_deletions();
             let now = cluster.snapshot().unwrap_or_default();
+            self.judge_deletions_in(cluster, &now);
+
             let Some(calm) = self.comparable(&now) else { break false };
             let Some(difference) = calm.difference(&now) else { break true };
 

@@ -30,7 +30,7 @@ fn is_done_already(words: &[String], error: &str) -> bool {
         && (has("create") && all_say("(AlreadyExists)") || has("delete") && all_say("(NotFound)"))
 }
 
-/// Whether an error can come from a fault. Any other one is a mistake in the command.
+/// Whether an error can come from a fault.
 fn is_outage(error: &str) -> bool {
     const WORDS: [&str; 9] = [
         "connect",
