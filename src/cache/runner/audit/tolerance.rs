@@ -98,16 +98,41 @@ impl Runner<'_, Simulated<'_>> {
             .any(|member| entry.effect.hits(&member.plan.name, member.host))
     }
 
-    /// Whether all that the faults do is keep masters or workers from running.
+    /// Whether all that the faults do is keep masters or workers from running, or take masters out of their quorum.
     fn is_calm(&self) -> bool {
         self.faults.active().all(|entry| {
             let hits_master = self.hits(entry, Role::Master);
             // Alluxio's clients wait for a silent master for minutes, as the recordings `long-freeze` and `long-isolation` show.
             let holds_clients = silences(entry) && hits_master && self.scenario.profile().is_some();
-            (silences(entry) || entry.effect.layer() == Some(Layer::Process))
+            let stops = (silences(entry) || entry.effect.layer() == Some(Layer::Process))
                 && (hits_master || self.hits(entry, Role::Worker))
-                && !holds_clients
+                && !holds_clients;
+
+            stops || self.only_disables_master(entry)
         })
+    }
+
+    /// Whether the entry stalls the disk of a master, or cuts a master off from the other masters, and hits nothing else.
+    /// Clients must then move on to another master.
+    fn only_disables_master(&self, entry: &Entry) -> bool {
+        let mut hit = self.cluster.members.iter().filter(|member| entry.effect.hits(&member.plan.name, member.host));
+        let Some(master) = hit.next().filter(|member| member.plan.role == Role::Master) else { return false };
+        if hit.next().is_some() || self.scenario.profile().is_some() || self.cluster.kubernetes.is_some() {
+            return false;
+        }
+
+        // A leader with a shared journal needs neither its disk nor the other masters.
+        if self.cluster.programs().journal_host().is_some() {
+            return false;
+        }
+
+        let masters = &self.cluster.members[self.cluster.of(Role::Master)];
+        let mut others = masters.iter().filter(|other| other.host != master.host);
+        match entry.cause.step.split(' ').next() {
+            Some("disk_stall") => true,
+            Some("partition") => others.all(|other| !self.faults.talk(master.host, other.host)),
+            _ => false,
+        }
     }
 
     fn conditions(&self) -> Option<Conditions> {
@@ -161,11 +186,48 @@ mod tests {
     use crate::base::Seed;
     use crate::cache::oracle::history::{Answer, Call, Refusal};
     use crate::cache::oracle::{Reason, Violation};
+    use crate::cache::outcome::Outcome;
     use crate::cache::outcome::progress::Silent;
     use crate::cache::runner::record::tests::alluxio;
     use crate::rt::time::sleep;
     use crate::world::engine::glass::Glass;
     use crate::world::lab::Lab;
+
+    /// A run with this fault, in which one operation hangs for 150 s.
+    fn with_hanging_operation(head: &str, fault: &str) -> Outcome {
+        let scenario = alluxio(&format!("{head}workload: {{clients: 0}}\nsteps: [{fault}, wait: 260s]"));
+        let seed = Seed(1);
+        let mut progress = Silent;
+        let runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
+
+        let recorder = runner.system.workload.recorder().clone();
+        let hangs = async move {
+            sleep(Duration::from_secs(60)).await;
+            let at = recorder.begin(0, Call::Stat { path: "/none".into() });
+            sleep(Duration::from_secs(150)).await;
+            recorder.end(at, Ok(Answer::Refused(Refusal::NotFound)));
+        };
+        let host = runner.cluster.members[runner.cluster.of(Role::Fuse).start].host;
+        runner.system.lab.world.start(host, "client", Box::pin(hangs)).unwrap();
+        runner.run()
+    }
+
+    fn assert_stuck(outcome: &Outcome, fault: &str, is_stuck: bool) {
+        let found = outcome.violations.iter().any(|found| matches!(found, Violation::OperationStuck { .. }));
+        assert_eq!(found, is_stuck, "{fault}: {:?}", outcome.violations);
+        assert!(is_stuck || outcome.coverage.skipped["L2"].contains_key(&Reason::Blocked), "{fault}");
+    }
+
+    #[test]
+    fn a_master_that_has_left_its_quorum_excuses_no_hanging_operation() {
+        for (fault, is_stuck) in [
+            ("disk_stall: {target: leader, for: 250s}", true),
+            ("partition: {from: leader, to: masters, for: 250s}", true),
+            ("partition: {from: leader, to: follower, for: 250s}", false),
+        ] {
+            assert_stuck(&with_hanging_operation("", fault), fault, is_stuck);
+        }
+    }
 
     #[test]
     fn with_a_profile_an_operation_may_hang_only_while_a_master_is_silent() {
@@ -177,22 +239,7 @@ mod tests {
             ("freeze: {target: worker/0, for: 200s}", true),
             ("power_loss: {target: worker/0, restart_after: 200s}", true),
         ] {
-            let rest = format!("profile: alluxio-2.9\nworkload: {{clients: 0}}\nsteps: [{fault}, wait: 260s]");
-            let (scenario, seed, mut progress) = (alluxio(&rest), Seed(1), Silent);
-            let runner = Runner::new(&scenario, seed, Lab::new(seed, Glass::plain(seed)), &mut progress);
-            let recorder = runner.system.workload.recorder().clone();
-            let hangs = async move {
-                sleep(Duration::from_secs(60)).await;
-                let at = recorder.begin(0, Call::Stat { path: "/none".into() });
-                sleep(Duration::from_secs(150)).await;
-                recorder.end(at, Ok(Answer::Refused(Refusal::NotFound)));
-            };
-            let host = runner.cluster.members[runner.cluster.of(Role::Fuse).start].host;
-            runner.system.lab.world.start(host, "client", Box::pin(hangs)).unwrap();
-            let outcome = runner.run();
-            let found = outcome.violations.iter().any(|found| matches!(found, Violation::OperationStuck { .. }));
-            assert_eq!(found, is_stuck, "{fault}: {:?}", outcome.violations);
-            assert!(is_stuck || outcome.coverage.skipped["L2"].contains_key(&Reason::Blocked), "{fault}");
+            assert_stuck(&with_hanging_operation("profile: alluxio-2.9\n", fault), fault, is_stuck);
         }
     }
 }
