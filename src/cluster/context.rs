@@ -7,9 +7,10 @@ use stormglass_kernel::container::{Capabilities, Container as View, Identity, Na
 use stormglass_kernel::settings::{Input, Settings};
 use stormglass_kube::kube::runtime::ContainerSpec;
 use stormglass_lab::Sim;
+use stormglass_lab::base::HostId;
 use stormglass_lab::sim::mistake;
 
-use crate::network::NAME_SERVER;
+use crate::network::{Directory, NAME_SERVER, OutsideNames};
 use crate::plane::{list, text};
 
 /// Each node has a subnet of this size for its pods.
@@ -32,6 +33,15 @@ fn texts(value: &Value) -> Vec<&str> {
 /// The group that gets the volumes of a pod.
 pub fn volume_group(pod: &Value) -> Option<u32> {
     id(&pod["spec"]["securityContext"]["fsGroup"])
+}
+
+pub fn is_on_host_network(pod: &Value) -> bool {
+    pod["spec"]["hostNetwork"] == true
+}
+
+/// On the host network, the policy `ClusterFirst` means the resolver of the node, which knows no Service.
+pub fn has_cluster_dns(pod: &Value) -> bool {
+    !is_on_host_network(pod) || pod["spec"]["dnsPolicy"] == "ClusterFirstWithHostNet"
 }
 
 impl<'a> Context<'a> {
@@ -104,16 +114,19 @@ impl<'a> Context<'a> {
         options
     }
 
-    /// All that the container sees, apart from its root and its mounts.
-    pub fn view(&self, hostname: &str, names: Rc<dyn Names>) -> View {
+    /// All that the container sees, apart from its root and its mounts. `network_host` is the node of a pod on the host
+    /// network.
+    pub fn view(&self, hostname: &str, directory: Rc<Directory>, network_host: Option<HostId>) -> View {
         let own = &self.pod["spec"];
-        let mut search = vec![format!("{}.svc.cluster.local", self.spec.pod.namespace)];
-        search.extend(
-            ["svc.cluster.local", "cluster.local"]
-                .into_iter()
-                .chain(texts(&own["dnsConfig"]["searches"]))
-                .map(String::from),
-        );
+
+        let mut search = Vec::new();
+        let mut names: Rc<dyn Names> = Rc::new(OutsideNames(directory.clone()));
+        if has_cluster_dns(self.pod) {
+            search.push(format!("{}.svc.cluster.local", self.spec.pod.namespace));
+            search.extend(["svc.cluster.local", "cluster.local"].map(String::from));
+            names = directory;
+        }
+        search.extend(texts(&own["dnsConfig"]["searches"]).into_iter().map(String::from));
 
         let line = |alias: &Value| format!("{}\t{}\n", text(&alias["ip"]), texts(&alias["hostnames"]).join("\t"));
         let runtime = Runtime {
@@ -121,7 +134,7 @@ impl<'a> Context<'a> {
             cpu_limit: self.spec.resources.cpu_milli_limit.filter(|limit| *limit > 0),
             process_limit: None,
             subnet_prefix: SUBNET_PREFIX,
-            network_host: None,
+            network_host,
             name_server: NAME_SERVER,
             resolver_options: self.resolver_options(),
             names,

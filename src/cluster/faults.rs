@@ -13,6 +13,7 @@ use stormglass_lab::rt::time::sleep;
 use stormglass_lab::sim::{Fault, mistake};
 
 use crate::Cluster;
+use crate::context::is_on_host_network;
 use crate::machines::host_of;
 use crate::plane::{Plane, USER, Watched, list, text};
 
@@ -64,7 +65,29 @@ impl Cluster {
     /// Carries out the steps that need a cluster, and those that work otherwise on pods than on hosts.
     pub fn carrier(&self) -> Carrier {
         let own = self.clone();
-        Rc::new(move |sim, act| own.carry_out(sim, act))
+        Rc::new(move |sim, act| own.move_to_host_network(sim, act) || own.carry_out(sim, act))
+    }
+
+    /// A pod on the host network has no links of its own, so a fault of its links hits those of its node. Returns true if
+    /// that leaves the fault no link to hit.
+    fn move_to_host_network(&self, sim: &Sim, act: &mut Act) -> bool {
+        if act.kind.targets != Targets::Link {
+            return false;
+        }
+
+        let was_between_two = act.to.as_ref().is_some_and(|to| *to != act.target);
+        let machines = self.machines.borrow();
+        for name in act.names_mut() {
+            if let Some(pod) = machines.pods.values().find(|pod| pod.name == *name && is_on_host_network(&pod.object)) {
+                name.clone_from(&pod.node.base.name);
+            }
+        }
+
+        let has_no_link = was_between_two && act.to.as_ref() == Some(&act.target);
+        if has_no_link {
+            sim.note_miss(format!("both ends of `{}` used the network of `{}`", act.kind.name, act.target));
+        }
+        has_no_link
     }
 
     fn carry_out(&self, sim: &Sim, act: &Act) -> bool {

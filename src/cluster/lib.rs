@@ -7,13 +7,17 @@
 mod api_access;
 mod conditions;
 mod context;
+mod csi;
 mod faults;
 mod fields;
+pub mod grpc;
 mod images;
 mod liveness;
 mod machines;
 mod network;
 mod node;
+mod node_binds;
+mod node_files;
 mod plane;
 mod pod;
 mod policies;
@@ -46,6 +50,7 @@ pub use self::fields::Reviewer;
 use self::images::Image;
 pub use self::images::{Launch, Process, Program};
 use self::machines::Machines;
+use self::node::MOST_NODES;
 use self::plane::real::Real;
 pub use self::plane::real::{Activity, KUBECONFIG, PROGRAMS, Programs};
 pub use self::plane::{API_SERVER, USER};
@@ -73,8 +78,8 @@ impl Cluster {
 
     /// With `programs`, its control plane is the real one.
     pub fn start_with(sim: &Sim, nodes: usize, programs: Option<&Programs>) -> Self {
-        if !(1..=100).contains(&nodes) {
-            mistake(&format!("a cluster has 1 to 100 nodes, not {nodes}"));
+        if !(1..=MOST_NODES.into()).contains(&nodes) {
+            mistake(&format!("a cluster has 1 to {MOST_NODES} nodes, not {nodes}"));
         }
 
         let cloud = Arc::new(MemoryCloud::new(CloudTimes::default()));

@@ -1,6 +1,6 @@
 //! Carries out what kubelets order: a pod is a host of the simulation, a container is a guest on it, and a volume is a disk.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::rc::Rc;
@@ -13,15 +13,17 @@ use stormglass_kube::kube::runtime::{ContainerId, ContainerSpec, ExitReason, San
 use stormglass_kube::kube::volume::cloud::MemoryCloud;
 use stormglass_lab::Sim;
 use stormglass_lab::rt::select2;
-use stormglass_lab::sim::mistake;
 use stormglass_lab::world::disk::DiskId;
 
 use crate::api_access::ApiAccess;
+use crate::context::is_on_host_network;
+use crate::csi::Plugins;
 use crate::fields::refuse_unsimulated;
 use crate::images::Images;
 use crate::network::Network;
-use crate::node::{Node, Order};
-use crate::plane::Plane;
+use crate::node::{Node, Order, name_of_node};
+use crate::node_files::NodeFiles;
+use crate::plane::{Plane, text};
 use crate::pod::{Exits, KILLED, Pod, Surroundings, report};
 use crate::readiness::has_condition;
 use crate::volumes::Known;
@@ -58,6 +60,37 @@ fn observe_outages(sim: &Sim, plane: &Plane, exits: &Exits) {
     }
 }
 
+/// A node's host runs its kubelet.
+fn add_node(sim: &Sim, plane: &Plane, cloud: &Arc<MemoryCloud>, number: u8) -> Node {
+    // The node needs the address of its host. The host's program runs only once time passes.
+    let made = Rc::new(OnceCell::<(Node, Rc<Plugins>)>::new());
+    let for_program = made.clone();
+    let own_plane = plane.clone();
+
+    sim.host(&name_of_node(number), move || {
+        let made = for_program.clone();
+        let port = own_plane.as_real().map(|real| real.kubelet_port());
+
+        async move {
+            let Some((node, plugins)) = made.get().cloned() else { return };
+            let port = port.map(|serve| serve(node.address.into()));
+            let kubelet = select2(node.kubelet(), plugins.watch());
+
+            match port {
+                Some(port) => drop(select2(kubelet, port).await),
+                None => drop(kubelet.await),
+            }
+        }
+    });
+
+    let node = Node::new(sim, number, cloud.clone());
+    let kubeconfig = plane.as_real().map(|real| real.add_node(node.address.into(), &node.base.name));
+    NodeFiles::install(sim, &node.base.name, kubeconfig.as_deref());
+
+    made.get_or_init(|| (node.clone(), Plugins::new(sim, plane.clone(), node.clone())));
+    node
+}
+
 pub struct Machines {
     plane: Plane,
     /// Each with how often it has lost power.
@@ -75,29 +108,7 @@ pub struct Machines {
 
 impl Machines {
     pub fn start(sim: &Sim, plane: &Plane, cloud: &Arc<MemoryCloud>, nodes: usize) -> Rc<RefCell<Self>> {
-        let add = |number: usize| {
-            let node = Node::new(number as u8, cloud.clone());
-            let (own, world) = (node.clone(), sim.lab().world.clone());
-            let port = plane.as_real().map(|real| real.kubelet_port());
-
-            sim.host(&node.base.name, move || {
-                let address = world
-                    .as_glass()
-                    .zip(world.host())
-                    .and_then(|(glass, host)| glass.network(|net, _| net.address(host)));
-                let address = address.unwrap_or_else(|| mistake("pods need the glass engine"));
-
-                let kubelet = own.clone().kubelet(address);
-                let port = port.as_ref().map(|serve| serve(address.into()));
-                async move {
-                    match port {
-                        Some(port) => drop(select2(kubelet, port).await),
-                        None => kubelet.await,
-                    }
-                }
-            });
-            (node, 0)
-        };
+        let add = |number: usize| (add_node(sim, plane, cloud, number as u8), 0);
         let (images, network, pods, disks) = Default::default();
         let machines = Rc::new(RefCell::new(Self {
             plane: plane.clone(),
@@ -163,9 +174,7 @@ impl Machines {
         for pod in self.pods.values() {
             pod.kill(sim);
         }
-        for disk in self.disks.values() {
-            let _exists = sim.lab().disks.wipe(*disk);
-        }
+        self.disks.wipe(sim);
     }
 
     fn lose_power(&mut self, sim: &Sim, node: &Node) {
@@ -224,7 +233,6 @@ impl Machines {
                 }
             }
             Order::Stop(sandbox) => self.stop(sim, &(node.base.number, sandbox), false),
-            Order::Refuse(what) => mistake(&format!("{what}, which is not simulated")),
         }
     }
 
@@ -249,20 +257,30 @@ impl Machines {
         while self.pods.values().any(|pod| pod.name == name) {
             name.push('+');
         }
-        let (world, (host, _), (carrier, _)) = (&sim.lab().world, sim.machine(&name), sim.machine(&node.base.name));
-        world.set_address(host, ip);
+
+        let object = self.plane.find("pods", &spec.pod.namespace, &spec.pod.name);
+        let uses_host_network = is_on_host_network(&object);
+        let world = &sim.lab().world;
+        let (host, _) = sim.machine(&name);
+        let (carrier, _) = sim.machine(&node.base.name);
+
+        if !uses_host_network {
+            world.set_address(host, ip);
+            crate::images::kernel(sim).renew_network(host);
+        }
         world.set_dns(&name, &[]);
         if !sim.power_losses(&name).1 {
             world.power_on(host);
         }
-        world.as_glass()?.network(|net, _| net.set_carrier(host, carrier));
-        crate::images::kernel(sim).renew_network(host);
+        world.as_glass()?.network(|net, _| {
+            net.set_carrier(host, carrier);
+            net.set_host_network(host, uses_host_network);
+        });
         self.exits.directory.note_pod(Peer::Address(ip), name.clone());
 
-        let object = self.plane.find("pods", &spec.pod.namespace, &spec.pod.name);
         if let Some(real) = self.plane.as_real() {
             refuse_unsimulated(&name, &object);
-            real.note_pod(ip.into(), &name);
+            real.note_pod(ip.into(), &name, text(&object["metadata"]["uid"]));
         }
 
         let pod = Pod::new(name, host, node.clone(), object, self.exits.clone());

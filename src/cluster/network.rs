@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -31,6 +32,19 @@ pub struct Directory {
 impl Names for Directory {
     fn services(&self, name: &str) -> Vec<(u16, String)> {
         self.services.borrow().get(&name.to_ascii_lowercase()).cloned().unwrap_or_default()
+    }
+}
+
+/// The names that a node's own resolver knows: all but those of the cluster.
+pub struct OutsideNames(pub Rc<Directory>);
+
+impl Names for OutsideNames {
+    fn shows(&self, name: &str, address: Ipv4Addr) -> bool {
+        let name = name.to_ascii_lowercase();
+        let short = name.trim_end_matches(".cluster.local").trim_end_matches(".svc");
+        let is_of_pods = self.0.pods.borrow().contains_key(&Peer::Name(format!("{short}.svc.cluster.local")));
+
+        short == name && !is_of_pods && address.octets()[..2] != API.octets()[..2]
     }
 }
 

@@ -4,16 +4,26 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 
 use stormglass_kernel::settings::Tail;
+use stormglass_kube::kube::csi::mount::is_within;
 use stormglass_kube::kube::kubelet::config::{KubeletConfig, NodeConfig};
 use stormglass_kube::kube::machine::{Base, Executor, Listed, Machine, MachineTimes, State};
 use stormglass_kube::kube::runtime::{
     Answer, ContainerId, ContainerRecord, ContainerSpec, ExecOutput, PodId, RuntimeError, SandboxId, Signal,
 };
 use stormglass_kube::kube::volume::cloud::MemoryCloud;
+use stormglass_lab::Sim;
 use stormglass_lab::base::lock;
 use stormglass_lab::rt::chan::{oneshot, watch};
+use stormglass_lab::sim::mistake;
+
+use crate::machines::address_of;
 
 pub const ZONE: &str = "zone-a";
+pub const MOST_NODES: u8 = 100;
+
+pub fn name_of_node(number: u8) -> String {
+    format!("node-{number}")
+}
 
 /// What is left to do.
 pub enum Order {
@@ -21,8 +31,6 @@ pub enum Order {
     Exec(ContainerId, Vec<String>, oneshot::Sender<ExecOutput>),
     Signal(ContainerId, Signal),
     Stop(SandboxId),
-    /// The pod needs something that is not simulated.
-    Refuse(String),
 }
 
 pub struct Container {
@@ -45,14 +53,24 @@ impl Listed for Container {
 #[derive(Clone)]
 pub struct Node {
     pub base: Arc<Base<Self>>,
+    pub address: Ipv4Addr,
     orders: Arc<Mutex<Vec<Order>>>,
 }
 
 impl Node {
-    pub fn new(number: u8, cloud: Arc<MemoryCloud>) -> Self {
-        let name = format!("node-{number}");
+    pub fn new(sim: &Sim, number: u8, cloud: Arc<MemoryCloud>) -> Self {
+        let name = name_of_node(number);
+        let address = address_of(sim, &name).unwrap_or_else(|| mistake("pods need the glass engine"));
+
         cloud.with(|disks, _| disks.add_machine(&name, ZONE));
-        Self { base: Base::new(name, number, cloud, MachineTimes::default()), orders: Arc::default() }
+        Self { base: Base::new(name, number, cloud, MachineTimes::default()), address, orders: Arc::default() }
+    }
+
+    /// Whether a container has a volume that shows this path of the node.
+    pub fn shows_to_a_container(&self, path: &str) -> bool {
+        let state = self.base.state();
+        let mut mounts = state.containers.iter().flat_map(|container| &container.spec.mounts);
+        mounts.any(|mount| is_within(path, &mount.source) || is_within(&mount.source, path))
     }
 
     pub fn take_orders(&self) -> Vec<Order> {
@@ -63,13 +81,8 @@ impl Node {
         lock(&self.orders).push(order);
     }
 
-    fn refuse<T>(&self, what: String) -> Result<T, RuntimeError> {
-        self.order(Order::Refuse(what.clone()));
-        Err(RuntimeError::Unavailable(what))
-    }
-
-    pub async fn kubelet(self, ip: Ipv4Addr) {
-        let config = NodeConfig { zone: Some(ZONE.into()), ..NodeConfig::new(&self.base.name, ip.into()) };
+    pub async fn kubelet(self) {
+        let config = NodeConfig { zone: Some(ZONE.into()), ..NodeConfig::new(&self.base.name, self.address.into()) };
         let (_never, shutdown) = watch::channel(false);
         Machine(self).kubelet(KubeletConfig::new(config), shutdown).await;
     }
@@ -83,8 +96,8 @@ impl Executor for Node {
         &self.base
     }
 
-    fn host_address(&self, pod: &PodId) -> Result<IpAddr, RuntimeError> {
-        self.refuse(format!("pod {pod} has `hostNetwork`"))
+    fn host_address(&self, _: &PodId) -> Result<IpAddr, RuntimeError> {
+        Ok(self.address.into())
     }
 
     fn launch(
@@ -96,6 +109,9 @@ impl Executor for Node {
     ) -> Result<Container, RuntimeError> {
         let log = Tail::default();
         self.order(Order::Start(record.id.clone(), Box::new(spec.clone()), log.clone(), started));
+
+        // The container may be a plugin, for which the kubelet then looks.
+        self.base.bump();
         Ok(Container { record, spec, log })
     }
 

@@ -10,8 +10,11 @@ use stormglass_kernel::Exit;
 use stormglass_kernel::container::{Container as View, Outages, Source, time_to_recover};
 use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::settings::{Capture, Settings, Tail};
+use stormglass_kube::kube::csi::mount::below;
 use stormglass_kube::kube::machine::{FUSE_DEVICE, NodeMounts};
-use stormglass_kube::kube::runtime::{self, ContainerId, ContainerMount, ContainerSpec, ExecOutput, ExitReason};
+use stormglass_kube::kube::runtime::{
+    self, ContainerId, ContainerMount, ContainerSpec, ExecOutput, ExitReason, MountKind,
+};
 use stormglass_lab::__private::{
     EndCause, Ended, Evidence, Excuse, Failure, FailureKind, ProcessEnd, Reporting, Staging,
 };
@@ -22,11 +25,13 @@ use stormglass_lab::rt::chan::oneshot;
 use stormglass_lab::sim::Client;
 
 use crate::api_access::access_of;
-use crate::context::Context;
+use crate::context::{Context, has_cluster_dns, is_on_host_network};
 use crate::images::{self, Image, Process};
 use crate::liveness;
 use crate::network::Directory;
 use crate::node::Node;
+use crate::node_binds::Binds;
+use crate::node_files::NodeFiles;
 use crate::plane::{API_SERVER, Plane, list, text};
 use crate::restarts::Restarts;
 use crate::volumes::{self, Known, Volumes};
@@ -333,8 +338,12 @@ impl Pod {
 
     fn run(&self, sim: &Sim, process: Process) -> Client<Exit> {
         let domain = format!("{}.svc.cluster.local", text(&self.object["metadata"]["namespace"]));
+        let searches = has_cluster_dns(&self.object);
+
         sim.start_client(&self.name, async move {
-            backend::search(&domain);
+            if searches {
+                backend::search(&domain);
+            }
             process.await
         })
     }
@@ -352,13 +361,20 @@ impl Pod {
         let own = &self.object["spec"];
         let image = settings.image.as_ref();
 
+        let files = NodeFiles::of(sim, &self.node.base.name);
+        let mut resolved = Vec::new();
         for mount in volume_mounts(spec) {
-            view.mounts.push(self.volumes.mount(sim, &self.node, known, &self.object, mount, settings)?);
+            let mount = ContainerMount { source: files.follow_link(sim, &below(&mount.source, "")), ..mount.clone() };
+            let shown = self.volumes.mount(sim, &self.node, known, &self.object, &mount, settings)?;
+
+            resolved.push(ContainerMount { target: shown.at.clone(), ..mount });
+            view.mounts.push(shown);
         }
-        let resolved = volume_mounts(spec)
-            .zip(&view.mounts)
-            .map(|(own, mount)| ContainerMount { target: mount.at.clone(), ..own.clone() });
-        view.propagation = Some(Rc::new(NodeMounts::new(self.node.base.clone(), resolved.collect())));
+
+        view.propagation = Some(Rc::new(NodeMounts::new(self.node.base.clone(), resolved.clone())));
+        if resolved.iter().any(|mount| mount.kind != MountKind::Files) {
+            view.node_binds = Some(Rc::new(Binds::new(self.node.clone(), resolved)));
+        }
 
         // The only container of a pod has the host's root, where the lab's own programs find its files.
         let is_alone = list(&own["containers"]).len() + list(&own["initContainers"]).len() == 1;
@@ -403,8 +419,14 @@ impl Pod {
         context.set_identity(sim, &mut settings);
         let input = context.input();
 
-        let hostname = self.node.base.state().hostnames.get(&spec.sandbox).cloned()?;
-        let mut view = context.view(&hostname, self.exits.directory.clone());
+        let mut hostname = self.node.base.state().hostnames.get(&spec.sandbox).cloned()?;
+        let mut network_host = None;
+        if is_on_host_network(&self.object) {
+            hostname.clone_from(&self.node.base.name);
+            network_host = Some(sim.machine(&hostname).0);
+        }
+
+        let mut view = context.view(&hostname, self.exits.directory.clone(), network_host);
         let full_name = context.full_name(&hostname).filter(|_| self.object["spec"]["setHostnameAsFQDN"] == true);
         settings.set_hostname(full_name.unwrap_or(hostname));
 

@@ -9,7 +9,7 @@ use stormglass_kernel::container::volumes::{self as disks, OPEN_TO_ALL, SHARED_M
 use stormglass_kernel::container::{Mount, Source};
 use stormglass_kernel::runtime;
 use stormglass_kernel::settings::Settings;
-use stormglass_kube::kube::csi::mount::{FileSystem, is_within};
+use stormglass_kube::kube::csi::mount::{FileSystem, below};
 use stormglass_kube::kube::runtime::{ContainerMount, MountKind};
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
@@ -18,6 +18,7 @@ use stormglass_lab::world::disk::{DiskConfig, DiskId, Timing};
 
 use crate::context::volume_group;
 use crate::node::Node;
+use crate::node_files::{NodeFiles, ON_POD};
 use crate::plane::{Plane, list, text};
 use crate::projection::{Projection, TOKEN};
 
@@ -28,12 +29,30 @@ const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 pub enum Volume {
     /// A cloud disk, by its handle.
     Claim(String),
-    /// A file system of a node, by the node's number, and a directory in it.
+    /// A volume with a disk of its own, such as an `emptyDir`: the node's number, the file system and the directory.
     Local(u8, FileSystem, String),
+    /// The file system of the pod's node.
+    Node,
 }
 
-/// The disk of each volume that was ever mounted.
-pub type Known = BTreeMap<Volume, DiskId>;
+/// All volumes that were ever mounted.
+#[derive(Default)]
+pub struct Known {
+    disks: BTreeMap<Volume, DiskId>,
+    /// The paths that pods could write to, each after the name of its node.
+    node_paths: BTreeSet<(String, String)>,
+}
+
+impl Known {
+    pub fn wipe(&self, sim: &Sim) {
+        for disk in self.disks.values() {
+            let _exists = sim.lab().disks.wipe(*disk);
+        }
+        for (node, path) in &self.node_paths {
+            NodeFiles::of(sim, node).empty(sim, path);
+        }
+    }
+}
 
 pub struct Volumes {
     host: HostId,
@@ -107,7 +126,7 @@ impl Volumes {
 
     /// Those that a disk fault reaches: all that are not in memory.
     pub fn on_disks(&self) -> Vec<DiskId> {
-        self.of_kind(|volume| matches!(volume, Volume::Claim(_) | Volume::Local(_, FileSystem::Host, _)))
+        self.of_kind(|volume| matches!(volume, Volume::Claim(_) | Volume::Node | Volume::Local(_, FileSystem::Host, _)))
     }
 
     /// Reads the pod's ConfigMaps and Secrets again.
@@ -204,6 +223,16 @@ impl Volumes {
             .table
             .resolve(if mount.kind == MountKind::EmptyDir { whole } else { &mount.source })
             .ok()?;
+        if place.fs == FileSystem::Host && mount.kind != MountKind::EmptyDir {
+            let read_only = read_only || place.read_only;
+            if !read_only {
+                known.node_paths.insert((node.base.name.clone(), place.path.clone()));
+            }
+
+            let source = self.mount_node_path(sim, node, &place.path, &at, wants_file(pod, mount))?;
+            return Some(Mount { at, source, read_only });
+        }
+
         // The pods of one node may share any volume.
         let (shared, disks) = (DiskConfig { shared: true, ..DiskConfig::default() }, &sim.lab().disks);
         let (volume, config, part) = match place.fs {
@@ -220,8 +249,7 @@ impl Volumes {
                 (Volume::Local(node.base.number, other, place.path.clone()), config, part.trim_end_matches('/'))
             }
         };
-        warn_of_nesting(sim, known, &volume);
-        let disk = *known.entry(volume.clone()).or_insert_with(|| disks.add_disk(config));
+        let disk = *known.disks.entry(volume.clone()).or_insert_with(|| disks.add_disk(config));
         let own = format!("/.volumes/{}", disk.0);
         // The second is for the lab's own programs on this host.
         for at in [&own].into_iter().chain(part.is_empty().then_some(&at)) {
@@ -240,18 +268,27 @@ impl Volumes {
         }
         Some(Mount { at, source: Source::Disk(directory), read_only })
     }
+
+    /// Shows a file or a directory of the node. `at` is its path in the container.
+    fn mount_node_path(&mut self, sim: &Sim, node: &Node, path: &str, at: &str, wants_file: bool) -> Option<Source> {
+        let files = NodeFiles::of(sim, &node.base.name);
+        files.show_to(sim, self.host);
+        let is_directory = files.provide(sim, path, wants_file)?;
+
+        let (disk, on_disk, is_memory) = files.disk_of(sim, path)?;
+        if !is_memory {
+            self.disks.insert(ON_POD.into(), (Volume::Node, disk));
+        }
+        // The lab's own programs on this host find the directory at the same path as the container.
+        if is_directory {
+            let _may_be_there = sim.lab().disks.mount_directory(self.host, at, disk, &on_disk);
+        }
+        Some(Source::Disk(below(ON_POD, path)))
+    }
 }
 
-fn warn_of_nesting(sim: &Sim, known: &Known, volume: &Volume) {
-    let Volume::Local(node, fs, path) = volume else { return };
-    for other in known.keys().filter(|other| *other != volume) {
-        if let Volume::Local(other_node, other_fs, other) = other
-            && (node, fs) == (other_node, other_fs)
-            && (is_within(path, other) || is_within(other, path))
-        {
-            sim.reporter().warn(format!(
-                "the host paths {path:?} and {other:?} are separate disks, and do not see each other's files"
-            ));
-        }
-    }
+/// Whether the source of a mount becomes a file if it is missing.
+fn wants_file(pod: &Value, mount: &ContainerMount) -> bool {
+    let volume = list(&pod["spec"]["volumes"]).iter().find(|volume| volume["name"] == *mount.volume);
+    volume.is_some_and(|volume| volume["hostPath"]["type"] == "FileOrCreate")
 }

@@ -149,24 +149,24 @@ impl Images {
     fn add_named(&mut self, scenario: &Scenario) -> Result<(), String> {
         let mut wanted = scenario.deployment.images.clone();
         for name in scenario.all_programs().filter_map(|program| program.image.as_ref()) {
-            wanted.entry(name.clone()).or_insert(ImageUse { place: "the scenario".into(), build: None });
+            wanted.entry(name.clone()).or_insert(ImageUse::at("the scenario".into()));
         }
 
         if let Some(Programs::Images(names)) = scenario.control_plane.as_ref().map(|plane| &plane.programs) {
             for name in names.values() {
-                wanted.entry(name.clone()).or_insert(ImageUse { place: "`control_plane`".into(), build: None });
+                wanted.entry(name.clone()).or_insert(ImageUse::at("`control_plane`".into()));
             }
         }
 
         for name in &scenario.deployment.upgrades {
-            wanted.entry(name.clone()).or_insert(ImageUse { place: "`upgrade_image`".into(), build: None });
+            wanted.entry(name.clone()).or_insert(ImageUse::at("`upgrade_image`".into()));
         }
 
         // A step may roll out an image that no manifest names.
         let is_used =
             |key: &String| wanted.keys().any(|name| sources_of(scenario, name).is_some_and(|(own, _)| own == key));
         for key in Vec::from_iter(scenario.images.keys().filter(|key| scenario.is_on_kubernetes() && !is_used(key))) {
-            wanted.insert(key.clone(), ImageUse { place: "the scenario".into(), build: None });
+            wanted.insert(key.clone(), ImageUse::at("the scenario".into()));
         }
 
         let mut missing = Vec::new();
@@ -176,11 +176,13 @@ impl Images {
                     sources.build(Wanted::Vouched(&name)).map(Some)
                 }
                 Some((_, sources)) => sources.build(Wanted::Named(&name)).map(Some),
+                None if used.may_be_missing => Ok(from_local_tool(&name).unwrap_or_default()),
                 None => from_local_tool(&name),
             };
 
             match found.map_err(|error| format!("the image `{name}`: {error}"))? {
                 Some(image) => _ = self.named.insert(name, image),
+                None if used.may_be_missing => {}
                 None => {
                     let command = used
                         .build

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::pin::Pin;
+use std::task::{Poll, Waker};
 
 use stormglass_lab::base::HostId;
 
@@ -47,4 +48,12 @@ pub trait Agent {
 
     /// The host of the daemon that serves an open file. None unless the file is on a FUSE mount.
     fn daemon_of(&self, file: Fd) -> Option<HostId>;
+}
+
+/// The harness's end of a connection to a program's Unix socket. Dropping it closes the connection.
+pub trait ByteStream {
+    /// Reads 0 bytes once the program has closed its end.
+    fn poll_read(&self, waker: &Waker, into: &mut [u8]) -> Poll<io::Result<usize>>;
+
+    fn poll_write(&self, waker: &Waker, bytes: &[u8]) -> Poll<io::Result<usize>>;
 }

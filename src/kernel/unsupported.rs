@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, Seed};
+use stormglass_lab::world::disk::FileId;
 
 use crate::Exit;
 use crate::container::Container;
@@ -23,6 +24,14 @@ impl Kernel {
 
     pub fn of(_: &Sim) -> Result<Rc<Self>, String> {
         Err("guests need Linux 5.11 or later on x86-64, and a dynamically linked glibc".into())
+    }
+
+    pub fn connect_unix(&self, _: FileId) -> std::io::Result<Rc<dyn crate::agent::ByteStream>> {
+        match *self {}
+    }
+
+    pub fn renew_network(&self, _: HostId) {
+        match *self {}
     }
 
     pub fn output(&self, _: &str) -> String {

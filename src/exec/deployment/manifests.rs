@@ -18,8 +18,6 @@ const IDLE_KINDS: &str = "APIService CronJob CustomResourceDefinition Horizontal
 /// The same holds for these, which a real API server does not know either unless the manifests define them.
 const KINDS_OF_ADD_ONS: &str = "Gateway GRPCRoute HTTPRoute PodMonitor PodSecurityPolicy PrometheusRule Route ServiceMonitor VerticalPodAutoscaler";
 
-const HOST_NETWORK: &str = "`hostNetwork` is not simulated, so a run is refused when this pod starts";
-
 /// The names of hosts and of their addresses begin with the name of such an object.
 const KINDS_OF_HOSTS: [&str; 6] = ["DaemonSet", "Deployment", "Job", "Pod", "Service", "StatefulSet"];
 
@@ -67,9 +65,7 @@ pub fn load(paths: &[PathBuf], is_real: Option<bool>) -> Result<Deployment, Stri
 
     add_namespaces(&mut deployment, &documents);
     let reviewer = Reviewer::default();
-    let mut refusals = Vec::from_iter(refuse_foreign_claims(&documents).err());
-    // Such a pod may never be scheduled, so it alone does not stop the load.
-    let mut on_host_network = Vec::new();
+    let mut refusals = Vec::from_iter(refuse_foreign_claims(&documents).err().filter(|_| !is_real));
 
     for Document { root, text, repeated_keys } in documents {
         deployment.warnings.extend(repeated_keys.iter().map(|what| format!("{what}; the later value counts")));
@@ -91,12 +87,12 @@ pub fn load(paths: &[PathBuf], is_real: Option<bool>) -> Result<Deployment, Stri
 
         // The schema of a CRD names containers, and has none.
         if kind != "CustomResourceDefinition" {
-            collect(&mut deployment, &root)?;
+            let has_no_replicas = root.get("spec").is_some_and(|spec| spec.text_at("replicas") == Ok(Some("0")));
+            collect(&mut deployment, &root, has_no_replicas)?;
         }
         if is_defined {
             add_credentials(&mut deployment.secrets, &root);
         }
-        on_host_network.extend(host_network_of(&root).map(|field| field.error(HOST_NETWORK)));
         // The real API server judges the objects itself, and a node then refuses what it does not simulate.
         for (path, why) in if is_real { Vec::new() } else { reviewer.refusals(&text) } {
             refusals.push(nearest(&root, &path).error(why));
@@ -110,22 +106,13 @@ pub fn load(paths: &[PathBuf], is_real: Option<bool>) -> Result<Deployment, Stri
         deployment.objects.push(Object { place: root.place(), text });
     }
 
-    deployment.warnings.extend(on_host_network.clone());
     if !refusals.is_empty() {
-        refusals.extend(on_host_network);
         return Err(Vec::from_iter(refusals.iter().map(|why| deployment.secrets.mask_error(why))).join("\n"));
     }
     if deployment.images.is_empty() {
         return Err("the manifests have no container; name those of a StatefulSet or a Deployment too".into());
     }
     Ok(deployment)
-}
-
-/// The field `hostNetwork` of a pod or of a template, if it is set.
-fn host_network_of(object: &Node) -> Option<&Node> {
-    let spec = object.get("spec")?;
-    let of_pod = spec.get("template").and_then(|template| template.get("spec")).unwrap_or(spec);
-    of_pod.get("hostNetwork").filter(|field| field.text() == Ok("true"))
 }
 
 /// The node at a path of keys and indexes, or the last one on the way that exists.
@@ -169,8 +156,8 @@ fn refuse_foreign_claims(documents: &[Document]) -> Result<(), String> {
 
         if provisioner.text()? != DISK_DRIVER && claimed.contains(name) && !with_volumes.contains(name) {
             return Err(provisioner.error(format_args!(
-                "the provisioner `{}` cannot run here; use the class `standard`, or share a FUSE mount through a `hostPath` \
-                 as docs/how-to/file-systems.md shows",
+                "the provisioner `{}` needs the API, so add `control_plane`; or use the class `standard`, or a PersistentVolume \
+                 of your own",
                 provisioner.text()?
             )));
         }
@@ -186,7 +173,7 @@ fn is_other_hook(object: &Node) -> bool {
 }
 
 /// Finds the containers, Secrets and ConfigMaps at any depth.
-fn collect(deployment: &mut Deployment, node: &Node) -> Result<(), String> {
+fn collect(deployment: &mut Deployment, node: &Node, has_no_replicas: bool) -> Result<(), String> {
     if let (Ok(Some(kind @ ("Secret" | "ConfigMap"))), Some(metadata)) = (node.text_at("kind"), node.get("metadata")) {
         return collect_data(deployment, node, metadata.required("name")?.text()?, kind == "Secret");
     }
@@ -198,7 +185,8 @@ fn collect(deployment: &mut Deployment, node: &Node) -> Result<(), String> {
 
     for container in node.items_at("containers").iter().chain(node.items_at("initContainers")) {
         if let Some(image) = container.get("image") {
-            deployment.images.entry(image.text()?.into()).or_insert(ImageUse { place: image.place(), build: None });
+            let first_use = ImageUse { may_be_missing: true, ..ImageUse::at(image.place()) };
+            deployment.images.entry(image.text()?.into()).or_insert(first_use).may_be_missing &= has_no_replicas;
         }
         for variable in container.items_at("env") {
             if let Some((name, value)) = variable.text_at("name")?.zip(variable.text_at("value")?) {
@@ -212,8 +200,8 @@ fn collect(deployment: &mut Deployment, node: &Node) -> Result<(), String> {
     deployment.secrets.add_command(&Vec::from_iter(words.map(String::from)));
 
     match &node.content {
-        Content::List(items) => items.iter().try_for_each(|item| collect(deployment, item)),
-        Content::Map(entries) => entries.values().try_for_each(|value| collect(deployment, value)),
+        Content::List(items) => items.iter().try_for_each(|item| collect(deployment, item, has_no_replicas)),
+        Content::Map(entries) => entries.values().try_for_each(|value| collect(deployment, value, has_no_replicas)),
         Content::Null | Content::Text { .. } => Ok(()),
     }
 }

@@ -53,6 +53,15 @@ pub struct ImageUse {
     pub place: String,
     /// The command that builds it. Without one, it comes from a registry.
     pub build: Option<String>,
+    /// Whether only sets without replicas name it. Charts have those for the features that are switched off.
+    #[serde(default)]
+    pub may_be_missing: bool,
+}
+
+impl ImageUse {
+    pub const fn at(place: String) -> Self {
+        Self { place, build: None, may_be_missing: false }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -116,6 +116,9 @@ pub struct Scenario {
     /// The processor time that a thread of any container or program may take without a system call. Default: 10s.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) spin_limit: Option<Span>,
+    /// Lets a thread that spins on the clock run only every 5 ms, in all programs and containers. That saves CPU time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) throttle_busy_loops: bool,
     /// The programs under test. Faults hit their hosts, and they restart after each.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) servers: Vec<Program>,

@@ -86,6 +86,9 @@ impl Stage {
         if let Some(limit) = self.scenario.spin_limit {
             executable = executable.spin_limit(limit.0);
         }
+        if self.scenario.throttle_busy_loops {
+            executable = executable.throttle_busy_loops();
+        }
         executable
     }
 

@@ -4,10 +4,12 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `binds` | the bind mounts of directories, and their propagation |
 //! | `identity` | the user, the groups and the capabilities of a container's processes |
 //! | `volumes` | the disks that a runtime makes for a container |
 //! | `peers` | whether a container has exited because a fault kept a peer from it |
 
+mod binds;
 mod identity;
 mod peers;
 pub mod volumes;
@@ -22,6 +24,8 @@ use std::time::Duration;
 use stormglass_lab::base::HostId;
 pub use stormglass_lab::rt::mounts::{FuseMount, Propagation};
 
+use self::binds::OwnBinds;
+pub use self::binds::{Bind, NodeBinds, Sharing};
 pub use self::identity::{Capabilities, Capability, Identity};
 pub use self::peers::{Outages, Peer};
 use crate::Image;
@@ -34,6 +38,8 @@ pub struct Container {
     pub mounts: Vec<Mount>,
     /// None if it shares no mount with a node.
     pub propagation: Option<Rc<dyn Propagation>>,
+    /// The same for the bind mounts of directories.
+    pub node_binds: Option<Rc<dyn NodeBinds>>,
     /// More names of the host, for `/etc/hosts`.
     pub aliases: Vec<String>,
     /// More lines of `/etc/hosts`.
@@ -89,6 +95,7 @@ pub struct State {
     pub(crate) removed: RefCell<BTreeSet<String>>,
     pub(crate) last_pid: Cell<u32>,
     pub(crate) fuse_mounts: crate::linux::MountList,
+    binds: OwnBinds,
     /// What its processes have tried to reach.
     pub(crate) peers: RefCell<BTreeSet<Peer>>,
 }

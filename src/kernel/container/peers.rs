@@ -40,7 +40,7 @@ pub enum Peer {
 pub struct Outages {
     /// By host: the last time at which it was down, and whether it still is.
     down: BTreeMap<String, (Duration, bool)>,
-    /// By host: its ID, and when its links were last read.
+    /// By host: the ID of the host whose network it uses, and when its links were last read.
     hosts: BTreeMap<String, (HostId, Duration)>,
     /// By the host and its peer: what [`hits`] last gave, and when that last changed.
     links: BTreeMap<(HostId, HostId), (u64, Duration)>,
@@ -73,7 +73,8 @@ impl Outages {
             return;
         }
 
-        let id = sim.machine(host).0;
+        let own = sim.machine(host).0;
+        let id = sim.lab().world.as_glass().map_or(own, |glass| glass.network(|net, _| net.network_of(own)));
         self.hosts.insert(host.into(), (id, sim.now()));
         for (peer, _) in self.hosts.values() {
             let count = hits(&*sim.lab().world, id, *peer);

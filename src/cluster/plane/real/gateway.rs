@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join;
-use http::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING, UPGRADE};
+use http::header::{ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING, UPGRADE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::combinators::UnsyncBoxBody;
@@ -60,6 +60,8 @@ pub struct Client {
     pub address: IpAddr,
     /// Whether it is a simulated kubelet or add-on.
     pub is_simulated: bool,
+    /// Who has sent the current request.
+    caller: Option<Caller>,
 }
 
 /// While it lives, the gateway counts as serving.
@@ -97,7 +99,8 @@ async fn listen(shared: &Arc<Shared>, api: &Api, port: u16) -> Infallible {
         if let Ok(listener) = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port).into()).await {
             while let Ok((stream, peer)) = listener.accept().await {
                 let is_simulated = port == API_PORT;
-                let client = Client { shared: shared.clone(), api: api.clone(), address: peer.ip(), is_simulated };
+                let address = peer.ip();
+                let client = Client { shared: shared.clone(), api: api.clone(), address, is_simulated, caller: None };
 
                 connections.spawn("gateway", async move {
                     if is_simulated {
@@ -148,9 +151,6 @@ pub fn for_json(headers: &HeaderMap) -> HeaderMap {
 
 impl Client {
     async fn converse(&self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
-        if let Some(Caller::Pod(pod)) = self.caller() {
-            lock(&self.shared.activity).callers.insert(pod);
-        }
         let service = service_fn(|request| self.clone().respond(request));
 
         // hyper reads the machine's clock for both of these.
@@ -160,8 +160,21 @@ impl Client {
             clock_unread(http.serve_connection(HyperIo::new(stream), service).with_upgrades()).await;
     }
 
-    fn caller(&self) -> Option<Caller> {
-        lock(&self.shared.callers).get(&self.address).cloned()
+    /// Finds out who has sent a request.
+    fn identify(&mut self, headers: &HeaderMap) {
+        self.caller = lock(&self.shared.callers).get(&self.address).cloned();
+
+        if let Some(Caller::Node(pods)) = &self.caller {
+            let token = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+            let owner = token.and_then(|token| lock(&self.shared.observed).owner_of(token));
+            if let Some(pod) = owner.and_then(|uid| pods.get(&uid)) {
+                self.caller = Some(Caller::Pod(pod.clone()));
+            }
+        }
+
+        if let Some(Caller::Pod(pod)) = &self.caller {
+            lock(&self.shared.activity).callers.insert(pod.clone());
+        }
     }
 
     pub fn draw(&self, fits: impl Fn(ApiAnswer) -> bool) -> Option<ApiAnswer> {
@@ -170,14 +183,15 @@ impl Client {
 
     /// Adds a line about a pod to the trace, and gives the faults that wait for it their time.
     pub async fn announce(&self, class: &str, what: &str) {
-        if let Some(Caller::Pod(pod)) = self.caller() {
+        if let Some(Caller::Pod(pod)) = &self.caller {
             tell(|| Kind::Harness { what: "api", text: format!("{class} {pod} {what}") });
             sleep(BEFORE_ANSWER).await;
         }
     }
 
     /// An error closes the connection, as the end of kube-apiserver would.
-    async fn respond(self, mut request: Request<Incoming>) -> io::Result<Answer> {
+    async fn respond(mut self, mut request: Request<Incoming>) -> io::Result<Answer> {
+        self.identify(request.headers());
         let upgrade = request.headers().contains_key(UPGRADE).then(|| hyper::upgrade::on(&mut request));
         let (mut head, body) = request.into_parts();
         let body = body.collect().await.map_err(io::Error::other)?.to_bytes();
@@ -218,7 +232,7 @@ impl Client {
             _ => passed_on(self.forward(&head, body).await?),
         };
 
-        if let Some(Caller::Pod(pod)) = self.caller().filter(|_| answer.status() == StatusCode::FORBIDDEN) {
+        if let Some(Caller::Pod(pod)) = self.caller.as_ref().filter(|_| answer.status() == StatusCode::FORBIDDEN) {
             lock(&self.shared.activity).last_refusal = Some(format!("{} {subject} by `{pod}`", head.method));
         }
         Ok(answer)
@@ -269,12 +283,12 @@ impl Client {
         observed.follow(route.resource.clone());
         observed.note_revision(text(&object["metadata"]["resourceVersion"]));
 
-        match self.caller() {
+        match self.caller.clone() {
             Some(Caller::Pod(pod)) => {
                 observed.writes.push(began..=world_now());
                 lock(&self.shared.activity).note_write(pod, route, what);
             }
-            Some(Caller::User) => {}
+            Some(Caller::User | Caller::Node(_)) => {}
             None => _ = observed.writes_of_clients.insert(what.into()),
         }
     }

@@ -77,6 +77,8 @@ enum Caller {
     Pod(String),
     /// The host of kubectl.
     User,
+    /// The pods on a node's network, by their UIDs. Only its token tells one from another.
+    Node(BTreeMap<String, String>),
 }
 
 pub struct Real {
@@ -147,8 +149,19 @@ impl Real {
         move |address| Box::pin(kubelet_port::serve(acceptor.clone(), address))
     }
 
-    pub fn note_pod(&self, address: IpAddr, name: &str) {
-        lock(&self.shared.callers).insert(address, Caller::Pod(name.into()));
+    /// Returns the kubeconfig of its kubelet.
+    pub fn add_node(&self, address: IpAddr, name: &str) -> String {
+        lock(&self.shared.callers).insert(address, Caller::Node(BTreeMap::new()));
+        self.shared.pki.kubeconfig_with(gateway::TLS_PORT, &pki::node_token(name))
+    }
+
+    pub fn note_pod(&self, address: IpAddr, name: &str, uid: &str) {
+        let mut callers = lock(&self.shared.callers);
+
+        match callers.get_mut(&address) {
+            Some(Caller::Node(pods)) => _ = pods.insert(uid.into(), name.into()),
+            _ => _ = callers.insert(address, Caller::Pod(name.into())),
+        }
     }
 
     pub fn activity(&self) -> Activity {

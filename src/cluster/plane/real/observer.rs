@@ -26,12 +26,13 @@ use crate::plane::{Watched, list, text};
 use crate::snapshot::Deleted;
 
 /// The groups and the resources that it always follows.
-const ALWAYS: [(&str, &str); 5] = [
+const ALWAYS: [(&str, &str); 6] = [
     ("", "configmaps namespaces nodes persistentvolumeclaims persistentvolumes pods secrets serviceaccounts services"),
     ("apps", "daemonsets deployments statefulsets"),
     ("batch", "jobs"),
     ("discovery.k8s.io", "endpointslices"),
     ("networking.k8s.io", "networkpolicies"),
+    ("storage.k8s.io", "csidrivers volumeattachments"),
 ];
 
 /// Between two looks for more resources to follow, and between two attempts to list one.
@@ -129,6 +130,11 @@ impl Observed {
 
     pub(super) fn token(&self, pod: &Value, source: &Value) -> Option<String> {
         self.tokens.get(&token_key(pod, source)).cloned()
+    }
+
+    /// The UID of the pod that has this token.
+    pub(super) fn owner_of(&self, token: &str) -> Option<String> {
+        self.tokens.iter().find(|(_, own)| *own == token).map(|((uid, _), _)| uid.clone())
     }
 
     pub(super) fn note_revision(&mut self, version: &str) {

@@ -20,6 +20,11 @@ use crate::plane::API_SERVER;
 /// It belongs to `system:masters`.
 pub const ADMIN_TOKEN: &str = "stormglass-admin";
 
+/// It belongs to `system:node:NAME`, so a pod that mounts `kubelet.conf` has the rights of its node.
+pub fn node_token(name: &str) -> String {
+    format!("stormglass-{name}")
+}
+
 /// All names of the Service `kubernetes`.
 const SERVICE_NAMES: [&str; 4] =
     ["kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"];
@@ -151,6 +156,10 @@ impl Pki {
 
     /// The administrator's, for this port of the API server's host.
     pub fn kubeconfig(&self, port: u16) -> String {
+        self.kubeconfig_with(port, ADMIN_TOKEN)
+    }
+
+    pub fn kubeconfig_with(&self, port: u16, token: &str) -> String {
         let cluster = json!({
             "server": format!("https://{API_SERVER}:{port}"),
             "certificate-authority-data": BASE64_STANDARD.encode(&self.authority),
@@ -160,7 +169,7 @@ impl Pki {
             "kind": "Config",
             "current-context": "stormglass",
             "clusters": [{"name": "stormglass", "cluster": cluster}],
-            "users": [{"name": "admin", "user": {"token": ADMIN_TOKEN}}],
+            "users": [{"name": "admin", "user": {"token": token}}],
             "contexts": [{"name": "stormglass", "context": {"cluster": "stormglass", "user": "admin"}}],
         });
         config.to_string()

@@ -15,9 +15,10 @@ use stormglass_lab::rt::time::sleep;
 use stormglass_lab::sim::mistake;
 use stormglass_lab::world::engine::{Latency, LinkRule};
 
-use super::pki::ADMIN_TOKEN;
+use super::pki::{ADMIN_TOKEN, node_token};
 use super::{Programs, READY_WITHIN, Shared, api, gateway, kubelet_port};
 use crate::images::kernel;
+use crate::node::{MOST_NODES, name_of_node};
 use crate::plane::{API_SERVER, CONTROLLER_MANAGER, SCHEDULER, USER};
 
 /// The name of a program, and of its host.
@@ -78,7 +79,7 @@ impl<'a> Launcher<'a> {
             format!("--kubelet-port={}", kubelet_port::PORT),
         ]);
         server.add_args([
-            "--authorization-mode=RBAC",
+            "--authorization-mode=Node,RBAC",
             "--allow-privileged",
             "--token-auth-file=/pki/tokens",
             "--tls-cert-file=/pki/server.crt",
@@ -131,7 +132,10 @@ impl<'a> Launcher<'a> {
 
     fn settings(&self, program: &str) -> Settings {
         let pki = &self.shared.pki;
-        let tokens = format!("{ADMIN_TOKEN},admin,1,system:masters\n");
+        let mut tokens = format!("{ADMIN_TOKEN},admin,1,system:masters\n");
+        for node in (1..=MOST_NODES).map(name_of_node) {
+            tokens += &format!("{},system:node:{node},{node},system:nodes\n", node_token(&node));
+        }
 
         let mut settings = self.programs[program].clone();
         settings.add_args(self.version_flags.iter().copied());

@@ -186,12 +186,7 @@ impl Project<'_> {
             }
         };
 
-        let known = self
-            .variables
-            .deployment
-            .images
-            .entry(image.clone())
-            .or_insert(ImageUse { place: at.place(), build: None });
+        let known = self.variables.deployment.images.entry(image.clone()).or_insert(ImageUse::at(at.place()));
         known.build = known.build.take().or(build);
         Ok(image)
     }

@@ -123,6 +123,10 @@ impl Process {
     /// The path on the host, and whether it is read-only. Files of the kubelet have none.
     pub(super) fn on_disk<'p>(&self, path: &'p str) -> Option<(Cow<'p, str>, bool)> {
         let container = &self.container;
+        if let Some(bind) = container.bind_of(path) {
+            return Some((format!("{}{}", bind.directory, &path[bind.at.len()..]).into(), bind.read_only));
+        }
+
         match container.mount_of(path) {
             Some((mount, rest)) => match &mount.source {
                 Source::Disk(directory) => Some((format!("{directory}{rest}").into(), mount.read_only)),
@@ -157,6 +161,7 @@ impl Process {
                 Source::Disk(_) => None,
             },
             None if self.container.state.removed.borrow().contains(path) => None,
+            None if self.container.bind_of(path).is_some() => None,
             None => {
                 let in_image = || Some(self.node_of(path, self.settings.image.as_ref()?.tree().get(path)?));
                 self.generated(path).or_else(in_image).or_else(|| self.usual(path))

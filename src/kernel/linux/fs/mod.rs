@@ -1,5 +1,6 @@
 //! Files, on the simulated disks. `../permissions.rs` says what modes and owners refuse.
 
+mod binds;
 mod cgroup;
 mod directory;
 mod extended;

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::cgroup;
+use crate::container::Sharing;
 use crate::linux::process::Process;
 
 /// What a container runtime mounts for every container: the place, the type, and whether it is read-only.
@@ -15,6 +16,15 @@ struct Row {
     /// Its minor number; 0 for what is on no disk.
     device: u32,
     is_read_only: bool,
+}
+
+/// The optional field of a line in `mountinfo`, after a space.
+pub(super) fn peer_group(sharing: Sharing, group: u32) -> String {
+    match sharing {
+        Sharing::Nothing => String::new(),
+        Sharing::FromNode => format!(" master:{group}"),
+        Sharing::BothWays => format!(" shared:{group}"),
+    }
 }
 
 impl Process {
@@ -46,6 +56,7 @@ impl Process {
             paths.extend(of_host.map(|(at, _)| at).filter(|at| at != "/"));
         }
 
+        paths.extend(self.container.binds().into_iter().map(|bind| bind.at));
         rows.extend(paths.into_iter().map(|at| self.row_of_disk(at)));
         rows
     }
@@ -58,16 +69,17 @@ impl Process {
         for (Row { at, kind, device, is_read_only }, id) in rows.iter().zip(1..) {
             let source = if *kind == "ext4" { format!("/dev/disk{device}") } else { (*kind).into() };
             let mode = if *is_read_only { "ro" } else { "rw" };
+            let peers = peer_group(self.container.sharing(at), *device);
             let at = at.replace('\\', "\\134").replace(' ', "\\040");
 
             let _ = if has_ids {
-                writeln!(text, "{id} 1 0:{device} / {at} {mode} - {kind} {source} rw")
+                writeln!(text, "{id} 1 0:{device} / {at} {mode}{peers} - {kind} {source} rw")
             } else {
                 writeln!(text, "{source} {at} {kind} {mode} 0 0")
             };
         }
         for (mount, id) in self.fuse_mounts().iter().zip(rows.len() + 1..) {
-            text += &mount.line(has_ids.then_some(id));
+            text += &mount.line(has_ids.then_some(id), self.container.sharing(&mount.at));
         }
         text
     }

@@ -116,7 +116,7 @@ impl Process {
 
     /// Copies up what is about to be removed or replaced, so that the disk checks the call.
     fn to_remove(&self, path: &str) -> Result<String> {
-        require(self.container.mount_of(path).is_none_or(|(_, rest)| !rest.is_empty()), libc::EBUSY)?;
+        require(self.container.mount_point_of(path).is_none_or(|at| at != path), libc::EBUSY)?;
         let on_disk = self.to_change(path)?;
         if self.lower(path).is_some() {
             require(self.lower_names(path).is_empty(), libc::ENOTEMPTY)?;
@@ -174,6 +174,7 @@ impl Process {
         let above = self.node_at(parent(&from))?;
         let is_mount = moved.fixed.is_none() && above.fixed.is_none() && moved.id.disk != above.id.disk;
         require(!is_mount, libc::EBUSY)?;
+        self.require_one_mount(parent(&from), parent(&to))?;
 
         self.check_removal(&moved, &from)?;
         match &replaced {
@@ -204,6 +205,11 @@ impl Process {
         if parent(&from) == parent(&to) { Ok(0) } else { self.sync_name(&from).await }
     }
 
+    /// No name moves from one mount to another, even if both show the same file system.
+    fn require_one_mount(&self, one: &str, other: &str) -> Result<()> {
+        require(self.container.mount_point_of(one) == self.container.mount_point_of(other), libc::EXDEV)
+    }
+
     pub async fn link(&self, from: Place, to: Place, flags: i32) -> Result {
         let from = self.resolve(from, flags & libc::AT_SYMLINK_FOLLOW != 0)?;
         let node = self.node_at(&from)?;
@@ -214,6 +220,7 @@ impl Process {
 
         let file = self.copy_up(&from)?.id;
         let to = self.resolve_new_file(to)?;
+        self.require_one_mount(&from, parent(&to))?;
         self.add_name(&to, self.kernel.disks.link(self.host(), file, &self.to_create(&to)?)).await
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::{IpAddr, SocketAddr};
+use std::rc::Rc;
 
 use libc::{AF_INET, AF_INET6, SOCK_DGRAM, SOCK_STREAM};
 use stormglass_lab::base::HostId;
@@ -51,7 +52,12 @@ impl Kernel {
     pub fn listeners(&self, host: HostId) -> Vec<Listener> {
         let mut by_port = BTreeMap::new();
 
-        for process in self.executables.living().into_iter().filter(|process| process.owner.host == host) {
+        // A pod on the host network has only the listeners of its own processes.
+        let network = self.net(|net, _| Ok(net.network_of(host))).unwrap_or(host);
+        let is_own =
+            |process: &Rc<Process>| process.owner.host == network && (network == host || process.host() == host);
+
+        for process in self.executables.living().into_iter().filter(is_own) {
             for open in process.files.descriptions() {
                 let Some(socket) = open.socket().ok().filter(|socket| socket.protocol.is_listening()) else { continue };
                 let address = socket.inet_address(false);

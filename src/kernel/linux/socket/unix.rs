@@ -4,19 +4,21 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
+use std::io;
 use std::ops::Range;
 use std::rc::{Rc, Weak};
-use std::task::Waker;
+use std::task::{Poll, Waker};
 
 use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP, SOCK_DGRAM, SOCK_STREAM};
 use stormglass_lab::base::HostId;
 use stormglass_lab::world::disk::FileId;
 
 use super::{Address, Control, NOT_SUPPORTED, Options, Peer, Protocol, Received};
+use crate::agent::ByteStream;
 use crate::linux::pipe::{Channel, when};
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
-use crate::linux::{AGAIN, Errno, INVALID, Result, require};
+use crate::linux::{AGAIN, Errno, INVALID, Kernel, Result, require};
 
 /// `net.core.wmem_default`.
 const BUFFER: usize = 212_992;
@@ -124,9 +126,30 @@ impl Unix {
             _ => return Err(INVALID),
         };
 
-        let found = process.kernel.unix_sockets.0.borrow().get(&name).and_then(Weak::upgrade);
+        self.find_named(&process.kernel, &name)
+    }
+
+    fn find_named(&self, kernel: &Kernel, name: &Name) -> Result<Rc<Self>> {
+        let found = kernel.unix_sockets.0.borrow().get(name).and_then(Weak::upgrade);
         let found = found.ok_or(Errno(libc::ECONNREFUSED))?;
         require(found.kind == self.kind, libc::EPROTOTYPE).map(|()| found)
+    }
+
+    fn enter_backlog(&self, target: &Self, caller: Peer) -> Result<()> {
+        let mut backlog = target.backlog.borrow_mut();
+        let backlog = backlog.as_mut().filter(|_| !target.read_shut.get()).ok_or(Errno(libc::ECONNREFUSED))?;
+        if backlog.waiting.len() >= backlog.room {
+            target.senders.add(&self.queue.waker());
+            return Err(AGAIN);
+        }
+
+        let accepted = Self::new(self.kind);
+        accepted.name.replace(target.name.borrow().clone());
+        self.join(&accepted, [caller, backlog.owner]);
+
+        backlog.waiting.push_back(accepted);
+        target.queue.wake();
+        Ok(())
     }
 
     /// Whether another message fits. If not, `sender` is woken when that changes.
@@ -170,6 +193,37 @@ impl Unix {
         control.sender = control.sender.or_else(|| self.peer());
         let sender = self.address(true).ok().filter(|name| *name != Address::Unix(Vec::new()));
         Ok(Received { len, sender, control })
+    }
+}
+
+impl Kernel {
+    /// Connects to the stream socket that is bound to a file, as root from outside of every container.
+    pub fn connect_unix(&self, file: FileId) -> io::Result<Rc<dyn ByteStream>> {
+        let socket = Unix::new(SOCK_STREAM);
+        let target = socket.find_named(self, &Name::File(file))?;
+
+        socket.enter_backlog(&target, [0; 3])?;
+        Ok(socket)
+    }
+}
+
+impl Unix {
+    fn poll_result(&self, waker: &Waker, result: Result) -> Poll<io::Result<usize>> {
+        if result == Err(AGAIN) {
+            self.queue.add(waker);
+            return Poll::Pending;
+        }
+        Poll::Ready(Ok(result?))
+    }
+}
+
+impl ByteStream for Unix {
+    fn poll_read(&self, waker: &Waker, into: &mut [u8]) -> Poll<io::Result<usize>> {
+        self.poll_result(waker, self.receive_bytes(into, false).map(|received| received.len))
+    }
+
+    fn poll_write(&self, waker: &Waker, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll_result(waker, self.send_bytes(bytes, &mut Control::default()))
     }
 }
 
@@ -235,20 +289,7 @@ impl Protocol for Unix {
         require(self.link.borrow().is_none(), libc::EISCONN)?;
         require(!self.is_listening(), libc::EINVAL)?;
 
-        let mut backlog = target.backlog.borrow_mut();
-        let backlog = backlog.as_mut().filter(|_| !target.read_shut.get()).ok_or(Errno(libc::ECONNREFUSED))?;
-        if backlog.waiting.len() >= backlog.room {
-            target.senders.add(&self.queue.waker());
-            return Err(AGAIN);
-        }
-
-        let accepted = Self::new(self.kind);
-        accepted.name.replace(target.name.borrow().clone());
-        self.join(&accepted, [process.as_peer(), backlog.owner]);
-
-        backlog.waiting.push_back(accepted);
-        target.queue.wake();
-        Ok(())
+        self.enter_backlog(&target, process.as_peer())
     }
 
     fn listen(&self, process: &Process, room: u32) -> Result<()> {

@@ -3,6 +3,7 @@
 //! Rule: a disk is not part of a host. It keeps its content while hosts come and go, is mounted on one host at a time
 //! unless it is `shared`, and draws from a stream of its own. The file calls of processes are in `files.rs`.
 
+use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
@@ -143,6 +144,8 @@ impl Disk {
 pub(super) struct Mount {
     pub(super) at: String,
     pub(super) disk: DiskId,
+    /// The directory of the disk that it shows; empty for the root.
+    directory: String,
 }
 
 /// Every disk of a world. Single-threaded; calls never re-enter.
@@ -175,7 +178,7 @@ impl State {
     }
 
     /// The disk that holds `path` on `host`, and the path within it.
-    pub(super) fn resolve<'p>(&self, host: HostId, path: &'p str) -> io::Result<(DiskId, &'p str)> {
+    pub(super) fn resolve<'p>(&self, host: HostId, path: &'p str) -> io::Result<(DiskId, Cow<'p, str>)> {
         if !path.starts_with('/') || path.split('/').any(|part| part == "..") {
             return Err(errno(libc::EINVAL));
         }
@@ -184,8 +187,11 @@ impl State {
             let rest = path.strip_prefix(at.trim_end_matches('/'))?;
             (rest.is_empty() || rest.starts_with('/')).then_some(rest)
         };
-        let found = mounts.iter().find_map(|mount| Some((mount.disk, below(&mount.at)?)));
-        found.ok_or_else(|| errno(libc::ENOENT))
+        let found = mounts.iter().find_map(|mount| Some((mount, below(&mount.at)?)));
+        let (mount, rest) = found.ok_or_else(|| errno(libc::ENOENT))?;
+
+        let within = if mount.directory.is_empty() { rest.into() } else { format!("{}{rest}", mount.directory).into() };
+        Ok((mount.disk, within))
     }
 }
 
@@ -289,6 +295,12 @@ impl Disks {
     /// # Errors
     /// `NoDisk`; `InUse` for a disk that is mounted on another host and not shared; `Taken`.
     pub fn mount(&self, host: HostId, at: &str, disk: DiskId) -> Result<(), DiskError> {
+        self.mount_directory(host, at, disk, "")
+    }
+
+    /// As [`Self::mount`], for one directory of the disk.
+    #[doc(hidden)]
+    pub fn mount_directory(&self, host: HostId, at: &str, disk: DiskId, directory: &str) -> Result<(), DiskError> {
         let shared = self.with(disk, |d| d.config.shared)?;
         let mut state = self.state.borrow_mut();
         let users = state.mounts.iter().filter(|(_, mounts)| mounts.iter().any(|m| m.disk == disk));
@@ -299,9 +311,15 @@ impl Disks {
         if mounts.iter().any(|m| m.at == at) {
             return Err(DiskError::Taken(host, at.into()));
         }
-        mounts.push(Mount { at: at.into(), disk });
+        mounts.push(Mount { at: at.into(), disk, directory: directory.trim_end_matches('/').into() });
         mounts.sort_by(|a, b| b.at.len().cmp(&a.at.len()).then_with(|| a.at.cmp(&b.at)));
         Ok(())
+    }
+
+    /// Lets several hosts mount a disk, as the pods of a node do with its file system.
+    #[doc(hidden)]
+    pub fn share(&self, disk: DiskId) -> Result<(), DiskError> {
+        self.with(disk, |own| own.config.shared = true)
     }
 
     /// Takes a disk away, cleanly: everything is written back. Open handles on it give `EBADF` from now on.

@@ -156,7 +156,7 @@ impl Disks {
         match found.map(|(id, within)| (id, state.disk(id), within)) {
             Ok((id, Some(disk), within)) => {
                 let stalled = stall(id, disk);
-                Timed { result: call(disk, within), takes: Duration::ZERO, stalled }
+                Timed { result: call(disk, &within), takes: Duration::ZERO, stalled }
             }
             Ok((_, None, _)) => refused(errno(libc::ENODEV)),
             Err(error) => refused(error),
@@ -208,6 +208,7 @@ impl Disks {
     fn open_now(&self, host: HostId, path: &str, flags: OpenFlags) -> io::Result<(DiskId, Inode)> {
         let mut state = self.state.borrow_mut();
         let (id, within) = state.resolve(host, path)?;
+        let within = &*within;
         let disk = state.disk(id).ok_or_else(|| errno(libc::ENODEV))?;
         let write = flags.write || flags.append;
         if (flags.create || flags.create_new || flags.truncate) && !write {
@@ -419,7 +420,7 @@ impl Files for Disks {
             let mut state = self.state.borrow_mut();
             state.resolve(host, path).and_then(|(id, within)| {
                 let fs = &mut state.disk(id).ok_or_else(|| errno(libc::ENODEV))?.fs;
-                let (inode, seq) = (fs.lookup(within)?, fs.seq());
+                let (inode, seq) = (fs.lookup(&within)?, fs.seq());
                 Ok(Sync {
                     disk: id,
                     process: (self.process)(),
@@ -477,7 +478,7 @@ impl Files for Disks {
     }
 
     fn rename(&self, host: HostId, from: &str, to: &str) -> Timed<()> {
-        let target = self.state.borrow().resolve(host, to).map(|(id, within)| (id, within.to_owned()));
+        let target = self.state.borrow().resolve(host, to).map(|(id, within)| (id, within.into_owned()));
         let source = self.state.borrow().resolve(host, from).map(|(id, _)| id);
         self.change((host, from), ("rename", &format!("{from} to {to}")), |disk, within| {
             let (id, to) = target?;

@@ -57,7 +57,7 @@ impl Disks {
     pub fn find(&self, host: HostId, path: &str) -> io::Result<FileId> {
         let mut state = self.state.borrow_mut();
         let (disk, within) = state.resolve(host, path)?;
-        Ok(FileId { disk, inode: state.disk(disk).ok_or_else(|| errno(libc::ENODEV))?.fs.lookup(within)? })
+        Ok(FileId { disk, inode: state.disk(disk).ok_or_else(|| errno(libc::ENODEV))?.fs.lookup(&within)? })
     }
 
     /// Which file is open.

@@ -1,102 +1,19 @@
-//! Unary calls of gRPC, with messages whose fields are known by their numbers.
+//! A connection for unary calls of gRPC.
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use h2::client::{Builder, SendRequest};
-use http::{HeaderMap, Request};
-use percent_encoding::percent_decode;
+use http::HeaderMap;
+use stormglass_cluster::grpc;
+pub use stormglass_cluster::grpc::Message;
 
 use crate::workload::wire::{Driver, Endpoint, Error, LONGEST_ANSWER, Result};
 
-// The wire types of Protocol Buffers.
-const VARINT: u64 = 0;
-const BYTES: u64 = 2;
-/// Before each message come a flag for compression, and the message's length.
-const PREFIX_LEN: usize = 5;
-
-/// The fields of a message, with their numbers.
-#[derive(Default, Clone)]
-pub struct Message {
-    numbers: Vec<(u64, u64)>,
-    strings: Vec<(u64, Bytes)>,
-}
-
-fn put_varint(bytes: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        bytes.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    bytes.push(number as u8);
-}
-
-fn take_varint(bytes: &mut Bytes) -> Result<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = bytes.try_get_u8().map_err(|_| Error::malformed())?;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok(number);
+impl From<grpc::Error> for Error {
+    fn from(error: grpc::Error) -> Self {
+        match error {
+            grpc::Error::Status(_, why) | grpc::Error::Transport(why) => Self::Failed(why),
+            grpc::Error::Malformed => Self::malformed(),
         }
-    }
-    Err(Error::malformed())
-}
-
-impl Message {
-    pub fn with_number(mut self, field: u64, value: u64) -> Self {
-        self.numbers.push((field, value));
-        self
-    }
-
-    pub fn with_bytes(mut self, field: u64, value: impl AsRef<[u8]>) -> Self {
-        self.strings.push((field, Bytes::copy_from_slice(value.as_ref())));
-        self
-    }
-
-    pub fn with_message(self, field: u64, value: &Self) -> Self {
-        self.with_bytes(field, value.encode())
-    }
-
-    pub fn number(&self, field: u64) -> u64 {
-        self.numbers.iter().find(|(own, _)| *own == field).map_or(0, |(_, value)| *value)
-    }
-
-    pub fn bytes(&self, field: u64) -> &[u8] {
-        self.strings.iter().find(|(own, _)| *own == field).map_or(&[], |(_, value)| value)
-    }
-
-    pub fn messages(&self, field: u64) -> Result<Vec<Self>> {
-        self.strings.iter().filter(|(own, _)| *own == field).map(|(_, value)| Self::decode(value.clone())).collect()
-    }
-
-    fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::new();
-
-        for (field, value) in &self.numbers {
-            put_varint(&mut bytes, field << 3 | VARINT);
-            put_varint(&mut bytes, *value);
-        }
-        for (field, value) in &self.strings {
-            put_varint(&mut bytes, field << 3 | BYTES);
-            put_varint(&mut bytes, value.len() as u64);
-            bytes.extend_from_slice(value);
-        }
-        bytes
-    }
-
-    fn decode(mut bytes: Bytes) -> Result<Self> {
-        let mut message = Self::default();
-
-        while !bytes.is_empty() {
-            let tag = take_varint(&mut bytes)?;
-            let number = take_varint(&mut bytes)?;
-            match tag & 7 {
-                VARINT => message.numbers.push((tag >> 3, number)),
-                BYTES if number <= bytes.len() as u64 => {
-                    message.strings.push((tag >> 3, bytes.split_to(number as usize)))
-                }
-                _ => return Err(Error::malformed()),
-            }
-        }
-        Ok(message)
     }
 }
 
@@ -106,25 +23,6 @@ pub struct Channel {
     driver: Driver,
     /// Each call has these headers.
     pub metadata: HeaderMap,
-}
-
-async fn exchange(
-    sender: SendRequest<Bytes>,
-    head: Request<()>,
-    body: Vec<u8>,
-) -> std::result::Result<(HeaderMap, Vec<u8>), h2::Error> {
-    let (response, mut stream) = sender.ready().await?.send_request(head, false)?;
-    stream.send_data(body.into(), true)?;
-    let (head, mut incoming) = response.await?.into_parts();
-
-    let mut answer = Vec::new();
-    while let Some(part) = incoming.data().await {
-        answer.extend_from_slice(&part?);
-    }
-    incoming.flow_control().release_capacity(answer.len())?;
-
-    // An answer without a message has its status in its head.
-    Ok((incoming.trailers().await?.unwrap_or(head.headers), answer))
 }
 
 impl Channel {
@@ -139,37 +37,9 @@ impl Channel {
     }
 
     pub async fn call(&mut self, method: &str, request: &Message) -> Result<Message> {
-        let head = Request::post(format!("http://{}/{method}", self.endpoint.address));
-        let mut head =
-            head.header("content-type", "application/grpc").header("te", "trailers").body(()).map_err(Error::failed)?;
-        head.headers_mut().extend(self.metadata.clone());
+        let url = format!("http://{}/{method}", self.endpoint.address);
+        let call = async { Ok(grpc::call(self.sender.clone(), &url, &self.metadata, request).await?) };
 
-        let message = request.encode();
-        let body = [&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat();
-        let exchange = async { exchange(self.sender.clone(), head, body).await.map_err(Error::failed) };
-        let (status, answer) = self.endpoint.bounded(self.driver.drive(exchange)).await?;
-
-        match (status.get("grpc-status"), status.get("grpc-message")) {
-            (Some(code), _) if code == "0" && answer.len() >= PREFIX_LEN => {
-                Message::decode(Bytes::from(answer).slice(PREFIX_LEN..))
-            }
-            (_, Some(why)) => Err(Error::failed(percent_decode(why.as_bytes()).decode_utf8_lossy())),
-            _ => Err(Error::malformed()),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_message_has_the_bytes_of_the_guide_to_protocol_buffers() {
-        let bytes = Message::default().with_number(1, 150).with_bytes(2, "testing").encode();
-        assert_eq!(bytes, b"\x08\x96\x01\x12\x07testing");
-
-        let read = Message::decode(bytes.clone().into()).unwrap();
-        assert_eq!((read.number(1), read.bytes(2)), (150, &b"testing"[..]));
-        assert!(Message::decode(Bytes::from(bytes).slice(..8)).is_err());
+        self.endpoint.bounded(self.driver.drive(call)).await
     }
 }

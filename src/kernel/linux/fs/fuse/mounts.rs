@@ -10,8 +10,9 @@ use super::device::FuseDevice;
 use super::filesystem::Filesystem;
 use super::inode::Inode;
 use super::open::FuseFile;
-use crate::container::{Container, FuseMount, Propagation, below};
+use crate::container::{Container, FuseMount, Propagation, Sharing, below};
 use crate::linux::fs::Place;
+use crate::linux::fs::mount_table::peer_group;
 use crate::linux::memory::PAGE;
 use crate::linux::process::Process;
 use crate::linux::{Absent, Error, INVALID, Kernel, Result, Unsupported, require};
@@ -19,7 +20,7 @@ use crate::real::{Arg, Ptr};
 use crate::settings::Settings;
 
 /// As in a container without the capability.
-const OTHER_MOUNT: Error = Absent("anything but a FUSE mount", libc::EPERM);
+const OTHER_MOUNT: Error = Absent("anything but a FUSE mount or a bind mount", libc::EPERM);
 /// The minor numbers of the disks' devices are below this one.
 const FIRST_ID: u32 = 256;
 
@@ -91,8 +92,8 @@ impl Mount {
         self.read_only.get() || self.filesystem.options.read_only
     }
 
-    /// Its line in `/proc/mounts`, or with an ID its line in `mountinfo`.
-    pub fn line(&self, id: Option<usize>) -> String {
+    /// Its line in `/proc/mounts`, or with an ID its line in `mountinfo`. `sharing` is that of its volume.
+    pub fn line(&self, id: Option<usize>, sharing: Sharing) -> String {
         let escape = |text: &str| {
             text.replace('\\', "\\134").replace(' ', "\\040").replace('\t', "\\011").replace('\n', "\\012")
         };
@@ -104,7 +105,10 @@ impl Mount {
         match id {
             None => format!("{source} {at} {kind} {flags}{shown} 0 0\n"),
             Some(id) => {
-                format!("{id} 1 0:{} {directory} {at} {flags} - {kind} {source} {access}{shown}\n", self.filesystem.id)
+                // All mounts of a file system on the node are binds of the first one, and so its peers.
+                let device = self.filesystem.id;
+                let peers = peer_group(self.on_node.map_or(Sharing::Nothing, |_| sharing), device);
+                format!("{id} 1 0:{device} {directory} {at} {flags}{peers} - {kind} {source} {access}{shown}\n")
             }
         }
     }
@@ -229,16 +233,21 @@ impl Process {
         let read_only = has(libc::MS_RDONLY);
 
         if has(libc::MS_REMOUNT) {
-            let mount = self.mounted_at(Place::path(target)).await?;
-            if mount.on_node.is_some() {
-                return Err(Absent("a remount of a propagated mount", libc::EPERM));
-            }
+            let at = self.mount_point(Place::path(target)).await?;
+            let Some(mount) = self.mounted_at(&at) else { return self.remount_directory(&at, read_only) };
+
+            // As on Linux, the flag of a mount does not propagate.
             mount.read_only.set(read_only);
             return Ok(0);
         }
 
         if has(libc::MS_BIND) {
-            let shown = self.find_on_mount(Place::path(source), 0, false).await?.ok_or(OTHER_MOUNT)?;
+            let Some(shown) = self.find_on_mount(Place::path(source), 0, false).await? else {
+                if self.find_on_mount(Place::path(target), 0, false).await?.is_some() {
+                    return Err(Unsupported("a bind mount of a disk's directory on a FUSE mount"));
+                }
+                return self.bind_directory(Place::path(source), self.mount_point(Place::path(target)).await?);
+            };
             require(shown.inode.is_directory(), libc::ENOTDIR)?;
             let directory = format!("{}{}", shown.mount.directory.trim_end_matches('/'), shown.path_in_mount()?);
             let at = self.mount_point(Place::path(target)).await?;
@@ -280,9 +289,8 @@ impl Process {
         Ok(path)
     }
 
-    async fn mounted_at(&self, place: Place) -> Result<Rc<Mount>> {
-        let at = self.mount_point(place).await?;
-        self.fuse_mounts().into_iter().rfind(|mount| mount.at == at).ok_or(INVALID)
+    fn mounted_at(&self, at: &str) -> Option<Rc<Mount>> {
+        self.fuse_mounts().into_iter().rfind(|mount| mount.at == at)
     }
 
     fn add_mount(&self, filesystem: Rc<Filesystem>, directory: &str, at: String, read_only: bool) -> Result {
@@ -305,7 +313,8 @@ impl Process {
     }
 
     pub(super) async fn umount(&self, place: Place, flags: i32) -> Result {
-        let mount = self.mounted_at(place).await?;
+        let at = self.mount_point(place).await?;
+        let Some(mount) = self.mounted_at(&at) else { return self.unmount_directory(&at, flags) };
         if flags & libc::MNT_FORCE != 0 {
             mount.filesystem.connection.end();
         }

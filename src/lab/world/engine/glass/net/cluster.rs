@@ -1,6 +1,6 @@
 //! What the network of a Kubernetes cluster adds: pods behind nodes, the virtual addresses of Services, and policies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
@@ -16,6 +16,8 @@ type Policy = Arc<dyn Fn(Ipv4Addr, SocketAddrV4) -> bool + Send + Sync + std::pa
 pub(super) struct Cluster {
     backends: BTreeMap<SocketAddrV4, Vec<SocketAddrV4>>,
     policy: Option<Policy>,
+    /// The pods that use the network of their node.
+    on_host_network: BTreeSet<HostId>,
 }
 
 impl fmt::Debug for Cluster {
@@ -45,6 +47,20 @@ impl Net {
     /// The node of a pod.
     pub fn carrier(&self, pod: HostId) -> Option<HostId> {
         self.links.carriers.get(&pod).copied()
+    }
+
+    /// Whether the programs of a pod use the address, the ports and the links of its node.
+    pub fn set_host_network(&mut self, pod: HostId, uses_it: bool) {
+        if uses_it {
+            self.cluster.on_host_network.insert(pod);
+        } else {
+            self.cluster.on_host_network.remove(&pod);
+        }
+    }
+
+    /// The host whose network the programs of this host use.
+    pub fn network_of(&self, host: HostId) -> HostId {
+        self.carrier(host).filter(|_| self.cluster.on_host_network.contains(&host)).unwrap_or(host)
     }
 
     /// Replaces all virtual addresses. Each TCP connection to one goes to one of its backends.

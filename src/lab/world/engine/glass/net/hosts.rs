@@ -137,7 +137,7 @@ impl Net {
 
     /// The machine's address.
     pub fn address(&self, id: HostId) -> Option<Ipv4Addr> {
-        self.hosts.get(id).map(|h| h.ip)
+        self.hosts.get(self.network_of(id)).map(|h| h.ip)
     }
 
     /// A kernel comes up. It knows nothing of former connections and answers their segments with RST.

@@ -1,0 +1,35 @@
+name: fluid-leader-crash
+about: Real Fluid deploys three masters of real Alluxio. Their leader is killed while a pod uses the mount.
+
+# docs/how-to/fluid.md has the commands that make the files in target.
+manifests: [../../target/fluid/fluid.yaml, cache.yaml]
+nodes: 3
+images:
+  fluidcloudnative/alluxioruntime-controller: &archive {archive: ../../target/fluid/images.tar}
+  fluidcloudnative/application-controller: *archive
+  fluidcloudnative/csi-node-driver-registrar: *archive
+  fluidcloudnative/dataset-controller: *archive
+  fluidcloudnative/fluid-csi: *archive
+  fluidcloudnative/fluid-webhook: *archive
+  alluxio/alluxio-dev:2.9.0: *archive
+  debian:12: *archive
+filesystem: ext4
+spin_limit: 100s
+ready_within: 5m
+throttle_busy_loops: true
+
+control_plane: {programs: ../../target/control-plane/bin}
+ready:
+  - dataset/hbase --for=jsonpath={.status.phase}=Bound
+roles:
+  leader: {on: hbase-master-*, says: "AlluxioMasterProcess: Primary started"}
+
+workloads:
+  - {hosts: [app-0], files: {path: /data, durable: close}}
+checks:
+  - {hosts: [app-0], command: [sh, -c, 'test "$(cat /data/hbase/CHANGES.md)" = "$(seq 1000)"']}
+
+for: 50s
+steps:
+  - wait: 5s
+  - kill: {target: leader, restart_after: 10s}
