@@ -23,3 +23,5 @@
 - alluxio-failed-rename-keeps-its-target-locked
 # A read has returned another file's bytes, and a worker held a block of that number when metadata was lost.
 - alluxio-14209-worker-serves-a-block-of-a-lost-journal
+# The leader has led before without a restart. A worker that has not registered with it again has the file's block.
+- alluxio-reelected-leader-forgets-where-blocks-are

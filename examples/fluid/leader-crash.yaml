@@ -25,7 +25,7 @@ roles:
   leader: {on: hbase-master-*, says: "AlluxioMasterProcess: Primary started"}
 
 workloads:
-  - {hosts: [app-0], files: {path: /data, durable: close}}
+  - {hosts: [app-0], files: {path: /data, durable: close, remount: false}}
 checks:
   - {hosts: [app-0], command: [sh, -c, 'test "$(cat /data/hbase/CHANGES.md)" = "$(seq 1000)"']}
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use clap::builder::ArgPredicate::IsPresent;
 use clap::builder::{PossibleValue, PossibleValuesParser, RangedU64ValueParser};
 
 use super::run::{Format, bar};
 use super::seeds::Seeds;
 use super::timeout::Timeout;
-use super::{BAD_INPUT, UNWRITTEN, os, scenario};
+use super::{BAD_INPUT, UNWRITTEN, os, scenario, upstream};
 use crate::cache::assess::{Choices, Failure, Limits, Manifests, Setup};
 use crate::cache::oracle::Verdict;
 use crate::cache::report::table::render;
@@ -18,6 +19,7 @@ use crate::cache::scenario::{LoadError, Span};
 use crate::cache::search::assess::{Request, Stopped, replace};
 use crate::cache::search::moved::from_here;
 use crate::cache::search::results::FailOn;
+use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
 Exit codes: 0; 11 above --max-outage; 20 with --fail-on data-loss; 13 if the cache does not serve without a failure; otherwise that of a run that violates an invariant. The limits apply to the first configuration.
@@ -26,6 +28,7 @@ Examples:
   stormglass assess dataset.yaml runtime.yaml
   stormglass assess dataset.yaml three-masters.yaml --against dataset.yaml one-master.yaml
   stormglass assess cache.yaml --max-outage 30s --fail-on data-loss --format junit > assess.xml
+  stormglass assess cache.yaml --upstream target/alluxio --only leader-killed,taint
   helm template . | stormglass assess -
   stormglass assess cache.yaml --only zone-loss --for 10m --nodes 9";
 
@@ -43,8 +46,11 @@ pub struct Args {
     /// All files of another configuration, to compare on the same nodes and seeds.
     #[arg(long, value_name = "OTHER", num_args = 1..)]
     against: Vec<String>,
-    /// The seeds of each failure, at most 1,000.
-    #[arg(long, value_name = "A..B", default_value = "0..20")]
+    /// Measure real Alluxio 2.9 from this directory, and print the model's figures beside it.
+    #[arg(long, value_name = "DIR", conflicts_with = "against")]
+    upstream: Option<PathBuf>,
+    /// The seeds of each failure, at most 1,000. With --upstream the default is 0..2.
+    #[arg(long, value_name = "A..B", default_value = "0..20", default_value_if("upstream", IsPresent, "0..2"))]
     seeds: Seeds,
     /// Run only these failures [default: all but storm].
     #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = names())]
@@ -85,11 +91,11 @@ pub struct Args {
     /// Output format. JSON is one object for the whole assessment.
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
-    /// Parallel runs [default: the number of cores].
-    #[arg(long, value_name = "N")]
+    /// Parallel runs [default: the number of cores, or 1 with --upstream].
+    #[arg(long, value_name = "N", default_value_if("upstream", IsPresent, "1"))]
     jobs: Option<usize>,
-    /// Wall-clock time after which one run is killed, such as 90s or 20m.
-    #[arg(long, value_name = "TIME", default_value = "5m")]
+    /// Wall-clock time after which one run is killed, such as 90s or 20m. With --upstream the default is 30m.
+    #[arg(long, value_name = "TIME", default_value = "5m", default_value_if("upstream", IsPresent, "30m"))]
     pub timeout: Timeout,
     /// Print no progress.
     #[arg(long, short)]
@@ -262,5 +268,18 @@ fn setups(args: &Args) -> Option<(Vec<Setup>, Vec<Failure>)> {
     let files = all.iter().flat_map(|manifests| &manifests.experiments).map(|(path, text)| (from_here(path), text));
     let experiments =
         (1..).zip(BTreeSet::from_iter(files)).map(|(number, (path, text))| Failure::experiment(number, path, text));
-    Some((setups.map_err(|error| scenario::print(&error)).ok()?, experiments.collect()))
+    let mut setups = setups.map_err(|error| scenario::print(&error)).ok()?;
+
+    if let Some(directory) = &args.upstream {
+        setups.insert(0, on_upstream(&setups[0], directory)?);
+    }
+    Some((setups, experiments.collect()))
+}
+
+/// Prints why real Alluxio cannot run the configuration, if it cannot.
+fn on_upstream(model: &Setup, directory: &Path) -> Option<Setup> {
+    let directory = os::or_error(upstream::checked(directory))?;
+    let real = model.on_upstream(&directory).map_err(|error| scenario::print(&error)).ok()?;
+
+    upstream::takes(&real.scenario, EngineKind::Glass).then_some(real)
 }

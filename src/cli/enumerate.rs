@@ -60,7 +60,7 @@ pub struct Args {
     /// Wall-clock time after which one run is killed and counts as over budget, such as 90s or 20m.
     #[arg(long, value_name = "TIME", default_value = "5m")]
     timeout: Timeout,
-    /// A file of known bugs of executables, with one failure signature on each line. They are counted and do not fail a run.
+    /// A file of known bugs of executables or of real Alluxio, with one failure signature on each line. They are counted and do not fail a run.
     #[arg(long, value_name = "FILE")]
     known: Option<PathBuf>,
     /// Output format.
@@ -72,6 +72,8 @@ pub struct Args {
     /// Print no progress.
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    upstream: upstream::Flag,
 }
 
 /// Enumerates; gives the exit code.
@@ -97,6 +99,6 @@ pub fn run(args: Args) -> u8 {
         format: args.format,
         full: args.full,
         quiet: args.quiet,
-        upstream: upstream::Flag::default(),
+        upstream: args.upstream,
     })
 }

@@ -1,17 +1,23 @@
-//! `--upstream DIR`: the flag, and one run on real Alluxio.
+//! `--upstream DIR`: the flag, one run on real Alluxio, and the child that forks a booted cluster for many runs.
 #![expect(clippy::disallowed_methods, reason = "it starts this program again, outside of any run")]
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, ExitStatus};
+use std::sync::mpsc::{Receiver, channel};
+
+use serde_json::json;
 
 use super::os;
-use crate::cache::outcome::Outcome;
-use crate::cache::outcome::progress::Progress;
-use crate::cache::runner::Options;
-use crate::cache::runner::upstream::{Installation, Ran, lack, refusal};
-use crate::cache::scenario::Scenario;
+use crate::cache::outcome::progress::{Progress, Silent};
+use crate::cache::runner::upstream::{self, Installation, Judged, Manner, Order, Ran, lack, refusal};
+use crate::cache::scenario::{Scenario, load};
+use crate::cache::search::source;
+use crate::cache::search::warm::{self, Answer, Question, Reply};
+use crate::driver::Input;
+use crate::erased;
 use crate::world::engine::EngineKind;
 
 /// The spin loops that a run cuts, as JSON.
@@ -36,12 +42,19 @@ impl Flag {
     /// # Errors
     /// Why the directory cannot be used.
     pub fn directory(&self) -> Result<Option<String>, String> {
-        let Some(directory) = &self.upstream else { return Ok(None) };
-        open(directory)?;
-
-        let absolute = directory.canonicalize().map_err(|error| error.to_string())?;
-        Ok(Some(absolute.display().to_string()))
+        self.upstream.as_deref().map(checked).transpose()
     }
+}
+
+/// The absolute path of an installation.
+///
+/// # Errors
+/// Why the directory cannot be used.
+pub fn checked(directory: &Path) -> Result<String, String> {
+    open(directory)?;
+
+    let absolute = directory.canonicalize().map_err(|error| error.to_string())?;
+    Ok(absolute.display().to_string())
 }
 
 /// Whether the scenario can run on its cache; prints why not.
@@ -65,25 +78,96 @@ fn again(through: &[&str], (name, value): (&str, &str)) -> String {
     format!("cannot start {}: {error}", first.display())
 }
 
-/// Runs a scenario on the Alluxio in `directory`.
+fn installation_of(scenario: &Scenario) -> Result<Installation, String> {
+    open(Path::new(scenario.upstream.as_deref().unwrap_or_default()))
+}
+
+/// Runs an input of a scenario on its real Alluxio.
 ///
 /// # Errors
 /// Why it cannot run on this machine.
 pub fn run(
-    directory: &str,
     scenario: &Scenario,
-    options: Options,
+    input: Input,
+    manner: Manner<'_>,
     progress: &mut dyn Progress,
-) -> Result<Outcome, String> {
-    if options.engine == EngineKind::Live && std::env::var_os(ISOLATED).is_none() {
+) -> Result<Judged, String> {
+    if manner.engine == EngineKind::Live && std::env::var_os(ISOLATED).is_none() {
         return Err(again(&["unshare", "--user", "--map-root-user", "--net"], (ISOLATED, "1")));
     }
-    let cuts: Vec<u64> = std::env::var(CUTS).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
-    match crate::cache::runner::upstream::run(scenario, (&open(Path::new(directory))?, &cuts), options, progress)? {
-        Ran::Judged(outcome) => Ok(*outcome),
+
+    let cuts = std::env::var(CUTS).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
+    let is_typed = manner.prompt.is_some();
+    let order = Order::new(scenario, input, cuts)?;
+
+    match upstream::run(&order, &installation_of(scenario)?, manner, progress)? {
+        Ran::Judged(judged) => Ok(*judged),
+        // The typed lines cannot be read again.
+        Ran::NeedsCuts(cuts) if is_typed => {
+            Err(format!("a thread spins without a system call; start again with {CUTS}='{}'", json!(cuts)))
+        }
         Ran::NeedsCuts(cuts) => {
             os::err("a thread spins without a system call; the run starts again, and cuts that loop\n");
-            Err(again(&[], (CUTS, &serde_json::json!(cuts).to_string())))
+            Err(again(&[], (CUTS, &json!(cuts).to_string())))
         }
     }
+}
+
+/// In a child of [`warm`] this does not return.
+pub fn serve_if_asked() {
+    if std::env::var_os(warm::CHILD).is_none() {
+        return;
+    }
+
+    // The simulation has a thread of its own, so that reading a scenario changes nothing in it.
+    let (send, orders) = channel();
+    std::thread::scope(|scope| {
+        scope.spawn(|| os::apart(move || serve(&orders)));
+
+        for line in std::io::stdin().lines().map_while(Result::ok) {
+            match read_order(&line) {
+                Ok(order) => _ = send.send(order),
+                Err(why) => end_with(Reply::Failed(why), false),
+            }
+        }
+        std::process::exit(0)
+    });
+}
+
+fn read_order(line: &str) -> Result<Order, String> {
+    let question: Question = erased::from_json(line).map_err(|error| error.to_string())?;
+    let scenario = load::load_for(&question.path, &source::read, Some(&question.upstream));
+
+    let mut scenario = scenario.map_err(|error| error.to_string())?;
+    scenario.spec.known = question.known.iter().cloned().collect();
+    Order::new(&scenario, question.input(), question.cuts)
+}
+
+fn end_with(result: Reply, is_warm: bool) -> ! {
+    os::json(&Answer { result, is_warm });
+    std::process::exit(0)
+}
+
+/// Boots for the first order. Each fork answers its own order, and the original answers only if a fork cannot.
+fn serve(orders: &Receiver<Order>) {
+    let original = std::process::id();
+    let next = || orders.recv().unwrap_or_else(|_| std::process::exit(0));
+
+    let mut next_order = |end: std::io::Result<ExitStatus>| match end {
+        Ok(status) if status.success() => next(),
+        Ok(status) => end_with(Reply::Failed(format!("the run's process ended with {status}")), false),
+        Err(error) => end_with(Reply::Failed(format!("the simulation cannot be forked: {error}")), false),
+    };
+
+    let first = next();
+    let manner = Manner { next_order: Some(&mut next_order), ..Manner::default() };
+    let run = || upstream::run(&first, &installation_of(first.plan())?, manner, &mut Silent);
+
+    let reply = match catch_unwind(AssertUnwindSafe(run)) {
+        Ok(Ok(Ran::Judged(judged))) => Reply::Judged(Box::new(judged.outcome), judged.feedback, judged.survey),
+        Ok(Ok(Ran::NeedsCuts(cuts))) => Reply::NeedsCuts(cuts),
+        Ok(Err(why)) => Reply::Failed(why),
+        Err(_) => Reply::Failed("the harness has panicked; `run` shows where".into()),
+    };
+    end_with(reply, std::process::id() != original);
 }

@@ -1,17 +1,16 @@
 //! Starts workers, and keeps the booted ones for later runs.
 
 use std::collections::BTreeSet;
-use std::io::{self, BufRead, BufReader, Write};
+use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::process::{Command, Stdio};
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-use stormglass_lab::__private::driver::Small;
+use serde_json::json;
+use stormglass_lab::__private::driver::{Resident, Small, Unanswered};
 use stormglass_lab::base::lock;
 use stormglass_lab::erased;
 use stormglass_lab::harness::search::child::Surroundings;
@@ -62,18 +61,7 @@ struct Idle {
     worker: Worker,
 }
 
-struct Worker {
-    child: Child,
-    answers: Receiver<String>,
-}
-
-impl Drop for Worker {
-    fn drop(&mut self) {
-        // A worker that ends by itself collects its stubs, so that their CPU time counts as this program's.
-        drop(self.child.stdin.take());
-        let _ = self.child.wait();
-    }
-}
+struct Worker(Resident);
 
 /// Starts this program as a worker, whose standard output the caller sets.
 pub fn worker_command() -> io::Result<Command> {
@@ -87,41 +75,27 @@ pub fn worker_command() -> io::Result<Command> {
 impl Worker {
     fn start(boot: &Boot, around: &Surroundings) -> io::Result<Self> {
         let mut command = worker_command()?;
-        command.envs(around.env.iter().cloned()).stdout(Stdio::piped());
+        command.envs(around.env.iter().cloned());
         if let Some(directory) = &around.dir {
             command.current_dir(directory);
         }
 
-        let mut child = command.spawn()?;
-        let output = BufReader::new(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?);
-        let (send, answers) = channel();
-        std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| send.send(line)));
-
-        let worker = Self { child, answers };
-        worker.send(&json!(boot))?;
-        Ok(worker)
-    }
-
-    fn send(&self, value: &Value) -> io::Result<()> {
-        let mut input = self.child.stdin.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
-        input.write_all(format!("{value}\n").as_bytes())
+        let child = Resident::start(&mut command)?;
+        child.tell(&json!(boot))?;
+        Ok(Self(child))
     }
 
     fn run(&mut self, order: &Order, timeout: Duration) -> Outcome {
         let lost = |verdict, why: String| Outcome::without_run(order.seed, verdict, why);
 
-        // A worker that has ended gives no answer, and its status then says why.
-        let _ = self.send(&json!(order));
-
-        match self.answers.recv_timeout(timeout.saturating_add(TIME_TO_ANSWER)) {
+        match self.0.ask(&json!(order), timeout.saturating_add(TIME_TO_ANSWER)) {
             Ok(line) => erased::from_json(&line)
                 .unwrap_or_else(|error| lost(Verdict::Crash, format!("the run's answer is unreadable: {error}"))),
-            Err(RecvTimeoutError::Timeout) => {
-                let _ = self.child.kill();
+            Err(Unanswered::TooLate) => {
                 lost(Verdict::OverBudget, format!("the run took longer than {timeout:?}; see --timeout"))
             }
-            Err(RecvTimeoutError::Disconnected) => {
-                let (verdict, why) = match self.child.wait() {
+            Err(Unanswered::Ended(status)) => {
+                let (verdict, why) = match status {
                     Ok(status) => judge_lost_run(status),
                     Err(error) => (Verdict::Crash, error.to_string()),
                 };
@@ -213,8 +187,7 @@ impl Pool {
         if outcome.booted && !outcome.is_last && alone.is_none() {
             lock(&self.idle).push(Idle { booted, reached, worker });
         } else {
-            // It is on its way out.
-            let _ = worker.answers.recv_timeout(self.timeout);
+            worker.0.see_off(self.timeout);
         }
         outcome
     }

@@ -37,9 +37,9 @@ pub(super) fn has_stalls(row: &Row) -> bool {
 }
 
 /// The failures in which one of two configurations is worse: only it loses data, or it stalls longer by a quarter and by [`APART_MS`].
-pub(crate) fn comparison(a: &[Row], b: &[Row]) -> Vec<String> {
+pub(crate) fn comparison(a: &[Row], b: &[Row], [name_of_a, name_of_b]: [&str; 2]) -> Vec<String> {
     let mut lines = Vec::new();
-    for (letter, own, other) in [("A", a, b), ("B", b, a)] {
+    for (name, own, other) in [(name_of_a, a, b), (name_of_b, b, a)] {
         let both = || own.iter().zip(other).filter(|(own, other)| own.runs > 0 && other.runs > 0);
         let loses = both().filter(|(own, other)| !own.losses.is_empty() && other.losses.is_empty());
         let timed = both().filter(|(own, other)| has_stalls(own) && has_stalls(other));
@@ -49,8 +49,10 @@ pub(crate) fn comparison(a: &[Row], b: &[Row]) -> Vec<String> {
             Vec::from_iter(slower.map(|(own, other)| {
                 format!("{} ({} against {})", own.name, seconds(median(own)), seconds(median(other)))
             }));
-        lines.extend((!loses.is_empty()).then(|| format!("Only {letter} loses data in {}.", loses.join(", "))));
-        lines.extend((!slower.is_empty()).then(|| format!("{letter} stalls longer in {}.", slower.join(", "))));
+        lines.extend((!loses.is_empty()).then(|| format!("Only {name} loses data in {}.", loses.join(", "))));
+
+        let capitalized = name[..1].to_uppercase() + &name[1..];
+        lines.extend((!slower.is_empty()).then(|| format!("{capitalized} stalls longer in {}.", slower.join(", "))));
     }
     lines.extend(lines.is_empty().then(|| "They lose data in the same failures, and stall about as long.".into()));
     let few = a.iter().chain(b).any(|row| (1..ENOUGH_RUNS).contains(&row.runs));
@@ -60,8 +62,8 @@ pub(crate) fn comparison(a: &[Row], b: &[Row]) -> Vec<String> {
     lines
 }
 
-/// The worst stall, what is lost, and what to change. `writes` tells whether any client wrote.
-pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
+/// The worst stall, what is lost, and what to change. `writes` tells whether any client wrote, and `cache` what ran.
+pub(super) fn of(rows: &[Row], writes: bool, cache: &str) -> Vec<String> {
     let measured = || rows.iter().filter(|row| row.runs > 0);
     // These two stall for as long as they last.
     let lasts = |row: &&Row| [Failure::FUSE_CRASH, Failure::STORE_OUTAGE].contains(&&*row.name);
@@ -98,8 +100,8 @@ pub(super) fn of(rows: &[Row], writes: bool) -> Vec<String> {
     let (lossy, all) = (measured().filter(|row| !row.losses.is_empty()).count(), measured().count());
     lines.extend(match (lossy, writes) {
         _ if all == 0 => None,
-        (0, true) => Some("The model keeps all data in the failures that were run.".into()),
-        (_, true) => Some(format!("The model loses data in {lossy} of {all} failures.")),
+        (0, true) => Some(format!("{cache} keeps all data in the failures that were run.")),
+        (_, true) => Some(format!("{cache} loses data in {lossy} of {all} failures.")),
         (0, false) => Some("Nobody writes, so the under-stores have all data, and no failure loses any.".into()),
         (_, false) => Some(format!("The journal is lost in {lossy} of {all} failures, but no file is: nobody writes.")),
     });
@@ -117,7 +119,7 @@ mod tests {
     fn a_stall_that_nobody_measured_is_not_called_zero() {
         let row = Row { name: "zone-loss".into(), runs: 1, ..Row::default() };
 
-        let said = of(&[row], false).join(" ");
+        let said = of(&[row], false, "The model").join(" ");
 
         assert!(said.contains("In zone-loss no client made a call") && !said.contains("0 s"), "{said}");
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::known_losses::{self, KnownLoss};
-use super::{Failure, Setup, conclusion};
+use super::{Failure, Setup, conclusion, upstream};
 use crate::cache::deployment::kubernetes::{DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED};
 use crate::cache::oracle::{LossKind, Verdict};
 use crate::cache::outcome::Outcome;
@@ -18,7 +18,7 @@ use crate::cache::scenario::profile::Profile;
 pub struct Assessment {
     /// Where they come from.
     pub method: &'static str,
-    /// The assessed one, then the one that it is compared with.
+    /// The assessed one, then the one that it is compared with. With `--upstream`, that is its model.
     pub configurations: Vec<Configuration>,
 }
 
@@ -26,6 +26,8 @@ pub struct Assessment {
 #[derive(Debug, Serialize)]
 pub struct Configuration {
     pub files: Vec<String>,
+    /// Whether real Alluxio ran, and not the model.
+    pub real: bool,
     pub conclusion: Vec<String>,
     /// The losses of the real release that the runs do not show. The conclusion names them too.
     pub known_losses: Vec<KnownLoss>,
@@ -96,8 +98,12 @@ pub struct Limits {
 
 impl Configuration {
     pub fn new(setup: &Setup, failures: Vec<Row>) -> Self {
-        let (profile, mut conclusion) =
-            (setup.scenario.profile(), conclusion::of(&failures, setup.scenario.spec.workload.writes()));
+        if setup.is_real() {
+            return Self::of_real_alluxio(setup, failures);
+        }
+
+        let profile = setup.scenario.profile();
+        let mut conclusion = conclusion::of(&failures, setup.scenario.spec.workload.writes(), "The model");
         let known_losses = known_losses::of(setup, &failures);
         conclusion.extend(known_losses::lines(profile, &known_losses));
         conclusion.extend(setup.recovery_obstacles());
@@ -124,16 +130,46 @@ impl Configuration {
             None => "These figures are not calibrated: they are those of our own cache, and no JindoFS was measured.",
         }));
         let (files, assumptions) = (setup.files.clone(), setup.assumptions.clone());
-        Self { files, conclusion, known_losses, calibrated, assumptions, failures }
+        Self { files, real: false, conclusion, known_losses, calibrated, assumptions, failures }
+    }
+
+    fn of_real_alluxio(setup: &Setup, failures: Vec<Row>) -> Self {
+        let mut conclusion = conclusion::of(&failures, setup.scenario.spec.workload.writes(), "Real Alluxio");
+        conclusion.extend(setup.warnings.iter().cloned());
+
+        Self {
+            files: setup.files.clone(),
+            real: true,
+            conclusion,
+            known_losses: Vec::new(),
+            calibrated: false,
+            assumptions: setup.assumptions.clone(),
+            failures,
+        }
     }
 }
 
 impl Assessment {
     pub fn new(configurations: Vec<Configuration>) -> Self {
-        let method = "These figures come from Stormglass's model of the cache, Kubernetes and Fluid; no upstream code runs. An outage is \
+        let of_model = "These figures come from Stormglass's model of the cache, Kubernetes and Fluid; no upstream code runs. An outage is \
                       the longest time in a run for which one client's reads, or its writes, were not served. A cold read asks a \
                       master to open its file, and a warm one has cached the answer.";
+        let of_both = "The rows `real` come from real Alluxio on the simulated kernel, and the rows `model` from Stormglass's \
+                       model of it. Kubernetes and Fluid are models in both. An outage is the longest time in a run for which \
+                       one client's reads, or its writes, were not served. A cold read asks a master to open its file, and a \
+                       warm one has cached the answer.";
+
+        let method = if configurations.iter().any(|own| own.real) { of_both } else { of_model };
         Self { method, configurations }
+    }
+
+    /// What reports call each configuration, if there are several.
+    pub fn labels(&self) -> [&'static str; 2] {
+        match &self.configurations[..] {
+            [first, _] if first.real => ["real", "model"],
+            [_, _] => ["A", "B"],
+            _ => ["", ""],
+        }
     }
 
     /// The code of the most severe problem, or 0.
@@ -195,6 +231,7 @@ impl Row {
             row.notes.push("a storm runs our own cache, which fails over faster than upstream".into());
         }
         row.runs = counted.len();
+        row.note_bugs(&counted);
         for note in [DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED] {
             let runs = counted.iter().filter(|outcome| outcome.notes.iter().any(|own| own == note)).count();
             if runs > 0 {
@@ -258,8 +295,10 @@ impl Row {
 }
 
 fn lost(setup: &Setup, failure: &Failure, kind: LossKind, outcomes: &[&Outcome], program: &str) -> Option<Lost> {
+    let by_bugs = |outcome: &Outcome| if kind == LossKind::File { upstream::files_lost_to_bugs(outcome) } else { 0 };
     let of = |outcome: &Outcome| -> Vec<String> {
-        outcome.coverage.losses.iter().filter(|loss| loss.kind == kind).map(|loss| loss.what.clone()).collect()
+        let by_faults = outcome.coverage.losses.iter().filter(|loss| loss.kind == kind).map(|loss| loss.what.clone());
+        by_faults.chain(std::iter::repeat_n(String::new(), by_bugs(outcome))).collect()
     };
     let lossy: Vec<(&&Outcome, Vec<String>)> =
         outcomes.iter().map(|outcome| (outcome, of(outcome))).filter(|(_, lost)| !lost.is_empty()).collect();
@@ -269,11 +308,14 @@ fn lost(setup: &Setup, failure: &Failure, kind: LossKind, outcomes: &[&Outcome],
         (LossKind::File, count) => format!("{count} closed files"),
         _ => what.join("; "),
     };
-    Some(Lost {
-        kind,
-        runs: lossy.len(),
-        worst,
-        cause: setup.why_lost(kind, failure),
-        replay: outcome.reproduce(program),
-    })
+
+    let mut causes = Vec::new();
+    if lossy.iter().any(|(outcome, lost)| lost.len() > by_bugs(outcome)) {
+        causes.push(setup.why_lost(kind, failure));
+    }
+    let with_bugs = outcomes.iter().filter(|outcome| by_bugs(outcome) > 0);
+    let bugs = BTreeSet::from_iter(with_bugs.flat_map(|outcome| upstream::bugs_of(outcome)));
+    causes.extend(bugs.into_iter().map(|bug| format!("the confirmed bug {bug}")));
+
+    Some(Lost { kind, runs: lossy.len(), worst, cause: causes.join("; "), replay: outcome.reproduce(program) })
 }

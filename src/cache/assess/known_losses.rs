@@ -27,6 +27,8 @@ const EMPTY_JOURNAL_VOTES: &str = "A master whose pod was replaced votes at once
     lags and the leader then fails, acknowledged files vanish (RATIS-1995).";
 const UNSYNCED_JOURNAL: &str = "A master with a UFS journal, as a lone one has, does not sync it. So a power loss or a \
     snapshot can lose its latest changes.";
+const FORGOTTEN_LOCATIONS: &str = "A master that leads a second time without a restart no longer finds the blocks of its \
+    workers. A file that is in no under-store cannot be read until those workers restart.";
 const OLD_BLOCK: &str =
     "After the journal is lost, a worker that kept running can serve another file's bytes (Alluxio issue 14209).";
 
@@ -58,6 +60,9 @@ pub(super) fn of(setup: &Setup, rows: &[Row]) -> Vec<KnownLoss> {
     }
     if has_ufs_journal && (setup.may_write || setup.master_claim.is_some()) {
         add(&[Bug::UnsyncedJournal], UNSYNCED_JOURNAL);
+    }
+    if setup.may_write && scenario.runtime.masters() > 1 {
+        add(&[Bug::LocationsAreForgotten], FORGOTTEN_LOCATIONS);
     }
     if journal_is_erased {
         add(&[Bug::OldBlockIsServed], OLD_BLOCK);

@@ -10,6 +10,7 @@ mod manifests;
 mod nodes;
 mod setup;
 mod tidy;
+mod upstream;
 mod why_lost;
 mod workloads;
 

@@ -48,6 +48,7 @@ pub struct Choices {
 }
 
 /// One configuration, ready to run.
+#[derive(Clone)]
 pub struct Setup {
     /// The manifests' paths.
     pub files: Vec<String>,
@@ -56,14 +57,14 @@ pub struct Setup {
     /// The scenario without a failure, loaded.
     pub scenario: Scenario,
     /// The same as a file has it, before the manifests' properties are applied.
-    base: Spec,
+    pub(super) base: Spec,
     pub(super) master_claim: Option<String>,
     /// Sentences about properties that do nothing.
     pub(super) warnings: Vec<String>,
     /// Whether the dataset's access modes let an application write, or `--writes` says that one does.
     pub(super) may_write: bool,
     /// How the user's workloads mount the dataset.
-    mounts: ClaimMounts,
+    pub(super) mounts: ClaimMounts,
     /// The setting by which the volume is published as a link, which FuseRecovery does not repair.
     link_setting: Option<&'static str>,
     fuse_recovery: bool,
@@ -192,8 +193,10 @@ impl Setup {
 
     /// Why a failure cannot happen here, if it cannot.
     pub fn lacks(&self, failure: &Failure) -> Option<&'static str> {
-        (failure.name == Failure::VOLUME_RESTORED && self.master_claim.is_none())
-            .then_some("the masters have no metadata volume")
+        if failure.name == Failure::VOLUME_RESTORED && self.master_claim.is_none() {
+            return Some("the masters have no metadata volume");
+        }
+        self.lacks_on_upstream(failure)
     }
 
     /// The scenario of a failure for this seed. Manifests are named from the working directory.
@@ -218,7 +221,10 @@ impl Setup {
             if let Some(file) = &failure.file {
                 all["kubernetes"]["files"] = json!([file]);
             }
-            if failure.name == Failure::FUSE_CRASH {
+            if failure.name == Failure::FUSE_CRASH && self.is_real() {
+                // The clients are an application on the mount, and only its node has a FUSE daemon.
+                steps[1] = json!({"kill": "fuse"});
+            } else if failure.name == Failure::FUSE_CRASH {
                 let kubectl = |words: String| json!({"run": format!("kubectl {words}")});
                 // The window after a close lasts milliseconds, and a busy application is in it much of the time.
                 if self.pod_writes() && self.base.profile.is_some() {
@@ -265,6 +271,9 @@ impl Setup {
 
     /// Whether a pod writes through its FUSE mount.
     pub(super) fn pod_writes(&self) -> bool {
+        if self.is_real() {
+            return self.scenario.spec.workload.writes();
+        }
         self.measured_mounts().iter().any(|mount| self.writes_through(mount))
     }
 
@@ -337,7 +346,7 @@ impl Setup {
 }
 
 /// The assumption about the pods of `fuse-crash`, in words.
-fn mounts_in_words(mounts: &ClaimMounts) -> String {
+pub(super) fn mounts_in_words(mounts: &ClaimMounts) -> String {
     if mounts.is_empty() {
         return "no workload mounts the dataset, so the pod of fuse-crash has `mountPropagation: HostToContainer`"
             .into();

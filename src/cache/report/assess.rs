@@ -25,9 +25,9 @@ pub(super) fn seconds(millis: u64) -> String {
     format!("{:.1} s", millis as f64 / 1000.0)
 }
 
-/// The letter of a configuration, if there are several.
-pub(super) fn letter(assessment: &Assessment, number: usize) -> &'static str {
-    if assessment.configurations.len() > 1 { ["A", "B"][number % 2] } else { "" }
+/// The label of a configuration, if there are several.
+pub(super) fn label(assessment: &Assessment, number: usize) -> &'static str {
+    assessment.labels()[number % 2]
 }
 
 /// Each failure's rows side by side, with their names and the numbers of their configurations.
@@ -36,7 +36,7 @@ pub(super) fn rows(assessment: &Assessment) -> Vec<(String, usize, &Row)> {
     let of = |failure: usize| {
         assessment.configurations.iter().enumerate().map(move |(number, configuration)| {
             let row = &configuration.failures[failure];
-            (format!("{} {}", row.name, letter(assessment, number)).trim_end().to_owned(), number, row)
+            (format!("{} {}", row.name, label(assessment, number)).trim_end().to_owned(), number, row)
         })
     };
     (0..count).flat_map(of).collect()
@@ -97,13 +97,14 @@ pub(super) type Section = (String, Vec<(String, Option<String>)>);
 /// What each configuration comes to.
 pub(super) fn conclusions(assessment: &Assessment) -> Vec<Section> {
     let section = |(number, own): (usize, &Configuration)| {
-        let title = format!("{CONCLUSION} {}", letter(assessment, number));
+        let title = format!("{CONCLUSION} {}", label(assessment, number));
         (title.trim_end().to_owned(), own.conclusion.iter().map(|line| (line.clone(), None)).collect())
     };
     let mut sections: Vec<Section> = assessment.configurations.iter().enumerate().map(section).collect();
     if let [a, b] = &assessment.configurations[..] {
-        let lines = comparison(&a.failures, &b.failures).into_iter().map(|line| (line, None));
-        sections.push((format!("{CONCLUSION}: A against B"), lines.collect()));
+        let names = if a.real { ["real Alluxio", "the model"] } else { assessment.labels() };
+        let lines = comparison(&a.failures, &b.failures, names).into_iter().map(|line| (line, None));
+        sections.push((format!("{CONCLUSION}: {} against {}", names[0], names[1]), lines.collect()));
     }
     sections
 }
@@ -111,10 +112,10 @@ pub(super) fn conclusions(assessment: &Assessment) -> Vec<Section> {
 /// What was assumed for each configuration.
 pub(super) fn assumed(assessment: &Assessment) -> Vec<Section> {
     let all = assessment.configurations.iter().enumerate().map(|(number, own)| {
-        let title = format!("{} {}", letter(assessment, number), own.files.join(", "));
+        let title = format!("{} {}", label(assessment, number), own.files.join(", "));
         let first = &assessment.configurations[0].assumptions;
         let differs = own.assumptions.iter().filter(|line| number == 0 || !first.contains(line)).cloned();
-        let same = (number > 0).then(|| "otherwise as for A".to_owned());
+        let same = (number > 0).then(|| format!("otherwise as for {}", label(assessment, 0)));
         (format!("assumed for {}", title.trim_start()), differs.chain(same).map(|line| (line, None)).collect())
     });
     all.collect()
@@ -220,9 +221,10 @@ pub fn markdown(assessment: &Assessment) -> String {
 
 /// A case for each failure that was run, with the text report as the output of a suite without tests.
 pub fn junit(assessment: &Assessment) -> String {
-    let case = |(_, number, row): (String, usize, &Row)| Case {
+    let case = |(labelled, number, row): (String, usize, &Row)| Case {
         group: assessment.configurations[number].files.join(" "),
-        name: row.name.clone(),
+        // Real Alluxio and its model have the same files.
+        name: if assessment.configurations[0].real { labelled } else { row.name.clone() },
         failure: row.failures().next().map(|first| ci::Failure {
             kind: first.verdict.to_string(),
             text: row.failures().map(|problem| &*problem.what).collect::<Vec<_>>().join("\n"),
@@ -245,6 +247,7 @@ mod tests {
         let row = Row { name: "drain".into(), runs: 3, reads: Some(reads), ..Row::default() };
         let assessment = Assessment::new(vec![Configuration {
             files: Vec::new(),
+            real: false,
             conclusion: Vec::new(),
             known_losses: Vec::new(),
             calibrated: false,

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::assess::{
-    LOWER_BOUND, assumed, conclusions, details, figures, html_sections, html_table, letter, marks, rows, seconds,
+    LOWER_BOUND, assumed, conclusions, details, figures, html_sections, html_table, label, marks, rows, seconds,
 };
 use crate::cache::assess::Assessment;
 use crate::cache::outcome::outage::{Access, UNKNOWN};
@@ -20,7 +20,7 @@ const ROW: usize = 20;
 /// The page.
 pub fn page(assessment: &Assessment) -> String {
     let name = |(number, own): (usize, &crate::cache::assess::Configuration)| {
-        format!("<p class=\"c{number}\"><b>{}</b> {}</p>\n", letter(assessment, number), markup(&own.files.join(", ")))
+        format!("<p class=\"c{number}\"><b>{}</b> {}</p>\n", label(assessment, number), markup(&own.files.join(", ")))
     };
     let names: String = assessment.configurations.iter().enumerate().map(name).collect();
     let plots: String = Access::ALL.into_iter().filter_map(|access| plot(assessment, access)).collect();

@@ -2,7 +2,7 @@
 //!
 //! boot -> safety (the steps, under load) -> heal -> converge -> serve -> settle, then the record for the oracles.
 //!
-//! This file, `steps`, `expect` and `fluid` serve every [`System`]. `live` has our real processes, and `upstream` real Alluxio; the other files are the simulated cache.
+//! This file, `steps`, `moments`, `prompted`, `expect` and `fluid` serve every [`System`]. `live` has our real processes, and `upstream` real Alluxio; the other files are the simulated cache.
 
 #[cfg(test)]
 mod app_tests;
@@ -54,6 +54,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::core::CoreWatch;
+use self::moments::Moments;
 use self::simulated::Simulated;
 pub use self::start::{Options, run, run_interactively};
 pub(crate) use self::start::{run_small, run_varied, visit};
@@ -97,6 +98,8 @@ pub(crate) struct Runner<'a, S = Simulated<'a>> {
     outcome: Outcome,
     /// Picks whom the step means where one of several is meant.
     chance: Stream,
+    /// What the scenario looks out for.
+    moments: Moments,
     /// How often each step was taken, by what it says.
     taken: BTreeMap<String, u64>,
     /// What had to come about so far.
@@ -127,6 +130,7 @@ impl<'a, S: System> Runner<'a, S> {
             progress,
             outcome: Outcome::new(scenario, seed),
             chance: seed.stream("story", 0),
+            moments: Moments::default(),
             taken: BTreeMap::new(),
             due: Vec::new(),
             goals: Vec::new(),
@@ -142,7 +146,10 @@ impl<'a, S: System> Runner<'a, S> {
     /// Runs all phases.
     fn run_phases(&mut self) -> Result<(), End> {
         S::boot(self)?;
+        self.run_after_boot()
+    }
 
+    fn run_after_boot(&mut self) -> Result<(), End> {
         self.enter(Phase::Safety);
         S::under_load(self)?;
         self.advance(self.now() + self.scenario.spec.workload.tail.0)?;

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use super::Simulated;
-use super::{End, Runner};
+use super::{End, Runner, Simulated, System};
 use crate::base::{SimTime, Stream};
-use crate::cache::oracle::{Goal, Reason};
+use crate::cache::oracle::Goal;
 use crate::cache::scenario::{ExpectedVerdict, Fault, Moment};
 use crate::trace::{Awaited, Event};
 
@@ -81,7 +80,7 @@ impl Moments {
     }
 }
 
-impl Runner<'_, Simulated<'_>> {
+impl<S: System> Runner<'_, S> {
     pub(super) fn await_moment(&mut self, moment: &Moment) -> Result<(), End> {
         let from = self.now() + moment.delay.unwrap_or_default().0;
         let until = from + moment.within.0;
@@ -95,27 +94,26 @@ impl Runner<'_, Simulated<'_>> {
 
         // Until its time, such a moment must not change the run.
         if moment.delay.is_some() {
-            self.system.moments.delayed.push((from, sought));
+            self.moments.delayed.push((from, sought));
             return Ok(());
         }
-        self.system.moments.sought.push(sought);
-        // Most events come only under load.
-        self.system.workload.pacer().burst();
+        self.moments.sought.push(sought);
+        self.system.seeks_moment();
 
         if moment.then.is_some() {
             return Ok(());
         }
         self.advance(until)?;
-        if self.system.moments.came() {
+        if self.moments.came() {
             self.take_moment();
         }
         Ok(())
     }
 
-    /// Tells the world what to look out for: whoever leads may be another one by now, and a pod elsewhere.
-    pub(super) fn look_out(&mut self) {
+    /// What to look out for now: whoever leads may be another one by now, and a pod elsewhere.
+    fn sought_lines(&mut self) -> Vec<Awaited> {
         let now = self.now();
-        let Moments { sought, delayed, .. } = &mut self.system.moments;
+        let Moments { sought, delayed, .. } = &mut self.moments;
         sought.extend(delayed.extract_if(.., |(at, _)| *at <= now).map(|(_, due)| due));
 
         let leader = self.watch.last_leader();
@@ -130,37 +128,98 @@ impl Runner<'_, Simulated<'_>> {
             let hosts = on.map(|on| on.into_iter().map(|member| self.cluster.members[member].host).collect());
             Awaited { says: sought.moment.says.clone(), hosts }
         };
-        let all: Vec<Awaited> = self.system.moments.sought.iter().map(awaited).collect();
-        if self.system.moments.asked.as_ref() != Some(&all) {
-            self.system.moments.asked = Some(all.clone());
+        self.moments.sought.iter().map(awaited).collect()
+    }
+
+    /// For a system that passes time by itself. `pass` gets the lines at which it must stop, and returns the one that came.
+    pub(super) fn pass_to_moment(
+        &mut self,
+        pass: impl FnOnce(&mut Self, &[Awaited]) -> Result<Option<usize>, End>,
+    ) -> Result<(), End> {
+        let lines = self.sought_lines();
+
+        if let Some(which) = pass(self, &lines)? {
+            self.moments.asked = Some(lines);
+            self.moments.comes(which, || self.system.lab().map(|lab| lab.world.recent()).unwrap_or_default());
+        }
+        Ok(())
+    }
+
+    /// Has the fault strike whose moment has come, and gives up what did not come in time.
+    pub(super) fn strike_at_moment(&mut self) {
+        if self.moments.sought.is_empty() || self.moments.came() {
+            return;
+        }
+
+        if let Some(Sought { moment, chance, .. }) = self.take_moment()
+            && let Some((fault, disks)) = moment.then.as_ref().zip(self.system.lab().map(|lab| lab.disks.clone()))
+        {
+            let own = std::mem::replace(&mut self.chance, chance);
+            disks.with_crash_state(moment.crash_state, || S::strike(self, fault));
+            self.chance = own;
+        }
+        self.give_up_moments(self.now());
+    }
+
+    /// The one that has come, which is not looked out for any more.
+    fn take_moment(&mut self) -> Option<Sought> {
+        let at = self.moments.came.take()?;
+        self.moments.asked = None;
+        self.system.lab().inspect(|lab| lab.world.look_out(Vec::new()));
+        Some(self.moments.sought.remove(at))
+    }
+
+    /// No fault strikes after the steps.
+    pub(super) fn end_moments(&mut self) {
+        let Moments { sought, delayed, .. } = &mut self.moments;
+        sought.extend(delayed.drain(..).map(|(_, never_due)| never_due));
+        self.give_up_moments(SimTime::NEVER);
+        if self.moments.missed > 0 {
+            self.outcome.notes.push(format!("{} `moment` triggers never fired", self.moments.missed));
+        }
+    }
+
+    /// Moments that had to come by then are told, as faults without effect are.
+    fn give_up_moments(&mut self, by: SimTime) {
+        let (late, rest) = std::mem::take(&mut self.moments.sought).into_iter().partition(|sought| sought.until <= by);
+        self.moments.sought = rest;
+        let late: Vec<Sought> = late;
+        for Sought { moment, .. } in late {
+            if self.scenario.spec.verdict == ExpectedVerdict::ByBudget {
+                self.moments.missed += 1;
+                self.system.missed_step();
+            } else {
+                self.goals.push(Goal { name: format!("{moment} did not come"), reached: 0 });
+            }
+        }
+    }
+}
+
+impl Runner<'_, Simulated<'_>> {
+    /// Tells the world what to look out for.
+    pub(super) fn look_out(&mut self) {
+        let all = self.sought_lines();
+        if self.moments.asked.as_ref() != Some(&all) {
+            self.moments.asked = Some(all.clone());
             self.system.lab.world.look_out(all);
         }
     }
 
-    /// Has the fault strike whose moment has come, and gives up what did not come in time.
+    /// Injects the faults that have waited for a target or for a moment, if that has come.
     pub(super) fn strike_now(&mut self) {
-        let (at, changes) = self.system.moments.tried;
-        if !self.system.moments.came() && (changes != self.cluster.changes() || at + RETRY <= self.now()) {
-            self.system.moments.tried = (self.now(), self.cluster.changes());
+        let (at, changes) = self.moments.tried;
+        if !self.moments.came() && (changes != self.cluster.changes() || at + RETRY <= self.now()) {
+            self.moments.tried = (self.now(), self.cluster.changes());
             self.strike_early(self.now());
         }
-        if self.system.moments.sought.is_empty() || self.system.moments.came() {
-            return;
-        }
-        if let Some(Sought { moment, chance, .. }) = self.take_moment() {
-            let disks = self.system.lab.disks.clone();
-            if let Some(fault) = &moment.then {
-                disks.with_crash_state(moment.crash_state, || self.strike(fault, chance));
-            }
-        }
-        self.give_up_moments(self.now());
+        self.strike_at_moment();
     }
 
     /// Injects the fault of a step, or lets it wait for a target.
     pub(super) fn strike(&mut self, fault: &Fault, chance: Stream) {
         match self.scenario.spec.parameters.fault_wait {
             Some(wait) if self.is_early(fault, &chance) => {
-                self.system.moments.early.push((self.now() + wait.0, fault.clone(), chance));
+                self.moments.early.push((self.now() + wait.0, fault.clone(), chance));
             }
             _ => self.inject_with(fault, chance),
         }
@@ -171,10 +230,10 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     /// Injects the waiting faults that have a target now. One whose time is over `by` then is injected too, and counts as without effect.
-    fn strike_early(&mut self, by: SimTime) {
-        for (until, fault, chance) in std::mem::take(&mut self.system.moments.early) {
+    pub(super) fn strike_early(&mut self, by: SimTime) {
+        for (until, fault, chance) in std::mem::take(&mut self.moments.early) {
             if until > by && self.is_early(&fault, &chance) {
-                self.system.moments.early.push((until, fault, chance));
+                self.moments.early.push((until, fault, chance));
             } else {
                 self.inject_with(&fault, chance);
             }
@@ -188,42 +247,6 @@ impl Runner<'_, Simulated<'_>> {
         let wait = self.scenario.spec.parameters.fault_wait.filter(|_| self.faults.count() > before);
         if let Some((wait, lasting)) = wait.zip(fault.lasting()) {
             self.faults.injector.await_effect(&mut self.faults.ledger, lasting.0, wait.0);
-        }
-    }
-
-    /// The one that has come, which is not looked out for any more.
-    fn take_moment(&mut self) -> Option<Sought> {
-        let at = self.system.moments.came.take()?;
-        self.system.moments.asked = None;
-        self.system.lab.world.look_out(Vec::new());
-        Some(self.system.moments.sought.remove(at))
-    }
-
-    /// No fault strikes after the steps.
-    pub(super) fn end_moments(&mut self) {
-        self.strike_early(SimTime::NEVER);
-
-        let Moments { sought, delayed, .. } = &mut self.system.moments;
-        sought.extend(delayed.drain(..).map(|(_, never_due)| never_due));
-        self.give_up_moments(SimTime::NEVER);
-        if self.system.moments.missed > 0 {
-            self.outcome.notes.push(format!("{} `moment` triggers never fired", self.system.moments.missed));
-        }
-    }
-
-    /// Moments that had to come by then are told, as faults without effect are.
-    fn give_up_moments(&mut self, by: SimTime) {
-        let (late, rest) =
-            std::mem::take(&mut self.system.moments.sought).into_iter().partition(|sought| sought.until <= by);
-        self.system.moments.sought = rest;
-        let late: Vec<Sought> = late;
-        for Sought { moment, .. } in late {
-            if self.scenario.spec.verdict == ExpectedVerdict::ByBudget {
-                self.system.moments.missed += 1;
-                self.system.auditor.skip("M2", Reason::StepMissed);
-            } else {
-                self.goals.push(Goal { name: format!("{moment} did not come"), reached: 0 });
-            }
         }
     }
 }

@@ -82,6 +82,7 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     fn heal(&mut self) -> Result<(), End> {
+        self.strike_early(SimTime::NEVER);
         self.end_moments();
 
         // In a storm, the majority must first recover while the partitions without an end still stand.

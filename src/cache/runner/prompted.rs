@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Simulated;
-use super::{End, Runner, SLICE};
+use super::{End, Runner, SLICE, System};
 use crate::base::SimTime;
 use crate::cache::runner::prompt::{Answer, Ask, Prompt};
 use crate::cache::scenario::Step;
@@ -15,13 +14,21 @@ const FINEST: Duration = Duration::from_micros(1);
 /// Events are waited for at most for this long: a world may have come to rest.
 const EVENTS_WITHIN: Duration = Duration::from_secs(60);
 
-impl Runner<'_, Simulated<'_>> {
+impl<S: System> Runner<'_, S> {
+    fn events(&self) -> u64 {
+        self.system.lab().map_or(0, |lab| lab.world.events())
+    }
+
+    fn recent_events(&self) -> Vec<Event> {
+        self.system.lab().map(|lab| lab.world.recent()).unwrap_or_default()
+    }
+
     /// Does what it is asked until nothing more is. Of several ends the first is the run's.
     pub(super) fn prompted(&mut self, prompt: &mut dyn Prompt) -> Result<(), End> {
-        self.system.stop = prompt.stop();
+        self.system.stop_with(prompt.stop());
         let mut first = None;
         while let Some(ask) = prompt.next(self.now()) {
-            let begun = (self.now(), self.system.lab.world.events());
+            let begun = (self.now(), self.events());
             let answer = match self.asked(&ask) {
                 Ok(answer) => answer,
                 Err(End::Stopped) => self.passed(begun),
@@ -33,7 +40,7 @@ impl Runner<'_, Simulated<'_>> {
             };
             prompt.answer(self.now(), answer);
         }
-        self.system.stop = Arc::default();
+        self.system.stop_with(Arc::default());
         first.map_or(Ok(()), Err)
     }
 
@@ -53,9 +60,10 @@ impl Runner<'_, Simulated<'_>> {
             Ask::Step(step) => self.asked_step(step),
             Ask::Events(count) => self.pass_events(*count),
             Ask::Trace(count) => {
-                let recent = self.system.lab.world.recent();
+                let recent = self.recent_events();
                 let last = recent.iter().skip(recent.len().saturating_sub(*count));
-                let line = |event: &Event| event.named(|host| self.system.lab.world.host_name(host)).to_string();
+                let name_of = |host| self.system.lab().map(|lab| lab.world.host_name(host)).unwrap_or_default();
+                let line = |event: &Event| event.named(name_of).to_string();
                 Ok(Answer::Trace(last.map(line).collect()))
             }
         }
@@ -63,11 +71,11 @@ impl Runner<'_, Simulated<'_>> {
 
     /// What passed since then, when there had been so many events.
     fn passed(&self, (since, events): (SimTime, u64)) -> Answer {
-        Answer::Passed { took: self.now().since(since), events: self.system.lab.world.events() - events }
+        Answer::Passed { took: self.now().since(since), events: self.events() - events }
     }
 
     fn asked_step(&mut self, step: &Step) -> Result<Answer, End> {
-        let begun = (self.now(), self.system.lab.world.events());
+        let begun = (self.now(), self.events());
         self.trace_step(step);
         match self.step(step) {
             // A scenario cannot go on without its step; whoever sits at a prompt can.
@@ -88,7 +96,7 @@ impl Runner<'_, Simulated<'_>> {
 
     /// What the trace says of the last fault.
     fn last_fault(&self) -> Option<String> {
-        self.system.lab.world.recent().into_iter().rev().find_map(|event| match event.kind {
+        self.recent_events().into_iter().rev().find_map(|event| match event.kind {
             Kind::Harness { what: "fault", text } => Some(text),
             _ => None,
         })
@@ -96,13 +104,13 @@ impl Runner<'_, Simulated<'_>> {
 
     /// Lets time pass in slices that are short where much happens, until there were `count` more events.
     fn pass_events(&mut self, count: u64) -> Result<Answer, End> {
-        let (since, before) = (self.now(), self.system.lab.world.events());
+        let (since, before) = (self.now(), self.events());
         let (enough, end) = (before.saturating_add(count), since + EVENTS_WITHIN);
         let mut slice = FINEST;
-        while self.system.lab.world.events() < enough && self.now() < end {
-            let seen = self.system.lab.world.events();
+        while self.events() < enough && self.now() < end {
+            let seen = self.events();
             self.advance(self.now() + slice)?;
-            let quiet = self.system.lab.world.events() == seen;
+            let quiet = self.events() == seen;
             slice = if quiet { (slice * 2).min(SLICE) } else { (slice / 2).max(FINEST) };
         }
         Ok(self.passed((since, before)))

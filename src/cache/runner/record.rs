@@ -26,7 +26,7 @@ impl Runner<'_, Simulated<'_>> {
     pub fn run(mut self) -> Outcome {
         let end = self.run_phases().err();
         if let Some((_, prompt)) = self.system.pause.take().zip(self.system.prompt.take()) {
-            self.system.moments = Default::default();
+            self.moments = Default::default();
             let _has_no_verdict = self.prompted(prompt);
             return self.judged(Some(End::Stopped));
         }

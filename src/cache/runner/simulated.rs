@@ -8,7 +8,6 @@ use super::audit::{Auditor, Logs};
 use super::derived::Derived;
 use super::disks::DiskWatch;
 use super::load::Workload;
-use super::moments::Moments;
 use super::observers::Observers;
 use super::prompt::Prompt;
 use super::restore::Requests;
@@ -50,8 +49,6 @@ pub(crate) struct Simulated<'a> {
     pub(super) stop: Arc<AtomicBool>,
     /// Programs to be started again: when, which.
     pub(super) restarts: Vec<(SimTime, usize)>,
-    /// What the scenario looks out for.
-    pub(super) moments: Moments,
     pub(super) experiments: chaos::Experiments,
     pub(super) recovery: recovery::Recovery,
     pub(super) waits: stuck::Waits,
@@ -154,6 +151,15 @@ impl System for Simulated<'_> {
         runner.look_at_disks();
     }
 
+    /// Most events come only under load.
+    fn seeks_moment(&self) {
+        self.workload.pacer().burst();
+    }
+
+    fn stop_with(&mut self, stop: Arc<AtomicBool>) {
+        self.stop = stop;
+    }
+
     fn missed_step(&mut self) {
         self.auditor.skip("M2", Reason::StepMissed);
     }
@@ -184,7 +190,6 @@ impl<'a> Runner<'a> {
             ending: None,
             stop: Arc::default(),
             restarts: Vec::new(),
-            moments: Moments::default(),
             experiments: chaos::Experiments::of(scenario),
             recovery: recovery::Recovery::default(),
             waits: stuck::Waits::default(),
@@ -212,12 +217,12 @@ impl<'a> Runner<'a> {
 
 impl Runner<'_, Simulated<'_>> {
     fn run_slices(&mut self, until: SimTime) -> Result<(), End> {
-        while self.now() < until && !self.system.moments.came() {
+        while self.now() < until && !self.moments.came() {
             let slice = (self.now() + SLICE).min(until);
             self.look_out();
 
             let restarts = self.system.restarts.iter().map(|(at, _)| *at);
-            let due = self.faults.next_due().into_iter().chain(restarts).chain(self.system.moments.next_due()).min();
+            let due = self.faults.next_due().into_iter().chain(restarts).chain(self.moments.next_due()).min();
             let next = due.map_or(slice, |due| slice.min(due.max(self.now())));
             self.slice(next)?;
             self.look();
@@ -238,7 +243,7 @@ impl Runner<'_, Simulated<'_>> {
         match self.system.lab.world.run_until(until) {
             Stop::Reached => self.pace(),
             Stop::Came(which) => {
-                if !self.system.moments.comes(which, || self.system.lab.world.recent()) {
+                if !self.moments.comes(which, || self.system.lab.world.recent()) {
                     self.look_out();
                 }
                 Ok(())

@@ -83,6 +83,10 @@ impl Surveyed<'_> {
             let is_api_server = process == Some(Component::ApiServer.name());
             return party(Component::ApiServer.name(), Part::Api).filter(|_| is_api_server);
         };
+        // Without Kubernetes, the Java client of real Alluxio runs on that host.
+        if own.role == Role::Fuse && self.plan.upstream.is_some() {
+            return party(host, Part::Client);
+        }
         if own.role != Role::Node {
             return party(host, Part::Server);
         }

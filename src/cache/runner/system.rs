@@ -1,5 +1,8 @@
 //! What the runner needs of a system under test: the simulated cache, or real processes.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use super::{End, Runner};
 use crate::base::SimTime;
 use crate::cache::deployment::cluster::Member;
@@ -56,6 +59,10 @@ pub(crate) trait System: Sized {
     fn while_typing(_: &mut Runner<'_, Self>) {}
     /// A phase has ended.
     fn left_phase(_: &mut Runner<'_, Self>) {}
-    /// A command of a storm's plan has failed.
+    /// A step has begun to wait for a moment.
+    fn seeks_moment(&self) {}
+    /// From now on, time passes only while this flag is not set.
+    fn stop_with(&mut self, _stop: Arc<AtomicBool>) {}
+    /// A command of a storm's plan has failed, or one of its moments has not come.
     fn missed_step(&mut self) {}
 }

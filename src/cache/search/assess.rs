@@ -8,11 +8,13 @@ use std::time::Duration;
 use super::children::{self, Trial};
 use super::moved::saved_as;
 use super::program;
+use super::warm::Warm;
 use crate::base::Seed;
 use crate::cache::assess::{Assessment, Configuration, Failure, Limits, Row, Setup};
 use crate::cache::outcome::{Outcome, Phase};
 use crate::cache::scenario::Scenario;
 use crate::cache::storm;
+use crate::driver::Input;
 use crate::harness::search::{child, files};
 use crate::world::engine::EngineKind;
 
@@ -58,7 +60,8 @@ impl Request<'_> {
     ) -> Result<String, Stopped> {
         let setup = &self.setups[number];
         let spec = setup.scenario(failure, seed);
-        let path = self.folder.join(["a", "b"][number % 2]).join(format!("{}.yaml", spec.name));
+        let folders = if self.setups[0].is_real() { ["real", "model"] } else { ["a", "b"] };
+        let path = self.folder.join(folders[number % 2]).join(format!("{}.yaml", spec.name));
         let key = path.to_string_lossy().into_owned();
         if !written.contains_key(&key) {
             let mut spec = saved_as(&spec, "here.yaml", &path);
@@ -77,7 +80,11 @@ impl Request<'_> {
     /// Runs everything. `progress` is told how many runs have ended, and how many there are.
     pub fn run(&self, mut progress: impl FnMut(usize, usize)) -> Result<Assessment, Stopped> {
         let (mut written, mut runs) = (BTreeMap::new(), Vec::new());
+        let warm = Warm::default();
         let one = |scenario: &Scenario, seed| {
+            if scenario.upstream.is_some() {
+                return warm.run(scenario, &Input::new(0, seed), self.timeout).outcome;
+            }
             children::run_unwatched(&Trial { scenario, engine: EngineKind::default(), seed }, Vec::new(), self.timeout)
         };
         for (number, setup) in self.setups.iter().enumerate() {

@@ -6,6 +6,7 @@
 use crate::base::planted::Bug;
 use crate::cache::scenario::Scenario;
 use crate::cache::scenario::workload::Workload;
+use crate::cache::storm;
 
 /// To catch it takes faults that move clients to a standby, clients that write and read, and an oracle that orders what they saw.
 pub const BUG: Bug = Bug::StandbyReads;
@@ -16,6 +17,11 @@ pub const HOME: &str = "goosefs-storm";
 /// Whether the storms of a scenario have all that it takes.
 pub fn fits(scenario: &Scenario) -> bool {
     let spec = &scenario.spec;
+    // No bug can be planted in real Alluxio. Its canary is a calm run in which a written file vanishes.
+    if scenario.upstream.is_some() {
+        return spec.workload.writes() && storm::why_not_enumerable(scenario).is_none();
+    }
+
     let stormy = spec.storm.as_ref().is_some_and(|storm| storm.faults.is_empty());
     let standbys = spec.tachyon.is_none() && scenario.runtime.masters() > 1;
     stormy

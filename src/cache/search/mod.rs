@@ -15,6 +15,7 @@ pub mod source;
 pub mod system;
 mod turns;
 mod undoing;
+pub mod warm;
 
 /// How this program was called, for the commands that reports suggest.
 pub fn program() -> String {

@@ -13,6 +13,7 @@ use super::children::{self, Trial};
 use super::moved::saved_as;
 use super::results::{FailOn, Logged};
 use super::shrink::PASSES;
+use super::warm::Warm;
 use super::{canary, program, source};
 use crate::base::planted::Bugs;
 use crate::base::{Seed, SimTime, visible_line};
@@ -22,6 +23,7 @@ use crate::cache::outcome::signature::{cause, signature, variant};
 use crate::cache::outcome::totals::Sum;
 use crate::cache::outcome::{Outcome, Phase};
 use crate::cache::report::failure;
+use crate::cache::runner::upstream::Judged;
 use crate::cache::scenario::{ExpectedVerdict, Scenario, Step, load, text};
 use crate::cache::storm;
 use crate::driver::{
@@ -47,6 +49,8 @@ pub struct Cache {
     pub timeout: Duration,
     /// The bytes of memory that one run may take.
     pub memory: Option<u64>,
+    /// The booted clusters of real Alluxio.
+    pub warm: Warm,
 }
 
 impl Cache {
@@ -60,6 +64,7 @@ impl Cache {
             known: None,
             timeout,
             memory: Some(MEMORY_LIMIT),
+            warm: Warm::default(),
         }
     }
 
@@ -137,6 +142,13 @@ impl SystemUnderTest for Cache {
     type Record = Logged;
 
     fn run(&self, input: &Input, start: &Start) -> Run<Outcome> {
+        let scenario = &self.scenarios[input.scenario];
+        let may_share_boot = !start.is_fresh && !start.is_elsewhere && start.trace.is_none();
+        if scenario.upstream.is_some() && self.engine == EngineKind::Glass && (may_share_boot || input.is_canary) {
+            let Judged { outcome, feedback, survey } = self.warm.run(scenario, input, self.timeout);
+            return Run { survey, ..judged(FailOn::apply(self.fail_on, outcome), feedback) };
+        }
+
         let mut more = Vec::new();
         if let Some(bugs) = self.planted(input) {
             more.push(format!("--plant={bugs}"));
@@ -148,7 +160,7 @@ impl SystemUnderTest for Cache {
             more.push(format!("--variation={}", json!(variation)));
         }
 
-        let trial = Trial { scenario: &self.scenarios[input.scenario], engine: self.engine, seed: input.seed };
+        let trial = Trial { scenario, engine: self.engine, seed: input.seed };
         let around = Surroundings { memory: self.memory, ..start.surroundings() };
         if let Some(small) = &input.small {
             more.push(format!("--variation={}", json!(small)));
@@ -257,7 +269,12 @@ impl SystemUnderTest for Cache {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).ok()?;
         file.write_all(scenario.text_with(&scenario.spec).as_bytes()).ok()?;
 
-        let outcome = self.run_file(&scenario, Vec::new());
+        let outcome = match scenario.upstream {
+            Some(_) => {
+                self.warm.run(&scenario, &Input::new(0, scenario.spec.seed.unwrap_or_default()), self.timeout).outcome
+            }
+            None => self.run_file(&scenario, Vec::new()),
+        };
         files::remove(&path);
 
         // Data loss can be shrunk and explained even where `by_budget` accepts it.

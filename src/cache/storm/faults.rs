@@ -128,7 +128,7 @@ impl Faults<Step> for Drawing<'_> {
         let draw = |kind: &str, rng: &mut Stream, lasting| {
             self.fault(kind, rng, lasting).filter(|fault| !generator.brief || self.passes(fault))
         };
-        // A layer only adds density, and the trace of real Alluxio shows no windows.
+        // A layer only adds density, and the windows are those of our own cache.
         let is_aimed = !generator.brief && self.scenario.upstream.is_none();
 
         let mut steps = Vec::new();

@@ -41,11 +41,13 @@ mod small;
 mod stores;
 mod tolerated;
 mod triggers;
+mod upstream;
 mod volumes;
 mod windows;
 
 mod timing;
 
+pub(crate) use self::upstream::{boot_seed, names_own_event};
 pub use crate::cache::scenario::fault::scene::Scene;
 
 use crate::base::Seed;
@@ -105,10 +107,6 @@ pub(crate) fn varied(scenario: &Scenario, seed: Seed, variation: &[Branch]) -> R
 
 /// Why a scenario cannot be enumerated, if it cannot.
 pub(crate) fn why_not_enumerable(scenario: &Scenario) -> Option<&'static str> {
-    if scenario.upstream.is_some() {
-        return Some("real Alluxio cannot be enumerated; hunt with storms alone");
-    }
-
     let has_expectations = scenario.spec.steps.iter().any(|step| matches!(step, Step::Expect(_)));
     has_expectations.then_some("a fault at a site can make its `expect` steps false; enumerate a copy without them")
 }
@@ -130,7 +128,9 @@ pub(crate) fn small_plan(scenario: &Scenario, seed: Seed, small: &Small) -> Resu
             if spec.limits.time == Limits::default().time {
                 spec.limits.time.0 *= 2;
             }
-            spec.usage.get_or_insert_default().twin = true;
+            if scenario.upstream.is_none() {
+                spec.usage.get_or_insert_default().twin = true;
+            }
             Scenario { spec, is_as_written: false, ..scenario.clone() }
         }
     };
@@ -160,10 +160,14 @@ fn draw(scenario: &Scenario, mut storm: Storm, seed: Seed, size: Size<'_>) -> Re
 
     // A hunt with `--seeds` gives each seed to all of its storms. With the same draws, they would all have the same knobs and kinds of fault.
     let is_own_cache = scenario.upstream.is_none();
-    let seed = if is_own_cache { seed.fork(&scenario.spec.name, 0) } else { seed };
+    let of_steps = if is_own_cache { seed.fork(&scenario.spec.name, 0) } else { seed };
+    let of_steps = if is_whole { of_steps } else { of_steps.fork("small", 0) };
 
-    let seed = if is_whole { seed } else { seed.fork("small", 0) };
-    let long = is_whole && !fixed && chance(seed, "long", 0).ratio(1, LONG.0);
+    // Many runs of real Alluxio share one boot, so they differ only in their steps.
+    let seed = if is_own_cache { of_steps } else { boot_seed(seed) };
+    let is_shrunk = is_own_cache && !is_whole;
+
+    let long = is_own_cache && is_whole && !fixed && chance(seed, "long", 0).ratio(1, LONG.0);
     let limited = written("/limits/time");
     if long {
         storm.lasting.0 *= LONG.1;
@@ -178,10 +182,10 @@ fn draw(scenario: &Scenario, mut storm: Storm, seed: Seed, size: Size<'_>) -> Re
         spec.limits.time.0 *= 2;
     }
     if storm.vary.sizes {
-        if !is_whole {
+        if is_shrunk {
             small::keep_few_nodes(&mut spec);
         }
-        sizes::draw(&mut spec, scenario, if is_whole { sizes::SMALL } else { sizes::TINY }, seed);
+        sizes::draw(&mut spec, scenario, if is_shrunk { sizes::TINY } else { sizes::SMALL }, seed);
     }
     if storm.vary.stores {
         stores::draw(&mut spec, scenario, storm.vary.restores, seed);
@@ -197,9 +201,11 @@ fn draw(scenario: &Scenario, mut storm: Storm, seed: Seed, size: Size<'_>) -> Re
     if is_own_cache && storm.vary.objects {
         features::draw_objects(&mut spec, &mut storm, scenario, seed);
     }
-    if !is_whole {
+    if is_shrunk {
         numbers::draw(&mut spec, seed);
         small::lighten(&mut spec, seed);
+    } else if !is_whole {
+        spec.workload.tail = Span::default();
     }
     draw_scripts(&mut spec, scenario, seed)?;
     if long {
@@ -214,9 +220,11 @@ fn draw(scenario: &Scenario, mut storm: Storm, seed: Seed, size: Size<'_>) -> Re
         sized.spec.upgrade = spec.upgrade;
     }
     spec.steps = match size {
-        Size::Whole(variation) => timing::steps(&storm, &sized, long, seed, variation),
-        Size::SmallStorm => timing::steps(&storm, &sized, false, seed, &[]),
-        Size::Calm => small::calm_steps(&mut spec, &storm, seed),
+        Size::Whole(variation) if is_own_cache => timing::steps(&storm, &sized, long, of_steps, variation),
+        Size::Whole(variation) => upstream::whole_storm(&storm, &sized, of_steps, variation),
+        Size::SmallStorm if is_own_cache => timing::steps(&storm, &sized, false, of_steps, &[]),
+        Size::SmallStorm => upstream::short_storm(&storm, &sized, of_steps),
+        Size::Calm => small::calm_steps(&mut spec, &storm, of_steps),
     };
     if !limited {
         // While the masters are down, each command holds up the later steps, and the heal with them.

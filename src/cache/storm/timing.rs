@@ -222,6 +222,6 @@ fn typed(
     told
 }
 
-fn allowed(storm: &Storm, name: &str) -> bool {
+pub(super) fn allowed(storm: &Storm, name: &str) -> bool {
     storm.faults.is_empty() || storm.faults.iter().any(|wanted| wanted == name)
 }

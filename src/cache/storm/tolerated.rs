@@ -51,7 +51,7 @@ impl Minority {
 }
 
 /// Every kind names its target in one of three ways in a scenario file.
-fn aimed_at(fault: &Fault, target: &Targets) -> Option<Fault> {
+pub(super) fn aimed_at(fault: &Fault, target: &Targets) -> Option<Fault> {
     let mut step = serde_json::to_value(fault).ok()?;
     let place = match &mut step[fault.name()] {
         Value::Object(fields) => fields.iter_mut().find(|(key, _)| *key == "target" || *key == "from")?.1,

@@ -36,6 +36,11 @@ impl Row {
     }
 }
 
+/// Whether the table has this line for a log or a disk of our own cache.
+pub(super) fn is_of_own_programs(says: &str) -> bool {
+    rows().any(|row| row.says == says && ["disk", "log"].contains(&row.source()))
+}
+
 /// Parts of the events that cannot occur in this scenario. The table has those of all built-in storms.
 pub(super) fn impossible(scenario: &Scenario) -> Vec<&'static str> {
     let (spec, flavor, name) = (&scenario.spec, scenario.runtime.flavor(), &scenario.dataset.metadata.name);

@@ -38,12 +38,9 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
     if args.plant.is_some() && !planted::POSSIBLE {
         return Err("this build has no planted bugs\n  = build it with the feature `planted`".into());
     }
-    if on.upstream.is_some() && args.corpus.is_some() {
-        return Err("real Alluxio gives no feedback for a corpus; leave out --corpus".into());
-    }
     let known = on.known(args.known.as_deref())?;
-    let Some(Cast { mut storms, regressions, canaries }) = cast(on, args) else { return Ok(BAD_INPUT) };
-    for storm in &mut storms {
+    let Some(Cast { mut storms, mut regressions, mut canaries }) = cast(on, args) else { return Ok(BAD_INPUT) };
+    for storm in storms.iter_mut().chain(&mut regressions).chain(&mut canaries) {
         storm.spec.known.extend(known.clone());
     }
 
@@ -71,8 +68,7 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
         settings: settings.as_object().cloned().unwrap_or_default(),
         execution: Execution {
             jobs: args.jobs.unwrap_or_else(os::cores),
-            // One run of real Alluxio takes minutes, so `check` is the place to repeat those.
-            repeat_every: on.upstream.is_none().then_some(REPEAT_EVERY),
+            repeat_every: Some(REPEAT_EVERY),
             failures: Some(&folder),
             replaces_plans: false,
             interrupted: &is_over,
@@ -141,6 +137,11 @@ fn enumeration(storms: &[Scenario], args: &Args) -> Result<Option<Enumeration>, 
         }
     }
 
+    // A whole storm of real Alluxio costs as much as ten short ones.
+    if storms.iter().any(|scenario| scenario.upstream.is_some()) {
+        return args.enumeration(Share { scenarios, storms: 1, small_storms: 16, tries: 6 });
+    }
+
     // With these numbers, the small runs take about as long as the storms.
     args.enumeration(Share { scenarios, storms: 4, small_storms: 2, tries: 16 })
 }
@@ -173,16 +174,16 @@ fn cast(on: &OnCache, args: &Args) -> Option<Cast> {
     let storms = if is_builtin { storms(upstream)? } else { on.open()? };
     let regressions = if is_builtin && args.corpus.is_some() { regressions(upstream)? } else { Vec::new() };
 
-    // No bug can be planted in real Alluxio, and one that is in every run needs no canary.
+    // A bug that is in every run needs no canary.
     let has_storms = args.search != Some(Searching::Sites);
-    let has_canaries = planted::POSSIBLE && has_storms && args.plant.is_none() && upstream.is_none();
+    let has_canaries = (planted::POSSIBLE || upstream.is_some()) && has_storms && args.plant.is_none();
     let mut canaries: Vec<Scenario> =
         storms.iter().filter(|storm| has_canaries && canary::fits(storm)).cloned().collect();
     // They cost half as much there.
     if canaries.iter().any(|storm| storm.spec.kubernetes.is_none()) {
         canaries.retain(|storm| storm.spec.kubernetes.is_none());
     }
-    if has_canaries && canaries.is_empty() {
+    if has_canaries && canaries.is_empty() && upstream.is_none() {
         canaries.push(scenario::open(canary::HOME)?);
     }
     Some(Cast { storms, regressions, canaries })

@@ -13,6 +13,7 @@ use crate::cache::outcome::totals::Totals;
 use crate::cache::report::brief::brief;
 use crate::cache::report::page::{self, Film};
 use crate::cache::report::{ci, run as report};
+use crate::cache::runner::upstream::{Judged, Manner};
 use crate::cache::runner::{self, Options};
 use crate::cache::scenario::Scenario;
 use crate::cache::search::children::Trial;
@@ -154,8 +155,9 @@ fn carry_out(scenario: &Scenario, options: Options, film: Option<Film>, args: &A
     };
     let mut progress = progress::Both(&mut *watcher, &mut *film);
 
-    if let Some(directory) = &scenario.upstream {
-        return upstream::run(directory, scenario, options, &mut progress);
+    if scenario.upstream.is_some() {
+        let manner = Manner { engine: options.engine, trace: options.trace, ..Manner::default() };
+        return Ok(upstream::run(scenario, Input::new(0, options.seed), manner, &mut progress)?.outcome);
     }
     if !is_simulated {
         return runner::live::run(scenario, options.seed, &mut progress);
@@ -192,13 +194,10 @@ fn print(outcome: &Outcome, args: &Args) {
 
 fn varied(scenario: &Scenario, input: &Input, args: &Args) -> Ended {
     let Some(path) = &args.write_plan else {
-        if scenario.upstream.is_some() {
-            return Err("real Alluxio gives no feedback for a corpus; leave out --corpus and --variation".into());
-        }
         if args.format != Format::Json || args.report.is_some() || args.failures.is_some() {
             return Err("a variation is replayed from its plan; add --write-plan FILE".into());
         }
-        return Ok(for_hunt(scenario, input, args));
+        return for_hunt(scenario, input, args);
     };
 
     // From the file, so that the report names what reproduces the run.
@@ -210,8 +209,24 @@ fn varied(scenario: &Scenario, input: &Input, args: &Args) -> Ended {
 }
 
 /// Prints the outcome on one line, and the feedback or the survey on another.
-fn for_hunt(scenario: &Scenario, input: &Input, args: &Args) -> u8 {
-    let Ok(trace) = open_trace(args, None) else { return BAD_INPUT };
+fn for_hunt(scenario: &Scenario, input: &Input, args: &Args) -> Ended {
+    let Ok(trace) = open_trace(args, None) else { return Ok(BAD_INPUT) };
+    let Judged { outcome, feedback, survey } = if scenario.upstream.is_some() {
+        upstream::run(scenario, input.clone(), Manner { engine: args.engine, trace, ..Manner::default() }, &mut Silent)?
+    } else {
+        on_own_cache(scenario, input, trace, args)
+    };
+
+    os::json(&outcome);
+    if input.small.is_some() {
+        os::json(&survey);
+    } else {
+        os::json(&feedback);
+    }
+    Ok(outcome.verdict.exit_code())
+}
+
+fn on_own_cache(scenario: &Scenario, input: &Input, trace: Option<Box<dyn Write>>, args: &Args) -> Judged {
     let trial = Trial { scenario, engine: args.engine, seed: args.seed.unwrap_or_default() };
 
     let mut feedback = None;
@@ -229,14 +244,7 @@ fn for_hunt(scenario: &Scenario, input: &Input, args: &Args) -> u8 {
         }
         Outcome { plant: args.plant.map(|bugs| bugs.to_string()), ..outcome }
     });
-
-    os::json(&outcome);
-    if input.small.is_some() {
-        os::json(&survey);
-    } else {
-        os::json(&feedback);
-    }
-    outcome.verdict.exit_code()
+    Judged { outcome, feedback, survey }
 }
 
 /// Writes the plain scenario that a seed makes of a storm.

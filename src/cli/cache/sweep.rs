@@ -39,6 +39,7 @@ pub fn system(scenarios: Vec<Scenario>, args: &Args) -> Cache {
         known: args.known.clone(),
         timeout: args.timeout.0,
         memory: None,
+        warm: Default::default(),
     }
 }
 

@@ -11,6 +11,7 @@ use super::{complete, executables};
 use crate::base::{Seed, SimTime};
 use crate::cache::outcome::progress::{Progress, Silent};
 use crate::cache::report::run as report;
+use crate::cache::runner::upstream::Manner;
 use crate::cache::runner::{self, Options};
 use crate::cache::scenario::Scenario;
 use crate::cache::search::children::Trial;
@@ -18,7 +19,8 @@ use crate::cache::storm;
 use crate::command_line::progress::Lines;
 use crate::command_line::run::{available, guarded, trace_file};
 use crate::command_line::system::Ended;
-use crate::command_line::{BAD_INPUT, os, scenario};
+use crate::command_line::{BAD_INPUT, os, scenario, upstream};
+use crate::driver;
 use crate::harness::search::failures;
 use crate::world::engine::EngineKind;
 
@@ -66,6 +68,8 @@ pub struct Args {
     /// Print only the result, without progress.
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    upstream: upstream::Flag,
 }
 
 pub(super) fn moment(text: &str) -> Result<Duration, String> {
@@ -89,14 +93,14 @@ pub fn run(args: &Args) -> u8 {
     } else if args.host.is_some() {
         Err(format!("--host is for scenarios of executables, and {named} is none"))
     } else {
-        Ok(on_the_cache(&named, args))
+        on_the_cache(&named, args)
     };
     os::or_error(ended).unwrap_or(BAD_INPUT)
 }
 
 fn on_executables(path: &Path, args: &Args) -> Ended {
-    if args.trace.is_some() || args.engine != EngineKind::default() {
-        return Err("--trace and --engine do not apply to a shell on executables; leave them out".into());
+    if args.trace.is_some() || args.engine != EngineKind::default() || args.upstream.directory()?.is_some() {
+        return Err("--trace, --engine and --upstream do not apply to a shell on executables; leave them out".into());
     }
     let scenario = stormglass_exec::Scenario::load(path)?;
     let seed = args.seed.map(|seed| seed.0).or(scenario.seed).unwrap_or_default();
@@ -107,35 +111,47 @@ fn on_executables(path: &Path, args: &Args) -> Ended {
 }
 
 /// Each jump is a new run. It has a thread of its own, since a thread's hash keys follow from the seed only in its first run.
-fn visit(scenario: &Scenario, seed: Seed, args: &Args, mut input: Input) -> u8 {
+fn visit(scenario: &Scenario, seed: Seed, args: &Args, mut input: Input) -> Ended {
     let mut next = args.at;
     while let Some(at) = next {
         next = os::apart(|| {
             let mut session = Session::new(scenario, &mut input, false);
             session.at = Some(at);
 
-            let options = Options { seed, engine: args.engine, trace: None };
-            runner::visit(scenario, options, &mut Silent, &mut session, SimTime::ZERO + at);
-            session.jump
-        });
+            let pause = SimTime::ZERO + at;
+            if scenario.upstream.is_some() {
+                let manner = Manner { prompt: Some((&mut session, Some(pause))), ..Manner::default() };
+                upstream::run(scenario, driver::Input::new(0, seed), manner, &mut Silent)?;
+            } else {
+                runner::visit(
+                    scenario,
+                    Options { seed, engine: args.engine, trace: None },
+                    &mut Silent,
+                    &mut session,
+                    pause,
+                );
+            }
+            Ok::<_, String>(session.jump)
+        })?;
     }
-    input.status
+    Ok(input.status)
 }
 
-fn on_the_cache(named: &str, args: &Args) -> u8 {
-    let Some(scenario) = scenario::open(named) else { return BAD_INPUT };
+fn on_the_cache(named: &str, args: &Args) -> Ended {
+    let directory = args.upstream.directory()?;
+    if directory.is_some() && args.engine != EngineKind::Glass {
+        return Err("a shell on real Alluxio needs the engine glass; leave out --engine".into());
+    }
+
+    let Some(scenario) = scenario::open_on(named, directory.as_deref()) else { return Ok(BAD_INPUT) };
     let seed = args.seed.or(scenario.spec.seed).unwrap_or_default();
     // What a session is kept as must not be drawn again: a storm is a plain scenario from here on.
-    let mut scenario = match storm::plan(&scenario, seed) {
-        Ok(plan) => plan.unwrap_or(scenario),
-        Err(why) => {
-            os::err(&format!("error: the storm's plan is not a valid scenario: {why}\n"));
-            return BAD_INPUT;
-        }
-    };
+    let plan =
+        storm::plan(&scenario, seed).map_err(|why| format!("the storm's plan is not a valid scenario: {why}"))?;
+    let mut scenario = plan.unwrap_or(scenario);
     scenario.pin_seed(seed);
     if !available(args.engine) {
-        return BAD_INPUT;
+        return Ok(BAD_INPUT);
     }
 
     let mut input = Input::new(&args.command, complete);
@@ -143,13 +159,18 @@ fn on_the_cache(named: &str, args: &Args) -> u8 {
         return visit(&scenario, seed, args, input);
     }
 
-    let Ok(trace) = trace_file(args.trace.as_deref()) else { return BAD_INPUT };
+    let Ok(trace) = trace_file(args.trace.as_deref()) else { return Ok(BAD_INPUT) };
     let (paint, program) = (os::out_paint(), os::program());
-    let options = Options { seed, engine: args.engine, trace };
     let mut progress: Box<dyn Progress> = if args.quiet { Box::new(Silent) } else { Box::new(Lines::default()) };
     let mut session = Session::new(&scenario, &mut input, !args.quiet);
     let trial = Trial { scenario: &scenario, engine: args.engine, seed };
-    let mut outcome = guarded(&trial, || runner::run_interactively(&scenario, options, &mut *progress, &mut session));
+    let mut outcome = if scenario.upstream.is_some() {
+        let manner = Manner { trace, prompt: Some((&mut session, None)), ..Manner::default() };
+        upstream::run(&scenario, driver::Input::new(0, seed), manner, &mut *progress)?.outcome
+    } else {
+        let options = Options { seed, engine: args.engine, trace };
+        guarded(&trial, || runner::run_interactively(&scenario, options, &mut *progress, &mut session))
+    };
     // They were shown when they were typed.
     outcome.screens.clear();
     // The scenario's own steps would not show this run again.
@@ -163,8 +184,8 @@ fn on_the_cache(named: &str, args: &Args) -> u8 {
     };
     session.close();
     os::painted(&told);
-    match outcome.verdict.exit_code() {
+    Ok(match outcome.verdict.exit_code() {
         0 if !args.command.is_empty() => input.status,
         code => code,
-    }
+    })
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::session::{Answer, Session};
 use crate::base::{HostId, Seed, SimTime};
-use crate::harness::search::probe::Feedback;
-use crate::harness::sites::{Small, Survey};
+use crate::harness::search::probe::{Feedback, Probe};
+use crate::harness::sites::{Small, Survey, Surveyor};
 use crate::harness::variation::Branch;
 use crate::sim::Reporter;
 use crate::sim::course::StepResult;
@@ -60,6 +60,12 @@ pub trait Steering {
 
     /// From now on, the failures with these signatures are counted, and the run goes on.
     fn tolerate(&self, signatures: BTreeSet<String>);
+
+    /// Its listeners, for a caller that carries out the steps by itself.
+    fn listeners(&self) -> (Option<Probe>, Option<Surveyor>);
+
+    /// For the same caller: from now on this seed decides the faults and the crashes of the disks.
+    fn reseed_disks(&self, seed: Seed);
 }
 
 impl Steering for Session {
@@ -109,6 +115,15 @@ impl Steering for Session {
 
     fn tolerate(&self, signatures: BTreeSet<String>) {
         self.sim.known.borrow_mut().signatures = signatures;
+    }
+
+    fn listeners(&self) -> (Option<Probe>, Option<Surveyor>) {
+        let storms = self.sim.storms.borrow();
+        (storms.probe.clone(), storms.enumerated.as_ref().map(|enumerated| enumerated.surveyor.clone()))
+    }
+
+    fn reseed_disks(&self, seed: Seed) {
+        self.sim.lab().disks.reseed(seed);
     }
 }
 

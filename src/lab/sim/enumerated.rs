@@ -18,7 +18,7 @@ use crate::harness::sites::{Part, Party, Small, Survey, Surveyor, Terms};
 const API_SERVER: &str = "apiserver";
 
 pub(crate) struct Enumerated {
-    surveyor: Surveyor,
+    pub surveyor: Surveyor,
     /// Whether the next storm is the enumerated one.
     pub is_armed: bool,
     /// In place of the kinds of that storm.

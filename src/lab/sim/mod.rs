@@ -376,6 +376,12 @@ impl Sim {
         self.go(self.lab.now() + time, None);
     }
 
+    /// As [`Self::run_for`], but it stops after the first line of the trace that one of `lines` matches. Returns which.
+    #[doc(hidden)]
+    pub fn run_until_line(&self, time: Duration, lines: &[Awaited]) -> Option<usize> {
+        self.go_until_line(self.lab.now() + time, None, lines)
+    }
+
     /// Schedules `act` to run after `time`.
     pub fn after(&self, time: Duration, act: impl FnOnce(&Self) + 'static) {
         self.plan.borrow_mut().insert((self.lab.now() + time, self.number()), Box::new(act));
@@ -482,6 +488,10 @@ impl Sim {
 
     /// Lets time pass until then, or until a process has ended.
     fn go(&self, until: SimTime, awaited: Option<(&str, ProcessId)>) {
+        self.go_until_line(until, awaited, &[]);
+    }
+
+    fn go_until_line(&self, until: SimTime, awaited: Option<(&str, ProcessId)>, lines: &[Awaited]) -> Option<usize> {
         let world = &self.lab.world;
         let over = || awaited.is_some_and(|(_, process)| !world.running(process));
         loop {
@@ -490,7 +500,7 @@ impl Sim {
             // All that is due by then belongs to the time that passes.
             let reached = || world.world_now() >= until && due.is_none_or(|due| due > until);
             if over() || (awaited.is_none() && reached()) {
-                return;
+                return None;
             }
             let exit = awaited.map(|(_, process)| Awaited { says: format!("exit {process} "), hosts: None });
             // A restart is due a second after the crash.
@@ -499,10 +509,13 @@ impl Sim {
             let crash = Awaited { says: "exit ".into(), hosts: Some(restarted) };
             let disk_calls = self.awaited_disk_calls();
             let first_moment = disk_calls.len();
-            world.look_out(disk_calls.into_iter().chain(self.awaited_moments()).chain(exit).chain([crash]).collect());
+            let own = Vec::from_iter(disk_calls.into_iter().chain(self.awaited_moments()).chain(exit).chain([crash]));
+            let first_line = own.len();
+            world.look_out(own.into_iter().chain(lines.iter().cloned()).collect());
             let stop = world.run_until(due.unwrap_or(until).min(until));
             self.look_after();
             match stop {
+                Stop::Came(which) if which >= first_line => return Some(which - first_line),
                 Stop::Came(which) if which < first_moment => self.disk_call_came(which),
                 Stop::Came(which) => self.moment_came(which - first_moment),
                 Stop::Reached | Stop::Idle => {}

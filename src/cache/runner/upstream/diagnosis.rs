@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::Upstream;
 use super::losses::containers_of;
+use super::{Upstream, logs};
 use crate::base::SimTime;
 use crate::cache::deployment::cluster::Life;
 use crate::cache::oracle::deadlines::SHORT;
@@ -25,6 +25,9 @@ const WRITEBACK: Duration = Duration::from_secs(35);
 /// How the report names a master that its leader never tries to reach again.
 pub const UNRESOLVED: &str = "its leader has stopped resolving its name";
 
+/// What a client is told about a block for which the master knows no worker.
+const NO_LOCATION: &str = "is unavailable in both Alluxio and UFS";
+
 /// `docs/results/findings.md` describes each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bug {
@@ -38,9 +41,24 @@ pub enum Bug {
     FollowerStaysOut,
     RenameKeepsLock,
     OldBlockIsServed,
+    LocationsAreForgotten,
 }
 
 impl Bug {
+    pub const ALL: [Self; 11] = [
+        Self::DaemonEndsAfterClose,
+        Self::UnregisteredWorker,
+        Self::FailedRelease,
+        Self::RetryAddsBlock,
+        Self::EmptyJournalLosesWrites,
+        Self::EmptyJournalVotesTwice,
+        Self::UnsyncedJournal,
+        Self::FollowerStaysOut,
+        Self::RenameKeepsLock,
+        Self::OldBlockIsServed,
+        Self::LocationsAreForgotten,
+    ];
+
     pub const fn signature(self) -> &'static str {
         match self {
             Self::DaemonEndsAfterClose => "alluxio-17276-daemon-ends-before-it-completes-a-closed-file",
@@ -53,6 +71,7 @@ impl Bug {
             Self::FollowerStaysOut => "ratis-leader-stops-resolving-a-replaced-follower",
             Self::RenameKeepsLock => "alluxio-failed-rename-keeps-its-target-locked",
             Self::OldBlockIsServed => "alluxio-14209-worker-serves-a-block-of-a-lost-journal",
+            Self::LocationsAreForgotten => "alluxio-reelected-leader-forgets-where-blocks-are",
         }
     }
 }
@@ -75,6 +94,10 @@ pub struct Causes {
     rollbacks: usize,
     /// Those of the history's files.
     pub containers: BTreeMap<InodeId, u64>,
+    /// By master: when it last became the primary, and the workers that it has kept from an earlier term since then.
+    kept_workers: BTreeMap<usize, (SimTime, BTreeSet<String>)>,
+    /// The containers of the blocks on the workers that the last leader has kept, and when it became the primary.
+    unreported_blocks: BTreeMap<u64, SimTime>,
 
     /// When each master last heard a serving leader, or was one.
     in_touch: BTreeMap<usize, SimTime>,
@@ -87,6 +110,16 @@ impl Causes {
     /// The only master has a UFS journal, and loses what is not on its disk at this time.
     pub fn note_unsynced(&mut self, now: SimTime) {
         self.forgotten.push((Bug::UnsyncedJournal, SimTime::ZERO + now.elapsed().saturating_sub(WRITEBACK)..=now));
+    }
+
+    /// Follows a line of a master's log. `workers` are those that the master counts.
+    pub fn read(&mut self, master: usize, line: &str, workers: &BTreeSet<String>, now: SimTime) {
+        if logs::is_primary(line) {
+            self.kept_workers.insert(master, (now, workers.clone()));
+        }
+        if let Some((worker, (_, kept))) = logs::registered_worker(line).zip(self.kept_workers.get_mut(&master)) {
+            kept.remove(worker);
+        }
     }
 
     /// The bug that can have made a master forget this change before that time.
@@ -151,6 +184,11 @@ impl Causes {
                 (*self.old_blocks.get(self.containers.get(&file)?)? <= read.returned()?)
                     .then_some(Bug::OldBlockIsServed)
             }
+            Violation::LostAckedBytes { write, error, .. } if error.contains(NO_LOCATION) => {
+                let Call::Complete { file, .. } = write.call else { return None };
+                (write.returned()? <= *self.unreported_blocks.get(self.containers.get(&file)?)?)
+                    .then_some(Bug::LocationsAreForgotten)
+            }
             _ => None,
         }
     }
@@ -168,6 +206,19 @@ impl Causes {
 }
 
 impl Runner<'_, Upstream<'_>> {
+    /// A master that leads a second time has forgotten where the blocks are, and does not ask its workers again.
+    pub(super) fn note_unreported_blocks(&mut self) {
+        let kept = self.watch.last_leader().and_then(|leader| self.system.causes.kept_workers.get(&leader));
+        let Some((since, addresses)) = kept.cloned() else { return };
+
+        for worker in self.cluster.of(Role::Worker) {
+            if addresses.contains(&self.address_of(worker)) {
+                let files = self.files_of(worker);
+                self.system.causes.unreported_blocks.extend(containers_of(&files).map(|container| (container, since)));
+            }
+        }
+    }
+
     /// Looks at the masters for the causes of known bugs.
     pub(super) fn follow_causes(&mut self, now: SimTime) {
         let faults = self.faults.injector.count();
@@ -226,6 +277,38 @@ mod tests {
     use super::*;
     use crate::cache::oracle::history::{Answer, Refusal};
     use crate::cache::oracle::testing::{History, at};
+
+    #[test]
+    fn an_unreadable_file_has_a_bugs_name_only_if_a_kept_worker_has_had_its_block_since_before_the_election() {
+        let mut causes = Causes::default();
+        causes.containers.extend([(InodeId(7), 1), (InodeId(8), 2)]);
+        causes.unreported_blocks.insert(1, at(50));
+
+        for (file, closed, error, want) in [
+            (7, 40, NO_LOCATION, Some(Bug::LocationsAreForgotten)),
+            (7, 60, NO_LOCATION, None),
+            (8, 40, NO_LOCATION, None),
+            (7, 40, "checksum", None),
+        ] {
+            let mut history = History::default();
+            history.complete("/f", file, 10).span(closed - 1, closed).acked(1);
+
+            let write = Box::new(history.ops[0].clone());
+            let lost = Violation::LostAckedBytes { write, path: "/f".into(), error: error.into() };
+            assert_eq!(causes.diagnose(&lost, &history.ops), want, "{file} {closed} {error}");
+        }
+    }
+
+    #[test]
+    fn a_worker_that_registers_again_is_not_kept() {
+        let mut causes = Causes::default();
+        let workers = BTreeSet::from(["w-0", "w-1"].map(String::from));
+
+        causes.read(0, "INFO AlluxioMasterProcess: Primary started", &workers, at(5));
+        causes.read(0, "INFO DefaultBlockMaster: Worker successfully registered: host=w-0,", &workers, at(6));
+
+        assert_eq!(causes.kept_workers[&0], (at(5), BTreeSet::from(["w-1".into()])));
+    }
 
     #[test]
     fn a_lost_write_has_a_bugs_name_only_if_it_was_made_in_that_bugs_time() {

@@ -10,7 +10,7 @@ use crate::cache::deployment::cluster::{Cluster, Life};
 use crate::cache::faults::{self, Faults, cannot_restore, end_due, heal_all};
 use crate::cache::oracle::deadlines::{REST, SHORT};
 use crate::cache::oracle::fault_ledger::Effect;
-use crate::cache::runner::Runner;
+use crate::cache::runner::{Runner, System};
 use crate::cache::scenario::profile::GRACE;
 use crate::cache::scenario::properties::has_ufs_journal;
 use crate::cache::scenario::{Fault, Role, Scenario};
@@ -304,6 +304,7 @@ impl<'p> Runner<'_, Upstream<'p>> {
             if self.system.is_drawn && why == NO_SUCH_PROCESS && only_fuse {
                 return self.outcome.notes.push(format!("the storm's `{fault}` is left out: {why}"));
             }
+            self.system.trace("fault", format!("{fault} skipped: {why}"));
             return self.skip(fault.to_string(), why);
         }
         let members = &self.cluster.members;

@@ -18,15 +18,15 @@ use stormglass_serve::process::Runtime;
 
 use super::config::{self, Commands, Properties, SHARED_FILES};
 use super::parts::Parts;
-use super::{Installation, Place, Play, Signal, has_jvm, logs, stores};
+use super::{Installation, Judged, Place, Play, Signal, has_jvm, logs, stores};
 use crate::base::{HostId, SimTime};
-use crate::cache::outcome::Outcome;
 use crate::cache::runner::End;
 use crate::cache::scenario::{PlannedHost, Role, Scenario};
 use crate::harness::inject::Way;
 use crate::rt::backend::BoxFuture;
 use crate::rt::task::Scope;
 use crate::rt::time::{Instant, sleep};
+use crate::trace::Awaited;
 use crate::world::disk::DiskId;
 use crate::world::lab::Lab;
 
@@ -123,7 +123,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// Runs `play` on real processes.
-pub fn run(scenario: &Scenario, installation: &Installation, play: Play<'_>) -> Result<Outcome, String> {
+pub fn run(scenario: &Scenario, installation: &Installation, play: Play<'_>) -> Result<Judged, String> {
     if !is_isolated() {
         return Err("Alluxio starts only in a network namespace that has nothing but loopback".into());
     }
@@ -138,8 +138,8 @@ pub fn run(scenario: &Scenario, installation: &Installation, play: Play<'_>) -> 
         if let Err(error) = live.write_files() {
             return Ok(Err(format!("cannot write to {}: {error}", live.root.display())));
         }
-        let outcome = play(&mut live, Arc::new(move || SimTime::ZERO + began.elapsed()), None);
-        Ok(live.broken.take().map_or(Ok(outcome), Err))
+        let judged = play(&mut live, Arc::new(move || SimTime::ZERO + began.elapsed()), None);
+        Ok(live.broken.take().map_or(Ok(judged), Err))
     });
     ran.map_err(|error| error.to_string())?
 }
@@ -231,9 +231,9 @@ impl Place for Live<'_> {
         (HostId(member as u32 - if host.role == Role::Fuse { host.index } else { 0 }), None)
     }
 
-    fn pass(&mut self, time: Duration) -> Result<(), End> {
+    fn pass(&mut self, time: Duration, _: &[Awaited]) -> Result<Option<usize>, End> {
         self.runtime.block_on(async { sleep(time).await });
-        self.broken.clone().map_or(Ok(()), |why| Err(End::Stuck(why)))
+        self.broken.clone().map_or(Ok(None), |why| Err(End::Stuck(why)))
     }
 
     fn spawn(&self, task: BoxFuture) {

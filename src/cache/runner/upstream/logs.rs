@@ -18,7 +18,19 @@ fn after<'l>(line: &'l str, before: &str) -> Option<&'l str> {
 
 /// Whether a master has taken a leader's configuration or leads itself, so that it has a journal again.
 pub fn has_joined(line: &str) -> bool {
-    line.contains(": set configuration ") || line.ends_with("AlluxioMasterProcess: Primary started")
+    line.contains(": set configuration ") || is_primary(line)
+}
+
+/// Whether a master has begun to serve.
+pub fn is_primary(line: &str) -> bool {
+    line.ends_with("AlluxioMasterProcess: Primary started")
+}
+
+/// The address of the worker that has told a master which blocks it has.
+pub fn registered_worker(line: &str) -> Option<&str> {
+    let registers =
+        line.contains("DefaultBlockMaster: Worker successfully registered") || line.contains("registerWorker():");
+    after(line, "host=").filter(|_| registers)
 }
 
 /// Follows one line. A lone master has no terms; the number of its `start` stands for one.
@@ -33,14 +45,13 @@ pub fn follow(line: &str, facts: &mut MasterFacts, workers: &mut BTreeSet<String
             _ => Role::Follower,
         };
         facts.serving = facts.serving.filter(|_| facts.role == Role::Leader);
-    } else if line.ends_with("AlluxioMasterProcess: Primary started") {
+    } else if is_primary(line) {
         if facts.role == Role::Down {
             (facts.role, facts.term) = (Role::Leader, start.into());
         }
         facts.serving = (facts.role == Role::Leader).then_some(facts.term);
-    } else if line.contains("DefaultBlockMaster: Worker successfully registered") || line.contains("registerWorker():")
-    {
-        workers.extend(after(line, "host=").map(String::from));
+    } else if let Some(worker) = registered_worker(line) {
+        workers.insert(worker.into());
     } else if line.contains(" without a heartbeat!") {
         after(line, "host=").map(|host| workers.remove(host));
     }

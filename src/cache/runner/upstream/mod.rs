@@ -2,6 +2,7 @@
 //!
 //! | file | what |
 //! |---|---|
+//! | `order`, `start` | one run as it is asked for; the boot, and its forks |
 //! | `installation`, `image` | the jars and the JDK; the files of a simulated JVM |
 //! | `parts` | what runs, and what is refused |
 //! | `defaults`, `settings`, `config` | Fluid's properties, the user's over them, and the command of each JVM |
@@ -33,12 +34,14 @@ mod installation;
 mod live;
 mod logs;
 mod losses;
+mod order;
 mod parts;
 mod phases;
 mod pods;
 mod record;
 mod settings;
 mod simulated;
+mod start;
 mod stores;
 #[cfg(test)]
 mod tests;
@@ -51,6 +54,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use stormglass_kernel::lab::session::Session;
+
 use self::backup::Backups;
 use self::closes::Closes;
 use self::config::Properties;
@@ -60,22 +65,23 @@ use self::diagnosis::Causes;
 use self::exits::Exits;
 pub use self::installation::Installation;
 use self::losses::Losses;
-use self::parts::Parts;
+pub(crate) use self::order::Order;
+
 pub use self::parts::refusal;
+pub(crate) use self::parts::{Parts, can_use_mount};
 use self::pods::Pods;
-use self::settings::Differences;
+pub(crate) use self::start::{Judged, Manner, Ran, run};
 use self::workload::Clients;
-use super::{End, Options, Runner, SLICE, System};
+use super::{End, Runner, SLICE, System};
 use crate::base::{HostId, SimTime};
 use crate::cache::deployment::cluster::{Cluster, Member};
-use crate::cache::outcome::Outcome;
-use crate::cache::outcome::progress::Progress;
-use crate::cache::outcome::redact::Redacted;
+use crate::cache::deployment::kubernetes::RELEASE_BEGINS;
 use crate::cache::scenario::{Fault, Moment, PlannedHost, Role, Run, Scenario, Step};
 use crate::cache::storm;
 use crate::cache::workload::{Clock, Recorder};
 use crate::harness::inject::Way;
 use crate::rt::backend::BoxFuture;
+use crate::trace::Awaited;
 use crate::world::disk::DiskId;
 use crate::world::engine::EngineKind;
 use crate::world::lab::Lab;
@@ -89,7 +95,7 @@ enum Signal {
 }
 
 /// Runs the scenario in a place; on the simulated Kubernetes, with this cluster.
-type Play<'a> = &'a mut dyn FnMut(&mut dyn Place, Clock, Option<OnPods>) -> Outcome;
+type Play<'a> = &'a mut dyn FnMut(&mut dyn Place, Clock, Option<OnPods>) -> Judged;
 type OnPods = (Cluster, Rc<Containers>);
 
 /// Where the JVMs run, unless a kubelet runs them. They are named by their members.
@@ -99,7 +105,12 @@ trait Place {
     fn lab(&self) -> Option<&Lab>;
     /// A member's host, and the disk with its journal or its blocks.
     fn machine(&self, member: usize) -> (HostId, Option<DiskId>);
-    fn pass(&mut self, time: Duration) -> Result<(), End>;
+    /// None if the processes are real.
+    fn session(&self) -> Option<&Session> {
+        None
+    }
+    /// Lets time pass. In the simulator it stops after the first of these lines, and returns which that was.
+    fn pass(&mut self, time: Duration, lines: &[Awaited]) -> Result<Option<usize>, End>;
     /// Runs a task of the harness on the clients' host.
     fn spawn(&self, task: BoxFuture);
 
@@ -144,10 +155,18 @@ struct Upstream<'p> {
     /// None if the members are hosts.
     pods: Option<Pods>,
     losses: Losses,
-    /// The `moment` steps so far. They name events of our own cache, so their faults come at once.
-    triggers: Vec<(String, SimTime)>,
     /// Whether the faults are those of a storm that was drawn for this run.
     is_drawn: bool,
+    /// Whether the harness removes a file behind the backs of the oracles, which must notice that.
+    is_canary: bool,
+    /// Whether a user types the steps.
+    is_prompted: bool,
+    /// The scenario's own steps end at this time, and a user types the later ones.
+    pause: Option<SimTime>,
+    /// Set from outside to end a step that was typed.
+    stop: Arc<AtomicBool>,
+    /// The commands and the moments of a storm's plan that have failed, or have not come.
+    missed_steps: usize,
     /// The faults that wait for a target, each until a time, and the number of those that found none.
     waiting: Vec<(SimTime, Fault)>,
     left_out: usize,
@@ -197,12 +216,27 @@ impl System for Upstream<'_> {
     }
 
     fn advance(runner: &mut Runner<'_, Self>, until: SimTime) -> Result<(), End> {
-        while runner.now() < until {
-            let time = until.since(runner.now()).min(SLICE);
-            runner.system.place.pass(time)?;
+        while runner.now() < until && !runner.moments.came() {
+            let now = runner.now();
+            let Self { stop, pause, .. } = &runner.system;
+            if stop.load(Ordering::Relaxed) || pause.is_some_and(|at| now >= at) {
+                return Err(End::Stopped);
+            }
+
+            let end = runner.moments.next_due().into_iter().chain(*pause).fold(until, SimTime::min);
+            runner.pass_to_moment(|runner, lines| runner.system.place.pass(end.since(now).min(SLICE), lines))?;
             runner.look()?;
+            runner.strike_at_moment();
         }
         Ok(())
+    }
+
+    fn stop_with(&mut self, stop: Arc<AtomicBool>) {
+        self.stop = stop;
+    }
+
+    fn missed_step(&mut self) {
+        self.missed_steps += 1;
     }
 
     fn shows(&self, member: &Member) -> bool {
@@ -214,8 +248,14 @@ impl System for Upstream<'_> {
     }
 
     fn await_moment(runner: &mut Runner<'_, Self>, moment: &Moment) -> Result<(), End> {
+        let is_close = moment.says == RELEASE_BEGINS;
+        if runner.system.lab().is_some() && !is_close && !storm::names_own_event(&moment.says) {
+            return runner.await_moment(moment);
+        }
+
         if !runner.await_close(moment)? {
-            runner.system.triggers.push((Step::Moment(moment.clone()).to_string(), runner.system.now()));
+            let why = "real Alluxio does not show this event, so its fault came without it";
+            runner.skip(Step::Moment(moment.clone()).to_string(), why);
         }
         if let Some(fault) = &moment.then {
             runner.strike_or_wait(fault);
@@ -230,11 +270,13 @@ impl System for Upstream<'_> {
         if parts::runs_on_hosts(runner.scenario, run) {
             return runner.type_command(run);
         }
-        runner.skip(
-            Step::Run(run.clone()).to_string(),
-            "real Alluxio runs only the commands of a backup and its restore on hosts, and `kubectl` on the simulated Kubernetes; \
-             `exec` needs `access: mount`, and has no `alluxio`",
-        );
+
+        let why = "real Alluxio runs only the commands of a backup and its restore on hosts, and `kubectl` on the simulated \
+            Kubernetes; `exec` needs `access: mount`, and has no `alluxio`";
+        if runner.system.is_prompted {
+            return Err(End::Stuck(why.into()));
+        }
+        runner.skip(Step::Run(run.clone()).to_string(), why);
         Ok(())
     }
 
@@ -252,51 +294,6 @@ impl System for Upstream<'_> {
 /// Why a scenario that has no [`refusal`] cannot run on this installation, if it cannot.
 pub fn lack(scenario: &Scenario, installation: &Installation, engine: EngineKind) -> Option<String> {
     Parts::of(scenario, installation, engine).err()
-}
-
-/// What came of a run on real Alluxio.
-pub enum Ran {
-    Judged(Box<Outcome>),
-    /// A spin loop must be cut. The run shows nothing, and has to start again with these cuts.
-    NeedsCuts(Vec<u64>),
-}
-
-/// Runs a scenario that has no [`refusal`], once in a process. A live run needs a network namespace with only loopback.
-///
-/// # Errors
-/// If the JVMs cannot run on this machine, or make a system call that is not simulated.
-pub fn run(
-    scenario: &Scenario,
-    (installation, cuts): (&Installation, &[u64]),
-    Options { seed, engine, trace }: Options,
-    progress: &mut dyn Progress,
-) -> Result<Ran, String> {
-    let plan = storm::plan(scenario, seed).map_err(|why| why.to_string())?;
-    let scenario = plan.as_ref().unwrap_or(scenario);
-    let parts = Parts::of(scenario, installation, engine)?;
-    let mut progress = Redacted::new(scenario, progress);
-    let trace = trace.map(|trace| progress.trace(trace));
-    let mut play = |place: &mut dyn Place, clock, pods| {
-        let mut runner = Runner::upstream((place, clock, pods), (scenario, parts), seed, &mut progress);
-        runner.outcome.engine = engine;
-        runner.outcome.notes.extend(parts.notes(scenario, installation, engine));
-
-        let differences = Differences::of(scenario, parts);
-        runner.progress.on_screen(&differences.screen());
-        let differences = differences.table();
-        let count = differences.rows.len();
-        runner.outcome.notes.push(format!("there are {count} {}; the full report lists them", Differences::TITLE));
-        runner.outcome.tables.push(differences);
-        runner.run(plan.is_some())
-    };
-    let ran = match engine {
-        EngineKind::Live => Ran::Judged(Box::new(live::run(scenario, installation, &mut play)?)),
-        _ => simulated::run((scenario, parts), (installation, cuts), (seed, trace), &mut play)?,
-    };
-    Ok(match ran {
-        Ran::Judged(outcome) => Ran::Judged(Box::new(progress.outcome(*outcome))),
-        again => again,
-    })
 }
 
 /// The first FUSE member stands for the one JVM of all clients.

@@ -46,7 +46,7 @@ fn uploads_later(scenario: &Scenario) -> bool {
 
 impl Parts {
     /// What the scenario asks for.
-    fn wanted(scenario: &Scenario, engine: EngineKind) -> Self {
+    pub fn wanted(scenario: &Scenario, engine: EngineKind) -> Self {
         if scenario.spec.kubernetes.is_none() || engine != EngineKind::Glass {
             return Self::default();
         }
@@ -168,6 +168,11 @@ impl Parts {
     }
 }
 
+/// Whether the FUSE mount allows all that the clients do.
+pub fn can_use_mount(scenario: &Scenario) -> bool {
+    !(has_read_only_mount(scenario) && scenario.spec.workload.writes())
+}
+
 pub fn runs_on_hosts(scenario: &Scenario, run: &Run) -> bool {
     scenario.spec.kubernetes.is_none() && backup::is_supported(run)
 }
@@ -216,7 +221,7 @@ fn refused_setting(scenario: &Scenario, parts: Parts) -> Option<String> {
     if scenario.dataset.spec.data_restore_location.is_some() {
         return Some(format!("`dataRestoreLocation` {NO_BACKUP}"));
     }
-    if parts.mount && has_read_only_mount(scenario) && scenario.spec.workload.writes() {
+    if parts.mount && !can_use_mount(scenario) {
         return Some(
             "its clients write, and the mount is read-only; write `accessModes: [ReadWriteMany]`, and no `ro` in `fuse.args`".into(),
         );

@@ -14,8 +14,10 @@ use super::{OnPods, Place, Upstream, config, logs, stores};
 use crate::base::{Seed, SimTime, lock};
 use crate::cache::deployment::cluster::{Cluster, Member, Programs};
 use crate::cache::oracle::deadlines::REST;
+use crate::cache::oracle::{Call, Operation};
 use crate::cache::outcome::progress::{Load, Progress};
 use crate::cache::outcome::{Outcome, Phase};
+use crate::cache::runner::prompt::Prompt;
 use crate::cache::runner::{End, Runner, System};
 use crate::cache::scenario::profile::CLOSE_TIMEOUT;
 use crate::cache::scenario::{Role, Scenario};
@@ -62,8 +64,12 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             snapshots: Default::default(),
             backups: Default::default(),
             start_from: Default::default(),
-            triggers: Default::default(),
             is_drawn: false,
+            is_canary: false,
+            is_prompted: false,
+            pause: None,
+            stop: Arc::default(),
+            missed_steps: 0,
             parts,
             waiting: Vec::new(),
             left_out: 0,
@@ -77,20 +83,36 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         Self::of(system, cluster, scenario, seed, progress)
     }
 
-    /// In a storm that `is_drawn` for this run, any time is as good for a fault as its trigger's. Otherwise a missed trigger is no pass.
-    pub(super) fn run(mut self, is_drawn: bool) -> Outcome {
-        self.system.is_drawn = is_drawn;
-        let end = self.run_phases().err();
+    /// Runs all that follows the boot, and judges the run. With a `prompt`, a user types the steps, or those after the
+    /// pause.
+    pub(super) fn finish(mut self, booted: Result<(), End>, prompt: Option<&mut dyn Prompt>) -> Outcome {
+        let end = match prompt {
+            None => booted.and_then(|()| self.run_after_boot()),
+            Some(prompt) if self.system.pause.is_some() => {
+                let _ends_at_the_pause = booted.and_then(|()| self.run_after_boot());
+                self.system.pause = None;
+                self.system.is_prompted = true;
+                self.moments = Default::default();
 
-        if !is_drawn {
-            for (trigger, at) in std::mem::take(&mut self.system.triggers) {
-                let why = "real Alluxio does not show this event, so its fault came without it";
-                self.faults.injector.skip(trigger, at, why.into());
+                let _has_no_verdict = self.prompted(prompt);
+                Err(End::Stopped)
             }
-        }
+            Some(prompt) => self.run_typed_steps(booted, prompt),
+        };
 
         self.leave();
-        self.judged(end)
+        self.judged(end.err())
+    }
+
+    fn run_typed_steps(&mut self, booted: Result<(), End>, prompt: &mut dyn Prompt) -> Result<(), End> {
+        self.system.is_prompted = true;
+        booted.map_err(|end| self.look_around(prompt, end))?;
+
+        self.enter(Phase::Safety);
+        self.system.clients.begin();
+        self.prompted(prompt)?;
+        self.advance(self.now() + self.scenario.spec.workload.tail.0)?;
+        self.heal_and_recover()
     }
 
     pub(super) fn read_log(&mut self, index: usize, line: &str) {
@@ -110,7 +132,9 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         let member = &self.cluster.members[index];
         if member.plan.role == Role::Master {
             let mut facts = member.observer.facts();
-            logs::follow(line, &mut facts, self.system.registered.entry(index).or_default(), member.incarnation);
+            let workers = self.system.registered.entry(index).or_default();
+            logs::follow(line, &mut facts, workers, member.incarnation);
+            self.system.causes.read(index, line, workers, now);
             member.observer.replace(facts);
 
             if logs::has_joined(line) {
@@ -170,14 +194,19 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             return lacks;
         };
         let mut others = counted.clone();
-        for worker in &self.cluster.members[self.cluster.of(Role::Worker)] {
-            let address = if self.system.parts.pods { worker.ip.to_string() } else { worker.plan.name.clone() };
-            if !others.remove(&address) {
-                lacks.push(format!("the leader does not count {}", worker.plan.name));
+        for worker in self.cluster.of(Role::Worker) {
+            if !others.remove(&self.address_of(worker)) {
+                lacks.push(format!("the leader does not count {}", self.cluster.members[worker].plan.name));
             }
         }
         lacks.extend(others.into_iter().map(|address| format!("the leader still counts a worker at {address}")));
         lacks
+    }
+
+    /// What the masters' logs call a worker.
+    pub(super) fn address_of(&self, worker: usize) -> String {
+        let worker = &self.cluster.members[worker];
+        if self.system.parts.pods { worker.ip.to_string() } else { worker.plan.name.clone() }
     }
 
     pub(super) fn together(&self) -> bool {
@@ -229,6 +258,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
     }
 
     pub(super) fn heal_and_recover(&mut self) -> Result<(), End> {
+        self.end_moments();
         self.strike_waiting(SimTime::NEVER);
         self.enter(Phase::Heal);
         if self.system.pods.is_some() {
@@ -275,8 +305,26 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
             self.skip("final_checks".into(), "they do not run on real Alluxio");
         }
         self.check_data_path()?;
+        if self.system.is_canary {
+            self.remove_written_file()?;
+        }
         self.scan()?;
         self.check_uploads()
+    }
+
+    /// The canary: the latest closed file vanishes, and the history has no line for that.
+    fn remove_written_file(&mut self) -> Result<(), End> {
+        let closed = |op: &Operation| matches!(op.call, Call::Complete { .. }) && op.acked_change();
+        let Some(last) = self.system.recorder().operations().into_iter().rfind(closed) else { return Ok(()) };
+
+        let ended = Arc::<AtomicBool>::default();
+        let has_ended = ended.clone();
+        let doors = self.system.clients.doors.clone();
+        self.system.place.spawn(Box::pin(async move {
+            let _a_miss_shows_in_the_hunt = doors.administer(&["delete".into(), last.call.path().into()]).await;
+            has_ended.store(true, Ordering::Relaxed);
+        }));
+        self.wait_for(WITHIN, |_| ended.load(Ordering::Relaxed)).map(drop)
     }
 
     /// Every file that the scan could read must come to be in its bucket, with the same bytes.

@@ -10,8 +10,8 @@ use crate::cache::oracle::deadlines::RESPONSE;
 use crate::cache::oracle::evidence::Evidence;
 use crate::cache::oracle::history::Operation;
 use crate::cache::oracle::{Bounds, Goal, Reason, RunRecord, Verdict, Violation};
-use crate::cache::outcome::Outcome;
 use crate::cache::outcome::signature::{self, Diagnosis};
+use crate::cache::outcome::{LEADER_CHANGES, Outcome};
 use crate::cache::runner::record::{bounds, hash, judge_reviewed};
 use crate::cache::runner::{End, Runner};
 use crate::cache::scenario::profile::{CLOSE_TIMEOUT, STREAM_TIMEOUT};
@@ -70,6 +70,7 @@ impl Runner<'_, Upstream<'_>> {
         evidence.worker_power_losses = (self.system.worker_power_losses.clone(), CLOSE_TIMEOUT);
         evidence.skipped.extend(NEED_INTERNALS.map(|oracle| (oracle, Reason::NoReference)));
         evidence.skipped.extend(std::iter::repeat_n(("L4", Reason::Blocked), self.system.exits.excused));
+        evidence.skipped.extend(std::iter::repeat_n(("M2", Reason::StepMissed), self.system.missed_steps));
         evidence.exits.clone_from(&self.system.exits.judged);
         evidence
     }
@@ -137,6 +138,8 @@ impl Runner<'_, Upstream<'_>> {
     }
 
     pub(super) fn judged(mut self, end: Option<End>) -> Outcome {
+        self.note_unreported_blocks();
+
         let (ended, recorder) = (self.now(), self.system.clients.recorder.clone());
         let mut record = RunRecord {
             seed: self.seed.0,
@@ -178,6 +181,10 @@ impl Runner<'_, Upstream<'_>> {
         }
         outcome.counters.extend(recorder.stalls.counters(&record.faults, ended));
         outcome.counters.insert("raft.terms".into(), self.watch.last_term().map_or(0, |(_, term)| term));
+        if self.cluster.of(Role::Master).len() > 1 {
+            // An election takes about as long as the fault of a short storm, so it may end after the heal.
+            outcome.counters.insert(LEADER_CHANGES.into(), self.watch.takeovers.len() as u64);
+        }
         outcome.tables.extend(recorder.stalls.by_fault(&record.faults, ended));
         self.judge(&mut record, &evidence, &mut outcome);
         let hangs = |op: &&Operation| {

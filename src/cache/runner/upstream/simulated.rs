@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stormglass_kernel::lab::__private::{FailureKind, Findings};
+use stormglass_kernel::lab::__private::{FailureKind, Findings, Listeners, Steering};
 use stormglass_kernel::lab::session::{MISTAKE, MOST_CUTS, Panic, Session};
 use stormglass_kernel::lab::sim::{Client, Sim};
 use stormglass_kernel::{Executable, Image};
@@ -19,14 +19,16 @@ use super::containers::Containers;
 use super::image::{self, SHARED};
 use super::parts::Parts;
 use super::settings::Jvm;
-use super::{Installation, Place, Play, Ran, Signal, application, has_jvm, is_server, stores};
-use crate::base::{HostId, Seed, SimTime};
+use super::{Installation, Order, Place, Play, Ran, Signal, application, has_jvm, is_server, stores};
+use crate::base::{HostId, SimTime};
 use crate::cache::runner::End;
 use crate::cache::scenario::profile::{PROMOTION, Profile, START_UP};
 use crate::cache::scenario::{PlannedHost, Role, Scenario};
+use crate::cache::storm;
 use crate::rt::backend::BoxFuture;
 use crate::rt::time::sleep;
 use crate::rt::{Either, select2, signal};
+use crate::trace::Awaited;
 use crate::world::disk::{DiskConfig, DiskId, DiskImage};
 use crate::world::lab::Lab;
 
@@ -47,6 +49,7 @@ struct Machine {
 }
 
 struct Simulated<'s> {
+    session: &'s Session,
     sim: &'s Sim,
     launcher: Rc<Launcher>,
     machines: Vec<Machine>,
@@ -136,16 +139,20 @@ fn machines(sim: &Sim, scenario: &Scenario, store: DiskId) -> Result<Vec<Machine
 
 /// Runs `play` in a new simulation.
 pub fn run(
-    (scenario, parts): (&Scenario, Parts),
-    (installation, cuts): (&Installation, &[u64]),
-    (seed, trace): (Seed, Option<Box<dyn Write>>),
+    order: &Order,
+    parts: Parts,
+    installation: &Installation,
+    (trace, listeners): (Option<Box<dyn Write>>, Listeners),
     play: Play<'_>,
 ) -> Result<Ran, String> {
-    let (launcher, lines) =
-        (Rc::new(Launcher::new(scenario, parts, installation)?), Rc::<RefCell<Vec<String>>>::default());
+    let scenario = order.plan();
+    let seed = storm::boot_seed(order.input.seed);
+    let launcher = Rc::new(Launcher::new(scenario, parts, installation)?);
+
+    let lines = Rc::<RefCell<Vec<String>>>::default();
     let into = lines.clone();
-    let mut session = Session::new(seed, trace, false, move |line| into.borrow_mut().push(line));
-    session.cut(cuts);
+    let mut session = Session::start(seed, trace, listeners, move |line| into.borrow_mut().push(line));
+    session.cut(&order.cuts);
     let sim = &session.sim;
     // A lone master never syncs its journal, and relies on appends that stay in order.
     // Ratis syncs no directory. It relies on a file system such as ext4, where the sync of a file commits earlier renames too.
@@ -159,12 +166,24 @@ pub fn run(
             (Vec::new(), Some(Containers::on_kubernetes(sim, (scenario, seed), launcher.clone(), store, &clients)?))
         }
     };
-    let mut place = Simulated { sim, launcher, machines, clients, lines, snapshots: BTreeMap::new(), broken: None };
-    let mut outcome = play(&mut place, Arc::new(crate::rt::backend::world_now), pods);
-    (outcome.events, outcome.trace_hash) = (sim.lab().world.events(), sim.lab().world.digest());
+    let mut place = Simulated {
+        session: &session,
+        sim,
+        launcher,
+        machines,
+        clients,
+        lines,
+        snapshots: BTreeMap::new(),
+        broken: None,
+    };
+    let mut judged = play(&mut place, Arc::new(crate::rt::backend::world_now), pods);
+    judged.outcome.events = sim.lab().world.events();
+    judged.outcome.trace_hash = sim.lab().world.digest();
+
     let broken = place.broken.take();
     drop(place);
     let answer = session.conclude(broken.as_ref());
+    let cuts = &answer.cuts[..];
     if let Some(cut) = answer.needed_cut.filter(|cut| cuts.len() < MOST_CUTS && !cuts.contains(cut)) {
         return Ok(Ran::NeedsCuts([cuts, &[cut]].concat()));
     }
@@ -172,8 +191,8 @@ pub fn run(
     {
         return Err(why.trim_start_matches(MISTAKE).into());
     }
-    outcome.counters.extend((!cuts.is_empty()).then(|| ("upstream.spin_loops_cut".into(), cuts.len() as u64)));
-    Ok(Ran::Judged(Box::new(outcome)))
+    judged.outcome.counters.extend((!cuts.is_empty()).then(|| ("upstream.spin_loops_cut".into(), cuts.len() as u64)));
+    Ok(Ran::Judged(Box::new(judged)))
 }
 
 impl Place for Simulated<'_> {
@@ -189,8 +208,12 @@ impl Place for Simulated<'_> {
         (self.machines[member].host, self.machines[member].disk)
     }
 
-    fn pass(&mut self, time: Duration) -> Result<(), End> {
-        catch_unwind(AssertUnwindSafe(|| self.sim.run_for(time))).map_err(|panic| {
+    fn session(&self) -> Option<&Session> {
+        Some(self.session)
+    }
+
+    fn pass(&mut self, time: Duration, lines: &[Awaited]) -> Result<Option<usize>, End> {
+        catch_unwind(AssertUnwindSafe(|| self.sim.run_until_line(time, lines))).map_err(|panic| {
             let why = panic.downcast_ref::<String>().cloned().unwrap_or_else(|| "the simulation failed".into());
             self.broken = Some(panic);
             End::OverBudget(why)

@@ -12,12 +12,15 @@ use super::*;
 use crate::base::{ProcessId, Seed, lock};
 use crate::cache::oracle::model::split;
 use crate::cache::oracle::{Reason, Verdict};
+use crate::cache::outcome::Outcome;
 use crate::cache::outcome::progress::Silent;
 use crate::cache::runner::record::tests::alluxio;
 use crate::rt::net::{TcpListener, TcpStream};
 use crate::rt::task::Scope;
 use crate::rt::time::sleep;
+use crate::trace::Awaited;
 use crate::world::disk::DiskConfig;
+use crate::world::engine::Stop;
 use crate::world::engine::glass::Glass;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -152,9 +155,13 @@ impl Place for StandIn {
         self.machines[member]
     }
 
-    fn pass(&mut self, time: Duration) -> Result<(), End> {
-        self.lab.world.run_until(self.now() + time);
-        Ok(())
+    fn pass(&mut self, time: Duration, lines: &[Awaited]) -> Result<Option<usize>, End> {
+        self.lab.world.look_out(lines.to_vec());
+
+        match self.lab.world.run_until(self.now() + time) {
+            Stop::Came(which) => Ok(Some(which)),
+            _ => Ok(None),
+        }
     }
 
     fn spawn(&self, task: BoxFuture) {
@@ -235,13 +242,16 @@ fn played(keys: &str, fault: &str, bug: Bug, is_drawn: bool) -> Outcome {
     let (scenario, mut progress) =
         (alluxio(&format!("{keys}\nworkload: {workload}\nsteps: [{fault}, wait: 30s]")), Silent);
     let mut place = StandIn::new(&scenario, bug);
-    Runner::upstream(
+    let mut runner = Runner::upstream(
         (&mut place, Arc::new(crate::rt::backend::world_now), None),
         (&scenario, Parts::default()),
         Seed(1),
         &mut progress,
-    )
-    .run(is_drawn)
+    );
+    runner.system.is_drawn = is_drawn;
+
+    let booted = runner.boot();
+    runner.finish(booted, None)
 }
 
 #[test]
@@ -349,9 +359,14 @@ fn l4_counts_each_exit_once() {
 }
 
 #[test]
-fn the_fault_of_a_trigger_comes_at_once_and_the_run_is_no_pass() {
-    let outcome = judged("moment: {says: disk sync *, then: {kill: {target: master/1, restart_after: 1s}}}", Bug::None);
-    assert_eq!((outcome.verdict, outcome.faults[0].effects), (Verdict::Skipped, 1), "{:?}", outcome.faults);
+fn the_fault_of_a_trigger_waits_for_its_line() {
+    let trigger = |says| format!("moment: {{says: {says}, then: {{kill: {{target: master/1, restart_after: 1s}}}}}}");
+
+    let came = judged(&trigger("disk write *"), Bug::None);
+    assert_eq!((came.verdict, came.faults[0].effects), (Verdict::Pass, 1), "{:?}", came.violations);
+
+    let never_came = judged(&trigger("disk rename *"), Bug::None);
+    assert!(never_came.faults.is_empty() && !never_came.verdict.good(), "{:?}", never_came.faults);
 }
 
 #[cfg_attr(feature = "all-tests", test)]

@@ -40,7 +40,7 @@ pub struct Clients {
     pub expects_uploads: bool,
     /// What the check after the heal last waited for.
     pub awaited: Mutex<String>,
-    seed: Seed,
+    seed: Mutex<Seed>,
     stored: Vec<File>,
     /// Each home, and the epoch in which it was chosen.
     pub homes: Mutex<Vec<(String, u32)>>,
@@ -100,7 +100,7 @@ impl Clients {
             stored: stored.iter().map(file).collect(),
             recorder: Recorder::new(clock, stored.into_iter().map(|own| own.version).collect()),
             spec: LoadSpec::new(&scenario.spec.workload),
-            seed,
+            seed: seed.into(),
             inodes: Arc::default(),
             homes: Mutex::default(),
             epoch: Arc::default(),
@@ -110,6 +110,15 @@ impl Clients {
             steps: 0.into(),
             names: 0.into(),
         })
+    }
+
+    /// Call it before they begin.
+    pub fn reseed(&self, seed: Seed) {
+        *lock(&self.seed) = seed;
+    }
+
+    fn dice(&self, number: u32) -> Stream {
+        lock(&self.seed).stream("upstream", number.into())
     }
 
     pub fn begin(&self) {
@@ -131,8 +140,8 @@ impl Clients {
 
     async fn connect(self: &Arc<Self>, number: u32, route: Route) -> Client {
         let connection = Connection::open(number, self, route).await;
-        let (dice, (directories, files, removed, home)) =
-            (self.seed.stream("upstream", number.into()), Default::default());
+        let dice = self.dice(number);
+        let (directories, files, removed, home) = Default::default();
         Client { all: self.clone(), connection, dice, directories, files, removed, home }
     }
 
@@ -143,6 +152,8 @@ impl Clients {
         while !self.begun.load(Relaxed) {
             sleep(SLICE).await;
         }
+
+        client.dice = self.dice(number);
         loop {
             sleep(client.dice.duration(self.spec.think.0, self.spec.think.1)).await;
             if self.stopped.load(Relaxed)

@@ -48,7 +48,9 @@ impl Scene {
         };
         let directory = scenario.spec.under_stores.iter().find(|store| store.is_directory());
         let stores = hosts.iter().filter(|host| host.role == Role::UnderStore);
-        let stores = stores.filter_map(|host| Some((Target::Host(host.name.clone()), kind(&host.name)?))).collect();
+        let stores = stores.filter_map(|host| Some((Target::Host(host.name.clone()), kind(&host.name)?)));
+        // For real Alluxio only a bucket has a server that faults can hit.
+        let stores = stores.filter(|(_, kind)| scenario.upstream.is_none() || *kind == StoreKind::Bucket).collect();
         let of = |role: Role| {
             hosts.iter().filter(|host| host.role == role).map(|host| Target::Host(host.name.clone())).collect()
         };

@@ -10,6 +10,7 @@ pub mod files;
 pub mod guide;
 pub mod hunt;
 pub mod probe;
+pub(crate) mod resident;
 pub mod shard;
 pub mod shrink;
 mod trials;

@@ -10,6 +10,16 @@ use crate::world::engine::{LinkCounters, LinkRule, SynPolicy};
 impl Net {
     /// A program ended, its kernel lives on: every socket is closed as by `close`, so peers see FIN or RST.
     pub fn process_killed(&mut self, cx: &mut Ctx<'_>, owner: Owner) {
+        self.close_all_of(cx, owner);
+
+        // The sockets of a pod on the host network belong to its node.
+        let network = self.network_of(owner.host);
+        if network != owner.host {
+            self.close_all_of(cx, Owner { host: network, ..owner });
+        }
+    }
+
+    fn close_all_of(&mut self, cx: &mut Ctx<'_>, owner: Owner) {
         for key in self.listeners.keys_where(|l| l.owner == owner) {
             self.close_listener(cx, key);
         }

@@ -1,0 +1,55 @@
+//! One run on real Alluxio, as a hunt or a user asks for it.
+
+use serde_json::json;
+
+use crate::cache::scenario::{ExpectedVerdict, Scenario, Span, Spec};
+use crate::cache::storm;
+use crate::driver::{Input, Small};
+
+pub struct Order {
+    pub(super) scenario: Scenario,
+    /// What the seed has made of the scenario, if that has a storm or the input varies it.
+    drawn: Option<Scenario>,
+    pub input: Input,
+    /// The spin loops that it cuts.
+    pub cuts: Vec<u64>,
+}
+
+impl Order {
+    /// A canary is a calm run.
+    ///
+    /// # Errors
+    /// Why the input makes no valid plan of the scenario.
+    pub fn new(scenario: &Scenario, input: Input, cuts: Vec<u64>) -> Result<Self, String> {
+        let small = if input.is_canary { Some(&Small::Calm {}) } else { input.small.as_ref() };
+
+        let drawn = match small {
+            Some(small) => Some(storm::small_plan(scenario, input.seed, small)?),
+            None => storm::varied(scenario, input.seed, input.branches()).map_err(|why| why.to_string())?,
+        };
+        Ok(Self { scenario: scenario.clone(), drawn, input, cuts })
+    }
+
+    pub fn plan(&self) -> &Scenario {
+        self.drawn.as_ref().unwrap_or(&self.scenario)
+    }
+
+    pub(super) const fn is_drawn(&self) -> bool {
+        self.drawn.is_some()
+    }
+
+    /// All that a run depends on until its first step. Orders that agree in it can share one boot.
+    pub fn boot(&self) -> String {
+        let plan = self.plan();
+
+        let mut spec = Spec { steps: Vec::new(), seed: None, verdict: ExpectedVerdict::Pass, ..plan.spec.clone() };
+        spec.name.clear();
+        spec.about.clear();
+        spec.known = Default::default();
+        spec.limits.time = Span::default();
+        spec.workload.tail = Span::default();
+        spec.parameters.fault_wait = None;
+
+        json!([storm::boot_seed(self.input.seed), spec, plan.files, plan.upstream]).to_string()
+    }
+}
