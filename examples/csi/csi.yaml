@@ -16,7 +16,8 @@ images:
 filesystem: ext4
 
 workloads:
-  - {hosts: [app-0], files: {path: /data, durable: fsync}}
+  # The plugin does not mount a volume again when it restarts.
+  - {hosts: [app-0], files: {path: /data, durable: fsync, remount: false}}
 
 for: 90s
 steps:

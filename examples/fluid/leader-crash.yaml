@@ -2,7 +2,7 @@ name: fluid-leader-crash
 about: Real Fluid deploys three masters of real Alluxio. Their leader is killed while a pod uses the mount.
 
 # docs/how-to/fluid.md has the commands that make the files in target.
-manifests: [../../target/fluid/fluid.yaml, cache.yaml]
+manifests: [../../target/fluid/fluid.yaml, manifests/dataset.yaml, manifests/three-masters.yaml, manifests/application.yaml]
 nodes: 3
 images:
   fluidcloudnative/alluxioruntime-controller: &archive {archive: ../../target/fluid/images.tar}
@@ -18,18 +18,24 @@ spin_limit: 100s
 ready_within: 5m
 throttle_busy_loops: true
 
-control_plane: {programs: ../../target/control-plane/bin}
+control_plane:
+  programs: ../../target/control-plane/bin
+  # Fluid copies Alluxio's statistics into these fields.
+  ignore: ["*/hbase:status.cacheStates.*", "datasets/hbase:status.fileNum", "datasets/hbase:status.ufsTotal"]
 ready:
   - dataset/hbase --for=jsonpath={.status.phase}=Bound
 roles:
   leader: {on: hbase-master-*, says: "AlluxioMasterProcess: Primary started"}
 
 workloads:
-  - {hosts: [app-0], files: {path: /data, durable: close, remount: false}}
+  # Alluxio writes a file once. Without FuseRecovery, a restart of the daemon would leave the pod a dead mount.
+  - hosts: [app-0]
+    files: {path: /data, durable: close, operations: [create, rename, remove], remount: false}
+    within: 30s
 checks:
   - {hosts: [app-0], command: [sh, -c, 'test "$(cat /data/hbase/CHANGES.md)" = "$(seq 1000)"']}
 
-for: 50s
+for: 35s
 steps:
-  - wait: 5s
+  - wait: 3s
   - kill: {target: leader, restart_after: 10s}

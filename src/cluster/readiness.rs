@@ -87,6 +87,24 @@ impl Cluster {
         longest
     }
 
+    /// Only an event says why a pod's containers are not created.
+    fn with_failed_mount(&self, pod: &Value, why: String) -> String {
+        if !why.starts_with("ContainerCreating") {
+            return why;
+        }
+
+        let is_about_mount = |event: &Value| {
+            event["reason"] == "FailedMount" && event["involvedObject"]["uid"] == pod["metadata"]["uid"]
+        };
+        let events = self.plane.objects("events");
+        let events = events.iter().map(|event| &event.value).filter(|event| is_about_mount(event));
+
+        match events.max_by_key(|event| text(&event["lastTimestamp"])) {
+            Some(latest) => format!("ContainerCreating, after {}", text(&latest["message"])),
+            None => why,
+        }
+    }
+
     /// The pods, sets and jobs that are not ready, each with the reason.
     pub fn unready(&self, now: Duration) -> Vec<(String, String)> {
         let mut all = Vec::new();
@@ -102,7 +120,7 @@ impl Cluster {
             for (name, object) in self.names(kind).into_iter().zip(self.plane.objects(kind)) {
                 let object = &object.value;
                 let why = match kind {
-                    "pod" => why_pod_waits(object),
+                    "pod" => why_pod_waits(object).map(|why| self.with_failed_mount(object, why)),
                     "job" => (!has_condition(object, "Complete")).then(|| "it is not complete".into()),
                     _ => why_set_waits(object),
                 };

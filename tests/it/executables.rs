@@ -26,6 +26,7 @@ mod files;
 mod hunts;
 mod images;
 mod manifests;
+mod nodes;
 mod outages;
 mod ports;
 mod replays;

@@ -141,7 +141,7 @@ spec:
 
 #[cfg_attr(feature = "all-tests", test)]
 fn new_lists_all_refusals_with_their_lines() {
-    let manifests = "apiVersion: v1\nkind: Pod\nmetadata: {name: app}\nspec:\n  hostNetwork: true\n  containers:\n    \
+    let manifests = "apiVersion: v1\nkind: Pod\nmetadata: {name: app}\nspec:\n  hostNetwrok: true\n  containers:\n    \
                      - name: app\n      image: box\n      comand: [a]\n---\n{apiVersion: a.io/v1, kind: Thing, metadata: {name: b}}";
     let compose =
         "services:\n  a:\n    image: box\n    comand: a\n    network_mode: host\n  b:\n    image: box\n    gpus: all";

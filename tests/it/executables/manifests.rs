@@ -175,7 +175,10 @@ fn a_claim_on_another_provisioner_is_refused_by_name() {
     let class = "---\n{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: far}, provisioner: far.example.org}\n";
     let manifests = MANIFESTS.replace("accessModes:", "storageClassName: far, accessModes:") + class;
 
-    assert_has(&cluster("").with("all.yaml", &manifests).exits(2, "run s.yaml"), &["far.example.org", "hostPath"]);
+    assert_has(
+        &cluster("").with("all.yaml", &manifests).exits(2, "run s.yaml"),
+        &["far.example.org", "PersistentVolume"],
+    );
 }
 
 /// The container has this field in place of its readiness probe.

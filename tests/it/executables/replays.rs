@@ -1,6 +1,7 @@
 //! Plans that travel: to another checkout, another build of the server, and another machine.
 
 use std::fs;
+use std::process::Command;
 
 use super::{Place, assert_has};
 
@@ -65,4 +66,21 @@ fn programs_see_the_baseline_cpu_where_the_machine_allows_it() {
     if has_baseline && trace.contains("x86-64-v4") {
         assert!(trace.contains("x86-64-v3 (supported") && !trace.contains("x86-64-v4 (supported"), "{trace}");
     }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn the_seed_decides_the_random_device_of_cpp() {
+    let source = "#include <cstdio>\n#include <random>\nint main() { printf(\"drew %u\\n\", std::random_device()()); }";
+    let scenario = "name: s\nimage: {paths: [/bin/sleep], copy: {/draw: draw}}\nfor: 1s\n\
+                    servers: [{hosts: [db], command: [sleep, '999']}]\nchecks: [{hosts: [admin], command: [/draw]}]";
+    let place = Place::new(scenario).with("draw.cc", source);
+    assert!(Command::new("g++").args(["-o", "draw", "draw.cc"]).current_dir(&place.0).status().unwrap().success());
+
+    let drawn = |seed: u32| {
+        place.exits(0, &format!("run s.yaml --seed {seed} --trace trace"));
+        place.read("trace").lines().find_map(|line| Some(line.split_once("drew ")?.1.to_owned())).unwrap()
+    };
+
+    assert_eq!(drawn(1), drawn(1));
+    assert_ne!(drawn(1), drawn(2));
 }

@@ -7,7 +7,7 @@ use libc::{MAP_ANONYMOUS, MAP_PRIVATE, MAP_SHARED, PROT_WRITE};
 use stormglass_lab::rt::time::sleep;
 use stormglass_lab::world::disk::DiskConfig;
 
-use super::{Backing, Memory, PAGE, Region};
+use super::{Backing, Memory, PAGE, Region, random_device};
 use crate::linux::descriptor::{Description, Device};
 use crate::linux::fs::{File, FixedFile, FuseFile, Mirror};
 use crate::linux::process::Process;
@@ -112,9 +112,12 @@ impl Process {
 
         if let Some((fixed, range)) = description.object_as::<FixedFile>().zip(placed) {
             require(!shared || protection & PROT_WRITE == 0, libc::EACCES)?;
-            return memory
-                .map_private(range, protection, Some((&fixed.data, offset as u64)), path)
-                .map(|()| range.start);
+
+            let mut data = fixed.data.clone();
+            if protection & libc::PROT_EXEC != 0 && path.is_some_and(random_device::is_its_library) {
+                data = random_device::without_vendors(&data, offset..offset + range.len())?;
+            }
+            return memory.map_private(range, protection, Some((&data, offset as u64)), path).map(|()| range.start);
         }
 
         let file: &File = description.object_as().ok_or(Errno(libc::ENODEV))?;

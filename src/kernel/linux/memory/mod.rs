@@ -2,6 +2,7 @@
 
 mod calls;
 mod guard;
+mod random_device;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

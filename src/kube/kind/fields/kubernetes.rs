@@ -260,11 +260,17 @@ const BLOCK: &str = "volumes are file systems here";
 
 const VOLUME: &Fields = &[
     ("accessModes capacity claimRef hostPath nodeAffinity storageClassName", Acts),
-    ("csi", In(&[("driver readOnly volumeAttributes volumeHandle", Acts), ("*", Idle)])),
+    ("csi", In(CSI_SOURCE)),
     ("local", In(&[("path", Acts), ("fsType", Idle)])),
     ("persistentVolumeReclaimPolicy", Only("Delete Retain", "no volume is wiped and used again")),
     ("volumeMode", Only("Filesystem", BLOCK)),
-    ("mountOptions", Idle),
+    ("mountOptions", FOR_PROGRAMS),
+];
+
+const CSI_SOURCE: &Fields = &[
+    ("driver readOnly volumeAttributes volumeHandle", Acts),
+    ("fsType nodePublishSecretRef nodeStageSecretRef", FOR_PROGRAMS),
+    ("*", Idle),
 ];
 
 const STORAGE_CLASS: &Fields = &[

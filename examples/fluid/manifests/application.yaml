@@ -1,25 +1,4 @@
-# The Dataset and the AlluxioRuntime of Fluid's guide to three masters, and an application.
-apiVersion: data.fluid.io/v1alpha1
-kind: Dataset
-metadata: {name: hbase}
-spec:
-  # The guide mounts a web server. A simulation has no internet, so each node has the files.
-  mounts: [{name: hbase, mountPoint: "local:///srv/hbase"}]
-  accessModes: [ReadWriteMany]
----
-apiVersion: data.fluid.io/v1alpha1
-kind: AlluxioRuntime
-metadata: {name: hbase}
-spec:
-  replicas: 2
-  tieredstore:
-    levels: [{mediumtype: MEM, path: /dev/shm, quota: 2Gi, high: "0.95", low: "0.7"}]
-  # All JVMs share the memory of your machine.
-  jvmOptions: &small [-Xmx512m, -XX:+UseSerialGC]
-  master: {replicas: 3, jvmOptions: *small}
-  worker: {jvmOptions: *small}
-  fuse: {jvmOptions: *small}
----
+# The files of the dataset on each node, and a pod that mounts the dataset.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: files}
@@ -44,6 +23,7 @@ spec:
   template:
     metadata: {labels: {app: app}}
     spec:
+      nodeSelector: {kubernetes.io/hostname: node-1}
       containers:
         - name: app
           image: debian:12
