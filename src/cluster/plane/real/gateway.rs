@@ -204,6 +204,12 @@ impl Client {
             api::sign_as_admin(&mut head.headers);
         }
 
+        let route = Route::of(&head.uri);
+        if let Some(read) = route.as_ref().filter(|route| route.is_direct_read(&head.method) && !route.is_lease()) {
+            let name = if read.name.is_empty() { "-" } else { &read.name };
+            self.announce("read", &format!("{} {name}", read.subject())).await;
+        }
+
         match self.draw(|how| matches!(how, ApiAnswer::Error | ApiAnswer::Slow)) {
             Some(ApiAnswer::Error) => {
                 return Ok(failure(
@@ -224,7 +230,7 @@ impl Client {
             return Ok(passed_on(response));
         }
 
-        let Some(route) = Route::of(&head.uri) else { return self.forward(&head, body).await.map(passed_on) };
+        let Some(route) = route else { return self.forward(&head, body).await.map(passed_on) };
         let subject = route.subject();
         let answer = match head.method {
             _ if route.is_write(&head.method) => self.write(&route, &head, body).await?,

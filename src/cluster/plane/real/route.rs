@@ -73,6 +73,11 @@ impl Route {
             && self.parameter("dryRun").is_empty()
     }
 
+    /// Whether it reads the newest state once, as a program does before it decides something.
+    pub fn is_direct_read(&self, method: &Method) -> bool {
+        method == Method::GET && !self.has_flag("watch") && !self.takes_any_version()
+    }
+
     /// An operator renews its lease every few seconds, whatever else it does.
     pub fn is_lease(&self) -> bool {
         self.resource.to_string() == "leases.coordination.k8s.io"

@@ -250,7 +250,7 @@ impl<'a> Analysis<'a> {
         let mut state = self.state_of(subject);
 
         // An operator makes few writes, and the same write can be a creation now and an update later.
-        if matches!(call, Some(Call::ApiWrite | Call::ApiEvent)) {
+        if matches!(call, Some(Call::ApiWrite | Call::ApiRead | Call::ApiEvent)) {
             let count = self.actors[actor].api_calls.entry(words.clone()).or_default();
             *count += 1;
             if *count <= NUMBERED_API_CALLS {
@@ -258,7 +258,7 @@ impl<'a> Analysis<'a> {
             }
         }
 
-        if call != Some(Call::Read) {
+        if !matches!(call, Some(Call::Read | Call::ApiRead)) {
             self.actors[subject].previous_call.clone_from(&words);
         }
         if matches!(call, Some(Call::Write | Call::Change | Call::Sync)) {

@@ -1,5 +1,5 @@
-//! The lines in which a real API server tells of a pod: `api write POD METHOD RESOURCE NAME`, and `api event POD
-//! RESOURCE`.
+//! The lines in which a real API server tells of a pod: `api write POD METHOD RESOURCE NAME`, `api read POD
+//! RESOURCE NAME`, and `api event POD RESOURCE`.
 
 use super::site::Call;
 use crate::trace::Kind;
@@ -10,7 +10,7 @@ pub(crate) const API_SERVER: &str = "apiserver";
 pub(super) struct ApiLine<'a> {
     pub call: Call,
     pub pod: &'a str,
-    /// The method and the resource of a write, or the resource of an event.
+    /// The method and the resource of a write, or the resource of a read or an event.
     subject: &'a str,
 }
 
@@ -22,6 +22,7 @@ impl<'a> ApiLine<'a> {
 
         Some(match class {
             "write" => Self { call: Call::ApiWrite, pod, subject: rest.rsplit_once(' ')?.0 },
+            "read" => Self { call: Call::ApiRead, pod, subject: rest.rsplit_once(' ')?.0 },
             _ => Self { call: Call::ApiEvent, pod, subject: rest },
         })
     }
@@ -31,7 +32,11 @@ impl<'a> ApiLine<'a> {
     }
 
     fn class(&self) -> &'static str {
-        if self.call == Call::ApiWrite { "write" } else { "event" }
+        match self.call {
+            Call::ApiWrite => "write",
+            Call::ApiRead => "read",
+            _ => "event",
+        }
     }
 
     /// Without the names of the pod and of the object.

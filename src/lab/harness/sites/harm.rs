@@ -228,7 +228,7 @@ impl Site {
     fn aim(&self, harm: Harm, length: Duration, terms: &Terms) -> Option<(&Anchor, Value)> {
         let (anchor, fault) = match (self.call, self.party.part) {
             (Call::Message, _) | (Call::Request, Part::Server) => self.on_connection(harm, length)?,
-            (Call::ApiWrite | Call::ApiEvent, _) => self.on_api(harm, length)?,
+            (Call::ApiWrite | Call::ApiRead | Call::ApiEvent, _) => self.on_api(harm, length)?,
             (Call::Request, _) => self.on_service(harm, length)?,
             (_, Part::Server) => self.on_disk(harm, length)?,
             _ => return None,
@@ -309,7 +309,7 @@ impl Site {
         }
     }
 
-    /// For what a pod writes to a real API server, and for what it hears from there.
+    /// For the requests of a pod to a real API server, and for the events that it hears from there.
     fn on_api(&self, harm: Harm, length: Duration) -> Option<(&Anchor, Value)> {
         let target = &self.party.name;
 
@@ -323,6 +323,9 @@ impl Site {
                 json!({"partition": {"from": target, "to": API_SERVER, "for": Span(length)}})
             }
             (Call::ApiWrite, Harm::StaleView) => json!({"api_lags": {"target": target, "for": Span(length)}}),
+            (Call::ApiRead, Harm::ErrorOnce) => {
+                json!({"api_fails": {"target": target, "answers": "error", "for": Span(HANDLING)}})
+            }
             (Call::ApiEvent, Harm::Stall) => json!({"watch_stall": {"target": target, "for": Span(length)}}),
             _ => return None,
         };

@@ -48,6 +48,8 @@ pub(super) enum Call {
     Request,
     /// The API server has carried out a write of the party, and has not answered yet.
     ApiWrite,
+    /// The API server has received a read of the party, and has not begun with it yet.
+    ApiRead,
     /// The API server has an event for a watch of the party, and has not sent it yet.
     ApiEvent,
 }
