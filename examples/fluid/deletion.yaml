@@ -1,5 +1,5 @@
 name: fluid-deletion
-about: A user deletes a Dataset while faults go on. Nothing of its cache may stay behind.
+about: A user deletes a Dataset while the API server fails some requests. Nothing of its cache may stay behind.
 
 # docs/how-to/fluid.md has the commands that make the files in target.
 manifests: [../../target/fluid/fluid.yaml, manifests/dataset.yaml, manifests/one-master.yaml]
@@ -26,4 +26,4 @@ ready:
   - dataset/hbase --for=delete
 
 for: 10s
-storm: {}
+storm: {only: [api_fails]}

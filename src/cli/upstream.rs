@@ -153,13 +153,18 @@ fn serve(orders: &Receiver<Order>) {
     let original = std::process::id();
     let next = || orders.recv().unwrap_or_else(|_| std::process::exit(0));
 
+    let first = next();
+    let next = || match next() {
+        order if order.boot() == first.boot() => order,
+        _ => end_with(Reply::Failed("the scenario or its manifests have changed since the boot".into()), false),
+    };
+
     let mut next_order = |end: std::io::Result<ExitStatus>| match end {
         Ok(status) if status.success() => next(),
         Ok(status) => end_with(Reply::Failed(format!("the run's process ended with {status}")), false),
         Err(error) => end_with(Reply::Failed(format!("the simulation cannot be forked: {error}")), false),
     };
 
-    let first = next();
     let manner = Manner { next_order: Some(&mut next_order), ..Manner::default() };
     let run = || upstream::run(&first, &installation_of(first.plan())?, manner, &mut Silent);
 
@@ -167,7 +172,7 @@ fn serve(orders: &Receiver<Order>) {
         Ok(Ok(Ran::Judged(judged))) => Reply::Judged(Box::new(judged.outcome), judged.feedback, judged.survey),
         Ok(Ok(Ran::NeedsCuts(cuts))) => Reply::NeedsCuts(cuts),
         Ok(Err(why)) => Reply::Failed(why),
-        Err(_) => Reply::Failed("the harness has panicked; `run` shows where".into()),
+        Err(_) => Reply::Failed("the harness has panicked; its standard error says where".into()),
     };
     end_with(reply, std::process::id() != original);
 }

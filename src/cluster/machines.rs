@@ -203,8 +203,16 @@ impl Machines {
         pod.kill(sim);
         pod.settle(sim);
         let disks = &sim.lab().disks;
-        for (at, _) in disks.mounts(pod.host).iter().filter(|(at, _)| at != "/") {
-            let _ = if lost_power { disks.detach(pod.host, at) } else { disks.unmount(pod.host, at) };
+        let of_node = disks.mounts(sim.machine(&pod.node.base.name).0);
+        for (at, disk) in disks.mounts(pod.host).iter().filter(|(at, _)| at != "/") {
+            let _ = if lost_power {
+                disks.detach(pod.host, at)
+            } else if of_node.iter().any(|(_, own)| own == disk) {
+                // The node keeps its own disks mounted, so the end of a pod syncs nothing on them.
+                disks.leave(pod.host, at)
+            } else {
+                disks.unmount(pod.host, at)
+            };
         }
     }
 

@@ -13,11 +13,16 @@ use crate::volumes::make_directories;
 
 pub const ON_POD: &str = "/.node";
 
-pub const KUBELET_ROOT: &str = "/var/lib/kubelet";
 /// A plugin registers through a socket in this directory.
 pub const PLUGIN_REGISTRY: &str = "/var/lib/kubelet/plugins_registry";
 const CERTIFICATES: &str = "/var/lib/kubelet/pki";
 const CONFIGURATION: &str = "/etc/kubernetes";
+
+const OF_KUBERNETES: [&str; 5] =
+    [PLUGIN_REGISTRY, CERTIFICATES, CONFIGURATION, "/var/lib/kubelet/pods", "/var/lib/kubelet/plugins/kubernetes.io"];
+
+/// Linux follows so many symbolic links in one path.
+const MOST_LINKS: u32 = 40;
 
 /// Each tmpfs of a node, with the mode of its root and its paths.
 const IN_MEMORY: [(u32, &[&str]); 2] = [(OPEN_TO_ALL, &[SHARED_MEMORY]), (0o755, &["/run", "/var/run"])];
@@ -75,18 +80,39 @@ impl NodeFiles {
         Some((disk, below("/", &path[at.len().min(path.len())..]), at != "/"))
     }
 
-    /// A container runtime follows a symbolic link at the source of a volume, as some CSI plugins publish one.
-    pub fn follow_link(self, sim: &Sim, path: &str) -> String {
-        let all = &sim.lab().disks;
-        let is_link = |attributes: Attributes| attributes.mode & libc::S_IFMT == libc::S_IFLNK;
+    /// A container runtime follows the symbolic links in the source of a volume. Some CSI plugins publish such a link.
+    pub fn follow_links(self, sim: &Sim, path: &str) -> String {
+        let mut resolved = String::from("/");
+        let mut names = Vec::from_iter(path.rsplit('/').map(String::from));
+        let mut links_left = MOST_LINKS;
 
-        let link = all.find(self.host, path).ok();
-        let link = link.filter(|id| all.status(*id).is_ok_and(|status| status.attributes.is_some_and(is_link)));
-        match link.and_then(|id| all.content(id, |bytes| String::from_utf8_lossy(bytes).into_owned()).ok()) {
-            Some(target) if target.starts_with('/') => below(&target, ""),
-            Some(target) => below(parent(path), &target),
-            None => path.into(),
+        while let Some(name) = names.pop() {
+            let next = match name.as_str() {
+                "" | "." => continue,
+                ".." => below(parent(&resolved), ""),
+                name => below(&resolved, name),
+            };
+
+            match self.target_of_link(sim, &next).filter(|_| links_left > 0) {
+                Some(target) => {
+                    links_left -= 1;
+                    if target.starts_with('/') {
+                        resolved = "/".into();
+                    }
+                    names.extend(target.rsplit('/').map(String::from));
+                }
+                None => resolved = next,
+            }
         }
+        resolved
+    }
+
+    fn target_of_link(self, sim: &Sim, path: &str) -> Option<String> {
+        let all = &sim.lab().disks;
+        let file = all.find(self.host, path).ok()?;
+
+        let is_link = all.status(file).ok()?.attributes?.mode & libc::S_IFMT == libc::S_IFLNK;
+        is_link.then(|| all.content(file, |bytes| String::from_utf8_lossy(bytes).into_owned()).ok())?
     }
 
     /// Makes what is missing at the source of a volume. Returns whether the source is a directory, or none if the disk
@@ -105,16 +131,22 @@ impl NodeFiles {
         Some(all.status(all.find(self.host, path).ok()?).ok()?.kind == FileKind::Dir)
     }
 
-    /// Removes all files at and below a path, except those of Kubernetes itself. The directories stay.
-    pub fn empty(self, sim: &Sim, path: &str) {
-        if [KUBELET_ROOT, CONFIGURATION].iter().any(|own| is_within(path, own)) {
-            return;
-        }
-
+    /// Removes all that is in a directory, except the files of Kubernetes itself.
+    pub fn empty(self, sim: &Sim, directory: &str) {
         let all = &sim.lab().disks;
-        match all.read_dir(self.host, path).result {
-            Ok(entries) => entries.iter().for_each(|(name, _)| self.empty(sim, &below(path, name))),
-            Err(_) => _ = all.remove_file(self.host, path),
+
+        for (name, kind) in all.read_dir(self.host, directory).result.unwrap_or_default() {
+            let path = below(directory, &name);
+            if OF_KUBERNETES.iter().any(|own| is_within(&path, own)) {
+                continue;
+            }
+
+            if kind == FileKind::Dir {
+                self.empty(sim, &path);
+                let _may_hold_what_stays = all.remove_dir(self.host, &path);
+            } else {
+                let _disk_may_fail = all.remove_file(self.host, &path);
+            }
         }
     }
 }

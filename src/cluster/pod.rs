@@ -364,7 +364,7 @@ impl Pod {
         let files = NodeFiles::of(sim, &self.node.base.name);
         let mut resolved = Vec::new();
         for mount in volume_mounts(spec) {
-            let mount = ContainerMount { source: files.follow_link(sim, &below(&mount.source, "")), ..mount.clone() };
+            let mount = ContainerMount { source: files.follow_links(sim, &below(&mount.source, "")), ..mount.clone() };
             let shown = self.volumes.mount(sim, &self.node, known, &self.object, &mount, settings)?;
 
             resolved.push(ContainerMount { target: shown.at.clone(), ..mount });

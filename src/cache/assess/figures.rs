@@ -295,10 +295,14 @@ impl Row {
 }
 
 fn lost(setup: &Setup, failure: &Failure, kind: LossKind, outcomes: &[&Outcome], program: &str) -> Option<Lost> {
-    let by_bugs = |outcome: &Outcome| if kind == LossKind::File { upstream::files_lost_to_bugs(outcome) } else { 0 };
+    let by_bugs = |outcome: &Outcome| match (kind, upstream::files_lost_to_bugs(outcome)) {
+        (LossKind::File, files) => files,
+        (_, files) => usize::from(files == 0 && upstream::has_wrong_data(outcome)),
+    };
     let of = |outcome: &Outcome| -> Vec<String> {
         let by_faults = outcome.coverage.losses.iter().filter(|loss| loss.kind == kind).map(|loss| loss.what.clone());
-        by_faults.chain(std::iter::repeat_n(String::new(), by_bugs(outcome))).collect()
+        let by_bug = String::from("acknowledged changes, or the right bytes of a file");
+        by_faults.chain(std::iter::repeat_n(by_bug, by_bugs(outcome))).collect()
     };
     let lossy: Vec<(&&Outcome, Vec<String>)> =
         outcomes.iter().map(|outcome| (outcome, of(outcome))).filter(|(_, lost)| !lost.is_empty()).collect();

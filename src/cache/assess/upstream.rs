@@ -71,6 +71,12 @@ pub(super) fn files_lost_to_bugs(outcome: &Outcome) -> usize {
     outcome.counters.get(LOST_TO_KNOWN).map_or(0, |files| *files as usize)
 }
 
+/// Whether one of those bugs has undone a change, or has served wrong bytes.
+pub(super) fn has_wrong_data(outcome: &Outcome) -> bool {
+    let keep_data = [Bug::EmptyJournalVotesTwice, Bug::FollowerStaysOut, Bug::RenameKeepsLock].map(Bug::signature);
+    bugs_of(outcome).any(|bug| !keep_data.contains(&bug))
+}
+
 impl Row {
     /// Notes each confirmed bug that its runs have met.
     pub(super) fn note_bugs(&mut self, outcomes: &[&Outcome]) {

@@ -4,7 +4,7 @@
 
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -69,8 +69,8 @@ pub struct Warm(Mutex<Vec<(String, Resident)>>);
 
 fn start_child() -> io::Result<Resident> {
     let mut command = Command::new(std::env::current_exe()?);
-    // Ctrl-C is for this process.
-    Resident::start(command.env(CHILD, "1").stderr(Stdio::null()).process_group(0))
+    // Ctrl-C is for this process. The child writes to standard error only if it crashes.
+    Resident::start(command.env(CHILD, "1").process_group(0))
 }
 
 impl Warm {

@@ -183,8 +183,11 @@ fn cast(on: &OnCache, args: &Args) -> Option<Cast> {
     if canaries.iter().any(|storm| storm.spec.kubernetes.is_none()) {
         canaries.retain(|storm| storm.spec.kubernetes.is_none());
     }
-    if has_canaries && canaries.is_empty() && upstream.is_none() {
-        canaries.push(scenario::open(canary::HOME)?);
+    if has_canaries && canaries.is_empty() {
+        match upstream {
+            Some(_) => os::err("warning: the hunt has no self-test, which needs writers and no `expect` step\n"),
+            None => canaries.push(scenario::open(canary::HOME)?),
+        }
     }
     Some(Cast { storms, regressions, canaries })
 }

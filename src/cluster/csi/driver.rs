@@ -9,7 +9,7 @@ use serde_json::Value;
 use stormglass_kube::kube::csi::driver::{CsiDriver, CsiError, CsiVolume, Done, Publish, Stage, Unpublish, Unstage};
 use stormglass_kube::kube::csi::host::VolumeHost;
 use stormglass_kube::kube::machine::Machine;
-use stormglass_lab::rt::backend::tell;
+use stormglass_lab::rt::backend::{Files, tell};
 use stormglass_lab::trace::Kind;
 
 use super::Plugins;
@@ -198,8 +198,7 @@ impl Driver {
         let Some(handle) = self.plugins.published.borrow().get(&target).cloned() else { return Ok(()) };
         self.change("NodeUnpublishVolume", Message::default().with_bytes(1, handle).with_bytes(2, &target)).await?;
 
-        // The kubelet cannot remove a mount point, and so it keeps the pod. It must not unmount what the plugin has left.
-        self.host().remove_tree(target.clone()).await?;
+        self.remove_mount_point(target.clone()).await?;
         self.plugins.published.borrow_mut().remove(&target);
         Ok(())
     }
@@ -210,7 +209,16 @@ impl Driver {
         }
 
         self.change("NodeUnstageVolume", Message::default().with_bytes(1, handle).with_bytes(2, &staging)).await?;
-        Ok(self.host().remove_tree(staging).await?)
+        self.remove_mount_point(staging).await
+    }
+
+    /// The kubelet neither unmounts nor deletes what a plugin has left there. It fails, and so it keeps the pod.
+    async fn remove_mount_point(&self, path: String) -> Result<(), CsiError> {
+        if self.plugins.disks.read_dir(self.plugins.host, &path).result.is_ok_and(|entries| !entries.is_empty()) {
+            return Err(refusal("Internal", format!("remove {path}: directory not empty")));
+        }
+
+        Ok(self.host().remove_tree(path).await?)
     }
 }
 

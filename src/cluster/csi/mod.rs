@@ -23,7 +23,7 @@ use stormglass_kube::kube::csi::driver::CsiError;
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::rt::backend::Files;
-use stormglass_lab::rt::time::sleep;
+use stormglass_lab::rt::time::{sleep, timeout};
 use stormglass_lab::world::disk::{Disks, FileId};
 
 use self::driver::Driver;
@@ -35,6 +35,8 @@ use crate::plane::Plane;
 
 /// Between two looks at the registry, as `loopSleepDuration` of the kubelet's plugin manager.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A registrar that hangs must not hold up the other plugins of its node.
+const INFO_WITHIN: Duration = Duration::from_secs(1);
 
 /// The plugins of one node.
 pub struct Plugins {
@@ -121,7 +123,9 @@ impl Plugins {
     }
 
     async fn register(self: &Rc<Self>, path: &str, entry: Entry) -> Result<Registration, CsiError> {
-        let info = self.call(path, "pluginregistration.Registration/GetInfo", &Message::default()).await?;
+        let request = Message::default();
+        let info = timeout(INFO_WITHIN, self.call(path, "pluginregistration.Registration/GetInfo", &request)).await;
+        let info = info.map_err(|_| refusal("DeadlineExceeded", "context deadline exceeded"))??;
         if info.text(1) != "CSIPlugin" {
             return Err(refusal("Unimplemented", "only CSI plugins are registered"));
         }

@@ -98,6 +98,29 @@ fn a_bind_mount_reaches_only_the_containers_that_its_propagation_names() {
     cluster(&pods, "", &checks).exits(0, "run s.yaml");
 }
 
+#[cfg_attr(feature = "all-tests", test)]
+fn the_end_of_a_pod_does_not_sync_the_disk_of_its_node() {
+    let pods = [on_directory("writer", "/srv", "None"), on_directory("other", "/var/log", "None")];
+    let steps = "run: {on: writer, command: 'sync; echo 1 >/v/f'}, delete_pod: other, wait: 2500ms, \
+                 power_loss: {target: node-1, restart_after: 1s}";
+    let place = cluster(&pods, steps, &[("writer", "test -s /v/f")]);
+
+    assert_has(&place.exits(10, "run s.yaml --seeds 0..6"), &["`writer` ended"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_host_path_leads_through_symbolic_links() {
+    let links =
+        "mkdir -p /w/data/below /w/links; echo 1 >/w/data/below/f; ln -s b /w/links/a; ln -s ../data /w/links/b";
+    let mut pod = on_directory("linked", "/srv", "None");
+    pod["spec"]["volumes"] =
+        json!([{"name": "v", "hostPath": {"path": "/srv/links/a/below"}}, {"name": "w", "hostPath": {"path": "/srv"}}]);
+    pod["spec"]["initContainers"] =
+        json!([{"name": "links", "image": "box", "args": [links], "volumeMounts": [{"name": "w", "mountPath": "/w"}]}]);
+
+    cluster(&[pod], "", &[("linked", "test -s /v/f")]).exits(0, "run s.yaml");
+}
+
 fn with_plugin(scenario: &str, manifests: &str) -> Place {
     Place::new(scenario).with("manifests.yaml", manifests).with("driver.py", CSI_DRIVER)
 }

@@ -5,12 +5,25 @@ use crate::container::{Bind, Capability, below};
 use crate::linux::process::Process;
 use crate::linux::{Absent, INVALID, Result, Unsupported, require};
 
+fn is_below(directory: &str, path: &str) -> bool {
+    below(directory, path).is_some_and(|rest| !rest.is_empty())
+}
+
 impl Process {
+    fn has_fuse_mount_below(&self, directory: &str) -> bool {
+        self.fuse_mounts().iter().any(|mount| is_below(directory, &mount.at))
+    }
+
     /// `at` is the resolved path of a directory that is on no FUSE mount.
-    pub(super) fn bind_directory(&self, source: Place, at: String) -> Result {
+    pub(super) fn bind_directory(&self, source: Place, at: String, is_recursive: bool) -> Result {
         require(self.has_capability(Capability::Administer), libc::EPERM)?;
         let source = self.resolve(source, true)?;
         require(self.node_at(&source)?.is_directory(), libc::ENOTDIR)?;
+
+        let has_bind_below = self.container.binds().iter().any(|bind| is_below(&source, &bind.at));
+        if is_recursive && (has_bind_below || self.has_fuse_mount_below(&source)) {
+            return Err(Unsupported("a recursive bind mount of a directory that has mounts below it"));
+        }
 
         // Only a volume has all its files on a disk.
         let in_volume = self.on_disk(&source).filter(|_| self.container.mount_point_of(&source).is_some() && at != "/");
@@ -38,8 +51,13 @@ impl Process {
     pub(super) fn unmount_directory(&self, at: &str, flags: i32) -> Result {
         let bind = self.bind_at(at)?;
         let mut inner = self.container.binds();
-        inner.retain(|other| below(at, &other.at).is_some_and(|rest| !rest.is_empty()));
-        require(inner.is_empty() || flags & libc::MNT_DETACH != 0, libc::EBUSY)?;
+        inner.retain(|other| is_below(at, &other.at));
+
+        let holds_fuse_mount = self.has_fuse_mount_below(at);
+        require(inner.is_empty() && !holds_fuse_mount || flags & libc::MNT_DETACH != 0, libc::EBUSY)?;
+        if holds_fuse_mount {
+            return Err(Unsupported("a lazy unmount of a directory with a FUSE mount below it"));
+        }
 
         self.tell("unmounts", at.into());
         for leaving in inner.iter().rev().chain([&bind]) {

@@ -334,6 +334,14 @@ impl Disks {
         Ok(disk)
     }
 
+    /// Takes a disk from one of the hosts that share it. The disk stays as it is, with all that is not synced.
+    #[doc(hidden)]
+    pub fn leave(&self, host: HostId, at: &str) -> Result<DiskId, DiskError> {
+        let disk = self.take_mount(host, at)?;
+        close_all(&mut self.state.borrow_mut(), (self.now)(), |owner| owner.disk == disk && owner.host == host);
+        Ok(disk)
+    }
+
     /// Takes a disk away without a sync, as a forced detach does: what was not durable may be lost.
     ///
     /// # Errors

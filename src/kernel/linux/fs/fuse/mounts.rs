@@ -246,7 +246,8 @@ impl Process {
                 if self.find_on_mount(Place::path(target), 0, false).await?.is_some() {
                     return Err(Unsupported("a bind mount of a disk's directory on a FUSE mount"));
                 }
-                return self.bind_directory(Place::path(source), self.mount_point(Place::path(target)).await?);
+                let at = self.mount_point(Place::path(target)).await?;
+                return self.bind_directory(Place::path(source), at, has(libc::MS_REC));
             };
             require(shown.inode.is_directory(), libc::ENOTDIR)?;
             let directory = format!("{}{}", shown.mount.directory.trim_end_matches('/'), shown.path_in_mount()?);
