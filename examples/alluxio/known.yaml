@@ -25,3 +25,5 @@
 - alluxio-14209-worker-serves-a-block-of-a-lost-journal
 # The leader has led before without a restart. A worker that has not registered with it again has the file's block.
 - alluxio-reelected-leader-forgets-where-blocks-are
+# A master has exited after it logged that its web server cannot listen.
+- alluxio-new-leader-cannot-bind-its-web-port

@@ -12,7 +12,7 @@ workload: {clients: 0, programs: [writes], root: /work, tail: 0s}
 
 steps:
   - wait: 5s
-  # The leader loses its majority. It alone has the entries that it appends meanwhile, so the others vote for it again.
-  - partition: {from: leader, to: masters, for: 22s}
+  # The leader steps down when it thaws. With this seed it wins the next election.
+  - freeze: {target: masters, for: 25s}
   - wait: 60s
 verdict: {violation: [LostAckedBytes]}

@@ -23,7 +23,7 @@ fn installation() -> tempfile::TempDir {
 }
 
 #[test]
-fn a_hunt_runs_its_storms_and_no_canary() {
+fn a_hunt_whose_boot_fails_runs_no_canary() {
     let (root, line) = (installation(), "hunt examples/alluxio/storm.yaml --seeds 0..1 --format json --failures");
     let mut hunt = program();
     let output = hunt.args(line.split(' ')).arg(root.path().join("found")).arg("--upstream").arg(root.path()).output();
@@ -44,6 +44,9 @@ fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
         ("run alluxio-master-replaced", "", "the output of a command that does not run"),
         ("run alluxio-leader-crash --engine turmoil", "", "glass or live"),
         ("run examples/executables/etcd.yaml", "", "leave out --upstream"),
+        ("shell alluxio-leader-crash --engine turmoil", "", "leave out --engine"),
+        ("assess examples/alluxio/manifests/three-masters.yaml --only storm", "", "nothing to run"),
+        ("assess examples/alluxio/manifests/three-masters.yaml --against other.yaml", "", "cannot be used with"),
     ] {
         let output =
             program().args(line.split(' ')).arg("--upstream").arg(root.path().join(directory)).output().unwrap();

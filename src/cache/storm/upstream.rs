@@ -115,3 +115,54 @@ fn deposing(kinds: &[&str], scene: &Scene, lasting: Span, rng: &mut Stream) -> O
     let says = String::from(*rng.pick(&CALLS)?);
     Some(Step::Moment(Moment::new(says, Some(Target::Leader.into()), lasting, Some(fault.into()))))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cache::runner::upstream::Order;
+    use crate::cache::scenario::load;
+    use crate::driver::{Input, Small};
+
+    fn example() -> Scenario {
+        let manifests = |_: &str| Ok(include_bytes!("../../../examples/alluxio/manifests/three-masters.yaml").to_vec());
+        let text = include_str!("../../../examples/alluxio/storm.yaml");
+        load::parse_for("storm.yaml", text.into(), &manifests, Some("alluxio")).unwrap()
+    }
+
+    fn order(seed: u64, small: Option<Small>) -> Order {
+        Order::new(&example(), Input { small, ..Input::new(0, Seed(seed)) }, Vec::new()).unwrap()
+    }
+
+    fn faults_of(order: &Order) -> Vec<Fault> {
+        let fault = |step: &Step| match step {
+            Step::Fault(fault) => Some(fault.clone()),
+            Step::Moment(moment) => moment.then.as_deref().cloned(),
+            _ => None,
+        };
+        order.plan().spec.steps.iter().filter_map(fault).collect()
+    }
+
+    #[test]
+    fn most_short_storms_begin_with_a_fault_of_the_leader() {
+        let mut deposing = 0;
+
+        for seed in 0..100 {
+            let faults = faults_of(&order(seed, Some(Small::Storm {})));
+
+            assert!((1..=2).contains(&faults.len()), "{seed}: {faults:?}");
+            assert!(faults.iter().all(|fault| !fault.to_string().contains("data.example.org")), "{faults:?}");
+            deposing += u32::from(faults[0].target().0 == [Target::Leader]);
+        }
+        assert!(deposing >= 65, "{deposing}");
+    }
+
+    #[test]
+    fn the_runs_of_neighbouring_seeds_share_their_boot() {
+        let boot = order(0, Some(Small::Calm {})).boot();
+
+        for seed in 1..SEEDS_PER_BOOT {
+            assert_eq!(order(seed, Some(Small::Storm {})).boot(), boot, "{seed}");
+        }
+        assert_ne!(order(SEEDS_PER_BOOT, Some(Small::Storm {})).boot(), boot);
+    }
+}

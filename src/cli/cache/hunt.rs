@@ -137,9 +137,9 @@ fn enumeration(storms: &[Scenario], args: &Args) -> Result<Option<Enumeration>, 
         }
     }
 
-    // A whole storm of real Alluxio costs as much as ten short ones.
+    // A whole storm of real Alluxio costs as much as ten short ones. The short ones of a round fill one boot.
     if storms.iter().any(|scenario| scenario.upstream.is_some()) {
-        return args.enumeration(Share { scenarios, storms: 1, small_storms: 16, tries: 6 });
+        return args.enumeration(Share { scenarios, storms: 1, small_storms: 64, tries: 12 });
     }
 
     // With these numbers, the small runs take about as long as the storms.

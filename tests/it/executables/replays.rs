@@ -53,6 +53,12 @@ fn a_stored_plan_with_a_role_a_clock_step_and_an_upgrade_replays() {
 }
 
 #[test]
+fn a_stored_plan_that_throttles_busy_loops_replays() {
+    let told = Place::new(include_str!("plan-8.yaml")).exits(15, "run s.yaml");
+    assert_has(&told, &["replay: the same failure"]);
+}
+
+#[test]
 fn programs_see_the_baseline_cpu_where_the_machine_allows_it() {
     let real = fs::read_to_string("/proc/cpuinfo").unwrap();
     let has_baseline = ["cpuid_fault", "avx2", "xsavec", "adx", "aes"].iter().all(|flag| real.contains(flag));

@@ -42,10 +42,11 @@ pub enum Bug {
     RenameKeepsLock,
     OldBlockIsServed,
     LocationsAreForgotten,
+    WebPortIsInUse,
 }
 
 impl Bug {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::DaemonEndsAfterClose,
         Self::UnregisteredWorker,
         Self::FailedRelease,
@@ -57,6 +58,7 @@ impl Bug {
         Self::RenameKeepsLock,
         Self::OldBlockIsServed,
         Self::LocationsAreForgotten,
+        Self::WebPortIsInUse,
     ];
 
     pub const fn signature(self) -> &'static str {
@@ -72,6 +74,7 @@ impl Bug {
             Self::RenameKeepsLock => "alluxio-failed-rename-keeps-its-target-locked",
             Self::OldBlockIsServed => "alluxio-14209-worker-serves-a-block-of-a-lost-journal",
             Self::LocationsAreForgotten => "alluxio-reelected-leader-forgets-where-blocks-are",
+            Self::WebPortIsInUse => "alluxio-new-leader-cannot-bind-its-web-port",
         }
     }
 }
@@ -183,6 +186,9 @@ impl Causes {
                 let Call::Read { file, .. } = read.call else { return None };
                 (*self.old_blocks.get(self.containers.get(&file)?)? <= read.returned()?)
                     .then_some(Bug::OldBlockIsServed)
+            }
+            Violation::UnexplainedExit { event, .. } => {
+                event.contains(logs::WEB_PORT_IN_USE).then_some(Bug::WebPortIsInUse)
             }
             Violation::LostAckedBytes { write, error, .. } if error.contains(NO_LOCATION) => {
                 let Call::Complete { file, .. } = write.call else { return None };

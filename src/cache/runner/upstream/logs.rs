@@ -72,6 +72,9 @@ pub fn shortened(line: &str) -> &str {
     &line[..line.floor_char_boundary(200)]
 }
 
+/// How a report quotes the exit of a new leader whose web server could not bind its port.
+pub const WEB_PORT_IN_USE: &str = "Failed to listen on the port of the master's web server";
+
 /// The latest errors of one JVM. The first of them tells why it exits, and the others follow from that.
 #[derive(Default)]
 pub struct Errors {
@@ -84,6 +87,11 @@ impl Errors {
     const RECENT: Duration = Duration::from_secs(30);
 
     pub fn read(&mut self, line: &str, now: SimTime) {
+        if line.contains("RuntimeException: Failed to listen on address") && line.ends_with("Master Web service") {
+            // It ends the master, whatever errors came before it.
+            self.recent = [(now, WEB_PORT_IN_USE.into())].into();
+        }
+
         self.lines_since_the_last += 1;
         if self.lines_since_the_last == 2
             && let Some((_, cause)) = line.split_once(CAUSE)
@@ -141,6 +149,19 @@ mod tests {
             errors.read(line, SimTime::from_secs(second));
         }
         assert_eq!(errors.first_before(SimTime::from_secs(62)).unwrap(), "Failed to install snapshot: EOFException");
+    }
+
+    #[test]
+    fn only_the_web_port_of_a_master_replaces_the_earlier_errors() {
+        let failed = "java.lang.RuntimeException: Failed to listen on address /0.0.0.0:20001";
+
+        for (server, want) in [(" for web server Alluxio Master Web service", WEB_PORT_IN_USE), ("", "No heartbeat")] {
+            let mut errors = Errors::default();
+            for line in ["ERROR Sync: No heartbeat", "ERROR Process: Fatal error", &format!("{failed}{server}")] {
+                errors.read(line, SimTime::ZERO);
+            }
+            assert_eq!(errors.first_before(SimTime::ZERO).unwrap(), want);
+        }
     }
 
     #[test]
