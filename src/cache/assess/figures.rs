@@ -227,7 +227,7 @@ impl Row {
                 conclusion::two_groups(stalls).map(|groups| format!("the stalls of {what} fall into {groups}")),
             );
         }
-        if failure.name == Failure::STORM {
+        if failure.name == Failure::STORM && !setup.is_real() {
             row.notes.push("a storm runs our own cache, which fails over faster than upstream".into());
         }
         row.runs = counted.len();

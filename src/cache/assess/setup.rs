@@ -223,12 +223,14 @@ impl Setup {
             }
             if failure.name == Failure::FUSE_CRASH && self.is_real() {
                 // The clients are an application on the mount, and only its node has a FUSE daemon.
-                steps[1] = json!({"kill": "fuse"});
+                steps[1] = json!({"kill": "fuses"});
+                if self.pod_writes() {
+                    steps[1] = after_a_close(&steps[1]);
+                }
             } else if failure.name == Failure::FUSE_CRASH {
                 let kubectl = |words: String| json!({"run": format!("kubectl {words}")});
-                // The window after a close lasts milliseconds, and a busy application is in it much of the time.
                 if self.pod_writes() && self.base.profile.is_some() {
-                    steps[1] = json!({"moment": {"says": RELEASE_BEGINS, "within": "30s", "then": steps[1]}});
+                    steps[1] = after_a_close(&steps[1]);
                 }
 
                 // A step creates the pods, because Fluid's webhook refuses a pod until the dataset is bound.
@@ -343,6 +345,11 @@ impl Setup {
             "the mount stays dead until the pod is deleted; compare --fuse-recovery"
         }
     }
+}
+
+/// The window after a close lasts milliseconds, and a busy application is in it much of the time.
+fn after_a_close(fault: &Value) -> Value {
+    json!({"moment": {"says": RELEASE_BEGINS, "within": "30s", "then": fault}})
 }
 
 /// The assumption about the pods of `fuse-crash`, in words.

@@ -84,8 +84,12 @@ fn a_volume_that_is_a_link_is_not_recovered() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn the_conclusion_names_each_known_loss_of_real_alluxio() {
-    // These two stop a call or a master, and lose nothing.
-    let outages = ["ratis-leader-stops-resolving-a-replaced-follower", "alluxio-failed-rename-keeps-its-target-locked"];
+    // These stop a call or a master, and lose nothing.
+    let outages = [
+        "ratis-leader-stops-resolving-a-replaced-follower",
+        "alluxio-failed-rename-keeps-its-target-locked",
+        "alluxio-new-leader-cannot-bind-its-web-port",
+    ];
     let only_of_a_lone_master = "alluxio-ufs-journal-is-not-synced";
 
     let (_, report) = assessed(&[cache("Alluxio", BUCKET, "master: {replicas: 3}")], "--only worker-loss --for 5s");

@@ -98,10 +98,12 @@ fn a_fault_of_a_cluster_counts_only_if_a_pod_was_affected() {
                   spec: {minAvailable: 1, selector: {matchLabels: {app: db}}}}\n";
     let on_delete = MANIFESTS.replace("  serviceName: db", "  serviceName: db\n  updateStrategy: {type: OnDelete}");
     let without_api = "kill: {target: kube-apiserver, restart_after: 50s}, delete_pod: db-0";
+    // The budget refuses the eviction first. That of a pod which is terminating already would succeed.
+    let replaced_in_a_drain = "drain: {target: db-0, for: 20s}, wait: 100ms, rolling_update: statefulset/db";
 
     for (manifests, steps, idle) in [
         (format!("{MANIFESTS}{budget}"), "drain: {target: db-0, for: 20s}", "drain"),
-        (format!("{MANIFESTS}{budget}"), "drain: {target: db-0, for: 20s}, rolling_update: statefulset/db", "drain"),
+        (format!("{MANIFESTS}{budget}"), replaced_in_a_drain, "drain"),
         (on_delete, "rolling_update: statefulset/db", "rolling_update"),
         (MANIFESTS.to_owned(), without_api, "delete_pod"),
     ] {

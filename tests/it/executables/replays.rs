@@ -54,7 +54,7 @@ fn a_stored_plan_with_a_role_a_clock_step_and_an_upgrade_replays() {
 
 #[test]
 fn a_stored_plan_that_throttles_busy_loops_replays() {
-    let told = Place::new(include_str!("plan-8.yaml")).exits(15, "run s.yaml");
+    let told = Place::new(include_str!("plan-8.yaml")).exits(10, "run s.yaml");
     assert_has(&told, &["replay: the same failure"]);
 }
 

@@ -66,7 +66,6 @@ use self::exits::Exits;
 pub use self::installation::Installation;
 use self::losses::Losses;
 pub(crate) use self::order::Order;
-
 pub use self::parts::refusal;
 pub(crate) use self::parts::{Parts, can_use_mount};
 use self::pods::Pods;

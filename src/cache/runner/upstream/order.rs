@@ -53,3 +53,51 @@ impl Order {
         json!([storm::boot_seed(self.input.seed), spec, plan.files, plan.upstream]).to_string()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Seed;
+    use crate::cache::scenario::{Fault, Step, Target, load};
+
+    fn order(seed: u64, small: Small) -> Order {
+        let manifests = include_bytes!("../../../../examples/alluxio/manifests/three-masters.yaml");
+        let text = include_str!("../../../../examples/alluxio/storm.yaml");
+        let scenario = load::parse_for("storm.yaml", text.into(), &|_| Ok(manifests.to_vec()), Some("alluxio"));
+
+        Order::new(&scenario.unwrap(), Input { small: Some(small), ..Input::new(0, Seed(seed)) }, Vec::new()).unwrap()
+    }
+
+    fn faults_of(order: &Order) -> Vec<Fault> {
+        let fault = |step: &Step| match step {
+            Step::Fault(fault) => Some(fault.clone()),
+            Step::Moment(moment) => moment.then.as_deref().cloned(),
+            _ => None,
+        };
+        order.plan().spec.steps.iter().filter_map(fault).collect()
+    }
+
+    #[test]
+    fn most_short_storms_begin_with_a_fault_of_the_leader() {
+        let mut deposing = 0;
+
+        for seed in 0..100 {
+            let faults = faults_of(&order(seed, Small::Storm {}));
+
+            assert!((1..=2).contains(&faults.len()), "{seed}: {faults:?}");
+            assert!(faults.iter().all(|fault| !fault.to_string().contains("data.example.org")), "{faults:?}");
+            deposing += u32::from(faults[0].target().0 == [Target::Leader]);
+        }
+        assert!(deposing >= 65, "{deposing}");
+    }
+
+    #[test]
+    fn the_runs_of_64_seeds_share_their_boot() {
+        let boot = order(0, Small::Calm {}).boot();
+
+        for seed in 1..64 {
+            assert_eq!(order(seed, Small::Storm {}).boot(), boot, "{seed}");
+        }
+        assert_ne!(order(64, Small::Storm {}).boot(), boot);
+    }
+}
