@@ -11,7 +11,7 @@ images:
       mount: [/bin/mount, /bin/umount]
       python3: [/usr/bin/python3, /usr/lib/python3.*]
       python3-grpcio: [/usr/lib/python3/dist-packages/grpc, /usr/lib/python3/dist-packages/six.py]
-    copy: {/driver.py: driver.py}
+    copy: {/plugin.py: plugin.py}
     env: {PYTHONDONTWRITEBYTECODE: "1"}
 filesystem: ext4
 

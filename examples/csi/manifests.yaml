@@ -22,7 +22,7 @@ spec:
       containers:
         - name: plugin
           image: shelf
-          command: [python3, /driver.py, /shelf]
+          command: [python3, /plugin.py, /shelf]
           securityContext: {privileged: true}
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}

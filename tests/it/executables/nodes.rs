@@ -10,7 +10,7 @@ const IMAGE: &str = "images: {box: {packages: [busybox], entrypoint: [sh, -ec]}}
 
 const CSI_SCENARIO: &str = include_str!("../../../examples/csi/csi.yaml");
 const CSI_MANIFESTS: &str = include_str!("../../../examples/csi/manifests.yaml");
-const CSI_DRIVER: &str = include_str!("../../../examples/csi/driver.py");
+const CSI_PLUGIN: &str = include_str!("../../../examples/csi/plugin.py");
 
 fn pod(name: &str, node: &str, script: &str) -> Value {
     let container = json!({"name": name, "image": "box", "args": [script], "securityContext": {"privileged": true}});
@@ -122,7 +122,7 @@ fn a_host_path_leads_through_symbolic_links() {
 }
 
 fn with_plugin(scenario: &str, manifests: &str) -> Place {
-    Place::new(scenario).with("manifests.yaml", manifests).with("driver.py", CSI_DRIVER)
+    Place::new(scenario).with("manifests.yaml", manifests).with("plugin.py", CSI_PLUGIN)
 }
 
 #[cfg_attr(feature = "all-tests", test)]

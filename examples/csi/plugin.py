@@ -1,4 +1,4 @@
-"""driver.py DATA_DIRECTORY: a CSI node plugin that is its own registrar. It needs grpcio, mount and bindfs.
+"""plugin.py DATA_DIRECTORY: a CSI node plugin that is its own registrar. It needs grpcio, mount and bindfs.
 
 A volume is a directory of the node. With the attribute `fuse`, a FUSE daemon serves that directory.
 """
@@ -11,7 +11,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import grpc  # type: ignore[import-not-found, unused-ignore]
+import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 NAME = "shelf.example.org"
 ENDPOINT = Path(f"/var/lib/kubelet/plugins/{NAME}/csi.sock")
