@@ -60,7 +60,8 @@ pub struct Args {
     /// Wall-clock time after which one run is killed and counts as over budget, such as 90s or 20m.
     #[arg(long, value_name = "TIME", default_value = "5m")]
     timeout: Timeout,
-    /// A file of known bugs of executables or of real Alluxio, with one failure signature on each line. They are counted and do not fail a run.
+    /// A file of known bugs of executables or of real Alluxio, with one failure signature on each line. They are
+    /// counted and do not fail a run.
     #[arg(long, value_name = "FILE")]
     known: Option<PathBuf>,
     /// Output format.

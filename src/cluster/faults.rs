@@ -68,8 +68,8 @@ impl Cluster {
         Rc::new(move |sim, act| own.move_to_host_network(sim, act) || own.carry_out(sim, act))
     }
 
-    /// A pod on the host network has no links of its own, so a fault of its links hits those of its node. Returns true if
-    /// that leaves the fault no link to hit.
+    /// A pod on the host network has no links of its own, so a fault of its links hits those of its node. Returns true
+    /// if that leaves the fault no link to hit.
     fn move_to_host_network(&self, sim: &Sim, act: &mut Act) -> bool {
         if act.kind.targets != Targets::Link {
             return false;

@@ -2,7 +2,8 @@
 //!
 //! boot -> safety (the steps, under load) -> heal -> converge -> serve -> settle, then the record for the oracles.
 //!
-//! This file, `steps`, `moments`, `prompted`, `expect` and `fluid` serve every [`System`]. `live` has our real processes, and `upstream` real Alluxio; the other files are the simulated cache.
+//! This file, `steps`, `moments`, `prompted`, `expect` and `fluid` serve every [`System`]. `live` has our real
+//! processes, and `upstream` real Alluxio; the other files are the simulated cache.
 
 #[cfg(test)]
 mod app_tests;

@@ -131,7 +131,8 @@ impl<S: System> Runner<'_, S> {
         self.moments.sought.iter().map(awaited).collect()
     }
 
-    /// For a system that passes time by itself. `pass` gets the lines at which it must stop, and returns the one that came.
+    /// For a system that passes time by itself. `pass` gets the lines at which it must stop, and returns the one that
+    /// came.
     pub(super) fn pass_to_moment(
         &mut self,
         pass: impl FnOnce(&mut Self, &[Awaited]) -> Result<Option<usize>, End>,

@@ -1,5 +1,5 @@
-//! CSI node plugins that run as pods. A kubelet finds each through the registry of plugins, and calls it over gRPC on its
-//! Unix socket.
+//! CSI node plugins that run as pods. A kubelet finds each through the registry of plugins, and calls it over gRPC on
+//! its Unix socket.
 //!
 //! | module | job |
 //! |---|---|

@@ -112,7 +112,8 @@ impl Runner<'_, Simulated<'_>> {
         })
     }
 
-    /// Whether the entry stalls the disk of a master, or cuts a master off from the other masters, and hits nothing else.
+    /// Whether the entry stalls the disk of a master, or cuts a master off from the other masters, and hits nothing
+    /// else.
     /// Clients must then move on to another master.
     fn only_disables_master(&self, entry: &Entry) -> bool {
         let mut hit = self.cluster.members.iter().filter(|member| entry.effect.hits(&member.plan.name, member.host));

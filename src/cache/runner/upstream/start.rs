@@ -52,8 +52,8 @@ pub struct Judged {
     pub survey: Option<Survey>,
 }
 
-/// Runs a scenario that has no [`refusal`](super::refusal), once in a process. A live run needs a network namespace with
-/// only loopback.
+/// Runs a scenario that has no [`refusal`](super::refusal), once in a process. A live run needs a network namespace
+/// with only loopback.
 ///
 /// # Errors
 /// If the JVMs cannot run on this machine, or make a system call that is not simulated.

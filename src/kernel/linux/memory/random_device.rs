@@ -1,8 +1,8 @@
-//! Keeps `std::random_device` of libstdc++ from `rdrand` and `rdseed`. No kernel can trap those, and many machines cannot
-//! hide them either. RocksDB, for example, would write other bytes in each run.
+//! Keeps `std::random_device` of libstdc++ from `rdrand` and `rdseed`. No kernel can trap those, and many machines
+//! cannot hide them either. RocksDB, for example, would write other bytes in each run.
 //!
-//! The library uses those instructions only if `cpuid` names Intel or AMD. So its code gets other names to compare with,
-//! and it then asks the kernel.
+//! The library uses those instructions only if `cpuid` names Intel or AMD. So its code gets other names to compare
+//! with, and it then asks the kernel.
 
 use std::io;
 use std::ops::Range;
