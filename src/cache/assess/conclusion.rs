@@ -49,10 +49,14 @@ pub(crate) fn comparison(a: &[Row], b: &[Row], [name_of_a, name_of_b]: [&str; 2]
             Vec::from_iter(slower.map(|(own, other)| {
                 format!("{} ({} against {})", own.name, seconds(median(own)), seconds(median(other)))
             }));
-        lines.extend((!loses.is_empty()).then(|| format!("Only {name} loses data in {}.", loses.join(", "))));
 
-        let capitalized = name[..1].to_uppercase() + &name[1..];
-        lines.extend((!slower.is_empty()).then(|| format!("{capitalized} stalls longer in {}.", slower.join(", "))));
+        if !loses.is_empty() {
+            lines.push(format!("Only {name} loses data in {}.", loses.join(", ")));
+        }
+        if !slower.is_empty() {
+            let capitalized = name[..1].to_uppercase() + &name[1..];
+            lines.push(format!("{capitalized} stalls longer in {}.", slower.join(", ")));
+        }
     }
     lines.extend(lines.is_empty().then(|| "They lose data in the same failures, and stall about as long.".into()));
     let few = a.iter().chain(b).any(|row| (1..ENOUGH_RUNS).contains(&row.runs));

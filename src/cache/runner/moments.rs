@@ -110,7 +110,7 @@ impl<S: System> Runner<'_, S> {
         Ok(())
     }
 
-    /// What to look out for now: whoever leads may be another one by now, and a pod elsewhere.
+    /// The lines that the triggers wait for. Their hosts are resolved again, because the leader and the pods can move.
     fn sought_lines(&mut self) -> Vec<Awaited> {
         let now = self.now();
         let Moments { sought, delayed, .. } = &mut self.moments;

@@ -104,7 +104,8 @@ impl<S: System> Runner<'_, S> {
 
     /// Lets time pass in slices that are short where much happens, until there were `count` more events.
     fn pass_events(&mut self, count: u64) -> Result<Answer, End> {
-        let (since, before) = (self.now(), self.events());
+        let since = self.now();
+        let before = self.events();
         let (enough, end) = (before.saturating_add(count), since + EVENTS_WITHIN);
         let mut slice = FINEST;
         while self.events() < enough && self.now() < end {

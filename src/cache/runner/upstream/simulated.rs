@@ -191,7 +191,9 @@ pub fn run(
     {
         return Err(why.trim_start_matches(MISTAKE).into());
     }
-    judged.outcome.counters.extend((!cuts.is_empty()).then(|| ("upstream.spin_loops_cut".into(), cuts.len() as u64)));
+    if !cuts.is_empty() {
+        judged.outcome.counters.insert("upstream.spin_loops_cut".into(), cuts.len() as u64);
+    }
     Ok(Ran::Judged(Box::new(judged)))
 }
 

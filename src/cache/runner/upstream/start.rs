@@ -101,8 +101,8 @@ pub fn run(
         let outcome = runner.finish(booted, prompt.as_mut().map(|(prompt, _)| &mut **prompt as &mut dyn Prompt));
         let outcome = Redacted::new(order.plan(), ()).outcome(outcome);
 
-        let (events, crash_states) =
-            lab.map(|(world, disks)| (world.events(), disks.crash_states())).unwrap_or_default();
+        let events = lab.as_ref().map_or(0, |(world, _)| world.events());
+        let crash_states = lab.map_or(0, |(_, disks)| disks.crash_states());
         Judged {
             feedback: probe.and_then(|probe| feedback_of(order, &probe, events)),
             survey: surveyor.and_then(|surveyor| survey_of(order, &surveyor, &outcome, crash_states)),
@@ -170,9 +170,11 @@ impl<'a> Runner<'a, Upstream<'_>> {
         self.seed = seed;
         self.chance = seed.stream("story", 0);
 
-        let Outcome { engine, phases, screens, tables, .. } =
-            std::mem::replace(&mut self.outcome, Outcome::new(self.scenario, seed));
-        self.outcome = Outcome { engine, phases, screens, tables, ..self.outcome.clone() };
+        let of_boot = std::mem::replace(&mut self.outcome, Outcome::new(self.scenario, seed));
+        self.outcome.engine = of_boot.engine;
+        self.outcome.phases = of_boot.phases;
+        self.outcome.screens = of_boot.screens;
+        self.outcome.tables = of_boot.tables;
         self.outcome.notes.extend(own_notes);
 
         self.system.is_drawn = order.is_drawn();
@@ -181,7 +183,9 @@ impl<'a> Runner<'a, Upstream<'_>> {
         if let Some(session) = self.system.place.session() {
             session.cut(&order.cuts);
             session.reseed_disks(seed);
-            Kernel::of(&session.sim).iter().for_each(|kernel| kernel.reseed(seed));
+            if let Ok(kernel) = Kernel::of(&session.sim) {
+                kernel.reseed(seed);
+            }
         }
     }
 }
