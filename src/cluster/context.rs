@@ -6,9 +6,8 @@ use serde_json::Value;
 use stormglass_kernel::container::{Capabilities, Container as View, Identity, Names, Runtime};
 use stormglass_kernel::settings::{Input, Settings};
 use stormglass_kube::kube::runtime::ContainerSpec;
-use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
-use stormglass_lab::sim::mistake;
+use stormglass_lab::sim::Reporter;
 
 use crate::network::{Directory, NAME_SERVER, OutsideNames};
 use crate::plane::{list, text};
@@ -77,17 +76,20 @@ impl<'a> Context<'a> {
         }
     }
 
-    pub fn set_identity(&self, sim: &Sim, settings: &mut Settings) {
+    /// # Errors
+    /// Why the kubelet refuses the container.
+    pub fn set_identity(&self, reporter: &Reporter, settings: &mut Settings) -> Result<(), String> {
         let name = &self.spec.name;
-        self.identity().apply(settings).unwrap_or_else(|why| mistake(&format!("container `{name}`: {why}")));
+        self.identity().apply(settings).map_err(|why| format!("container `{name}`: {why}"))?;
 
         if *self.security("runAsNonRoot") == true && settings.user[0] == 0 && settings.image.is_some() {
             let why = format!("container `{name}` has `runAsNonRoot` and would run as root, which the kubelet refuses");
             if settings.strict_files {
-                mistake(&format!("{why}; give its image a `user`, or the container a `runAsUser`"));
+                return Err(format!("{why}; give its image a `user`, or the container a `runAsUser`"));
             }
-            sim.reporter().warn(why);
+            reporter.warn(why);
         }
+        Ok(())
     }
 
     /// Of its first process.

@@ -80,7 +80,6 @@ impl Image {
             Some(_) => {}
         }
         settings.add_args(&spec.args);
-        spec.working_dir.iter().for_each(|directory| settings.set_directory(directory));
         settings
     }
 

@@ -6,6 +6,7 @@
 
 mod api_access;
 mod conditions;
+pub mod container;
 mod context;
 mod csi;
 mod faults;

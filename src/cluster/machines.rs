@@ -16,6 +16,7 @@ use stormglass_lab::rt::select2;
 use stormglass_lab::world::disk::DiskId;
 
 use crate::api_access::ApiAccess;
+use crate::container::KILLED;
 use crate::context::is_on_host_network;
 use crate::csi::Plugins;
 use crate::fields::refuse_unsimulated;
@@ -24,7 +25,7 @@ use crate::network::Network;
 use crate::node::{Node, Order, name_of_node};
 use crate::node_files::NodeFiles;
 use crate::plane::{Plane, text};
-use crate::pod::{Exits, KILLED, Pod, Surroundings, report};
+use crate::pod::{Exits, Pod, Surroundings, report};
 use crate::readiness::has_condition;
 use crate::volumes::Known;
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 use stormglass_kernel::Exit;
 use stormglass_kernel::container::{Container as View, Outages, Source, time_to_recover};
 use stormglass_kernel::ending::ChildCrashes;
-use stormglass_kernel::settings::{Capture, Settings, Tail};
+use stormglass_kernel::settings::{Settings, Tail};
 use stormglass_kube::kube::csi::mount::below;
 use stormglass_kube::kube::machine::{FUSE_DEVICE, NodeMounts};
 use stormglass_kube::kube::runtime::{
@@ -22,10 +22,11 @@ use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, ProcessId};
 use stormglass_lab::rt::backend;
 use stormglass_lab::rt::chan::oneshot;
-use stormglass_lab::sim::Client;
+use stormglass_lab::sim::{Client, mistake};
 
 use crate::api_access::access_of;
-use crate::context::{Context, has_cluster_dns, is_on_host_network};
+use crate::container::{self, CommandOutput, Placement, Unmounted, code_of};
+use crate::context::has_cluster_dns;
 use crate::images::{self, Image, Process};
 use crate::liveness;
 use crate::network::Directory;
@@ -36,13 +37,12 @@ use crate::plane::{API_SERVER, Plane, list, text};
 use crate::restarts::Restarts;
 use crate::volumes::{self, Known, Volumes};
 
-pub const KILLED: i32 = 128 + 9;
 const SIGTERM: i32 = 15;
 
 /// A command beside a container's first process.
 struct Command {
     client: Client<Exit>,
-    capture: Rc<Capture>,
+    output: CommandOutput,
     answer: oneshot::Sender<ExecOutput>,
 }
 
@@ -52,8 +52,7 @@ struct Container {
     since: Duration,
     client: Client<Exit>,
     may_crash: bool,
-    settings: Settings,
-    view: Rc<View>,
+    inside: container::Container,
     /// The volume of each of the view's first mounts.
     volumes: Vec<String>,
     commands: Vec<Command>,
@@ -78,10 +77,11 @@ impl Exits {
         let key = (text(&job["name"]).into(), container.name.clone());
 
         let mut failed = self.failed_jobs.borrow_mut();
-        match container.settings.capture.as_ref().filter(|_| exit != Exit::Code(0)) {
-            Some(capture) => failed.insert(key, capture.failure(exit)),
-            None => failed.remove(&key),
-        };
+        if exit == Exit::Code(0) {
+            failed.remove(&key);
+        } else {
+            failed.insert(key, container.inside.capture.failure(exit));
+        }
     }
 }
 
@@ -117,31 +117,9 @@ pub struct Surroundings<'a> {
     pub has_admission: bool,
 }
 
-const fn code_of(exit: Option<Exit>) -> i32 {
-    match exit {
-        Some(Exit::Code(code)) => code as i32,
-        Some(Exit::Signal(signal)) => 128 + signal,
-        _ => KILLED,
-    }
-}
-
 /// The kernel gives `/dev/fuse` to every container, so a volume for it adds nothing.
 fn volume_mounts(spec: &ContainerSpec) -> impl Iterator<Item = &ContainerMount> {
     spec.mounts.iter().filter(|mount| mount.source != FUSE_DEVICE && mount.source.trim_end_matches('/') != "/dev")
-}
-
-/// The container's own variables win over those of the Services, and may refer to them, as its arguments may.
-fn set_variables(settings: &mut Settings, of_services: Vec<(String, String)>, spec: &ContainerSpec) {
-    let expand = |text: &String| {
-        let known = of_services.iter().filter(|_| text.contains("$("));
-        known.fold(text.clone(), |text, (name, value)| text.replace(&format!("$({name})"), value))
-    };
-    let own = Vec::from_iter(spec.env.iter().map(|own| (own.name.clone(), expand(&own.value))));
-    settings.args = settings.args.iter().map(expand).collect();
-
-    for (name, value) in of_services.into_iter().chain(own) {
-        settings.set_variable(name, value);
-    }
 }
 
 /// Tells the kubelet of a container's end.
@@ -225,18 +203,17 @@ impl Pod {
                 .iter()
                 .filter(|own| !runs || own.answer.is_closed())
                 .for_each(|own| world.kill(own.client.process()));
-            for Command { client, capture, answer } in
+            for Command { client, output, answer } in
                 container.commands.extract_if(.., |own| !world.running(own.client.process()))
             {
-                let [stdout, stderr] = capture.streams.each_ref().map(Tail::text);
-                let _ = answer.send(ExecOutput { code: code_of(client.take()), stdout, stderr });
+                let _ = answer.send(output.after(client.take()));
             }
         }
 
         let ended =
             Vec::from_iter(self.containers.extract_if(.., |container| !world.running(container.client.process())));
         for container in ended {
-            let (exit, out_of_memory) = (container.client.take(), container.view.out_of_memory.get());
+            let (exit, out_of_memory) = (container.client.take(), container.inside.view.out_of_memory.get());
             if let Some(exit) = exit.filter(|exit| *exit != Exit::Signal(SIGTERM)) {
                 self.last_lives.insert(container.name.clone(), sim.now() - container.since);
                 self.exits.note(&self.object, &container, exit);
@@ -258,15 +235,15 @@ impl Pod {
 
     fn judge_exit(&self, sim: &Sim, container: &Container, exit: Exit) {
         let at = sim.lab().now();
-        if container.view.out_of_memory.get() && !container.may_crash {
+        if container.inside.view.out_of_memory.get() && !container.may_crash {
             let evidence = Evidence::Error("it used more than its memory limit".into());
             return sim.report(Failure::on(&self.name, FailureKind::Crash, evidence).at(at));
         }
 
         // A Rust guest reports its panics itself.
-        let settings = &container.settings;
-        let end = match settings.capture.as_ref().filter(|_| settings.image.is_some()) {
-            Some(capture) => capture.recent.classify(exit, settings.stop_signal),
+        let container::Container { settings, capture, .. } = &container.inside;
+        let end = match settings.image {
+            Some(_) => capture.recent.classify(exit, settings.stop_signal),
             None => ProcessEnd::of_status(exit.into()),
         };
         if end.cause == EndCause::Clean || end.cause == EndCause::Killed && exit == Exit::Signal(SIGTERM) {
@@ -299,7 +276,7 @@ impl Pod {
         let is_retried = list(&self.object["metadata"]["ownerReferences"]).iter().any(|owner| owner["kind"] == "Job");
         let starts_again = is_retried || self.object["spec"]["restartPolicy"] != "Never";
 
-        let mut peers = self.exits.directory.hosts_of(&container.view.take_peers());
+        let mut peers = self.exits.directory.hosts_of(&container.inside.view.take_peers());
         if peers.iter().any(|peer| peer == API_SERVER) {
             peers.push(access_of(&self.name));
         }
@@ -317,7 +294,7 @@ impl Pod {
         };
 
         self.exits.outages.borrow_mut().note_down(&self.name, sim.now());
-        container.view.out_of_memory.set(true);
+        container.inside.view.out_of_memory.set(true);
         world.kill(container.client.process());
         true
     }
@@ -326,7 +303,7 @@ impl Pod {
     pub fn refresh(&mut self, sim: &Sim, plane: &Plane) {
         self.volumes.refresh(sim, plane, &self.object);
         for (mount, volume) in
-            self.containers.iter().flat_map(|container| container.view.mounts.iter().zip(&container.volumes))
+            self.containers.iter().flat_map(|container| container.inside.view.mounts.iter().zip(&container.volumes))
         {
             if let Source::Files(files, part) = &mount.source
                 && part.is_empty()
@@ -412,33 +389,27 @@ impl Pod {
             let _ = sim.lab().disks.wipe(sim.machine(&self.name).1);
         }
 
-        let mut settings = image.settings(spec);
-        set_variables(&mut settings, variables, spec);
+        let node = &self.node.base.name;
+        let placement = Placement {
+            pod: &self.object,
+            spec,
+            hostname: self.node.base.state().hostnames.get(&spec.sandbox).cloned()?,
+            node,
+            node_host: Some(sim.machine(node).0),
+            directory: self.exits.directory.clone(),
+            variables,
+        };
+        let mut unmounted =
+            Unmounted::new(image.settings(spec), placement, &sim.reporter()).unwrap_or_else(|why| mistake(&why));
+        self.mount(sim, spec, &unmounted.settings, known, has_admission, &mut unmounted.view)?;
 
-        let context = Context::new(&self.object, spec);
-        context.set_identity(sim, &mut settings);
-        let input = context.input();
-
-        let mut hostname = self.node.base.state().hostnames.get(&spec.sandbox).cloned()?;
-        let mut network_host = None;
-        if is_on_host_network(&self.object) {
-            hostname.clone_from(&self.node.base.name);
-            network_host = Some(sim.machine(&hostname).0);
-        }
-
-        let mut view = context.view(&hostname, self.exits.directory.clone(), network_host);
-        let full_name = context.full_name(&hostname).filter(|_| self.object["spec"]["setHostnameAsFQDN"] == true);
-        settings.set_hostname(full_name.unwrap_or(hostname));
-
-        self.mount(sim, spec, &settings, known, has_admission, &mut view)?;
-        let view = Rc::new(view);
         let child_crashes = if image.may_crash { ChildCrashes::Excused } else { ChildCrashes::Fail };
-        settings.container = Some(view.clone());
-        settings.capture = Some(Rc::new(Capture { both: log, child_crashes, ..Capture::default() }));
-        images::kernel(sim).set_container(self.host, view.clone());
-        self.latest.insert(spec.name.clone(), settings.clone());
+        let inside = unmounted.finish(log, child_crashes);
+        images::kernel(sim).set_container(self.host, inside.view.clone());
+        self.latest.insert(spec.name.clone(), inside.settings.clone());
         self.restarts.note(sim, &self.name, &spec.name);
-        let client = self.run(sim, image.start(sim, spec, Settings { init: true, input, ..settings.clone() }));
+
+        let client = self.run(sim, image.start(sim, spec, inside.first_process()));
         sim.container_starts(&self.name, client.process(), self.volumes.on_disks());
         let volumes = volume_mounts(spec).map(|mount| mount.volume.clone()).collect();
         self.containers.push(Container {
@@ -447,8 +418,7 @@ impl Pod {
             since: sim.now(),
             client,
             may_crash: image.may_crash,
-            settings,
-            view,
+            inside,
             volumes,
             commands: Vec::new(),
         });
@@ -463,9 +433,8 @@ impl Pod {
             return;
         };
         let child_crashes = ChildCrashes::of_hook(self.containers[index].may_crash);
-        let capture = Rc::new(Capture { quiet: true, child_crashes, ..Capture::default() });
-        let settings = Settings { args, capture: Some(capture.clone()), ..self.containers[index].settings.clone() };
+        let (settings, output) = self.containers[index].inside.command(args, child_crashes);
         let client = self.run(sim, images::exec(sim, settings));
-        self.containers[index].commands.push(Command { client, capture, answer });
+        self.containers[index].commands.push(Command { client, output, answer });
     }
 }

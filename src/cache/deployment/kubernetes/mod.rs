@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex};
 use self::desk::{Desk, Medium, Order};
 pub(crate) use self::images::cache::backup_file;
 use self::images::{FluidSetup, Images};
-pub(crate) use self::images::{Log, Outside, RealContainer, RealProgram, is_set_by_chart, knows_image};
+pub(crate) use self::images::{Launch, Log, Outside, RealContainer, RealProgram, is_set_by_chart, knows_image};
 pub use self::machine::{Container, Home, Lived, Machine, Part};
 use self::machine::{Identity, MachineTimes};
 pub use self::maintenance::Barrier;

@@ -1,4 +1,6 @@
 //! The JVMs as the containers of the pods that Fluid creates, on the simulated Kubernetes.
+//!
+//! The package `cluster` makes each container from its pod's spec. This file picks the program, and follows its life.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -6,11 +8,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use send_wrapper::SendWrapper;
-use stormglass_kernel::container::{Container, Mount, Source};
-use stormglass_kernel::lab::sim::Sim;
+use stormglass_cluster::container::{Container, Placement, Unmounted, code_of};
+use stormglass_kernel::Executable;
+use stormglass_kernel::container::{Container as View, Mount, Source};
+use stormglass_kernel::ending::ChildCrashes;
+use stormglass_kernel::lab::sim::{Reporter, Sim};
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::{Capture, Settings, Tail};
-use stormglass_kernel::{Executable, Exit};
 
 use super::config::Properties;
 use super::door::Doors;
@@ -19,8 +23,9 @@ use super::simulated::{Launcher, STORE, start_up};
 use super::{application, defaults, stores};
 use crate::base::Seed;
 use crate::cache::deployment::cluster::{Cluster, build, quota};
-use crate::cache::deployment::kubernetes::{Log, Machine, Outside, RealContainer, RealProgram};
+use crate::cache::deployment::kubernetes::{Launch, Log, Machine, Outside, RealContainer, RealProgram};
 use crate::cache::scenario::{Role, Scenario};
+use crate::kube::apiserver::ApiServer;
 use crate::kube::fluid::probe::{Capacity, Content};
 use crate::kube::machine::NodeMounts;
 use crate::kube::runtime::ExecOutput;
@@ -30,6 +35,9 @@ use crate::world::disk::DiskId;
 
 /// The name that events of the clients' JVM have in place of a container's.
 const CLIENTS: &str = "the clients' JVM";
+
+/// The exit code of a container that the runtime has not started.
+const NOT_STARTED: i32 = 128;
 
 /// What a container has done.
 pub enum Event {
@@ -55,12 +63,14 @@ enum Lifetime {
 struct Running {
     capture: Rc<Capture>,
     log: Log,
-    /// For `kubectl exec`.
-    settings: Settings,
+    /// For `kubectl exec`. The clients' JVM is in no container.
+    container: Option<Rc<Container>>,
 }
 
 pub struct Containers {
     kernel: Rc<Kernel>,
+    reporter: Reporter,
+    api_server: Arc<ApiServer>,
     launcher: Rc<Launcher>,
     pub doors: Arc<Doors>,
     masters_ignore_sigterm: bool,
@@ -68,20 +78,13 @@ pub struct Containers {
     addresses: RefCell<Properties>,
     /// The pod of the application, by its UID, and the mounts of its last container.
     application: RefCell<Option<(String, Rc<NodeMounts<Machine>>)>>,
-    running: RefCell<BTreeMap<String, Running>>,
+    /// The task of a container shares its entry until that container ends or is killed.
+    running: RefCell<BTreeMap<String, Rc<Running>>>,
     events: RefCell<Vec<(String, Event)>>,
 }
 
-fn search(namespace: &str) -> Vec<String> {
-    vec![format!("{namespace}.svc.cluster.local")]
-}
-
-fn code_of(exit: Exit) -> i32 {
-    match exit {
-        Exit::Code(code) => code.into(),
-        Exit::Signal(signal) => 128 + signal,
-        _ => 1,
-    }
+fn name_of(launch: &Launch) -> String {
+    format!("{}/{}", launch.spec.pod.name, launch.spec.name)
 }
 
 impl Containers {
@@ -102,8 +105,11 @@ impl Containers {
             sim.lab().disks.mount(host, STORE, store).map_err(|error| error.to_string())?;
         }
 
+        let kubernetes = cluster.kubernetes.as_ref().ok_or("the scenario has no Kubernetes")?;
         let all = Rc::new(Self {
             kernel: Kernel::of(sim)?,
+            reporter: sim.reporter(),
+            api_server: kubernetes.server.clone(),
             launcher,
             doors: Arc::default(),
             masters_ignore_sigterm: scenario.has_master_scripts(),
@@ -112,9 +118,7 @@ impl Containers {
             running: RefCell::default(),
             events: RefCell::default(),
         });
-        if let Some(kubernetes) = &cluster.kubernetes {
-            kubernetes.replace_cache(all.outside(scenario, &cluster));
-        }
+        kubernetes.replace_cache(all.outside(scenario, &cluster));
         Ok((cluster, all))
     }
 
@@ -133,13 +137,7 @@ impl Containers {
         let reports = SendWrapper::new(self.clone());
         let doors = self.doors.clone();
         Outside {
-            cannot_start: Box::new(move |launch, why| {
-                let name = format!("{}/{}", launch.spec.pod.name, launch.spec.name);
-                reports
-                    .events
-                    .borrow_mut()
-                    .push((launch.id.0.clone(), Event::CannotStart(format!("{name} cannot start: {why}"))));
-            }),
+            cannot_start: Box::new(move |launch, why| reports.note_refusal(launch, why)),
             run: Box::new(move |container| Box::pin(SendWrapper::new(Rc::clone(&runs).serve(container)))),
             exec: Box::new(move |container, words| {
                 Box::pin(SendWrapper::new(Rc::clone(&execs).exec(container, words)))
@@ -155,6 +153,11 @@ impl Containers {
             content: Content { bytes: stored.iter().map(|file| file.length).sum(), files: stored.len() as u64 },
             capacity: Capacity { total: quota(scenario) * u64::from(scenario.runtime.workers()), used: 0 },
         }
+    }
+
+    fn note_refusal(&self, launch: &Launch, why: &str) {
+        let note = format!("{} cannot start: {why}", name_of(launch));
+        self.events.borrow_mut().push((launch.id.0.clone(), Event::CannotStart(note)));
     }
 
     /// The first process of a container. Returns its exit code.
@@ -177,33 +180,53 @@ impl Containers {
                 beside.spawn("door", async move { doors.mount.attend().await });
                 Some((self.launcher.application(), Lifetime::UntilTerminated))
             }
-            RealProgram::Application(words) => {
-                let program = self.launcher.executable(words).current_dir(spec.working_dir.as_deref().unwrap_or("/"));
-                Some((spec.env.iter().fold(program, |program, own| program.env(&own.name, &own.value)), Lifetime::Any))
-            }
+            RealProgram::Application(words) => Some((self.launcher.executable(words).current_dir("/"), Lifetime::Any)),
         };
         let Some((program, lifetime)) = started else { return 128 + libc::SIGTERM };
 
-        let mut mounts = vec![Mount { at: STORE.into(), source: Source::Disk(STORE.into()), read_only: false }];
+        let mut unmounted = match self.apply_spec(&launch, program) {
+            Ok(unmounted) => unmounted,
+            Err(why) => {
+                self.note_refusal(&launch, &why);
+                return NOT_STARTED;
+            }
+        };
+
+        let view = &mut unmounted.view;
+        view.root = root;
+        view.propagation = Some(node_mounts);
+        view.mounts.push(Mount { at: STORE.into(), source: Source::Disk(STORE.into()), read_only: false });
         for volume in volumes {
             // A FUSE mount hides the empty directory.
             let source = volume.on_disk.map_or_else(|| Source::Files(RefCell::default(), String::new()), Source::Disk);
-            mounts.push(Mount { at: volume.at, source, read_only: volume.read_only });
+            view.mounts.push(Mount { at: volume.at, source, read_only: volume.read_only });
         }
-        let view = Container {
-            root,
-            mounts,
-            propagation: Some(node_mounts),
-            search: search(&spec.pod.namespace),
-            ..Container::default()
+
+        let container = Rc::new(unmounted.finish(Tail::default(), ChildCrashes::Ignored));
+        let settings = container.first_process();
+        let running =
+            Running { capture: container.capture.clone(), log: launch.log.clone(), container: Some(container) };
+        self.execute(&launch.id.0, name_of(&launch), running, settings, lifetime).await
+    }
+
+    fn apply_spec(&self, launch: &Launch, program: Executable) -> Result<Unmounted, String> {
+        let spec = &launch.spec;
+        let node = &launch.machine.id.node;
+        let pod = self
+            .api_server
+            .look(|store| store.find_word("pods", &spec.pod.namespace, &spec.pod.name).map(|object| object.to_value()));
+
+        // The model's pods have no network of their own, so each has the name and the address of its node.
+        let placement = Placement {
+            pod: &pod.unwrap_or_default(),
+            spec,
+            hostname: node.clone(),
+            node,
+            node_host: None,
+            directory: Rc::default(),
+            variables: Vec::new(),
         };
-        let settings = Settings {
-            hostname: Some(launch.machine.id.node.clone()),
-            container: Some(Rc::new(view)),
-            ..program.into_settings()
-        };
-        self.execute(&launch.id.0, format!("{}/{}", spec.pod.name, spec.name), launch.log.clone(), settings, lifetime)
-            .await
+        Unmounted::new(program.into_settings(), placement, &self.reporter)
     }
 
     /// Waits for as long as the JVM takes to start. None if SIGTERM ends it meanwhile.
@@ -232,29 +255,34 @@ impl Containers {
     /// The clients' JVM. A master must have started.
     pub fn clients(self: Rc<Self>, namespace: &str) -> BoxFuture {
         let program = self.launcher.program(Jvm::Client, self.addresses.borrow().clone());
-        let view = Container { search: search(namespace), ..Container::default() };
-        let settings = Settings { container: Some(Rc::new(view)), ..program.into_settings() };
+        let view = View { search: vec![format!("{namespace}.svc.cluster.local")], ..View::default() };
+        let capture = Rc::new(Capture::default());
+        let settings = Settings {
+            init: true,
+            container: Some(Rc::new(view)),
+            capture: Some(capture.clone()),
+            ..program.into_settings()
+        };
+
+        let running = Running { capture, log: Log::default(), container: None };
         Box::pin(SendWrapper::new(async move {
-            self.execute(CLIENTS, CLIENTS.into(), Log::default(), settings, Lifetime::Endless).await;
+            self.execute(CLIENTS, CLIENTS.into(), running, settings, Lifetime::Endless).await;
         }))
     }
 
-    async fn execute(&self, container: &str, name: String, log: Log, settings: Settings, lifetime: Lifetime) -> i32 {
-        let capture = Rc::new(Capture::default());
-        self.running
-            .borrow_mut()
-            .insert(container.into(), Running { capture: capture.clone(), log, settings: settings.clone() });
+    async fn execute(&self, id: &str, name: String, running: Running, settings: Settings, lifetime: Lifetime) -> i32 {
+        let running = Rc::new(running);
+        self.running.borrow_mut().insert(id.into(), running.clone());
 
-        let (exit, was_asked) =
-            self.kernel.clone().execute(Settings { init: true, capture: Some(capture.clone()), ..settings }).await;
+        let (exit, was_asked) = self.kernel.clone().execute(settings).await;
         if lifetime == Lifetime::Endless || lifetime == Lifetime::UntilTerminated && !was_asked {
-            self.events.borrow_mut().push((container.into(), Event::Exited { name, how: capture.failure(exit) }));
+            self.events.borrow_mut().push((id.into(), Event::Exited { name, how: running.capture.failure(exit) }));
         }
-        code_of(exit)
+        code_of(Some(exit))
     }
 
-    async fn exec(self: Rc<Self>, container: String, args: Vec<String>) -> ExecOutput {
-        let Some(settings) = self.running.borrow().get(&container).map(|running| running.settings.clone()) else {
+    async fn exec(self: Rc<Self>, id: String, args: Vec<String>) -> ExecOutput {
+        let Some(container) = self.running.borrow().get(&id).and_then(|running| running.container.clone()) else {
             return ExecOutput {
                 code: 126,
                 stdout: String::new(),
@@ -262,11 +290,9 @@ impl Containers {
             };
         };
 
-        let capture = Rc::new(Capture { quiet: true, ..Capture::default() });
-        let (exit, _) =
-            self.kernel.clone().execute(Settings { args, capture: Some(capture.clone()), ..settings }).await;
-        let [stdout, stderr] = capture.streams.each_ref().map(Tail::text);
-        ExecOutput { code: code_of(exit), stdout, stderr }
+        let (settings, output) = container.command(args, ChildCrashes::Ignored);
+        let (exit, _) = self.kernel.clone().execute(settings).await;
+        output.after(Some(exit))
     }
 
     /// The UID of the application's pod, if the daemon of its mount has gone.
@@ -279,11 +305,11 @@ impl Containers {
         self.kernel.follow_node_mounts();
 
         let mut events = Vec::new();
-        self.running.borrow_mut().retain(|container, Running { capture, log, .. }| {
-            let text = capture.both.take();
-            log.write(&text);
+        self.running.borrow_mut().retain(|container, running| {
+            let text = running.capture.both.take();
+            running.log.write(&text);
             events.extend(text.lines().map(|line| (container.clone(), Event::Logged(line.into()))));
-            Rc::strong_count(capture) > 1
+            Rc::strong_count(running) > 1
         });
         events.extend(self.events.take());
         events
