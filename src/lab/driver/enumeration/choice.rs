@@ -134,17 +134,24 @@ impl Chooser {
     }
 
     /// Each kind of call gets each fault once before any gets it again. Within a call, its states take turns.
+    ///
+    /// Within one such turn, the kinds of fault take turns too. A server has many more kinds of disk call than of
+    /// message, so a short hunt would otherwise try hardly any fault of the network.
     fn pick<T>(&mut self, mut all: Vec<(Aim, T)>, seed: Seed, most: usize) -> Vec<(Aim, T)> {
         all.sort_by_cached_key(|(aim, _)| (self.times(aim.site, aim.attack), lot(*aim, seed)));
 
         let mut earlier: BTreeMap<(u64, Attack), u64> = BTreeMap::new();
+        let mut of_same_fault: BTreeMap<(u64, Attack), u64> = BTreeMap::new();
         let mut ranked = Vec::new();
         for (aim, item) in all {
             let turn = earlier.entry((aim.call, aim.attack)).or_insert_with(|| self.times(aim.call, aim.attack));
             *turn += 1;
-            ranked.push((*turn, aim, item));
+
+            let place = of_same_fault.entry((*turn, aim.attack)).or_default();
+            *place += 1;
+            ranked.push(((*turn, *place), aim, item));
         }
-        ranked.sort_by_key(|(turn, ..)| *turn);
+        ranked.sort_by_key(|(rank, ..)| *rank);
         ranked.truncate(most);
 
         for (_, aim, _) in &ranked {
@@ -173,4 +180,23 @@ fn in_passes(mut all: Vec<Candidate>) -> Vec<Candidate> {
         pass.sort_by_cached_key(|candidate| candidate.run.calm_for());
     }
     all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_that_fits_few_calls_gets_its_share_of_a_short_round() {
+        let aim = |call, harm| (Aim { site: call, call, attack: Attack::First(harm) }, ());
+
+        for seed in 0..20 {
+            let of_disks = (0..100).flat_map(|call| [aim(call, Harm::Kill), aim(call, Harm::PowerLoss)]);
+            let of_messages = (100..104).map(|call| aim(call, Harm::Cut));
+            let chosen = Chooser::default().pick(of_disks.chain(of_messages).collect(), Seed(seed), 12);
+
+            let cuts = chosen.iter().filter(|(aim, ())| aim.attack == Attack::First(Harm::Cut));
+            assert_eq!(cuts.count(), 4, "seed {seed}");
+        }
+    }
 }
