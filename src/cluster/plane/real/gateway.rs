@@ -47,7 +47,8 @@ const TOUCHED: &str = "stormglass.dev/touched";
 const POLL: Duration = Duration::from_millis(100);
 /// How long a slow request waits, as in the model.
 const SLOW: Duration = Duration::from_secs(5);
-/// A fault that waits for a line of the trace comes within this time of it.
+/// A fault that waits for a line of the trace comes within this time of it. The faults of the enumeration last just
+/// beyond this time.
 const BEFORE_ANSWER: Duration = Duration::from_micros(100);
 
 pub type Answer = Response<UnsyncBoxBody<Bytes, io::Error>>;

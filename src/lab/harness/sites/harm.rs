@@ -13,6 +13,9 @@ use crate::harness::value::Span;
 
 /// A server decides on a request within this time of its line in the trace.
 const HANDLING: Duration = Duration::from_millis(1);
+/// The same for a real API server, whose gateway waits 100 µs. A longer fault would also fail the caller's next request,
+/// and the retry after that error would hide a mishandling of the first one.
+const API_HANDLING: Duration = Duration::from_micros(150);
 
 /// A way to break a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -317,14 +320,14 @@ impl Site {
             _ if self.party.part != Part::Server => return None,
             (Call::ApiWrite, Harm::Kill) => crash("kill", &self.party, length)?,
             (Call::ApiWrite, Harm::LostAnswer) => {
-                json!({"api_fails": {"target": target, "answers": "lost", "for": Span(HANDLING)}})
+                json!({"api_fails": {"target": target, "answers": "lost", "for": Span(API_HANDLING)}})
             }
             (Call::ApiWrite, Harm::Cut) => {
                 json!({"partition": {"from": target, "to": API_SERVER, "for": Span(length)}})
             }
             (Call::ApiWrite, Harm::StaleView) => json!({"api_lags": {"target": target, "for": Span(length)}}),
             (Call::ApiRead, Harm::ErrorOnce) => {
-                json!({"api_fails": {"target": target, "answers": "error", "for": Span(HANDLING)}})
+                json!({"api_fails": {"target": target, "answers": "error", "for": Span(API_HANDLING)}})
             }
             (Call::ApiEvent, Harm::Stall) => json!({"watch_stall": {"target": target, "for": Span(length)}}),
             _ => return None,
