@@ -25,8 +25,16 @@ const COMPARED: &str = "compared with its twin";
 /// What stands for a workload in the violation.
 const TWIN: &str = "twin";
 /// The answers of the namespace. A step that ends with one of them has a known effect.
-const REFUSALS: [Errno; 6] =
-    [Errno::ENOENT, Errno::EEXIST, Errno::ENOTEMPTY, Errno::EISDIR, Errno::ENOTDIR, Errno::EINVAL];
+const REFUSALS: [Errno; 8] = [
+    Errno::ENOENT,
+    Errno::EEXIST,
+    Errno::ENOTEMPTY,
+    Errno::EISDIR,
+    Errno::ENOTDIR,
+    Errno::EINVAL,
+    Errno::EBUSY,
+    Errno::EXDEV,
+];
 
 /// What the clients of a run did and left, or why that cannot be compared.
 pub(super) struct Ending(Result<Done, &'static str>);
