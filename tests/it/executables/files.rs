@@ -56,6 +56,16 @@ fn a_restore_is_a_data_loss_and_excuses_no_older_file() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn a_read_that_hangs_is_blamed_on_its_own_name() {
+    let start = "[ ! -e /store/stormglass-1 ] || exec bindfs -f --read-rate=1 /store /mnt;";
+    let place = bindfs(start, &workload("fsync, operations: [create, rename]"));
+
+    // The first file was renamed, and its first name is rightly absent.
+    let told = place.exits(10, "run s.yaml");
+    assert_has(&told, &["files are unreadable", "/mnt/stormglass-1/0-0.", "no answer within"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn it_never_writes_to_a_directory_that_is_no_mount() {
     let keys = workload("fsync").replace("/mnt", "/store");
     let place = bindfs("", &keys);

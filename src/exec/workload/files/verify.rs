@@ -38,15 +38,17 @@ pub struct Findings {
 }
 
 impl FileWorkload {
+    /// Each name has its own time limit. A read that hangs says nothing about the file's other names.
     pub(super) async fn look_at(&self, index: usize, settings: &Settings, names: &[String]) -> Vec<Seen> {
-        let directory = match self.open(index, settings).await {
+        let directory = match bounded(self.open(index, settings)).await {
             Ok(directory) => directory,
             Err(error) => return vec![Seen::Error(error.to_string()); names.len()],
         };
 
         let mut seen = Vec::new();
         for name in names {
-            seen.push(directory.look_at(name).await);
+            let looked = bounded(async { Ok(directory.look_at(name).await) }).await;
+            seen.push(looked.unwrap_or_else(|error| Seen::Error(error.to_string())));
         }
         seen
     }
@@ -136,8 +138,7 @@ impl FileWorkload {
             self.kernel.reports().begin_operation(&host_name(&*self.world), "read", &names[names.len() - 1], false);
         let number = begun.number;
 
-        let looked = bounded(async { Ok(self.look_at(index, settings, &names).await) }).await;
-        let mut seen = looked.unwrap_or_else(|error| vec![Seen::Error(error.to_string()); names.len()]);
+        let mut seen = self.look_at(index, settings, &names).await;
         self.kernel.reports().end_operation(begun, !seen.iter().any(|one| matches!(one, Seen::Error(_))));
 
         let files = self.files.borrow();
