@@ -6,12 +6,12 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::known_losses::{self, KnownLoss};
-use super::{Failure, Setup, conclusion, upstream};
+use super::{Failure, Setup, conclusion, upstream, why_lost};
 use crate::cache::deployment::kubernetes::{DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED};
 use crate::cache::oracle::{LossKind, Verdict};
 use crate::cache::outcome::Outcome;
 use crate::cache::outcome::outage::{Access, Outage, Spread};
-use crate::cache::scenario::profile::Profile;
+use crate::cache::scenario::profile::{LostClose, Profile};
 
 /// All figures.
 #[derive(Debug, Serialize)]
@@ -313,9 +313,17 @@ fn lost(setup: &Setup, failure: &Failure, kind: LossKind, outcomes: &[&Outcome],
         _ => what.join("; "),
     };
 
+    let in_failovers = |outcome: &Outcome| {
+        let losses = outcome.coverage.losses.iter();
+        losses.filter(|loss| loss.kind == kind && loss.fault == LostClose::UnregisteredWorker.words()).count()
+    };
+
     let mut causes = Vec::new();
-    if lossy.iter().any(|(outcome, lost)| lost.len() > by_bugs(outcome)) {
+    if lossy.iter().any(|(outcome, lost)| lost.len() > by_bugs(outcome) + in_failovers(outcome)) {
         causes.push(setup.why_lost(kind, failure));
+    }
+    if outcomes.iter().any(|outcome| in_failovers(outcome) > 0) {
+        causes.push(why_lost::CLOSE_IN_FAILOVER.into());
     }
     let with_bugs = outcomes.iter().filter(|outcome| by_bugs(outcome) > 0);
     let bugs = BTreeSet::from_iter(with_bugs.flat_map(|outcome| upstream::bugs_of(outcome)));

@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 
-use super::{Failure, Row, Setup};
+use super::{Failure, Row, Setup, why_lost};
 use crate::cache::oracle::LossKind;
 use crate::cache::runner::upstream::Bug;
 use crate::cache::scenario::profile::Profile;
@@ -21,6 +21,8 @@ pub struct KnownLoss {
 
 const CLOSE_IN_FAILOVER: &str = "A file that an application closes on the mount can stay empty at any change of the leader, \
     or when a master or a worker restarts or is out of reach. The `close` succeeds, with any write type.";
+const CLOSE_OUT_OF_REACH: &str = "A file that an application closes on the mount can also stay empty when a worker restarts, \
+    or when a master or a worker is out of reach. The `close` succeeds, with any write type.";
 const CLOSE_BEFORE_CRASH: &str =
     "A file stays empty if its FUSE daemon ends just after the `close` (Alluxio issue 17276).";
 const EMPTY_JOURNAL_VOTES: &str = "A master whose pod was replaced votes at once with its empty journal. If another master \
@@ -45,11 +47,16 @@ pub(super) fn of(setup: &Setup, rows: &[Row]) -> Vec<KnownLoss> {
         .iter()
         .any(|row| row.name == Failure::FUSE_CRASH && row.losses.iter().any(|lost| lost.kind == LossKind::File));
 
+    let failover_was_shown =
+        rows.iter().flat_map(|row| &row.losses).any(|lost| lost.cause.contains(why_lost::CLOSE_IN_FAILOVER));
+
     let mut losses = Vec::new();
     let mut add = |bugs: &[Bug], what| {
         losses.push(KnownLoss { bugs: bugs.iter().map(|bug| bug.signature()).collect(), what });
     };
-    if setup.may_write {
+    if failover_was_shown {
+        add(&[Bug::UnregisteredWorker, Bug::FailedRelease, Bug::RetryAddsBlock], CLOSE_OUT_OF_REACH);
+    } else if setup.may_write {
         add(&[Bug::UnregisteredWorker, Bug::FailedRelease, Bug::RetryAddsBlock], CLOSE_IN_FAILOVER);
     }
     if setup.may_write && !crash_was_shown {

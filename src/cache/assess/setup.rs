@@ -221,6 +221,9 @@ impl Setup {
             if let Some(file) = &failure.file {
                 all["kubernetes"]["files"] = json!([file]);
             }
+            if !self.is_real() && self.base.profile == Some(Profile::Alluxio29) && self.pod_writes() {
+                all["access"] = json!("mount");
+            }
             if failure.name == Failure::FUSE_CRASH && self.is_real() {
                 // The clients are an application on the mount, and only its node has a FUSE daemon.
                 steps[1] = json!({"kill": "fuses"});

@@ -8,6 +8,10 @@ use crate::kube::fluid::api::{MediumType, VolumeType};
 use crate::kube::fluid::flavor::Flavor;
 use crate::stack::wire::WriteType;
 
+/// No setting prevents this loss.
+pub(super) const CLOSE_IN_FAILOVER: &str = "a file that is closed on the mount just after a failover stays empty, with any \
+    write type, if its worker has not yet registered with the new leader; open a file again before you rely on it";
+
 impl Setup {
     /// The settings that allowed a loss of this kind, and what to change.
     pub(super) fn why_lost(&self, kind: LossKind, failure: &Failure) -> String {

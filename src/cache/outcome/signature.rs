@@ -14,6 +14,17 @@ pub(crate) const KNOWN: &str = "known.";
 /// The counter of the acknowledged files that known bugs have lost.
 pub(crate) const LOST_TO_KNOWN: &str = "files.lost_to_known_bugs";
 
+/// Notes a bug that the scenario lists as known, with the acknowledged files that this bug has lost.
+pub(crate) fn note_known(outcome: &mut Outcome, bug: &str, violations: u64, lost: impl IntoIterator<Item = String>) {
+    outcome.notes.push(format!("known bug, with {violations} of its violations: {bug}"));
+    outcome.counters.insert(format!("{KNOWN}{bug}"), violations);
+
+    for path in lost {
+        outcome.notes.push(format!("data loss: {path} was acknowledged, and is lost to the known bug {bug}"));
+        *outcome.counters.entry(LOST_TO_KNOWN.into()).or_default() += 1;
+    }
+}
+
 /// A violation whose cause is that of a confirmed bug. The bug's name is then its signature.
 pub(crate) struct Diagnosis {
     pub violation: Violation,

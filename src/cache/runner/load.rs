@@ -115,6 +115,7 @@ impl Workload {
         load.shares_mounts.store(usage.shared_mounts, std::sync::atomic::Ordering::Relaxed);
         load.has_twin.store(usage.twin, std::sync::atomic::Ordering::Relaxed);
         load.warm.store(scenario.profile().is_some(), std::sync::atomic::Ordering::Relaxed);
+        load.loses_closes.store(scenario.loses_closes_in_failovers(), std::sync::atomic::Ordering::Relaxed);
         Self {
             lives,
             load,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::Simulated;
 use super::pending::Check;
 use super::twin::Ending;
+use super::upstream::Bug;
 use super::{End, Runner, missing};
 use crate::base::thresholds::Threshold;
 use crate::base::{SimTime, points};
@@ -13,8 +14,8 @@ use crate::cache::oracle::deadlines::{AFTERMATH, REST, TAKEOVER, election};
 use crate::cache::oracle::evidence::{Evidence, Run};
 use crate::cache::oracle::judge::{Review, assess_reviewed, times};
 use crate::cache::oracle::{Bounds, Core, FinalTree, Goal, Reason, RunRecord, Verdict};
-use crate::cache::outcome::{Escapes, LEADER_CHANGES, Outcome, STATUS_COMPARED, Table, crossing};
-use crate::cache::scenario::profile::{PROMOTION, Profile, STREAM_TIMEOUT};
+use crate::cache::outcome::{Escapes, LEADER_CHANGES, Outcome, STATUS_COMPARED, Table, crossing, signature};
+use crate::cache::scenario::profile::{LostClose, PROMOTION, Profile, STREAM_TIMEOUT};
 use crate::cache::scenario::target::Role;
 use crate::cache::scenario::{ExpectedVerdict, Parameters, Scenario, features};
 use crate::rt::interpose;
@@ -87,12 +88,24 @@ impl Runner<'_, Simulated<'_>> {
 
     /// Only a profile has such losses. The masters have acknowledged nothing of these files, so no oracle misses them.
     fn add_losses_after_close(&self, outcome: &mut Outcome) {
-        for (path, at) in self.system.workload.recorder().lost_after_close() {
-            let fault = "the FUSE daemon did not complete the closed file".into();
-            outcome.coverage.losses.push(Loss { kind: LossKind::File, what: path, fault, at });
+        let bug = Bug::UnregisteredWorker.signature();
+        let is_known = self.scenario.spec.known.iter().any(|known| known == bug);
+
+        let mut lost_to_bug = Vec::new();
+        for (path, at, why) in self.system.workload.recorder().lost_after_close() {
+            if is_known && why == LostClose::UnregisteredWorker {
+                lost_to_bug.push(path);
+                continue;
+            }
+
+            outcome.coverage.losses.push(Loss { kind: LossKind::File, what: path, fault: why.words().into(), at });
             if outcome.verdict.good() {
                 outcome.verdict = Verdict::DataLoss;
             }
+        }
+
+        if !lost_to_bug.is_empty() {
+            signature::note_known(outcome, bug, lost_to_bug.len() as u64, lost_to_bug);
         }
     }
 

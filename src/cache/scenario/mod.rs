@@ -140,7 +140,7 @@ pub struct Spec {
     /// Overrides of cache and simulator parameters.
     #[serde(default)]
     pub parameters: Parameters,
-    /// With `--upstream`: how the clients reach the cache. Default: `client`.
+    /// With `--upstream` or the profile `alluxio-2.9`: how the clients reach the cache. Default: `client`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<Access>,
     /// The client workload.

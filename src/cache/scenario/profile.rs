@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::kubernetes::FluidVersion;
-use super::{RuntimeManifest, Scenario};
+use super::{Access, RuntimeManifest, Scenario};
 use crate::cache::oracle::model::within;
 use crate::stack::wire::MountOptions;
 
@@ -37,6 +37,25 @@ const QUIET: Duration = Duration::from_secs(5);
 const ELECTION_TIMEOUT: &str = "master.embedded.journal.election.timeout";
 /// Properties that were removed before Alluxio 2.7.
 const REMOVED: [&str; 2] = [ELECTION_TIMEOUT, "master.embedded.journal.heartbeat.interval"];
+
+/// Why a file that was closed on the mount stays empty.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LostClose {
+    /// The daemon has ended, or has failed, after `close` returned.
+    DaemonFailed,
+    /// The worker has committed the file's block before it registered with a new leader. The daemon does not retry.
+    UnregisteredWorker,
+}
+
+impl LostClose {
+    /// The cause of the loss, as a report names it.
+    pub const fn words(self) -> &'static str {
+        match self {
+            Self::DaemonFailed => "the FUSE daemon did not complete the closed file",
+            Self::UnregisteredWorker => "failover before the worker of the closed file had registered again",
+        }
+    }
+}
 
 /// The upstream release whose failover, timeouts and defaults the cache takes on. Default: none; our cache is safer and faster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -96,6 +115,12 @@ impl Scenario {
     pub(crate) fn has_master_scripts(&self) -> bool {
         let fluid = self.spec.kubernetes.as_ref().map(|kubernetes| kubernetes.fluid);
         matches!((&self.runtime, fluid), (RuntimeManifest::Alluxio(_), Some(FluidVersion::V10)))
+    }
+
+    /// Whether the model's clients stand for an application on the mount of Alluxio 2.9, where a failover can lose a
+    /// closed file.
+    pub(crate) fn loses_closes_in_failovers(&self) -> bool {
+        self.profile() == Some(Profile::Alluxio29) && self.spec.access == Some(Access::Mount)
     }
 
     /// Whether the masters keep their journals on a volume that outlives their pods.

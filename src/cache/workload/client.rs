@@ -38,6 +38,8 @@ pub struct Load {
     pub(crate) paused: AtomicBool,
     /// Readers also read a file whose metadata they have cached.
     pub(crate) warm: AtomicBool,
+    /// A file that waits for a new leader can stay empty after its `close`, as on the mount of Alluxio.
+    pub(crate) loses_closes: AtomicBool,
     /// Mounts have a second program.
     pub(crate) shares_mounts: AtomicBool,
     /// The operations of those programs.
@@ -67,6 +69,7 @@ impl Load {
             stopped: AtomicBool::new(false),
             paused: AtomicBool::new(false),
             warm: AtomicBool::new(false),
+            loses_closes: AtomicBool::new(false),
             shares_mounts: AtomicBool::new(false),
             of_neighbours: Mutex::default(),
             pacer: Pacer::default(),

@@ -16,6 +16,7 @@ use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::oracle::history::{Answer, Asker, BytesSeen, Call, Content, Operation, Outcome};
 use crate::cache::oracle::observation::UfsVersion;
 use crate::cache::outcome::outage::Stalls;
+use crate::cache::scenario::profile::LostClose;
 use crate::rt::backend::tell;
 use crate::stack::client::Audit;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest};
@@ -67,7 +68,7 @@ struct State {
     acked: u64,
     slow_closes: u64,
     /// The files that an application has closed and its FUSE daemon has not completed, each with the time of that failure.
-    lost_after_close: Vec<(String, SimTime)>,
+    lost_after_close: Vec<(String, SimTime, LostClose)>,
     last_ack: Option<SimTime>,
     /// Bytes read, by where they came from.
     bytes: BTreeMap<&'static str, u64>,
@@ -83,15 +84,23 @@ impl Recorder {
         })
     }
 
-    pub(crate) fn note_lost_after_close(&self, path: &str) {
+    pub(crate) fn note_lost_after_close(&self, path: &str, why: LostClose) {
         let mut state = lock(&self.state);
         // A killed process has no clock.
         let at = state.operations.last().map(|op| op.invoked).unwrap_or_default();
-        state.lost_after_close.push((path.into(), at));
+        state.lost_after_close.push((path.into(), at, why));
     }
 
-    pub(crate) fn lost_after_close(&self) -> Vec<(String, SimTime)> {
+    pub(crate) fn lost_after_close(&self) -> Vec<(String, SimTime, LostClose)> {
         lock(&self.state).lost_after_close.clone()
+    }
+
+    /// The term of the master that has answered the latest call; none before the first answer.
+    pub(super) fn latest_term(&self) -> Option<u64> {
+        lock(&self.state).operations.iter().rev().find_map(|op| match op.outcome {
+            Outcome::Acked { term, .. } if term > 0 => Some(term),
+            _ => None,
+        })
     }
 
     /// World time.

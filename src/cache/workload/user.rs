@@ -2,6 +2,7 @@
 //!
 //! What they ask stands in the history by the recorder's hooks.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use super::check::CheckedFile;
@@ -15,7 +16,7 @@ use crate::cache::oracle::deadlines::NOTICE;
 use crate::cache::oracle::history::Content;
 use crate::cache::outcome::outage::Access::{Read, Write};
 use crate::cache::outcome::outage::{Access, is_answer};
-use crate::cache::scenario::profile::WORKER_LIST_REFRESH;
+use crate::cache::scenario::profile::{LostClose, WORKER_LIST_REFRESH};
 use crate::rt::time::{Duration, sleep};
 use crate::stack::fuse::posix::Posix;
 use crate::stack::fuse::{Errno, Fuse, HandleId, NodeId};
@@ -242,6 +243,9 @@ impl<'a> User<'a> {
         dice: &mut Stream,
     ) -> Result<(), Errno> {
         let (parent, name) = self.split(path)?;
+        let loses_closes = self.load.loses_closes.load(Ordering::Relaxed);
+        let first_term = loses_closes.then(|| self.recorder().latest_term()).flatten();
+
         let open = match self.fuse.create(parent, name).await {
             Ok((_, open)) => open,
             Err(Errno::EEXIST) if truncate => {
@@ -249,6 +253,15 @@ impl<'a> User<'a> {
             }
             Err(errno) => return Err(errno),
         };
+
+        // A client and the worker both retry until the new leader serves, and the worker usually reaches it first.
+        // The odds are fitted to the runs in `docs/results/calibration.md`.
+        let has_new_leader = first_term.is_some() && self.recorder().latest_term() != first_term;
+        if has_new_leader && size > 0 && dice.ratio(1, 6) {
+            self.recorder().note_lost_after_close(path, LostClose::UnregisteredWorker);
+            return Ok(());
+        }
+
         // The recorder knew the content before the create returned.
         let content = self.recorder().content(open.info.id).ok_or(Errno::EIO)?;
         let bytes = base::Content::of(&content.key, content.version);

@@ -101,7 +101,20 @@ fn the_conclusion_names_each_known_loss_of_real_alluxio() {
     }
 
     let conclusion = report["conclusion"].to_string();
-    assert!(conclusion.contains("can stay empty at any change of the leader"), "{conclusion}");
+    assert!(conclusion.contains("a master or a worker") && conclusion.contains("stay empty"), "{conclusion}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_failover_loses_closed_files_only_on_alluxio() {
+    let causes = |kind: &str| {
+        let folder = Folder::new(&[("a.yaml", &cache(kind, BUCKET, "master: {replicas: 3}"))]);
+        let (_, rows) = folder.assess("a.yaml --only leader-killed --for 40s --clients 20");
+        rows[0][0]["losses"].to_string()
+    };
+
+    // Each waiting writer loses its file with a chance of one in six.
+    assert!(causes("Alluxio").contains("has not yet registered with the new leader"));
+    assert_eq!(causes("GooseFS"), "[]");
 }
 
 #[test]

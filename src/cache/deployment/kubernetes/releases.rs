@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::fuse_server::Mounted;
+use crate::cache::scenario::profile::LostClose;
 use crate::rt::backend::tell;
 use crate::rt::chan::watch;
 use crate::rt::task;
@@ -36,7 +37,7 @@ struct Release {
 impl Drop for Release {
     fn drop(&mut self) {
         if !self.is_complete {
-            self.mounted.recorder.note_lost_after_close(&self.path);
+            self.mounted.recorder.note_lost_after_close(&self.path, LostClose::DaemonFailed);
         }
         self.all.0.send_modify(|paths| _ = paths.remove(&self.path));
     }

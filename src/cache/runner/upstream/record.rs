@@ -39,16 +39,6 @@ impl Accepted {
             self.lost.insert(path);
         }
     }
-
-    fn report(self, bug: &str, outcome: &mut Outcome) {
-        outcome.notes.push(format!("known bug, with {} of its violations: {bug}", self.violations));
-        outcome.counters.insert(format!("{}{bug}", signature::KNOWN), self.violations);
-
-        for path in self.lost {
-            outcome.notes.push(format!("data loss: {path} was acknowledged, and is lost to the known bug {bug}"));
-            *outcome.counters.entry(signature::LOST_TO_KNOWN.into()).or_default() += 1;
-        }
-    }
 }
 
 impl Runner<'_, Upstream<'_>> {
@@ -100,7 +90,7 @@ impl Runner<'_, Upstream<'_>> {
         }
 
         for (bug, accepted) in known {
-            accepted.report(&bug, outcome);
+            signature::note_known(outcome, &bug, accepted.violations, accepted.lost);
         }
     }
 
