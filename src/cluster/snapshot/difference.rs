@@ -57,6 +57,14 @@ impl fmt::Display for Deleted {
 
 type Objects = BTreeMap<String, Fields>;
 
+impl Snapshot {
+    /// Whether it ends without the claim that this deletion is about.
+    fn lacks_claim_of(&self, deleted: &Deleted) -> bool {
+        let (Deleted::Claim(name) | Deleted::VolumeOf(name)) = deleted else { return false };
+        self.objects.get("persistentvolumeclaims").is_none_or(|claims| !claims.contains_key(name))
+    }
+}
+
 impl CalmRuns {
     /// Whether the scenario's own programs have made the same writes in all three runs.
     pub fn has_same_writes(&self, run: &Snapshot) -> bool {
@@ -66,7 +74,11 @@ impl CalmRuns {
     /// The first claim or volume that the run has deleted more often than either calm run.
     pub fn extra_deletion<'s>(&self, run: &'s Snapshot) -> Option<&'s Deleted> {
         let count = |end: &Snapshot, deleted: &Deleted| end.deletions.iter().filter(|own| *own == deleted).count();
-        let is_extra = |deleted: &&Deleted| self.ends.iter().all(|calm| count(calm, deleted) < count(run, deleted));
+
+        // A calm run may end the owner of a claim before that claim is made. A later end rightly deletes the claim once.
+        let allowed =
+            |calm: &Snapshot, deleted: &Deleted| count(calm, deleted).max(calm.lacks_claim_of(deleted).into());
+        let is_extra = |deleted: &&Deleted| self.ends.iter().all(|calm| allowed(calm, deleted) < count(run, deleted));
 
         run.deletions.iter().filter(|deleted| !self.is_ignored(&deleted.subject())).find(is_extra)
     }

@@ -151,3 +151,17 @@ fn a_claim_may_be_deleted_as_often_as_without_faults() {
     runs.ignored.push("persistentvolumeclaims/a".into());
     assert_eq!(runs.extra_deletion(&with_deletions(2)), None);
 }
+
+#[test]
+fn a_claim_that_no_calm_run_has_made_may_be_deleted_once() {
+    let kept = snapshot(&[named("persistentvolumeclaims", "kept")]);
+    let runs = CalmRuns { ends: [kept.clone(), kept.clone()], ignored: Vec::new() };
+    let is_extra = |deletions| runs.extra_deletion(&Snapshot { deletions, ..kept.clone() }).is_some();
+
+    let late = Deleted::Claim("late".into());
+    assert!(!is_extra(vec![late.clone(), Deleted::VolumeOf("late".into())]));
+    assert!(is_extra(vec![late.clone(), late.clone()]));
+    assert!(is_extra(vec![late, Deleted::Claim("kept".into())]));
+    assert!(is_extra(vec![Deleted::VolumeOf("kept".into())]));
+    assert!(is_extra(vec![Deleted::Volume("unbound".into())]));
+}
