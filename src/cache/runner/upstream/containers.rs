@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use send_wrapper::SendWrapper;
+use serde_json::Value;
 use stormglass_cluster::container::{Container, Placement, Unmounted, code_of};
 use stormglass_kernel::Executable;
 use stormglass_kernel::container::{Container as View, Mount, Source};
@@ -28,7 +29,7 @@ use crate::cache::scenario::{Role, Scenario};
 use crate::kube::apiserver::ApiServer;
 use crate::kube::fluid::probe::{Capacity, Content};
 use crate::kube::machine::NodeMounts;
-use crate::kube::runtime::ExecOutput;
+use crate::kube::runtime::{ContainerSpec, ExecOutput};
 use crate::rt::backend::BoxFuture;
 use crate::rt::task::Scope;
 use crate::world::disk::DiskId;
@@ -167,6 +168,10 @@ impl Containers {
         let node_mounts = Rc::new(node_mounts);
         self.events.borrow_mut().push((launch.id.0.clone(), Event::Started));
 
+        // The pod's object may be gone once the JVM has had its time to start.
+        let pod = self.object_of(spec);
+        let is_application = matches!(program, RealProgram::Application(_));
+
         let beside = Scope::new();
         let started = match program {
             RealProgram::Master => self.start_jvm(Jvm::Master, properties).await,
@@ -184,7 +189,11 @@ impl Containers {
         };
         let Some((program, lifetime)) = started else { return 128 + libc::SIGTERM };
 
-        let mut unmounted = match self.apply_spec(&launch, program) {
+        // The chart's variables hold the user's credentials. The command of a JVM has all else that they say.
+        let env = if is_application { spec.env.clone() } else { Vec::new() };
+        let spec = ContainerSpec { env, ..spec.clone() };
+
+        let mut unmounted = match self.apply_spec(&pod, &spec, &launch.machine.id.node, program) {
             Ok(unmounted) => unmounted,
             Err(why) => {
                 self.note_refusal(&launch, &why);
@@ -209,18 +218,23 @@ impl Containers {
         self.execute(&launch.id.0, name_of(&launch), running, settings, lifetime).await
     }
 
-    fn apply_spec(&self, launch: &Launch, program: Executable) -> Result<Unmounted, String> {
-        let spec = &launch.spec;
-        let node = &launch.machine.id.node;
-        let pod = self
-            .api_server
-            .look(|store| store.find_word("pods", &spec.pod.namespace, &spec.pod.name).map(|object| object.to_value()));
+    fn object_of(&self, spec: &ContainerSpec) -> Value {
+        let found = self.api_server.look(|store| store.find_word("pods", &spec.pod.namespace, &spec.pod.name).cloned());
+        found.map(|object| object.to_value()).unwrap_or_default()
+    }
 
+    fn apply_spec(
+        &self,
+        pod: &Value,
+        spec: &ContainerSpec,
+        node: &str,
+        program: Executable,
+    ) -> Result<Unmounted, String> {
         // The model's pods have no network of their own, so each has the name and the address of its node.
         let placement = Placement {
-            pod: &pod.unwrap_or_default(),
+            pod,
             spec,
-            hostname: node.clone(),
+            hostname: node.into(),
             node,
             node_host: None,
             directory: Rc::default(),
