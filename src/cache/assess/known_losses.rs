@@ -21,8 +21,8 @@ pub struct KnownLoss {
 
 const CLOSE_IN_FAILOVER: &str = "A file that an application closes on the mount can stay empty at any change of the leader, \
     or when a master or a worker restarts or is out of reach. The `close` succeeds, with any write type.";
-const CLOSE_OUT_OF_REACH: &str = "A file that an application closes on the mount can also stay empty when a worker restarts, \
-    or when a master or a worker is out of reach. The `close` succeeds, with any write type.";
+const CLOSE_OUT_OF_REACH: &str = "A file that an application closes on the mount can stay empty in more ways: when a worker restarts, \
+    when a master or a worker is out of reach, or when a request is retried on a new leader. The `close` succeeds, with any write type.";
 const CLOSE_BEFORE_CRASH: &str =
     "A file stays empty if its FUSE daemon ends just after the `close` (Alluxio issue 17276).";
 const EMPTY_JOURNAL_VOTES: &str = "A master whose pod was replaced votes at once with its empty journal. If another master \

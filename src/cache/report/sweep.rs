@@ -11,6 +11,7 @@ use super::table::{render, table};
 use crate::cache::oracle::Verdict;
 use crate::cache::outcome::Outcome;
 use crate::cache::outcome::outage::{Access, Outage, Spread, UNKNOWN};
+use crate::cache::outcome::signature::LOST_TO_KNOWN;
 use crate::cache::outcome::totals::Totals;
 
 /// Failing seeds that are listed one by one.
@@ -27,6 +28,7 @@ pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
     out += &super::coverage::tables(&Totals::of(outcomes));
     failover_times(&mut out, outcomes);
     outages(&mut out, outcomes);
+    known_losses(&mut out, outcomes);
     let bad: Vec<&Outcome> = outcomes.iter().filter(|o| !o.as_declared()).collect();
     if !bad.is_empty() {
         let row = |outcome: &&Outcome| {
@@ -87,6 +89,15 @@ fn failover_times(out: &mut String, outcomes: &[Outcome]) {
     }
 }
 
+/// A run that has lost files to a known bug passes, so no table above shows those files.
+fn known_losses(out: &mut String, outcomes: &[Outcome]) {
+    let by_run = Vec::from_iter(outcomes.iter().filter_map(|outcome| outcome.counters.get(LOST_TO_KNOWN).copied()));
+    if !by_run.is_empty() {
+        let files: u64 = by_run.iter().sum();
+        let _ = writeln!(out, "\nfiles lost to known bugs: {files}, in {} of {} runs", by_run.len(), outcomes.len());
+    }
+}
+
 /// The exit code of a sweep: 0 if every seed ended as declared; otherwise that of the gravest verdict among the others,
 /// and that of a vacuous run where a declared violation was not found.
 pub fn exit_code(outcomes: &[Outcome]) -> u8 {
@@ -116,6 +127,15 @@ mod tests {
         assert_eq!(exit_code(&[with(Verdict::Liveness), with(Verdict::Crash)]), 15);
         let uncaught = Outcome { expected: ExpectedVerdict::Violation(vec!["StaleRead".into()]), ..sample() };
         assert_eq!(exit_code(&[uncaught]), Verdict::Vacuous.exit_code());
+    }
+
+    #[test]
+    fn a_sweep_that_passes_counts_the_files_that_known_bugs_have_lost() {
+        let mut lossy = sample();
+        lossy.counters.insert(LOST_TO_KNOWN.into(), 3);
+
+        let text = summary(&[lossy.clone(), sample(), lossy], "sg", Paint::PLAIN);
+        assert!(text.contains("files lost to known bugs: 6, in 2 of 3 runs"), "{text}");
     }
 
     #[test]

@@ -169,12 +169,12 @@ pub struct Spec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Planted>")]
     pub planted: Option<PlantedBugs>,
-    /// With `--upstream`: the signatures of known bugs. They are counted, and do not fail a run.
+    /// With `--upstream` or the profile `alluxio-2.9`: the signatures of known bugs. They are counted, and do not fail a run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub known: BTreeSet<String>,
 }
 
-/// How the clients reach real Alluxio.
+/// How the clients reach Alluxio.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {

@@ -37,7 +37,8 @@ impl OnCache {
             None => Ok(BTreeSet::new()),
             Some(file) if self.upstream.is_some() => read_known(file),
             Some(_) => {
-                Err("--known is for scenarios of executables and for --upstream; our cache has no list of known bugs"
+                Err("--known is for scenarios of executables and for --upstream; our cache has no list of known bugs, and a \
+                     scenario with a profile names the bug of its release in the key `known`"
                     .into())
             }
         }
