@@ -19,7 +19,7 @@
 
 # The change was made in the 35 s before a power loss or a snapshot of a master with a UFS journal.
 - alluxio-ufs-journal-is-not-synced
-# The call needs the target of a rename during which the leader stepped down.
+# The call, or a listing of the final scan, needs the target of a rename during which the leader stepped down.
 - alluxio-failed-rename-keeps-its-target-locked
 # A read has returned another file's bytes, and a worker held a block of that number when metadata was lost.
 - alluxio-14209-worker-serves-a-block-of-a-lost-journal

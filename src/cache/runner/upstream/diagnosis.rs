@@ -25,6 +25,9 @@ const WRITEBACK: Duration = Duration::from_secs(35);
 /// How the report names a master that its leader never tries to reach again.
 pub const UNRESOLVED: &str = "its leader has stopped resolving its name";
 
+/// What the final scan says after the path of a directory whose listing hangs.
+pub const LISTING_HANGS: &str = " gives no listing in time";
+
 /// What a client is told about a block for which the master knows no worker.
 const NO_LOCATION: &str = "is unavailable in both Alluxio and UFS";
 
@@ -88,8 +91,8 @@ pub struct Causes {
     pub unsynced_snapshots: Vec<SimTime>,
     /// How many faults had been injected at the last look.
     faults: usize,
-    /// When a leader was elected while a master with an erased journal could vote.
-    blank_elections: Vec<SimTime>,
+    /// The name and the term of each leader that was elected while a master with an erased journal could vote.
+    blank_elections: BTreeSet<(String, u64)>,
     /// From the last time that a leader had a majority until it stepped down, and went on running.
     depositions: Vec<RangeInclusive<SimTime>>,
     /// The containers of the blocks that workers had when journals were lost, and when that was.
@@ -171,15 +174,21 @@ impl Causes {
                 let mut related = history.iter().filter(|change| is_related(change.call.path()));
                 related.find_map(|change| self.forgets(change, operation.returned()?))
             }
-            Violation::TwoLeadersOneTerm { at, .. } => {
-                let last = self.blank_elections.iter().rfind(|election| *election <= at)?;
-                (at.since(*last) <= SHORT).then_some(Bug::EmptyJournalVotesTwice)
+            Violation::TwoLeadersOneTerm { second, term, .. } => {
+                self.blank_elections.contains(&(second.clone(), *term)).then_some(Bug::EmptyJournalVotesTwice)
+            }
+            Violation::NotRecovered { seen, since, .. } if let Some(directory) = seen.strip_suffix(LISTING_HANGS) => {
+                history
+                    .iter()
+                    .any(|rename| self.keeps_locked(rename, directory, *since))
+                    .then_some(Bug::RenameKeepsLock)
             }
             Violation::NotRecovered { seen, .. } => {
                 seen.split("; ").all(|lack| lack.ends_with(UNRESOLVED)).then_some(Bug::FollowerStaysOut)
             }
             Violation::OperationStuck { operation, .. } => {
-                history.iter().any(|rename| self.keeps_locked(rename, operation)).then_some(Bug::RenameKeepsLock)
+                let is_cause = |rename: &Operation| self.keeps_locked(rename, operation.call.path(), operation.invoked);
+                history.iter().any(is_cause).then_some(Bug::RenameKeepsLock)
             }
             // The bytes are those of another file.
             Violation::WrongVersion { read, .. } => {
@@ -199,15 +208,16 @@ impl Causes {
         }
     }
 
-    /// Whether `stuck` needs the target of a rename that a leader could no longer journal.
-    fn keeps_locked(&self, rename: &Operation, stuck: &Operation) -> bool {
+    /// Whether a call on this path, from this time on, needs the target of a rename that a leader could no longer
+    /// journal.
+    fn keeps_locked(&self, rename: &Operation, path: &str, since: SimTime) -> bool {
         let Call::Rename { to, .. } = &rename.call else { return false };
         let was_cut_short = |time: &RangeInclusive<SimTime>| {
             rename.invoked <= *time.end()
                 && rename.returned().is_none_or(|at| at >= *time.start())
-                && *time.end() <= stuck.invoked
+                && *time.end() <= since
         };
-        [to.as_str(), split(to).0].contains(&stuck.call.path()) && self.depositions.iter().any(was_cut_short)
+        [to.as_str(), split(to).0].contains(&path) && self.depositions.iter().any(was_cut_short)
     }
 }
 
@@ -257,7 +267,8 @@ impl Runner<'_, Upstream<'_>> {
 
             match (led.contains(&master), role) {
                 (false, Raft::Leader) if causes.had_blank_voter => {
-                    causes.blank_elections.push(now);
+                    let term = members[master].observer.look(|facts| facts.term);
+                    causes.blank_elections.insert((members[master].plan.name.clone(), term));
                     causes.forgotten.push((Bug::EmptyJournalLosesWrites, absence));
                 }
                 (true, Raft::Follower) => causes.depositions.push(absence),
@@ -348,6 +359,33 @@ mod tests {
         let found = crate::cache::oracle::judge::judge(&record).violations;
         assert!(found[0].to_string().contains("/other"), "{found:?}");
         assert_eq!(causes.diagnose(&found[0], &record.history), None);
+    }
+
+    #[test]
+    fn a_second_leader_has_a_bugs_name_for_all_of_the_term_that_an_empty_journal_gave_it() {
+        let mut causes = Causes::default();
+        causes.blank_elections.insert(("m-2".into(), 2));
+
+        for (second, term, want) in [("m-2", 2, Some(Bug::EmptyJournalVotesTwice)), ("m-2", 3, None), ("m-0", 2, None)]
+        {
+            let both =
+                Violation::TwoLeadersOneTerm { term, first: "m-1".into(), second: second.into(), at: at(90_000) };
+            assert_eq!(causes.diagnose(&both, &[]), want, "{second} {term}");
+        }
+    }
+
+    #[test]
+    fn a_scan_that_hangs_has_a_bugs_name_only_at_the_target_of_a_rename_that_was_cut_short() {
+        let mut history = History::default();
+        history.rename("/a/f", "/b/f").span(10, 30).acked(1);
+        history.rename("/a/g", "/c/g").span(1, 2).acked(2);
+        let causes = Causes { depositions: vec![at(10)..=at(25)], ..Causes::default() };
+
+        for (directory, want) in [("/b", Some(Bug::RenameKeepsLock)), ("/a", None), ("/c", None)] {
+            let seen = format!("{directory}{LISTING_HANGS}");
+            let hang = Violation::NotRecovered { wanted: String::new(), seen, since: at(60), at: at(180) };
+            assert_eq!(causes.diagnose(&hang, &history.ops), want, "{directory}");
+        }
     }
 
     #[test]

@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use super::connection::{Connection, Inodes, Route};
+use super::diagnosis::LISTING_HANGS;
 use super::door::{Doors, UNCACHED};
 use super::parts::Parts;
 use super::{config, stores};
 use crate::base::{Seed, Stream, lock};
-use crate::cache::oracle::deadlines::SHORT;
+use crate::cache::oracle::deadlines::{REACTION, SHORT};
 use crate::cache::oracle::history::{Call, Content, PROBE, SCANNER, Seen};
 use crate::cache::oracle::model::split;
 use crate::cache::oracle::{FinalTree, Unreadable};
@@ -20,7 +21,7 @@ use crate::cache::runner::SLICE;
 use crate::cache::scenario::Scenario;
 use crate::cache::workload::programs::Program;
 use crate::cache::workload::{Clock, LoadSpec, Recorder};
-use crate::rt::time::sleep;
+use crate::rt::time::{sleep, timeout};
 use crate::stack::fuse::Errno;
 use crate::stack::wire::WriteType;
 
@@ -218,10 +219,11 @@ impl Clients {
         let mut tree = FinalTree { at: self.recorder.now(), ..FinalTree::default() };
         let mut open: Vec<String> = lock(&self.homes).iter().map(|(home, _)| home.clone()).collect();
         while let Some(directory) = open.pop() {
-            let entries = match connection.look(&directory).await {
-                Ok(entries) => entries,
-                Err(Errno::ENOENT) => continue,
-                Err(_) => return Err(format!("{directory} cannot be listed")),
+            let entries = match timeout(REACTION, connection.look(&directory)).await {
+                Ok(Ok(entries)) => entries,
+                Ok(Err(Errno::ENOENT)) => continue,
+                Ok(Err(_)) => return Err(format!("{directory} cannot be listed")),
+                Err(_) => return Err(format!("{directory}{LISTING_HANGS}")),
             };
             tree.entries.extend(self.with_parents(&directory));
             for seen in entries {
