@@ -239,7 +239,13 @@ impl Runner<'_, Simulated<'_>> {
                 let Some(left) = self.system.auditor.promises.left.remove(&(place.disk, place.dir.clone())) else {
                     continue;
                 };
-                let unsynced = place.unsynced_blocks(&self.system.lab, |block| left.contains(&block));
+                let mut unsynced = place.unsynced_blocks(&self.system.lab, |block| left.contains(&block));
+
+                // A worker may end while it marks a cached block as written. It has promised nothing yet, and a retry of
+                // that request syncs the mark. The check of the completed file still requires that mark.
+                if !unsynced.is_empty() {
+                    unsynced = &unsynced - &place.durable_cached_blocks(&self.system.lab);
+                }
 
                 self.check_promise(unsynced.is_empty(), "a registered block", || {
                     format!(

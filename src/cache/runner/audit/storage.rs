@@ -79,6 +79,22 @@ impl Place {
         unsynced
     }
 
+    /// The blocks that a power loss would leave intact, as copies of an object.
+    pub fn durable_cached_blocks(&self, lab: &Lab) -> BTreeSet<BlockId> {
+        let mut cached = BTreeSet::new();
+        let Some(dir) = self.dir.as_deref() else { return cached };
+
+        let _no_disk = lab.disks.look(self.disk, |disk| {
+            for (name, bytes) in disk.durable_files_of(dir) {
+                let Some(block) = block_named(name) else { continue };
+                if inspect(block, &bytes).is_ok_and(|(header, _)| header.origin != Origin::Written) {
+                    cached.insert(block);
+                }
+            }
+        });
+        cached
+    }
+
     /// Reads the files of its journal as a power loss could leave them. None for memory, and for a volume that is the journal's alone.
     pub fn durable_journal<T>(&self, lab: &Lab, read: impl FnOnce(&BTreeMap<&str, &[u8]>) -> T) -> Option<T> {
         let dir = self.dir.as_deref().filter(|_| !self.volatile)?;
