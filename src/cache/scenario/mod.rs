@@ -169,7 +169,7 @@ pub struct Spec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Planted>")]
     pub planted: Option<PlantedBugs>,
-    /// With `--upstream` or the profile `alluxio-2.9`: the signatures of known bugs. They are counted, and do not fail a run.
+    /// With `--upstream` or a profile: the signatures of known bugs. They are counted, and do not fail a run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub known: BTreeSet<String>,
 }

@@ -75,7 +75,8 @@ impl CalmRuns {
     pub fn extra_deletion<'s>(&self, run: &'s Snapshot) -> Option<&'s Deleted> {
         let count = |end: &Snapshot, deleted: &Deleted| end.deletions.iter().filter(|own| *own == deleted).count();
 
-        // A calm run may end the owner of a claim before that claim is made. A later end rightly deletes the claim once.
+        // A calm run may delete the owner of a claim before that claim is made. A run that deletes the owner later
+        // rightly deletes the claim once.
         let allowed =
             |calm: &Snapshot, deleted: &Deleted| count(calm, deleted).max(calm.lacks_claim_of(deleted).into());
         let is_extra = |deleted: &&Deleted| self.ends.iter().all(|calm| allowed(calm, deleted) < count(run, deleted));

@@ -241,8 +241,8 @@ impl Runner<'_, Simulated<'_>> {
                 };
                 let mut unsynced = place.unsynced_blocks(&self.system.lab, |block| left.contains(&block));
 
-                // A worker may end while it marks a cached block as written. It has promised nothing yet, and a retry of
-                // that request syncs the mark. The check of the completed file still requires that mark.
+                // A worker may end while it marks a cached block as written. It has promised nothing yet, and a retry
+                // of that request syncs the mark. The check of the completed file still requires that mark.
                 if !unsynced.is_empty() {
                     unsynced = &unsynced - &place.durable_cached_blocks(&self.system.lab);
                 }

@@ -13,8 +13,8 @@ use crate::harness::value::Span;
 
 /// A server decides on a request within this time of its line in the trace.
 const HANDLING: Duration = Duration::from_millis(1);
-/// The same for a real API server, whose gateway waits 100 µs. A longer fault would also fail the caller's next request,
-/// and the retry after that error would hide a mishandling of the first one.
+/// The same for a real API server, whose gateway waits 100 µs. A longer fault would also fail the caller's next
+/// request, and the retry after that error would hide a mishandling of the first one.
 const API_HANDLING: Duration = Duration::from_micros(150);
 
 /// A way to break a call.
