@@ -213,7 +213,8 @@ impl Pod {
         let ended =
             Vec::from_iter(self.containers.extract_if(.., |container| !world.running(container.client.process())));
         for container in ended {
-            let (exit, out_of_memory) = (container.client.take(), container.inside.view.out_of_memory.get());
+            let exit = container.client.take();
+            let out_of_memory = container.inside.view.out_of_memory.get();
             if let Some(exit) = exit.filter(|exit| *exit != Exit::Signal(SIGTERM)) {
                 self.last_lives.insert(container.name.clone(), sim.now() - container.since);
                 self.exits.note(&self.object, &container, exit);

@@ -24,8 +24,8 @@ fn installation() -> tempfile::TempDir {
 
 #[test]
 fn a_hunt_whose_boot_fails_runs_no_canary() {
-    let (root, line) =
-        (installation(), "hunt examples/alluxio/storm.yaml --seeds 0..1 --jobs 1 --format json --failures");
+    let root = installation();
+    let line = "hunt examples/alluxio/storm.yaml --seeds 0..1 --jobs 1 --format json --failures";
     let mut hunt = program();
     let output = hunt.args(line.split(' ')).arg(root.path().join("found")).arg("--upstream").arg(root.path()).output();
     let output = output.unwrap();

@@ -89,7 +89,7 @@ impl Runner<'_, Simulated<'_>> {
     /// Only a profile has such losses. The masters have acknowledged nothing of these files, so no oracle misses them.
     fn add_losses_after_close(&self, outcome: &mut Outcome) {
         let bug = Bug::UnregisteredWorker.signature();
-        let is_known = self.scenario.spec.known.iter().any(|known| known == bug);
+        let is_known = self.scenario.spec.known.contains(bug);
 
         let mut lost_to_bug = Vec::new();
         for (path, at, why) in self.system.workload.recorder().lost_after_close() {

@@ -101,7 +101,11 @@ fn the_conclusion_names_each_known_loss_of_real_alluxio() {
     }
 
     let conclusion = report["conclusion"].to_string();
-    assert!(conclusion.contains("a master or a worker") && conclusion.contains("stay empty"), "{conclusion}");
+
+    // Whether this run loses a file in its failover is a matter of chance, and the wording follows that.
+    let was_shown = conclusion.contains("has not yet registered with the new leader");
+    let wanted = if was_shown { "can stay empty in more ways" } else { "can stay empty at any change of the leader" };
+    assert!(conclusion.contains(wanted), "{conclusion}");
 }
 
 #[cfg_attr(feature = "all-tests", test)]
