@@ -1,20 +1,24 @@
 //! Many applications exit when they lose their database, and leave the rest to their restart policy. That is no crash.
 //!
 //! Rule: only a fault that stops a host that the container has tried to reach, or that has hit the traffic between the two,
-//! explains such an exit. A fault that only slows one of the two down explains only a timeout.
+//! explains such an exit. A timeout is also explained by a fault that slows one of the two, or that has hit
+//! any traffic of that host.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use stormglass_lab::__private::{EndCause, ProcessEnd, Staging};
+use stormglass_lab::__private::steps::OnLink;
+use stormglass_lab::__private::{EndCause, ProcessEnd, Reporting, Staging, StepKind};
 use stormglass_lab::Sim;
-use stormglass_lab::base::HostId;
+use stormglass_lab::base::{HostId, SimTime};
 use stormglass_lab::harness::inject::ledger::Layer;
 use stormglass_lab::world::engine::World;
 
 /// A client notices the loss of its peer only at its next request, or after a timeout.
 const NOTICED_WITHIN: Duration = Duration::from_secs(10);
+/// Linux's `TCP_RTO_MAX`.
+const LONGEST_PAUSE: Duration = Duration::from_secs(120);
 /// Between two readings of the counters of links.
 const READ_EVERY: Duration = Duration::from_secs(1);
 const STOPPING: [Layer; 3] = [Layer::Process, Layer::Scheduling, Layer::Power];
@@ -43,12 +47,38 @@ pub enum Peer {
 pub struct Outages {
     /// By host: the last time at which it was down, and whether it still is.
     down: BTreeMap<String, (Duration, bool)>,
-    /// By host: the last time at which a fault of its links or of its disk was in force.
-    impaired: BTreeMap<String, Duration>,
+    /// By host: the last time at which a fault of its disk was in force, or one that slows its links.
+    slowed: BTreeMap<String, Duration>,
     /// By host: the ID of the host whose network it uses, and when its links were last read.
     hosts: BTreeMap<String, (HostId, Duration)>,
     /// By the host and its peer: what [`hits`] last gave, and when that last changed.
     links: BTreeMap<(HostId, HostId), (u64, Duration)>,
+    /// By the host and its peer.
+    slow_links: BTreeMap<(HostId, HostId), Delays>,
+}
+
+/// The latest series of segments that faults have hit on one link.
+#[derive(Default)]
+struct Delays {
+    /// What [`delays`] last gave.
+    count: u64,
+    first: Duration,
+    last: Duration,
+}
+
+impl Delays {
+    /// TCP doubles its pause after each lost segment. So a connection may stall once more for as long as the series has
+    /// lasted, although the fault is over.
+    fn may_last(&self, now: Duration) -> bool {
+        self.count > 0 && now <= self.last + LONGEST_PAUSE.min(self.last - self.first) + NOTICED_WITHIN
+    }
+
+    fn note(&mut self, count: u64, now: Duration) {
+        if count != self.count {
+            let first = if self.may_last(now) { self.first } else { now };
+            *self = Self { count, first, last: now };
+        }
+    }
 }
 
 /// How often faults have cut, held or reset the traffic between two hosts, or have changed a lookup of the first host.
@@ -56,6 +86,18 @@ fn hits(world: &dyn World, host: HostId, peer: HostId) -> u64 {
     let directions = [world.link_counters(host, peer), world.link_counters(peer, host)];
     let of_links: u64 = directions.iter().map(|link| link.blocked + link.held + link.resets + link.syns).sum();
     of_links + world.dns_affected(host)
+}
+
+/// The same as [`hits`], with the segments that a lossy link has dropped.
+fn delays(world: &dyn World, host: HostId, peer: HostId) -> u64 {
+    let directions = [world.link_counters(host, peer), world.link_counters(peer, host)];
+    hits(world, host, peer) + directions.iter().map(|link| link.lost).sum::<u64>()
+}
+
+/// No counter tells a slow segment from another one, so the kind of a fault in force has to tell.
+fn has_slow_link(sim: &Sim) -> bool {
+    let slows = |kind| StepKind::named(kind).is_some_and(|kind| matches!(kind.properties.link, OnLink::Degrades));
+    sim.reporter().past_faults().iter().any(|fault| fault.until == SimTime::NEVER && slows(fault.kind))
 }
 
 impl Outages {
@@ -70,8 +112,8 @@ impl Outages {
             *is_down = false;
         }
 
-        if is_blocked(&IMPAIRING) {
-            self.impaired.insert(host.into(), sim.now());
+        if is_blocked(&[Layer::Disk]) || is_blocked(&[Layer::Network]) && has_slow_link(sim) {
+            self.slowed.insert(host.into(), sim.now());
         }
         self.read_links(sim, host);
     }
@@ -86,7 +128,10 @@ impl Outages {
         let id = sim.lab().world.as_glass().map_or(own, |glass| glass.network(|net, _| net.network_of(own)));
         self.hosts.insert(host.into(), (id, sim.now()));
         for (peer, _) in self.hosts.values() {
-            let count = hits(&*sim.lab().world, id, *peer);
+            let world = &*sim.lab().world;
+            self.slow_links.entry((id, *peer)).or_default().note(delays(world, id, *peer), sim.now());
+
+            let count = hits(world, id, *peer);
             if count != self.links.get(&(id, *peer)).map_or(0, |(known, _)| *known) {
                 self.links.insert((id, *peer), (count, sim.now()));
             }
@@ -107,9 +152,18 @@ impl Outages {
             hits(world, *own, *other) != known.map_or(0, |(count, _)| *count)
                 || known.is_some_and(|(_, time)| is_recent(*time))
         };
+        // A peer may answer late because it waits for a third host.
+        let has_had_delays = |peer: &String| {
+            let Some((own, _)) = self.hosts.get(peer) else { return false };
+            self.hosts.values().any(|(other, _)| {
+                let known = self.slow_links.get(&(*own, *other));
+                delays(world, *own, *other) != known.map_or(0, |known| known.count)
+                    || known.is_some_and(|known| known.may_last(world.now().elapsed()))
+            })
+        };
         let was_too_slow = |peer: &String| {
-            let was_impaired = |name: &str| self.impaired.get(name).is_some_and(|time| is_recent(*time));
-            names_timeout(end) && (was_impaired(peer) || was_impaired(host))
+            let was_slowed = |name: &str| self.slowed.get(name).is_some_and(|time| is_recent(*time));
+            names_timeout(end) && (was_slowed(peer) || was_slowed(host) || has_had_delays(peer))
         };
         let was_down = |peer: &String| self.down.get(peer).is_some_and(|(time, _)| is_recent(*time));
         let was_lost = |peer: &String| was_down(peer) || was_cut_off(peer) || was_too_slow(peer);

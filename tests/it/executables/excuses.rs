@@ -37,6 +37,7 @@ fn a_service_may_exit_only_while_a_fault_holds_its_own_peer_down() {
 fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
     let polls = "for round in 1 2 3 4 5 6 7 8; do busybox nc -w 1 db 80 </dev/null || exit 1; sleep 0.5; done; exit 3";
     let times_out = polls.replace("|| exit 1", "|| { echo timed out >&2; exit 1; }");
+    let times_out_anyway = polls.replace("exit 3", "echo timed out >&2; exit 3");
     let asserts = application("echo \"AssertionError: connection refused\" >&2; exit 1");
     let forgets =
         "test -e /again && { sleep 3; exit 3; }; touch /again; busybox nc db 80 </dev/null || true; sleep 999";
@@ -46,6 +47,7 @@ fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
         (&times_out, "degrade: {from: app, to: db, for: 1h, latency: {const: 2s}}", 0),
         (polls, "degrade: {from: app, to: db, for: 1h, latency: {const: 1ms}}", 15),
         (polls, "partition: {from: other, to: db, for: 1h}", 15),
+        (&times_out_anyway, "partition: {from: other, to: db, for: 1h}", 15),
         (&asserts, "kill: {target: db, restart_after: 3s}", 15),
         (forgets, "kill: {target: app, restart_after: 1s}, kill: {target: db, restart_after: 3s}", 15),
     ] {
@@ -57,6 +59,25 @@ fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
         }});
 
         services(&format!("steps: [wait: 1s, {steps}]"), &compose.to_string()).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_timeout_may_wait_for_the_next_retransmission_and_no_longer() {
+    // The last SYN is lost after 15 s, and the next one is due after 31 s.
+    let dials = "busybox nc -w 30 db 80 </dev/null || { echo timed out >&2; exit 1; }";
+    let fails_later = "busybox nc -w 30 db 80 </dev/null || true; sleep 20; echo timed out >&2; exit 1";
+
+    for (script, code) in [(dials, 0), (fails_later, 15)] {
+        let once = format!("test -e /cut && sleep 999; touch /cut; sleep 5; {script}");
+        let compose = serde_json::json!({"services": {
+            "app": {"image": "box", "command": [once], "restart": "always", "depends_on": ["db"]},
+            "db": {"image": "box", "command": [SERVER]},
+        }});
+
+        let place = services("steps: [partition: {from: app, to: db, for: 20s}]", &compose.to_string());
+        let scenario = place.read("s.yaml").replace("for: 5s", "for: 70s");
+        place.with("s.yaml", &scenario).exits(code, "run s.yaml");
     }
 }
 
