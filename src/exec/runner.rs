@@ -284,7 +284,7 @@ impl Runner<'_> {
         let advice = format!("it had {:?} without a fault; see `within`", task.within);
         let text = format!("{never_ends}\n  {advice}{}", self.last_lines(task.host()));
 
-        Finding { wider_name: Some(never_ends), ..Finding::new(format!("{never_ends} {subject}"), text) }
+        Finding { wider_name: Some(never_ends.into()), ..Finding::new(format!("{never_ends} {subject}"), text) }
     }
 
     /// The last line of a stuck program, and those of the first servers. They tell a lost object from a server that never started.

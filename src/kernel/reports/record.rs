@@ -76,6 +76,7 @@ impl Violations {
         details: impl FnOnce() -> String,
     ) {
         if self.0.iter().all(|(known, _)| known != kind) {
+            let wider_name = wider_name.map(String::from);
             let finding = Finding { wider_name, ..Finding::new(kind, format!("{kind}\n  {}", details())) };
             self.0.push((kind.into(), Problem::Violated(finding, evidence.into())));
         }

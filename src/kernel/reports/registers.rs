@@ -152,7 +152,7 @@ pub fn check(all: &[Recorded]) -> (Vec<Problem>, Option<NoOrder<Call, Answer>>) 
 
         let name = name_of(&wrong, calls);
         if names.insert(name) {
-            let finding = Finding { wider_name: Some(NO_ORDER), ..Finding::new(name, wrong.to_string()) };
+            let finding = Finding { wider_name: Some(NO_ORDER.into()), ..Finding::new(name, wrong.to_string()) };
             problems.push(Problem::Violated(finding, Vec::new()));
         }
         first_wrong.get_or_insert(wrong);
@@ -166,7 +166,7 @@ pub fn check(all: &[Recorded]) -> (Vec<Problem>, Option<NoOrder<Call, Answer>>) 
                     read.at,
                     read.answer.as_ref().unwrap_or(&Answer::Failed)
                 );
-                let finding = Finding { wider_name: Some(NO_ORDER), ..Finding::new(name, text) };
+                let finding = Finding { wider_name: Some(NO_ORDER.into()), ..Finding::new(name, text) };
                 problems.push(Problem::Violated(finding, vec![read.call.number]));
             }
         }

@@ -83,7 +83,7 @@ pub struct Finding {
     /// What it is about, such as a program or a port. Its signature begins with that, digits and all.
     pub subject: String,
     /// The name that it shared with other findings in earlier releases.
-    pub wider_name: Option<&'static str>,
+    pub wider_name: Option<String>,
     /// For its reader.
     pub text: String,
     /// The servers that it is about, if it is no failure of one host.

@@ -103,7 +103,7 @@ impl Sim {
                 Evidence::Said(text) => (naming.of_message(text), None),
                 Evidence::Finding(finding) => {
                     let own = with_subject(&finding.subject, &naming.of_message(&finding.name));
-                    (own, finding.wider_name.map(|name| naming.of_message(name)))
+                    (own, finding.wider_name.as_ref().map(|name| naming.of_message(name)))
                 }
                 Evidence::Panic(text) | Evidence::Error(text) | Evidence::Unreturned(text) => {
                     (naming.of_error(text), None)
