@@ -62,18 +62,26 @@ impl Chooser {
 
     /// At most `most` tries with one fault.
     pub fn first_faults(&mut self, calm: &Survey, seed: Seed, most: usize) -> Vec<Candidate> {
-        let mut all = Vec::new();
+        let mut urgent = Vec::new();
+        let mut others = Vec::new();
         for site in &calm.sites {
-            all.extend(
-                site.harms(&calm.terms).into_iter().map(|harm| (aim_at(site, Attack::First(harm)), (site, harm))),
-            );
+            for harm in site.harms(&calm.terms) {
+                let aim = aim_at(site, Attack::First(harm));
+                let is_urgent = site.urgent.contains(&harm) && self.times(aim.site, aim.attack) == 0;
+
+                if is_urgent { &mut urgent } else { &mut others }.push((aim, (site, harm)));
+            }
         }
+
+        // Each seed has sites of its own, so the urgent tries must leave a share to the others.
+        let urgent = self.pick(urgent, seed, most - most / 4);
+        let others = self.pick(others, seed, most - urgent.len());
 
         let build = |(aim, (site, harm)): (Aim, (&Site, Harm))| {
             let run = site.try_with(harm, &calm.terms, seed)?;
             Some(Candidate { aim, run: Try { surveys: true, ..run } })
         };
-        in_passes(self.pick(all, seed, most).into_iter().filter_map(build).collect())
+        [urgent, others].map(|chosen| in_passes(chosen.into_iter().filter_map(build).collect())).concat()
     }
 
     /// At most `most` tries that follow from these: with another crash state, or with a fault in their recovery.

@@ -9,9 +9,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::api_line::ApiLine;
-use super::site::{Anchor, Call, EarlierWrite, Part, Party, Site};
+use super::api_line::{ApiLine, changed_resource};
+use super::harm::Harm;
+use super::site::{Anchor, Call, EarlierWrite, Part, Party, Site, View};
 use super::surveyor::{Line, Meaning, Notes};
+use super::weak_spots::{Happening, StaleView, WeakSpots};
 use crate::base::seed::mix;
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::harness::search::probe::{hash, host_kind, pattern};
@@ -210,7 +212,89 @@ impl<'a> Analysis<'a> {
             }
         }
 
-        groups.into_iter().map(|(id, group)| self.site(id, group, seed)).collect()
+        let spots = self.weak_spots();
+        let mut sites = Vec::new();
+        for (id, group) in groups {
+            let place = group.chosen.line;
+            let until = |change: &usize| Span(self.lines[*change].at.since(self.lines[place].at));
+
+            sites.push(Site {
+                urgent: spots.urgent.get(&place).cloned().unwrap_or_default(),
+                until_next_change: spots.next_changes.get(&place).map(until),
+                ..self.site(id, group, seed)
+            });
+        }
+
+        // After a first fault, the same views would only come at other times.
+        if from == self.load.0 {
+            let views = spots.views.iter().filter_map(|view| self.site_of_view(view, seed));
+            sites.extend(BTreeMap::from_iter(views.map(|site| (site.id, site))).into_values());
+        }
+        sites
+    }
+
+    fn kind_at(&self, place: usize) -> Option<&'a Kind> {
+        match &self.lines[place].meaning {
+            Meaning::Traced(event) => Some(&event.kind),
+            _ => None,
+        }
+    }
+
+    fn weak_spots(&self) -> WeakSpots<'a> {
+        let mut changes = Vec::new();
+        let mut by_actor: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+
+        for place in 0..self.lines.len() {
+            let Some(kind) = self.kind_at(place) else { continue };
+            changes.extend(changed_resource(kind).map(|resource| (place, Happening::Change(resource))));
+
+            let Some((line, actor)) = ApiLine::of(kind).zip(self.actor_of[place]) else { continue };
+            let happening = match line.call {
+                _ if line.is_idle => continue,
+                Call::ApiWrite if line.is_deletion() => Happening::Deletion,
+                Call::ApiWrite => Happening::Write,
+                Call::ApiEvent => Happening::Event(line.subject),
+                _ => continue,
+            };
+            by_actor.entry(actor).or_default().push((place, happening));
+        }
+
+        let (begin, end) = self.load;
+        let too_late = self.lines.partition_point(|line| line.at.since(begin) < end.since(begin) * 7 / 8);
+
+        let mut spots = WeakSpots::default();
+        for mut lines in by_actor.into_values() {
+            lines.extend(&changes);
+            lines.sort_by_key(|(place, _)| *place);
+            spots.add(&lines, too_late);
+        }
+        spots
+    }
+
+    fn site_of_view(&self, view: &StaleView<'_>, seed: Seed) -> Option<Site> {
+        let actor = self.actor_of[view.at]?;
+        let changes_until = |end: usize| (0..=end).filter_map(|place| changed_resource(self.kind_at(place)?)).count();
+
+        let resources = view.only.unwrap_or("all objects");
+        let seen = match ApiLine::of(self.kind_at(view.before)?) {
+            Some(deletion) => format!("{resources} before {} after", deletion.subject),
+            None => format!("{resources} before"),
+        };
+        let text = format!(
+            "{}: sees {seen} change {}, once it has carried out change {}",
+            self.label(actor),
+            changes_until(view.before),
+            changes_until(view.at)
+        );
+
+        let id = hash(&[&text]);
+        let chosen = Occurrence { line: view.at, actor, peer: None, previous_disk_line: None };
+        let age = Span(self.lines[view.at].at.since(self.lines[view.before].at));
+        Some(Site {
+            urgent: vec![Harm::StaleView],
+            view: Some(View { age, only: view.only.map(String::from) }),
+            ..self.site(id, Group { call: Call::ApiWrite, call_id: id, text, chosen, timely: 1 }, seed)
+        })
     }
 
     /// The pairs of hosts whose requests have lines of their own.
@@ -251,7 +335,7 @@ impl<'a> Analysis<'a> {
                 call_of(kind)
             }
             Meaning::Traced(Event { kind: kind @ Kind::Harness { what: "api", .. }, .. }) => {
-                let line = ApiLine::of(kind)?;
+                let line = ApiLine::of(kind).filter(|line| !line.is_idle)?;
                 words = line.words();
                 Some(line.call)
             }
@@ -383,6 +467,9 @@ impl<'a> Analysis<'a> {
             within: last.filter(|_| call == Call::Sync),
             after: self.anchor(chosen.line),
             earlier_writes: if call == Call::ApiWrite { self.writes_before(chosen.line) } else { Vec::new() },
+            urgent: Vec::new(),
+            until_next_change: None,
+            view: None,
         }
     }
 
@@ -393,8 +480,8 @@ impl<'a> Analysis<'a> {
         let own = &self.lines[place];
         let write = |line: &Line| {
             let Meaning::Traced(event) = &line.meaning else { return None };
-            let write =
-                ApiLine::of(&event.kind).filter(|write| write.call == Call::ApiWrite && line.host == own.host)?;
+            let is_own_write = |write: &ApiLine<'_>| write.call == Call::ApiWrite && line.host == own.host;
+            let write = ApiLine::of(&event.kind).filter(|write| is_own_write(write) && !write.is_idle)?;
 
             Some(EarlierWrite { age: Span(own.at.since(line.at)), is_deletion: write.is_deletion() })
         };

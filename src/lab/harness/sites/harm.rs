@@ -231,7 +231,10 @@ impl Site {
     /// The try with this fault here; none if the fault does not fit.
     pub fn try_with(&self, harm: Harm, terms: &Terms, seed: Seed) -> Option<Try> {
         let mut rng = seed.stream("length", self.id ^ harm as u64);
-        let length = harm.draw_length(terms, &mut rng);
+        let mut length = harm.draw_length(terms, &mut rng);
+        if let Some(time) = self.until_next_change {
+            length = length.max(Duration::from_millis((time.0 + terms.brief.0).as_millis() as u64));
+        }
         let (anchor, fault) = self.aim(harm, length, terms)?;
 
         let mut moment = anchor.moment(fault);
@@ -240,6 +243,9 @@ impl Site {
         }
         if harm == Harm::StaleView {
             moment["then"]["api_lags"]["by"] = json!(Span(self.draw_lag(&mut rng)));
+        }
+        if let Some(resource) = self.view.as_ref().and_then(|view| view.only.as_ref()) {
+            moment["then"]["api_lags"]["only"] = json!(resource);
         }
 
         // A step cuts one link. The last step tells whether the try had an effect, so that one has the site's own link.
@@ -362,6 +368,10 @@ impl Site {
         /// A write has its line at its end, and the fault comes just after the site's own line.
         const INTO_WRITE: Duration = Duration::from_micros(200);
 
+        if let Some(view) = &self.view {
+            return view.age.0 + INTO_WRITE;
+        }
+
         let wants_deletion = self.earlier_writes.iter().any(|write| write.is_deletion) && rng.ratio(2, 3);
         let writes = Vec::from_iter(self.earlier_writes.iter().filter(|write| write.is_deletion || !wants_deletion));
 
@@ -377,6 +387,7 @@ impl Site {
 
         let fault = match (self.call, harm) {
             _ if self.party.part != Part::Server => return None,
+            _ if self.view.is_some() && harm != Harm::StaleView => return None,
             (Call::ApiWrite, Harm::Kill) => crash("kill", &self.party, length)?,
             (Call::ApiWrite, Harm::LostAnswer) => {
                 json!({"api_fails": {"target": target, "answers": "lost", "for": Span(API_HANDLING)}})

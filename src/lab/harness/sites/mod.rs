@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `surveyor` | listens to a run |
 //! | `analysis` | groups the calls of that run into sites |
+//! | `weak_spots` | the faults that an operator gets first |
 //! | `site` | what a run tells of its sites |
 //! | `harm` | the faults that fit a site, as steps of a plan |
 //!
@@ -15,6 +16,7 @@ mod api_line;
 mod harm;
 mod site;
 mod surveyor;
+mod weak_spots;
 
 pub(crate) use self::api_line::API_SERVER;
 pub use self::harm::{Harm, Small, Try};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::harm::Harm;
 use crate::harness::value::Span;
 
 /// What a host or a process is to the faults.
@@ -92,6 +93,24 @@ pub struct Site {
     /// Of a write to the API: the party's earlier writes. A stale view can show the state that has led to one of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) earlier_writes: Vec<EarlierWrite>,
+    /// The faults that are tried here before those of other sites.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) urgent: Vec<Harm>,
+    /// Of an event that tells of a change: the time until the next change. A stall outlasts that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) until_next_change: Option<Span>,
+    /// A site with one gets only this stale view.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) view: Option<View>,
+}
+
+/// What a pod sees after its restart.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct View {
+    /// It sees the state before the line that came so long before the site's call.
+    pub age: Span,
+    /// The one resource that lags, if the others do not.
+    pub only: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
