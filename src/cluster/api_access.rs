@@ -26,8 +26,24 @@ pub struct ApiAccess {
 }
 
 impl ApiAccess {
+    /// Call it before the exits are judged. An operator that starts may exit within milliseconds of an error.
+    pub fn note_errors<'p>(&mut self, sim: &Sim, real: &Real, pods: impl Iterator<Item = &'p Pod>, exits: &Exits) {
+        if !real.troubles().has_had_errors() {
+            return;
+        }
+
+        for pod in pods {
+            let Some(address) = address_of(sim, &pod.name) else { continue };
+            let errors = real.troubles().errors_of(address.into());
+
+            if self.errors.insert(pod.name.clone(), errors).unwrap_or_default() < errors {
+                exits.outages.borrow_mut().note_down(&access_of(&pod.name), sim.now());
+            }
+        }
+    }
+
     /// Call it often.
-    pub fn observe<'p>(&mut self, sim: &Sim, real: &Real, pods: impl Iterator<Item = &'p Pod>, exits: &Exits) {
+    pub fn observe<'p>(sim: &Sim, real: &Real, pods: impl Iterator<Item = &'p Pod>, exits: &Exits) {
         let mut outages = exits.outages.borrow_mut();
         for host in [API_SERVER, ETCD] {
             exits.directory.note_pod(Peer::Address(API), host.into());
@@ -35,14 +51,10 @@ impl ApiAccess {
         }
 
         for pod in pods {
-            let Some(address) = address_of(sim, &pod.name) else { continue };
-            let errors = real.troubles().errors_of(address.into());
-            let has_failed = self.errors.insert(pod.name.clone(), errors).unwrap_or_default() < errors;
-
             // A frozen pod cannot renew its lease either.
             let is_frozen = sim.is_blocked(&pod.name, &[Layer::Scheduling]);
             let is_node_cut_off = sim.is_blocked(&pod.node.base.name, &[Layer::Network]);
-            if has_failed || is_frozen || is_node_cut_off || sim.is_blocked(ETCD, &[Layer::Network, Layer::Disk]) {
+            if is_frozen || is_node_cut_off || sim.is_blocked(ETCD, &[Layer::Network, Layer::Disk]) {
                 outages.note_down(&access_of(&pod.name), sim.now());
             }
         }

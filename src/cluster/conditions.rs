@@ -15,9 +15,9 @@ const FORM: &str =
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Condition {
     /// The type of the object, as it was written.
-    kind: String,
-    namespace: String,
-    name: String,
+    pub(crate) kind: String,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
     test: Test,
 }
 
@@ -121,6 +121,16 @@ impl Condition {
 
         let ((kind, name), test) = object.zip(test).ok_or(FORM)?;
         Ok(Self { kind: kind.into(), namespace: namespace.into(), name: name.into(), test })
+    }
+
+    /// None if it holds for this object.
+    pub(crate) fn why_unmet(&self, object: Option<&Value>) -> Option<String> {
+        self.test.why_unmet(object)
+    }
+
+    /// As `TYPE/NAME`.
+    pub fn subject(&self) -> String {
+        format!("{}/{}", self.kind, host_of(&self.namespace, &self.name))
     }
 }
 

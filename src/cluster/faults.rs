@@ -111,8 +111,8 @@ impl Cluster {
             (Detail::Taint { effect }, _, Some(node)) => self.taint_with(sim, &node, *effect).lasts(lasting),
             (Detail::Drain {} | Detail::Taint { .. }, _, None) => sim.note_miss(format!("`{target}` was on no node")),
             (Detail::ApiFails { answers, odds }, ..) => self.api_fails(sim, act, *answers, *odds),
-            (Detail::ApiLags { by }, ..) => self.hold_watches(sim, act, Some(by.0)),
-            (Detail::WatchStall {}, ..) => self.hold_watches(sim, act, None),
+            (Detail::ApiLags { by, only }, ..) => self.hold_watches(sim, act, Some(by.0), only.as_deref()),
+            (Detail::WatchStall {}, ..) => self.hold_watches(sim, act, None, None),
             (Detail::AttachFails { answers, odds }, ..) => self.attach_fails(sim, act, *answers, *odds),
             (Detail::SnapshotVolumes { .. } | Detail::RestoreVolumes { .. }, ..) => {
                 sim.carry_out_on_volumes(act, self.volumes_of(target));

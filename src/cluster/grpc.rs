@@ -105,7 +105,7 @@ impl Message {
         bytes
     }
 
-    fn decode(mut bytes: Bytes) -> Result<Self> {
+    pub fn decode(mut bytes: Bytes) -> Result<Self> {
         let mut message = Self::default();
 
         while !bytes.is_empty() {

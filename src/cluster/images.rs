@@ -28,6 +28,8 @@ pub enum Program {
     Linked(Settings, Box<Start>),
     /// Its arguments are those for a container without `command` and `args`.
     Executable(Settings),
+    /// Its containers only become ready.
+    StandIn,
 }
 
 pub struct Image {
@@ -40,11 +42,16 @@ pub struct Image {
 pub struct Images(pub BTreeMap<String, Image>);
 
 impl Images {
-    pub fn of(&self, spec: &ContainerSpec) -> &Image {
-        let name = spec.image.split('@').next().unwrap_or_default();
+    pub fn named(&self, image: &str) -> Option<&Image> {
+        let name = image.split('@').next().unwrap_or_default();
         let untagged = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(name, _)| name);
-        self.0.get(&spec.image).or_else(|| self.0.get(untagged)).unwrap_or_else(|| {
-            let how = "add it to the scenario's `images`; in a Rust test, register it with `cluster.register` or `cluster.register_executable`";
+        self.0.get(image).or_else(|| self.0.get(untagged))
+    }
+
+    pub fn of(&self, spec: &ContainerSpec) -> &Image {
+        self.named(&spec.image).unwrap_or_else(|| {
+            let how = "add it to the scenario's `images`, where `{stand_in: true}` gives a container that only becomes \
+                       ready; in a Rust test, register it with `cluster.register` or `cluster.register_executable`";
             mistake(&format!("pod {} runs the image `{}`; {how}", spec.pod, spec.image))
         })
     }
@@ -67,9 +74,15 @@ fn execute(sim: &Sim, settings: Settings) -> Process {
 }
 
 impl Image {
+    pub const fn is_stand_in(&self) -> bool {
+        matches!(self.program, Program::StandIn)
+    }
+
     /// What a container of it starts with, before its mounts.
     pub fn settings(&self, spec: &ContainerSpec) -> Settings {
-        let (Program::Executable(settings) | Program::Linked(settings, _)) = &self.program;
+        let (Program::Executable(settings) | Program::Linked(settings, _)) = &self.program else {
+            return Settings::default();
+        };
         let mut settings = settings.clone();
         match settings.image.as_ref().map(|image| image.command()) {
             None => settings.add_args(spec.command.iter().skip(1)),

@@ -9,6 +9,7 @@ mod conditions;
 pub mod container;
 mod context;
 mod csi;
+pub mod expected;
 mod faults;
 mod fields;
 pub mod grpc;
@@ -24,8 +25,10 @@ mod pod;
 mod policies;
 mod projection;
 mod readiness;
+mod resizer;
 mod restarts;
 mod snapshot;
+mod stand_in;
 mod storm;
 mod troubles;
 mod volumes;
@@ -38,7 +41,7 @@ use std::time::Duration;
 
 use stormglass_kernel::Exit;
 use stormglass_kernel::settings::{Capture, Settings};
-use stormglass_kube::kube::compiled::documents;
+pub use stormglass_kube::kube::compiled::documents;
 pub use stormglass_kube::kube::csi::disk::DISK_DRIVER;
 use stormglass_kube::kube::volume::cloud::{CloudTimes, MemoryCloud};
 use stormglass_lab::Sim;
@@ -54,10 +57,10 @@ use self::machines::Machines;
 pub use self::network::Service;
 use self::node::MOST_NODES;
 use self::plane::real::Real;
-pub use self::plane::real::{Activity, KUBECONFIG, PROGRAMS, Programs};
-pub use self::plane::{API_SERVER, USER};
-use self::plane::{Model, Plane, Printed};
-pub use self::snapshot::{CalmRuns, Difference, Snapshot};
+pub use self::plane::real::{Activity, KUBECONFIG, PROGRAMS, Programs, Setback, User, Write};
+pub use self::plane::{API_SERVER, Printed, USER};
+use self::plane::{Model, Plane};
+pub use self::snapshot::{CalmRuns, Deletion, Difference, Snapshot};
 pub use self::storm::KINDS;
 pub use self::troubles::GROUPS;
 
@@ -193,6 +196,16 @@ impl Cluster {
         self.plane.as_real().map(Real::activity).unwrap_or_default()
     }
 
+    /// None on the model.
+    pub fn user(&self) -> Option<User> {
+        self.plane.as_real().map(Real::user)
+    }
+
+    /// How many objects an operator has made again from a stale view, and has then deleted.
+    pub fn stale_copies(&self) -> u64 {
+        self.plane.as_real().map_or(0, |real| real.observed(|observed| observed.deletions.stale_copies()))
+    }
+
     /// The objects now; none on the model.
     pub fn snapshot(&self) -> Option<Snapshot> {
         self.plane.as_real().map(|real| real.observed(Snapshot::of))
@@ -222,6 +235,11 @@ impl Cluster {
             let host = machines::host_of(&pod.namespace, &pod.name);
 
             for container in plane::list(&pod.value["spec"]["containers"]) {
+                if self.machines.borrow().images.named(plane::text(&container["image"])).is_some_and(Image::is_stand_in)
+                {
+                    continue;
+                }
+
                 let ports = plane::list(&container["ports"]).iter().filter(|port| port["protocol"] == "TCP");
                 for port in ports.filter_map(|port| port["containerPort"].as_u64()) {
                     all.push((host.clone(), plane::text(&container["name"]).into(), port as u16));

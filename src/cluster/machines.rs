@@ -27,6 +27,7 @@ use crate::node_files::NodeFiles;
 use crate::plane::{Plane, text};
 use crate::pod::{Exits, Pod, Surroundings, report};
 use crate::readiness::has_condition;
+use crate::resizer::Resizer;
 use crate::volumes::Known;
 
 /// An order waits for at most so long.
@@ -34,6 +35,8 @@ const SLICE: Duration = Duration::from_millis(20);
 /// Slices between two updates of the network, and of the files of ConfigMaps and Secrets: the kubelet's `syncFrequency`.
 const NETWORK_EVERY: u64 = 5;
 const FILES_EVERY: u64 = 3000;
+/// Slices between two looks for claims that have to grow.
+const RESIZE_EVERY: u64 = 100;
 
 /// The host name of a pod.
 pub fn host_of(namespace: &str, pod: &str) -> String {
@@ -105,6 +108,7 @@ pub struct Machines {
     last_claims: BTreeMap<String, Vec<DiskId>>,
     pub exits: Rc<Exits>,
     api_access: ApiAccess,
+    resizer: Resizer,
 }
 
 impl Machines {
@@ -121,6 +125,7 @@ impl Machines {
             last_claims: BTreeMap::new(),
             exits: Rc::default(),
             api_access: ApiAccess::default(),
+            resizer: Resizer::default(),
         }));
         Self::keep_serving(machines.clone(), sim, 0);
         machines
@@ -136,13 +141,16 @@ impl Machines {
         sim.after(SLICE, move |sim| Self::keep_serving(later, sim, slice + 1));
 
         let mut own = machines.borrow_mut();
-        let Self { plane, network, pods, exits, api_access, .. } = &mut *own;
+        let Self { plane, network, pods, exits, resizer, disks, .. } = &mut *own;
         if slice.is_multiple_of(NETWORK_EVERY) {
             network.update(sim, plane, &exits.directory);
             observe_outages(sim, plane, exits);
             if let Some(real) = plane.as_real() {
-                api_access.observe(sim, real, pods.values(), exits);
+                ApiAccess::observe(sim, real, pods.values(), exits);
             }
+        }
+        if slice.is_multiple_of(RESIZE_EVERY) {
+            resizer.serve(sim, plane, disks);
         }
         if slice.is_multiple_of(FILES_EVERY) {
             for pod in pods.values_mut() {
@@ -153,6 +161,9 @@ impl Machines {
     }
 
     pub fn serve(&mut self, sim: &Sim) {
+        if let Some(real) = self.plane.as_real() {
+            self.api_access.note_errors(sim, real, self.pods.values(), &self.exits);
+        }
         self.network.take_records(sim, &self.plane);
         self.pods.values_mut().for_each(|pod| pod.volumes.drop_detached(sim, &pod.node));
         for index in 0..self.nodes.len() {

@@ -1,6 +1,7 @@
 //! A node whose containers are guests. Its kubelet leaves orders, and `machines` carries them out between two slices of time.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
 use stormglass_kernel::settings::Tail;
@@ -8,7 +9,7 @@ use stormglass_kube::kube::csi::mount::is_within;
 use stormglass_kube::kube::kubelet::config::{KubeletConfig, NodeConfig};
 use stormglass_kube::kube::machine::{Base, Executor, Listed, Machine, MachineTimes, State};
 use stormglass_kube::kube::runtime::{
-    Answer, ContainerId, ContainerRecord, ContainerSpec, ExecOutput, PodId, RuntimeError, SandboxId, Signal,
+    Answer, ContainerId, ContainerRecord, ContainerSpec, ExecOutput, HttpGet, PodId, RuntimeError, SandboxId, Signal,
 };
 use stormglass_kube::kube::volume::cloud::MemoryCloud;
 use stormglass_lab::Sim;
@@ -55,6 +56,8 @@ pub struct Node {
     pub base: Arc<Base<Self>>,
     pub address: Ipv4Addr,
     orders: Arc<Mutex<Vec<Order>>>,
+    /// By sandbox: where its stand-ins pass each probe.
+    stand_ins: Arc<Mutex<BTreeMap<SandboxId, BTreeSet<SocketAddr>>>>,
 }
 
 impl Node {
@@ -63,7 +66,20 @@ impl Node {
         let address = address_of(sim, &name).unwrap_or_else(|| mistake("pods need the glass engine"));
 
         cloud.with(|disks, _| disks.add_machine(&name, ZONE));
-        Self { base: Base::new(name, number, cloud, MachineTimes::default()), address, orders: Arc::default() }
+        let base = Base::new(name, number, cloud, MachineTimes::default());
+        Self { base, address, orders: Arc::default(), stand_ins: Arc::default() }
+    }
+
+    pub fn answer_probes(&self, sandbox: &SandboxId, ports: BTreeSet<u16>) {
+        let state = self.base.state();
+        let Some(status) = state.sandboxes.iter().find(|status| status.sandbox.id == *sandbox) else { return };
+
+        let addresses = ports.into_iter().map(|port| SocketAddr::new(status.sandbox.ip, port));
+        lock(&self.stand_ins).entry(sandbox.clone()).or_default().extend(addresses);
+    }
+
+    fn has_stand_in_at(&self, ip: IpAddr, port: u16) -> bool {
+        lock(&self.stand_ins).values().any(|addresses| addresses.contains(&SocketAddr::new(ip, port)))
     }
 
     /// Whether a container has a volume that shows this path of the node.
@@ -134,6 +150,15 @@ impl Executor for Node {
     }
 
     fn stopped(&self, sandbox: &SandboxId) {
+        lock(&self.stand_ins).remove(sandbox);
         self.order(Order::Stop(sandbox.clone()));
+    }
+
+    fn listens(&self, ip: IpAddr, port: u16) -> Option<Result<(), RuntimeError>> {
+        self.has_stand_in_at(ip, port).then_some(Ok(()))
+    }
+
+    fn answers(&self, request: &HttpGet) -> Option<Result<u16, RuntimeError>> {
+        self.has_stand_in_at(request.ip, request.port).then_some(Ok(200))
     }
 }

@@ -35,9 +35,10 @@ use crate::node_binds::Binds;
 use crate::node_files::NodeFiles;
 use crate::plane::{API_SERVER, Plane, list, text};
 use crate::restarts::Restarts;
+use crate::stand_in;
 use crate::volumes::{self, Known, Volumes};
 
-const SIGTERM: i32 = 15;
+pub const SIGTERM: i32 = 15;
 
 /// A command beside a container's first process.
 struct Command {
@@ -52,6 +53,7 @@ struct Container {
     since: Duration,
     client: Client<Exit>,
     may_crash: bool,
+    is_stand_in: bool,
     inside: container::Container,
     /// The volume of each of the view's first mounts.
     volumes: Vec<String>,
@@ -410,7 +412,15 @@ impl Pod {
         self.latest.insert(spec.name.clone(), inside.settings.clone());
         self.restarts.note(sim, &self.name, &spec.name);
 
-        let client = self.run(sim, image.start(sim, spec, inside.first_process()));
+        let process = if image.is_stand_in() {
+            let what = "its containers only become ready, and no server runs in them";
+            sim.reporter().warn(format!("the image `{}` is a stand-in: {what}", spec.image));
+            self.node.answer_probes(&spec.sandbox, stand_in::probed_ports(&self.object, spec));
+            stand_in::first_process(&self.object, spec)
+        } else {
+            image.start(sim, spec, inside.first_process())
+        };
+        let client = self.run(sim, process);
         sim.container_starts(&self.name, client.process(), self.volumes.on_disks());
         let volumes = volume_mounts(spec).map(|mount| mount.volume.clone()).collect();
         self.containers.push(Container {
@@ -419,6 +429,7 @@ impl Pod {
             since: sim.now(),
             client,
             may_crash: image.may_crash,
+            is_stand_in: image.is_stand_in(),
             inside,
             volumes,
             commands: Vec::new(),
@@ -435,7 +446,9 @@ impl Pod {
         };
         let child_crashes = ChildCrashes::of_hook(self.containers[index].may_crash);
         let (settings, output) = self.containers[index].inside.command(args, child_crashes);
-        let client = self.run(sim, images::exec(sim, settings));
+        let process =
+            if self.containers[index].is_stand_in { stand_in::command() } else { images::exec(sim, settings) };
+        let client = self.run(sim, process);
         self.containers[index].commands.push(Command { client, output, answer });
     }
 }

@@ -16,7 +16,7 @@ use stormglass_lab::sim::mistake;
 use crate::Cluster;
 use crate::machines::host_of;
 use crate::plane::real::ETCD;
-use crate::plane::{API_SERVER, CONTROLLER_MANAGER, SCHEDULER};
+use crate::plane::{API_SERVER, CONTROLLER_MANAGER, SCHEDULER, text};
 
 /// The kinds of fault that a cluster draws itself, in the order of its draws.
 pub const KINDS: [&str; 9] =
@@ -24,6 +24,8 @@ pub const KINDS: [&str; 9] =
 
 /// On a real control plane, one in so many crashes, freezes and faults of links hits that plane or a pod that calls it.
 const PER_HIT_OF_PLANE: u64 = 2;
+/// One in so many stale views covers only one resource.
+const PER_LAG_OF_ONE_RESOURCE: u64 = 3;
 
 /// Pods take seconds to move, so these storms are thinner than the lab's.
 const DENSITY: u32 = 2;
@@ -69,6 +71,13 @@ impl Cluster {
         clients
     }
 
+    /// No fault can change what a pod has done that has ended, as that of a Job does.
+    fn unfinished_pods(&self) -> Vec<String> {
+        let mut pods = self.plane.objects("pods");
+        pods.retain(|pod| !["Succeeded", "Failed"].contains(&text(&pod.value["status"]["phase"])));
+        pods.iter().map(|pod| host_of(&pod.namespace, &pod.name)).collect()
+    }
+
     fn start_storm(&self, sim: &Sim, kinds: &[&'static str], lasts: Duration) {
         let spared = sim.spared_in_storms();
         let all_pods = self.names("pods");
@@ -76,7 +85,7 @@ impl Cluster {
 
         let own = self.clone();
         let is_spared = spared.clone();
-        let exposed_pods = move || Vec::from_iter(own.names("pods").into_iter().filter(|pod| !is_spared(pod)));
+        let exposed_pods = move || Vec::from_iter(own.unfinished_pods().into_iter().filter(|pod| !is_spared(pod)));
 
         let pods = exposed_pods();
         let nodes = self.nodes();
@@ -84,11 +93,11 @@ impl Cluster {
             .iter()
             .flat_map(|kind| self.names(kind).into_iter().filter(is_exposed).map(move |name| format!("{kind}/{name}")))
             .collect();
-        if pods.is_empty() {
+        if all_pods.iter().all(|pod| spared(pod)) {
             mistake("a storm needs pods: apply a manifest and wait for it, as with `kubectl(\"rollout status ...\")`");
         }
 
-        let api_clients = self.api_clients(&pods);
+        let api_clients = ApiClients { pods: self.api_clients(&pods), cached: Vec::from_iter(self.activity().cached) };
         let draw = |name: &str, rng: &mut Stream, lasting: Span| {
             if let Some(fault) = draw_on_real_plane(name, &api_clients, lasts, lasting, rng) {
                 return Some(fault);
@@ -128,17 +137,28 @@ impl Cluster {
     }
 }
 
-/// A fault of the API, or at times one of a usual kind that hits the control plane. The model has no `clients`, and
-/// gets none.
-fn draw_on_real_plane(kind: &str, clients: &[String], whole: Duration, lasting: Span, rng: &mut Stream) -> Option<Act> {
+/// The pods that call the API, and the resources that they keep in their caches. The model has none.
+struct ApiClients {
+    pods: Vec<String>,
+    cached: Vec<String>,
+}
+
+/// A fault of the API, or at times one of a usual kind that hits the control plane.
+fn draw_on_real_plane(
+    kind: &str,
+    clients: &ApiClients,
+    whole: Duration,
+    lasting: Span,
+    rng: &mut Stream,
+) -> Option<Act> {
     const ANSWERS: [ApiAnswer; 5] =
         [ApiAnswer::Error, ApiAnswer::Slow, ApiAnswer::Lost, ApiAnswer::Conflict, ApiAnswer::Expired];
 
     let targets = StepKind::named(kind).map(|kind| kind.targets);
-    if clients.is_empty() || targets != Some(Targets::ApiClient) && !rng.ratio(1, PER_HIT_OF_PLANE) {
+    if clients.pods.is_empty() || targets != Some(Targets::ApiClient) && !rng.ratio(1, PER_HIT_OF_PLANE) {
         return None;
     }
-    let client = rng.pick(clients)?.clone();
+    let client = rng.pick(&clients.pods)?.clone();
     let component = String::from(*rng.pick(&[API_SERVER, API_SERVER, ETCD, CONTROLLER_MANAGER, SCHEDULER])?);
     if targets == Some(Targets::Link) {
         return Act::draw(kind, client, |_, _| Some(API_SERVER.into()), lasting, rng);
@@ -153,7 +173,8 @@ fn draw_on_real_plane(kind: &str, clients: &[String], whole: Duration, lasting: 
         }
         "api_lags" => {
             let by = Span::millis(rng.range(1..=whole.as_millis().max(2) as u64 / 2));
-            Act::new(Detail::ApiLags { by }, client, lasting)
+            let only = rng.pick(&clients.cached).cloned().filter(|_| rng.ratio(1, PER_LAG_OF_ONE_RESOURCE));
+            Act::new(Detail::ApiLags { by, only }, client, lasting)
         }
         "watch_stall" => Act::new(Detail::WatchStall {}, client, lasting),
         // A lone etcd is no subject of these tests, so it keeps its power.

@@ -80,8 +80,8 @@ impl Cluster {
     }
 
     /// Holds the events of the target's watches. With `lag`, the target starts again, and sees the objects of so long
-    /// ago.
-    pub(crate) fn hold_watches(&self, sim: &Sim, act: &Act, lag: Option<Duration>) {
+    /// ago. With `only`, the other resources stay current.
+    pub(crate) fn hold_watches(&self, sim: &Sim, act: &Act, lag: Option<Duration>, only: Option<&str>) {
         let pods = self.pods_of(&act.target);
         let Some(real) = self.plane.as_real().filter(|_| !pods.is_empty()) else {
             return sim.note_miss(format!("`{}` needs a running pod, and `{}` was none", act.kind.name, act.target));
@@ -90,12 +90,14 @@ impl Cluster {
 
         let mut holds = Vec::new();
         for pod in pods {
-            holds.extend(address_of(sim, &pod).map(|address| real.troubles().hold(address.into(), revision)));
+            let Some(address) = address_of(sim, &pod) else { continue };
+            holds.push(real.troubles().hold(address.into(), revision, only.map(String::from)));
 
             // A client that has seen a version asks for no older one, so only a new process sees the past.
             if let Some(process) = self.process(sim, &pod, None).filter(|_| lag.is_some()) {
                 self.machines.borrow().exits.outages.borrow_mut().note_down(&pod, sim.now());
                 sim.lab().world.kill(process);
+                real.abandon_locks(address.into());
             }
         }
         last(sim, act, holds);

@@ -41,9 +41,18 @@ pub struct Known {
     disks: BTreeMap<Volume, DiskId>,
     /// The paths that pods could write to, each after the name of its node.
     node_paths: BTreeSet<(String, String)>,
+    /// By handle: the bytes of each cloud disk that has grown.
+    grown: BTreeMap<String, u64>,
 }
 
 impl Known {
+    pub fn grow(&mut self, sim: &Sim, handle: &str, bytes: u64) {
+        self.grown.insert(handle.into(), bytes);
+        if let Some(disk) = self.disks.get(&Volume::Claim(handle.into())) {
+            let _exists = sim.lab().disks.resize(*disk, bytes);
+        }
+    }
+
     pub fn wipe(&self, sim: &Sim) {
         for disk in self.disks.values() {
             let _exists = sim.lab().disks.wipe(*disk);
@@ -238,9 +247,10 @@ impl Volumes {
         let (volume, config, part) = match place.fs {
             FileSystem::Device(handle) => {
                 let bytes = node.base.cloud.with(|disks, now| disks.disks(now).get(&handle).map(|disk| disk.bytes))?;
+                let capacity = known.grown.get(&handle).copied().unwrap_or(bytes.try_into().ok()?);
                 (
                     Volume::Claim(handle),
-                    DiskConfig { capacity: bytes.try_into().ok()?, timing: Timing::CLOUD, ..shared },
+                    DiskConfig { capacity, timing: Timing::CLOUD, ..shared },
                     place.path.trim_end_matches('/'),
                 )
             }

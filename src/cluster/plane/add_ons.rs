@@ -16,7 +16,7 @@ use stormglass_lab::base::lock;
 
 use super::{API_SERVER, CONTROLLER_MANAGER, Printed, SCHEDULER};
 
-const DISK_CONTROLLER: &str = "csi-disk-controller";
+pub const DISK_CONTROLLER: &str = "csi-disk-controller";
 const DNS: &str = "coredns";
 
 /// The DNS records that have changed, for the world's resolver.

@@ -16,6 +16,7 @@ use stormglass_lab::__private::ApiAnswer;
 use stormglass_lab::base::Stream;
 use stormglass_lab::harness::value::Odds;
 
+pub use self::add_ons::DISK_CONTROLLER;
 pub use self::model::Model;
 use self::real::Real;
 
@@ -115,6 +116,7 @@ pub fn storage_class() -> String {
         "kind": "StorageClass",
         "metadata": {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
         "provisioner": DISK_DRIVER,
+        "allowVolumeExpansion": true,
         "volumeBindingMode": "WaitForFirstConsumer",
     });
     class.to_string()

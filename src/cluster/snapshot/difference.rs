@@ -1,12 +1,10 @@
 //! How the end of a run differs from the ends of two runs without faults.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
-use serde::{Deserialize, Serialize};
 use stormglass_kernel::runtime::matches;
 
-use super::{Fields, HIDDEN, Snapshot};
+use super::{Deletion, Fields, HIDDEN, Snapshot};
 
 /// The most lines of a diff, and the most characters of a value in it.
 const MOST_LINES: usize = 12;
@@ -17,51 +15,36 @@ pub struct CalmRuns {
     pub ends: [Snapshot; 2],
     /// Patterns of `TYPE/NAME`, and of `TYPE/NAME:FIELD`, that are not compared either.
     pub ignored: Vec<String>,
+    /// What an operator would have deleted without any fault, had the next change not come first.
+    pub overtaken: Vec<Deletion>,
 }
 
 pub struct Difference {
     /// The first resource that differs.
     pub resource: String,
+    /// The first object that differs, as `TYPE/NAME`.
+    pub subject: String,
+    /// The first field of that object that differs, or what is wrong with the whole object.
+    pub place: String,
     /// `-` marks what the calm runs have, and `+` what this run has.
     pub diff: String,
 }
 
-/// Each has the name that every run gives it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Deleted {
-    Claim(String),
-    /// The volume that was bound to this claim.
-    VolumeOf(String),
-    Volume(String),
-}
-
-impl Deleted {
-    /// As `TYPE/NAME`. A volume goes by its claim.
-    pub fn subject(&self) -> String {
-        match self {
-            Self::Claim(name) | Self::VolumeOf(name) => format!("persistentvolumeclaims/{name}"),
-            Self::Volume(name) => format!("persistentvolumes/{name}"),
-        }
-    }
-}
-
-impl fmt::Display for Deleted {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Claim(name) => write!(f, "the claim `{name}`"),
-            Self::VolumeOf(name) => write!(f, "the volume of the claim `{name}`"),
-            Self::Volume(name) => write!(f, "the volume `{name}`"),
-        }
-    }
-}
-
 type Objects = BTreeMap<String, Fields>;
 
-impl Snapshot {
-    /// Whether it ends without the claim that this deletion is about.
-    fn lacks_claim_of(&self, deleted: &Deleted) -> bool {
-        let (Deleted::Claim(name) | Deleted::VolumeOf(name)) = deleted else { return false };
-        self.objects.get("persistentvolumeclaims").is_none_or(|claims| !claims.contains_key(name))
+/// One object or one field that differs.
+struct Deviation {
+    /// As `TYPE/NAME`.
+    subject: String,
+    /// The path of the field, or what is wrong with the whole object.
+    place: String,
+    lines: Vec<String>,
+}
+
+impl Deviation {
+    fn of_object(sign: char, subject: String) -> Self {
+        let place = if sign == '-' { "a missing object" } else { "an extra object" };
+        Self { lines: vec![format!("{sign} {subject}")], subject, place: place.into() }
     }
 }
 
@@ -71,29 +54,15 @@ impl CalmRuns {
         self.ends.iter().all(|calm| calm.writes_of_clients == run.writes_of_clients)
     }
 
-    /// The first claim or volume that the run has deleted more often than either calm run.
-    pub fn extra_deletion<'s>(&self, run: &'s Snapshot) -> Option<&'s Deleted> {
-        let count = |end: &Snapshot, deleted: &Deleted| end.deletions.iter().filter(|own| *own == deleted).count();
-
-        // A calm run may delete the owner of a claim before that claim is made. A run that deletes the owner later
-        // rightly deletes the claim once.
-        let allowed =
-            |calm: &Snapshot, deleted: &Deleted| count(calm, deleted).max(calm.lacks_claim_of(deleted).into());
-        let is_extra = |deleted: &&Deleted| self.ends.iter().all(|calm| allowed(calm, deleted) < count(run, deleted));
-
-        run.deletions.iter().filter(|deleted| !self.is_ignored(&deleted.subject())).find(is_extra)
-    }
-
     pub fn difference(&self, run: &Snapshot) -> Option<Difference> {
-        let none = Objects::new();
         let all = [&self.ends[0], &self.ends[1], run];
 
         let mut first = None;
         let mut lines = Vec::new();
         for resource in BTreeSet::from_iter(all.iter().flat_map(|end| end.objects.keys())) {
-            lines.extend(self.lines_of(resource, all.map(|end| end.objects.get(resource).unwrap_or(&none))));
-            if !lines.is_empty() {
-                first.get_or_insert(resource);
+            for deviation in self.deviations_of(resource, run) {
+                lines.extend(deviation.lines);
+                first.get_or_insert((resource.clone(), deviation.subject, deviation.place));
             }
         }
 
@@ -101,25 +70,30 @@ impl CalmRuns {
             let more = lines.split_off(MOST_LINES).len();
             lines.push(format!("and {more} more lines"));
         }
-        Some(Difference { resource: first?.clone(), diff: lines.join("\n  ") })
+        let (resource, subject, place) = first?;
+        Some(Difference { resource, subject, place, diff: lines.join("\n  ") })
     }
 
-    fn is_ignored(&self, subject: &str) -> bool {
+    pub(super) fn is_ignored(&self, subject: &str) -> bool {
         self.ignored.iter().any(|pattern| matches(pattern, subject))
     }
 
-    /// The lines for the objects of one resource.
-    fn lines_of(&self, resource: &str, [calm, other, run]: [&Objects; 3]) -> Vec<String> {
+    /// Those of the objects of one resource.
+    fn deviations_of(&self, resource: &str, end: &Snapshot) -> Vec<Deviation> {
+        let none = Objects::new();
+        let [calm, other, run] =
+            [&self.ends[0], &self.ends[1], end].map(|own| own.objects.get(resource).unwrap_or(&none));
+
         let kind = resource.split('.').next().unwrap_or(resource);
-        let is_compared = |name: &&String| !self.is_ignored(&format!("{kind}/{name}"));
+        let subject_of = |name: &String| format!("{kind}/{name}");
+        let is_compared = |name: &&String| !self.is_ignored(&subject_of(name));
         let is_certain = |name: &&String| calm.contains_key(*name) && other.contains_key(*name);
 
-        let mut lines = Vec::new();
+        let mut all = Vec::new();
         for name in calm.keys().filter(is_compared).filter(is_certain) {
-            let subject = format!("{kind}/{name}");
             match run.get(name) {
-                Some(own) => lines.extend(self.lines_of_object(&subject, [&calm[name], &other[name], own])),
-                None => lines.push(format!("- {subject}")),
+                Some(own) => all.extend(self.of_fields(&subject_of(name), [&calm[name], &other[name], own], end)),
+                None => all.push(Deviation::of_object('-', subject_of(name))),
             }
         }
 
@@ -127,15 +101,15 @@ impl CalmRuns {
         let [of_calm, of_other, of_run] = [calm, other, run]
             .map(|all| Vec::from_iter(all.keys().filter(is_compared).filter(|name| !is_certain(name))));
         if of_run.len() > of_calm.len().max(of_other.len()) {
-            lines.extend(of_run.iter().map(|name| format!("+ {kind}/{name}")));
+            all.extend(of_run.iter().map(|name| Deviation::of_object('+', subject_of(name))));
         } else if of_run.len() < of_calm.len().min(of_other.len()) {
-            lines.extend(of_calm.iter().map(|name| format!("- {kind}/{name}")));
+            all.extend(of_calm.iter().map(|name| Deviation::of_object('-', subject_of(name))));
         }
-        lines
+        all
     }
 
-    fn lines_of_object(&self, subject: &str, [calm, other, run]: [&Fields; 3]) -> Vec<String> {
-        let mut lines = Vec::new();
+    fn of_fields(&self, subject: &str, [calm, other, run]: [&Fields; 3], end: &Snapshot) -> Vec<Deviation> {
+        let mut all = Vec::new();
 
         for path in BTreeSet::from_iter(calm.keys().chain(run.keys())) {
             // A field with a random value must still be there.
@@ -144,13 +118,37 @@ impl CalmRuns {
             if !differs || self.is_ignored(&format!("{subject}:{path}")) {
                 continue;
             }
+            if let Some((wanted, own)) = calm.get(path).zip(run.get(path))
+                && self.differ_in_versions_only(wanted, own, end)
+            {
+                continue;
+            }
 
+            let mut lines = Vec::new();
             for (sign, fields) in [('-', calm), ('+', run)] {
                 lines.extend(fields.get(path).map(|value| format!("{sign} {subject}:{path}: {}", shown(value))));
             }
+            all.push(Deviation { subject: subject.into(), place: path.clone(), lines });
         }
-        lines
+        all
     }
+
+    /// Whether two texts differ only where each has a `resourceVersion` of the same object.
+    fn differ_in_versions_only(&self, calm: &str, run: &str, end: &Snapshot) -> bool {
+        let [of_calm, of_run] = [calm, run].map(|text| {
+            Vec::from_iter(text.as_bytes().chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit()))
+        });
+        let are_versions = |(wanted, own): (&&[u8], &&[u8])| {
+            let owner = owner_of_version(&self.ends[0], wanted);
+            wanted == own || owner.is_some() && owner == owner_of_version(end, own)
+        };
+
+        of_calm.len() == of_run.len() && of_calm.iter().zip(&of_run).all(are_versions)
+    }
+}
+
+fn owner_of_version<'s>(end: &'s Snapshot, digits: &[u8]) -> Option<&'s String> {
+    end.versions.get(&str::from_utf8(digits).ok()?.parse().ok()?)
 }
 
 fn shown(value: &str) -> String {

@@ -1,5 +1,6 @@
 //! The objects of a real control plane at the end of a run, in a form that two correct runs agree on.
 
+mod deleted;
 mod difference;
 mod identities;
 #[cfg(test)]
@@ -11,7 +12,8 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use self::difference::{CalmRuns, Deleted, Difference};
+pub use self::deleted::{Deleted, Deletion};
+pub use self::difference::{CalmRuns, Difference};
 use self::identities::{Identities, is_pem};
 use crate::machines::host_of;
 use crate::plane::real::{Observed, Resource};
@@ -30,23 +32,35 @@ const NOTES: &str = "batch control-plane.alpha deployment endpoints kubectl pv v
 /// The value of each field, by its path.
 type Fields = BTreeMap<String, String>;
 
-#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
 pub struct Snapshot {
     /// By resource, and then by name.
     objects: BTreeMap<String, BTreeMap<String, Fields>>,
-    /// The claims and the volumes, each as often as it was deleted.
-    deletions: Vec<Deleted>,
+    /// The names of all pods, also of those that are not compared.
+    pods: BTreeSet<String>,
+    /// In the order of their times.
+    deletions: Vec<Deletion>,
+    /// By revision: the object that has had it as its version.
+    versions: BTreeMap<u64, String>,
     /// What the scenario's own programs have written.
     writes_of_clients: BTreeSet<String>,
 }
 
 impl Snapshot {
     pub(crate) fn of(observed: &Observed) -> Self {
+        let pods = observed.objects_under_test().filter(|(resource, _)| resource.to_string() == "pods");
+
         Self {
-            deletions: observed.deleted.values().cloned().collect(),
+            pods: pods.map(|(_, pod)| host_of(&pod.namespace, &pod.name)).collect(),
+            deletions: observed.deletions.all(),
+            versions: observed.versions.clone(),
             writes_of_clients: observed.writes_of_clients.clone(),
             ..Self::of_objects(observed.objects_under_test(), Identities(&observed.random_names))
         }
+    }
+
+    pub fn has_same_objects(&self, other: &Self) -> bool {
+        self.objects == other.objects
     }
 
     fn of_objects<'a>(all: impl Iterator<Item = (&'a Resource, &'a Watched)>, identities: Identities<'_>) -> Self {
@@ -70,7 +84,7 @@ impl Snapshot {
     }
 }
 
-fn is_compared(resource: &Resource, object: &Watched) -> bool {
+pub fn is_compared(resource: &Resource, object: &Watched) -> bool {
     if !resource.is_built_in() {
         return true;
     }
@@ -80,6 +94,8 @@ fn is_compared(resource: &Resource, object: &Watched) -> bool {
     match resource.plural.as_str() {
         // Nobody replaces a pod without an owner.
         "pods" => !owners.is_empty() && !is_of(&SETS),
+        // The lock of a "leader for life" goes with its pod, and the next leader may remove it.
+        "configmaps" if is_of(&["Pod"]) => !object.value["data"].is_null(),
         "jobs" => !is_of(&["CronJob"]),
         plural => !RECORDS.split(' ').any(|record| record == plural),
     }
@@ -95,6 +111,12 @@ fn fields_of(resource: &Resource, object: &Watched, identities: Identities<'_>) 
     // Readiness covers the status of what Kubernetes runs.
     if resource.is_built_in() {
         value["status"].take();
+    }
+    // A schema can have more fields than all other objects together.
+    if resource.is_built_in() && resource.plural == "customresourcedefinitions" {
+        for version in value["spec"]["versions"].as_array_mut().into_iter().flatten() {
+            version["schema"].take();
+        }
     }
     if resource.to_string() == "secrets" {
         // An operator may copy the whole Secret into an annotation.
@@ -122,7 +144,7 @@ fn is_note_of_kubernetes(key: &str) -> bool {
 }
 
 /// A report shows that a secret value differs, and never the value.
-fn hidden(secret: &str) -> String {
+pub fn hidden(secret: &str) -> String {
     let compared = if is_pem(secret) { "<pem>" } else { secret };
     let hash = digest(&SHA256, compared.as_bytes());
     format!("{HIDDEN}{:02x?}", hash.as_ref())

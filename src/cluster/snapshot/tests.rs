@@ -28,6 +28,7 @@ fn diff([calm, other, run]: [&[Value]; 3], ignored: &[&str]) -> Option<String> {
     let runs = CalmRuns {
         ends: [snapshot(calm), snapshot(other)],
         ignored: ignored.iter().map(ToString::to_string).collect(),
+        overtaken: Vec::new(),
     };
     runs.difference(&snapshot(run)).map(|difference| difference.diff)
 }
@@ -139,29 +140,110 @@ fn the_value_of_a_secret_is_compared_and_never_shown() {
     );
 }
 
+/// The same end after these deletions. A pod has asked for those that are marked true.
+fn after(end: &Snapshot, deletions: &[(&Deleted, bool)]) -> Snapshot {
+    let deletion = |(what, is_by_pod): &(&Deleted, bool)| Deletion {
+        what: (*what).clone(),
+        author: is_by_pod.then(|| "op".into()),
+        at: None,
+        was_broken: false,
+    };
+    Snapshot { deletions: deletions.iter().map(deletion).collect(), ..end.clone() }
+}
+
+fn twice(end: Snapshot) -> CalmRuns {
+    CalmRuns { ends: [end.clone(), end], ignored: Vec::new(), overtaken: Vec::new() }
+}
+
 #[test]
 fn a_claim_may_be_deleted_as_often_as_without_faults() {
     let claim = Deleted::Claim("a".into());
-    let with_deletions = |count| Snapshot { deletions: vec![claim.clone(); count], ..Snapshot::default() };
-    let mut runs = CalmRuns { ends: [with_deletions(1), with_deletions(1)], ignored: Vec::new() };
+    let with_deletions = |count| after(&Snapshot::default(), &vec![(&claim, false); count]);
+    let mut runs = twice(with_deletions(1));
 
-    assert_eq!(runs.extra_deletion(&with_deletions(1)), None);
-    assert_eq!(runs.extra_deletion(&with_deletions(2)), Some(&claim));
+    assert!(runs.extra_deletions(&with_deletions(1)).is_empty());
+    assert_eq!(runs.extra_deletions(&with_deletions(2))[0].what, claim);
 
     runs.ignored.push("persistentvolumeclaims/a".into());
-    assert_eq!(runs.extra_deletion(&with_deletions(2)), None);
+    assert!(runs.extra_deletions(&with_deletions(2)).is_empty());
 }
 
 #[test]
 fn a_claim_that_no_calm_run_has_made_may_be_deleted_once() {
     let kept = snapshot(&[named("persistentvolumeclaims", "kept")]);
-    let runs = CalmRuns { ends: [kept.clone(), kept.clone()], ignored: Vec::new() };
-    let is_extra = |deletions| runs.extra_deletion(&Snapshot { deletions, ..kept.clone() }).is_some();
+    let runs = twice(kept.clone());
+    let is_extra = |deleted: &[&Deleted]| {
+        !runs.extra_deletions(&after(&kept, &Vec::from_iter(deleted.iter().map(|what| (*what, false))))).is_empty()
+    };
 
     let late = Deleted::Claim("late".into());
-    assert!(!is_extra(vec![late.clone(), Deleted::VolumeOf("late".into())]));
-    assert!(is_extra(vec![late.clone(), late.clone()]));
-    assert!(is_extra(vec![late, Deleted::Claim("kept".into())]));
-    assert!(is_extra(vec![Deleted::VolumeOf("kept".into())]));
-    assert!(is_extra(vec![Deleted::Volume("unbound".into())]));
+    assert!(!is_extra(&[&late, &Deleted::VolumeOf("late".into())]));
+    assert!(is_extra(&[&late, &late]));
+    assert!(is_extra(&[&late, &Deleted::Claim("kept".into())]));
+    assert!(is_extra(&[&Deleted::VolumeOf("kept".into())]));
+    assert!(is_extra(&[&Deleted::Volume("unbound".into())]));
+}
+
+#[test]
+fn an_operator_may_delete_an_object_in_place_of_the_garbage_collector_but_not_beside_it() {
+    let end = snapshot(&[named("services", "a")]);
+    let service = Deleted::Object { resource: "services".into(), name: "a".into() };
+    let runs = twice(after(&end, &[(&service, false)]));
+    let is_extra = |deletions: &[(&Deleted, bool)]| !runs.extra_deletions(&after(&end, deletions)).is_empty();
+
+    assert!(!is_extra(&[(&service, true)]));
+    assert!(!is_extra(&[(&service, false), (&service, false)]));
+    assert!(is_extra(&[(&service, false), (&service, true)]));
+
+    let volume = Deleted::Volume("a".into());
+    assert_eq!(runs.extra_deletions(&after(&end, &[(&service, true), (&service, true), (&volume, false)])).len(), 2);
+}
+
+#[test]
+fn an_operator_may_delete_a_broken_pod_but_no_ready_one() {
+    let end = Snapshot { pods: BTreeSet::from(["db-0".into()]), ..Snapshot::default() };
+    let runs = twice(end.clone());
+    let mut run = after(&end, &[(&Deleted::Object { resource: "pods".into(), name: "db-0".into() }, true)]);
+    assert_eq!([runs.extra_deletions(&run).len(), runs.deletions_of_kept(&run).len()], [1, 1]);
+
+    run.deletions[0].was_broken = true;
+    assert!(runs.extra_deletions(&run).is_empty());
+}
+
+#[test]
+fn a_deletion_that_a_change_has_overtaken_may_come_once() {
+    let end = snapshot(&[named("persistentvolumeclaims", "a")]);
+    let claim = Deleted::Claim("a".into());
+    let once = after(&end, &[(&claim, true)]);
+    let runs = CalmRuns { overtaken: once.deletions_since(&end), ..twice(end.clone()) };
+
+    assert!(runs.extra_deletions(&once).is_empty());
+    assert!(!runs.extra_deletions(&after(&end, &[(&claim, true), (&claim, true)])).is_empty());
+}
+
+#[test]
+fn only_a_drawn_value_of_a_secret_must_not_be_replaced() {
+    let end = |password: &str| {
+        snapshot(&[json!({"kind": "secrets", "metadata": {"name": "a"}, "data": {"password": password, "peers": "x"}})])
+    };
+    let runs = CalmRuns { ends: [end("one"), end("two")], ..twice(Snapshot::default()) };
+    let is_extra = |key: &str| {
+        let value = Deleted::Value { secret: "a".into(), key: key.into() };
+        !runs.extra_deletions(&after(&end("three"), &[(&value, false)])).is_empty()
+    };
+
+    assert!(is_extra("password"));
+    assert!(!is_extra("peers"));
+}
+
+#[test]
+fn a_number_may_differ_only_as_two_versions_of_one_object() {
+    let versions = BTreeMap::from([(472, "stores/a".into()), (481, "stores/a".into()), (490, "pods/b".into())]);
+    let end = |seen: &str| Snapshot { versions: versions.clone(), ..snapshot(&[store(json!({"seen": seen}))]) };
+    let runs = twice(end("rv-472"));
+
+    assert!(runs.difference(&end("rv-481")).is_none());
+    for other in ["rv-490", "rv-500", "at-481"] {
+        assert_eq!(runs.difference(&end(other)).unwrap().place, "status.seen");
+    }
 }

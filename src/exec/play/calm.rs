@@ -69,7 +69,7 @@ impl Play<'_> {
             self.calm_end(order, first_seed).and_then(|first| Ok([first, self.calm_end(order, first_seed + 1)?]));
 
         self.calm = match ends {
-            Ok(ends) => Calm::Known(Box::new(CalmRuns { ends, ignored: plane.ignore.clone() })),
+            Ok(ends) => Calm::Known(Box::new(CalmRuns { ends, ignored: plane.ignore.clone(), overtaken: Vec::new() })),
             Err(why) => Calm::Failed(why),
         };
         self.kernel().limit_real_time(order.timeout);
@@ -162,15 +162,14 @@ impl Play<'_> {
         let Some(cluster) = self.stage.cluster() else { return };
 
         if let Some(now) = cluster.snapshot() {
-            self.judge_deletions_in(cluster, &now);
+            self.judge_deletions_in(&now);
         }
     }
 
-    fn judge_deletions_in(&self, cluster: &Cluster, now: &Snapshot) {
-        if let Some(deleted) = self.comparable(now).and_then(|calm| calm.extra_deletion(now)) {
-            let author = cluster.activity().deletions.remove(&deleted.subject()).map(|author| format!("\n  {author}"));
-            let text = format!("has deleted {deleted} more often than without faults{}", author.unwrap_or_default());
-            self.report_objects(FailureKind::Violation, "a claim or a volume was deleted".into(), text);
+    fn judge_deletions_in(&self, now: &Snapshot) {
+        for deletion in self.comparable(now).map(|calm| calm.extra_deletions(now)).unwrap_or_default() {
+            let text = format!("has {} more often than without faults", deletion.what);
+            self.report_objects(FailureKind::Violation, deletion.what.finding(), text);
         }
     }
 
@@ -202,7 +201,7 @@ impl Play<'_> {
         let deadline = sim.now() + within;
         let is_compared = loop {
             let now = cluster.snapshot().unwrap_or_default();
-            self.judge_deletions_in(cluster, &now);
+            self.judge_deletions_in(&now);
 
             let Some(calm) = self.comparable(&now) else { break false };
             let Some(difference) = calm.difference(&now) else { break true };
@@ -233,8 +232,8 @@ impl Play<'_> {
             return;
         }
 
-        let advice = match activity.last_refusal {
-            Some(request) => format!("the API server has forbidden {request}"),
+        let advice = match activity.refusals.first() {
+            Some(refused) => refused.to_string(),
             None => "give the operator a custom resource, and `changes`".into(),
         };
         let lack = if self.scenario.has_checks() {
@@ -255,10 +254,10 @@ impl Play<'_> {
         let sim = &self.session.sim;
         let deadline = sim.now() + 6 * STEADY;
 
-        let mut before = cluster.snapshot();
+        let mut before = cluster.snapshot().unwrap_or_default();
         while sim.now() < deadline {
             sim.run_for(STEADY);
-            if std::mem::replace(&mut before, cluster.snapshot()) == before {
+            if std::mem::replace(&mut before, cluster.snapshot().unwrap_or_default()).has_same_objects(&before) {
                 return;
             }
         }

@@ -1,11 +1,12 @@
 //! What the pods have done at the gateway.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::fmt;
 
-use stormglass_lab::rt::backend::world_now;
+use http::StatusCode;
 
+use super::Caller;
 use super::route::Route;
-use crate::machines::host_of;
 
 #[derive(Default, Clone)]
 pub struct Activity {
@@ -13,25 +14,38 @@ pub struct Activity {
     pub callers: BTreeSet<String>,
     /// The pods that have written. The latest writer comes last.
     pub writers: Vec<String>,
-    /// Whether a pod has written anything but its lease.
+    /// Whether a pod has written anything but a leader's lock.
     pub has_acted: bool,
-    /// The last request that the API server has forbidden.
-    pub last_refusal: Option<String>,
-    /// By `TYPE/NAME`: which pod has last deleted the object, and when.
-    pub deletions: BTreeMap<String, String>,
+    /// The resources that pods watch, or read from the cache.
+    pub cached: BTreeSet<String>,
+    pub refusals: BTreeSet<Refused>,
+}
+
+/// Requests that the API server has refused. Its message could quote a secret, so that is left out.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Refused {
+    /// The method and the resource.
+    pub(super) request: String,
+    pub(super) pod: String,
+    pub(super) status: StatusCode,
+}
+
+impl fmt::Display for Refused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the API server has refused `{}` of `{}` with {}", self.request, self.pod, self.status)
+    }
 }
 
 impl Activity {
-    pub(super) fn note_write(&mut self, pod: String, route: &Route, what: &str) {
-        self.has_acted |= !route.is_lease();
+    pub(super) fn note_write(&mut self, pod: &str, is_lock: bool) {
+        self.has_acted |= !is_lock;
+        self.writers.retain(|other| other != pod);
+        self.writers.push(pod.into());
+    }
 
-        if what.starts_with("DELETE ") {
-            let namespace = if route.namespace.is_empty() { "default" } else { &route.namespace };
-            let subject = format!("{}/{}", route.resource.plural, host_of(namespace, &route.name));
-            self.deletions.insert(subject, format!("`{pod}` deleted it at {:.3}", world_now()));
+    pub(super) fn note_cache(&mut self, caller: Option<&Caller>, route: &Route) {
+        if let Some(Caller::Pod(_)) = caller {
+            self.cached.insert(route.resource.plural.clone());
         }
-
-        self.writers.retain(|other| *other != pod);
-        self.writers.push(pod);
     }
 }

@@ -143,7 +143,7 @@ impl Api {
         self.write(Method::PATCH, target, "application/merge-patch+json", patch).await
     }
 
-    async fn write(
+    pub async fn write(
         &self,
         method: Method,
         target: &str,

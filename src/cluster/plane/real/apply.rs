@@ -65,12 +65,12 @@ pub async fn all(
     Ok(())
 }
 
-fn is_type_of(known: &Discovered, object: &Value) -> bool {
+pub fn is_type_of(known: &Discovered, object: &Value) -> bool {
     object["kind"] == *known.kind && object["apiVersion"] == *known.resource.api_version()
 }
 
 /// Whether a later attempt may succeed: once a namespace or a service account exists, or a webhook answers.
-fn may_pass(refusal: &Refusal) -> bool {
+pub fn may_pass(refusal: &Refusal) -> bool {
     refusal.code.is_none_or(|code| code >= 500 || [404, 429].contains(&code)) || refusal.message.ends_with("not found")
 }
 

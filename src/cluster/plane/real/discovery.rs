@@ -55,6 +55,7 @@ impl Resource {
     }
 }
 
+#[derive(Clone)]
 pub struct Discovered {
     pub resource: Resource,
     pub kind: String,

@@ -24,8 +24,8 @@ use hyper::service::service_fn;
 use serde_json::{Value, json};
 use stormglass_kube::kube::machine::plane::API_PORT;
 use stormglass_lab::__private::ApiAnswer;
-use stormglass_lab::base::{SimTime, lock};
-use stormglass_lab::rt::backend::{tell, world_now};
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::backend::tell;
 use stormglass_lab::rt::hyper_io::HyperIo;
 use stormglass_lab::rt::interpose::clock_unread;
 use stormglass_lab::rt::net::TcpListener;
@@ -34,15 +34,15 @@ use stormglass_lab::rt::time::sleep;
 use stormglass_lab::trace::Kind;
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::activity::Refused;
 use super::api::{self, Api, JSON, Refusal};
 use super::route::Route;
-use super::{Caller, Shared, observer, streams, watches};
-use crate::plane::text;
+use super::{Caller, Shared, locks, observer, streams, watches};
 
+/// Ends the line of a request or an event about a leader's lock.
+pub const LOCK: &str = " (lock)";
 /// Where pods and kubectl call it.
 pub const TLS_PORT: u16 = 443;
-/// What another writer changes, to cause a conflict.
-const TOUCHED: &str = "stormglass.dev/touched";
 
 const POLL: Duration = Duration::from_millis(100);
 /// How long a slow request waits, as in the model.
@@ -62,7 +62,7 @@ pub struct Client {
     /// Whether it is a simulated kubelet or add-on.
     pub is_simulated: bool,
     /// Who has sent the current request.
-    caller: Option<Caller>,
+    pub(super) caller: Option<Caller>,
 }
 
 /// While it lives, the gateway counts as serving.
@@ -131,7 +131,7 @@ pub fn status_of(code: StatusCode, reason: &str, message: &str) -> Value {
     })
 }
 
-fn failure(code: StatusCode, reason: &str, message: &str) -> Answer {
+pub fn failure(code: StatusCode, reason: &str, message: &str) -> Answer {
     whole(code, status_of(code, reason, message).to_string())
 }
 
@@ -206,9 +206,8 @@ impl Client {
         }
 
         let route = Route::of(&head.uri);
-        if let Some(read) = route.as_ref().filter(|route| route.is_direct_read(&head.method) && !route.is_lease()) {
-            let name = if read.name.is_empty() { "-" } else { &read.name };
-            self.announce("read", &format!("{} {name}", read.subject())).await;
+        if let Some(read) = route.as_ref().filter(|route| route.is_direct_read(&head.method)) {
+            self.begin_direct_read(read).await;
         }
 
         match self.draw(|how| matches!(how, ApiAnswer::Error | ApiAnswer::Slow)) {
@@ -232,17 +231,39 @@ impl Client {
         }
 
         let Some(route) = route else { return self.forward(&head, body).await.map(passed_on) };
-        let subject = route.subject();
-        let answer = match head.method {
-            _ if route.is_write(&head.method) => self.write(&route, &head, body).await?,
-            Method::GET => self.read(route, &head).await?,
-            _ => passed_on(self.forward(&head, body).await?),
-        };
-
-        if let Some(Caller::Pod(pod)) = self.caller.as_ref().filter(|_| answer.status() == StatusCode::FORBIDDEN) {
-            lock(&self.shared.activity).last_refusal = Some(format!("{} {subject} by `{pod}`", head.method));
+        match head.method {
+            _ if route.is_write(&head.method) => self.write(&route, &head, body).await,
+            Method::GET => {
+                let answer = self.read(route.clone(), &head).await?;
+                if answer.status() == StatusCode::FORBIDDEN {
+                    self.note_refusal(&route, &head.method, answer.status());
+                }
+                Ok(answer)
+            }
+            _ => self.forward(&head, body).await.map(passed_on),
         }
-        Ok(answer)
+    }
+
+    async fn begin_direct_read(&self, route: &Route) {
+        let is_abandoned = lock(&self.shared.locks).take_if_abandoned(route);
+        if is_abandoned {
+            let _expires_anyway = locks::release(&self.api, route).await;
+        }
+
+        if !route.is_lease() {
+            let remark = if lock(&self.shared.locks).is_lock(route) { LOCK } else { "" };
+            self.announce("read", &format!("{} {}{remark}", route.subject(), route.shown_name())).await;
+        }
+    }
+
+    pub fn note_refusal(&self, route: &Route, method: &Method, status: StatusCode) {
+        let Some(Caller::Pod(pod)) = &self.caller else { return };
+        let request = format!("{method} {}", route.subject());
+        let text = format!("refused {pod} {request} {} ({status})", route.shown_name());
+        tell(|| Kind::Harness { what: "api", text });
+
+        let pod = lock(&self.shared.observed).lasting_host(pod);
+        lock(&self.shared.activity).refusals.insert(Refused { request, pod, status });
     }
 
     pub async fn forward(&self, head: &Parts, body: Bytes) -> io::Result<Response<Incoming>> {
@@ -250,76 +271,14 @@ impl Client {
         self.api.send(api::request(head.method.clone(), target, head.headers.clone(), body)?).await
     }
 
-    async fn write(&self, route: &Route, head: &Parts, body: Bytes) -> io::Result<Answer> {
-        // A patch can meet a conflict only if it names a version.
-        let names_version = String::from_utf8_lossy(&body).contains("resourceVersion");
-        if head.method == Method::PUT || head.method == Method::PATCH && names_version {
-            self.maybe_overtake(route).await;
-        }
-
-        let began = world_now();
-        let (answer, body) = self.forward(head, body).await?.into_parts();
-        let body = body.collect().await.map_err(io::Error::other)?.to_bytes();
-
-        if answer.status.is_success() {
-            // The answer may be in protobuf, but that of a custom resource is not.
-            let object: Value =
-                if self.is_simulated { Value::Null } else { serde_json::from_slice(&body).unwrap_or_default() };
-            let name = [&route.name, text(&object["metadata"]["name"]), "-"].into_iter().find(|name| !name.is_empty());
-            let what = format!("{} {} {}", head.method, route.subject(), name.unwrap_or_default());
-
-            self.note_write(route, &what, &object, began);
-            if !route.is_lease() {
-                self.announce("write", &what).await;
-            }
-        }
-
-        if self.draw(|how| matches!(how, ApiAnswer::Lost)).is_some() {
-            return Ok(failure(StatusCode::GATEWAY_TIMEOUT, "Timeout", "Timeout: the request timed out"));
-        }
-        Ok(Response::from_parts(answer, whole(StatusCode::OK, body).into_body()))
-    }
-
-    /// The checks compare each resource that a pod or a client has written to.
-    fn note_write(&self, route: &Route, what: &str, object: &Value, began: SimTime) {
-        if self.is_simulated {
-            return;
-        }
-
-        let mut observed = lock(&self.shared.observed);
-        observed.follow(route.resource.clone());
-        observed.note_revision(text(&object["metadata"]["resourceVersion"]));
-
-        match self.caller.clone() {
-            Some(Caller::Pod(pod)) => {
-                observed.writes.push(began..=world_now());
-                lock(&self.shared.activity).note_write(pod, route, what);
-            }
-            Some(Caller::User | Caller::Node(_)) => {}
-            None => _ = observed.writes_of_clients.insert(what.into()),
-        }
-    }
-
-    /// For a conflict, another writer annotates the object first. One that won every time would keep the client
-    /// spinning.
-    async fn maybe_overtake(&self, route: &Route) {
-        if !self.shared.troubles.take_turn_to_overtake(self.address, &route.object_path()) {
-            return;
-        }
-
-        if self.draw(|how| matches!(how, ApiAnswer::Conflict)).is_some() {
-            self.shared.troubles.note_overtaken(self.address, route.object_path());
-
-            // The annotation goes again at once, since an operator may keep a copy of all annotations.
-            for value in [json!("now"), Value::Null] {
-                let patch = json!({"metadata": {"annotations": {TOUCHED: value}}});
-                let _object_may_be_gone = self.api.patch(&route.object_path(), &patch).await;
-            }
-        }
-    }
-
     async fn read(&self, route: Route, head: &Parts) -> io::Result<Answer> {
-        let revision = self.shared.troubles.stale_revision(self.address).filter(|_| route.takes_any_version());
+        let mut revision = None;
+        if route.takes_any_version() || route.has_flag("watch") {
+            lock(&self.shared.activity).note_cache(self.caller.as_ref(), &route);
+        }
+        if route.takes_any_version() {
+            revision = self.shared.troubles.stale_revision(self.address, &route.resource.plural);
+        }
         if route.has_flag("watch") {
             return watches::open(self, route, head, revision).await;
         }
@@ -348,7 +307,7 @@ impl Client {
         let listed = self.api.call(Method::GET, &target, for_json(headers), Bytes::new()).await?;
 
         if revision.is_some() {
-            self.shared.troubles.count_effect_of_holds(self.address);
+            self.shared.troubles.count_effect_of_holds(self.address, &route.resource.plural);
         }
         Ok(listed)
     }

@@ -6,25 +6,32 @@
 //! | `programs` | the command lines of the four programs, and their restarts |
 //! | `pki` | the certificates and the keys |
 //! | `api`, `route`, `discovery` | the harness's own requests |
-//! | `gateway`, `watches`, `troubles` | the proxy in front of kube-apiserver, where the faults of the API act |
-//! | `activity` | what the pods have done there |
-//! | `observer` | the objects as the nodes, the network and the checks see them |
+//! | `gateway`, `writes`, `watches`, `troubles` | the proxy in front of kube-apiserver, where the faults of the API act |
+//! | `written`, `locks` | what a write is about |
+//! | `activity` | what the pods have done at the gateway |
+//! | `observer`, `deletions` | the objects as the nodes, the network and the checks see them |
 //! | `apply` | the first manifests |
+//! | `user` | the scenario's changes that need no kubectl |
 //! | `kubelet_port`, `streams` | `exec` and logs, as the real API server asks a kubelet for them |
 
 mod activity;
 mod api;
 mod apply;
+mod deletions;
 mod discovery;
 mod gateway;
 mod kubelet_port;
+mod locks;
 mod observer;
 mod pki;
 mod programs;
 mod route;
 mod streams;
 mod troubles;
+mod user;
 mod watches;
+mod writes;
+mod written;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddrV4};
@@ -48,6 +55,7 @@ pub use self::observer::Observed;
 use self::pki::Pki;
 pub use self::programs::{ETCD, PROGRAMS};
 use self::troubles::ApiTroubles;
+pub use self::user::{Setback, User, Write};
 use super::add_ons::AddOns;
 use super::{API_SERVER, ControlPlane, InjectedErrors, Printed, USER, Watched};
 use crate::machines::address_of;
@@ -69,6 +77,7 @@ struct Shared {
     /// The name of each address that may call the API.
     callers: Mutex<BTreeMap<IpAddr, Caller>>,
     activity: Mutex<Activity>,
+    locks: Mutex<locks::Locks>,
     is_serving: AtomicBool,
 }
 
@@ -98,6 +107,7 @@ impl Real {
             troubles: ApiTroubles::default(),
             callers: Mutex::default(),
             activity: Mutex::default(),
+            locks: Mutex::default(),
             is_serving: AtomicBool::new(false),
         });
         lock(&shared.callers).extend(address_of(sim, USER).map(|address| (address.into(), Caller::User)));
@@ -128,7 +138,16 @@ impl Real {
         let paths = Vec::from_iter(nodes.iter().map(|node| format!("/api/v1/nodes/{node}")));
         let annotations = json!({"volumes.kubernetes.io/controller-managed-attach-detach": "true"});
 
+        // An API server publishes its own address, and an operator may read that. Here it is the gateway's.
+        let slice = json!({
+            "metadata": {"name": "kubernetes", "labels": {"kubernetes.io/service-name": "kubernetes"}},
+            "addressType": "IPv4",
+            "endpoints": [{"addresses": [self.endpoint.ip()], "conditions": {"ready": true}}],
+            "ports": [{"name": "https", "port": self.endpoint.port()}],
+        });
+
         let annotated = sim.run_on(USER, async move {
+            api.post("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", &slice).await?;
             for path in paths {
                 api.patch(&path, &json!({"metadata": {"annotations": annotations}})).await?;
             }
@@ -178,6 +197,15 @@ impl Real {
 
     pub fn troubles(&self) -> &ApiTroubles {
         &self.shared.troubles
+    }
+
+    /// The next reader of each lock that this client holds finds it released.
+    pub fn abandon_locks(&self, client: IpAddr) {
+        lock(&self.shared.locks).abandon(client);
+    }
+
+    pub fn user(&self) -> User {
+        User::new(self.remote(), self.shared.clone())
     }
 
     /// The administrator's.

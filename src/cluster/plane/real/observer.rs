@@ -19,11 +19,11 @@ use stormglass_lab::rt::time::sleep;
 
 use super::Shared;
 use super::api::{self, Api, Refusal};
+use super::deletions::Deletions;
 use super::discovery::Resource;
 use super::watches::items_of;
 use crate::machines::host_of;
 use crate::plane::{Watched, list, text};
-use crate::snapshot::Deleted;
 
 /// The groups and the resources that it always follows.
 const ALWAYS: [(&str, &str); 6] = [
@@ -60,8 +60,9 @@ pub struct Observed {
     pub(super) writes: Vec<RangeInclusive<SimTime>>,
     /// The UIDs of the objects that the control plane has made for itself.
     own_objects: BTreeSet<String>,
-    /// The claims and the volumes that were deleted, by their UIDs.
-    pub deleted: BTreeMap<String, Deleted>,
+    pub deletions: Deletions,
+    /// By revision: the object that has got it as its version, as `TYPE/NAME`.
+    pub versions: BTreeMap<u64, String>,
     /// Each random name that an object has had, with the pattern that stands for it.
     pub random_names: BTreeMap<String, String>,
     /// The writes of the scenario's own programs, without repetitions.
@@ -76,7 +77,8 @@ impl Observed {
             revisions: Vec::new(),
             writes: Vec::new(),
             own_objects: BTreeSet::new(),
-            deleted: BTreeMap::new(),
+            deletions: Deletions::default(),
+            versions: BTreeMap::new(),
             random_names: BTreeMap::new(),
             writes_of_clients: BTreeSet::new(),
         };
@@ -137,8 +139,12 @@ impl Observed {
         self.tokens.iter().find(|(_, own)| *own == token).map(|((uid, _), _)| uid.clone())
     }
 
+    pub(super) fn newest_revision(&self) -> u64 {
+        self.revisions.last().map_or(0, |(_, revision)| *revision)
+    }
+
     pub(super) fn note_revision(&mut self, version: &str) {
-        let newest = self.revisions.last().map_or(0, |(_, revision)| *revision);
+        let newest = self.newest_revision();
         self.revisions.extend(version.parse().ok().filter(|own| *own > newest).map(|own| (world_now(), own)));
     }
 
@@ -153,24 +159,27 @@ impl Observed {
     }
 
     fn note_deletion(&mut self, place: usize, object: &Watched) {
-        let claim = &object.value["spec"]["claimRef"];
-        let deleted = match self.followed[place].resource.to_string().as_str() {
-            "persistentvolumeclaims" => Deleted::Claim(self.lasting_name(&object.namespace, &object.name)),
-            "persistentvolumes" if claim.is_null() => Deleted::Volume(self.lasting_name("default", &object.name)),
-            "persistentvolumes" => {
-                Deleted::VolumeOf(self.lasting_name(text(&claim["namespace"]), text(&claim["name"])))
-            }
-            _ => return,
-        };
-        self.deleted.insert(object.uid().into(), deleted);
+        self.deletions.note(&self.followed[place].resource, object, &self.random_names);
     }
 
-    fn lasting_name(&self, namespace: &str, name: &str) -> String {
-        host_of(namespace, self.random_names.get(name).map_or(name, String::as_str))
+    /// The name of a pod's host, with `*` for its random part.
+    pub(super) fn lasting_host(&self, host: &str) -> String {
+        let (name, namespace) = host.split_at(host.find('.').unwrap_or(host.len()));
+        format!("{}{namespace}", self.random_names.get(name).map_or(name, String::as_str))
     }
 
     fn put(&mut self, place: usize, object: Arc<Watched>) {
         self.random_names.extend(object.lasting_prefix().map(|prefix| (object.name.clone(), format!("{prefix}*"))));
+
+        let resource = &self.followed[place].resource;
+        if resource.to_string() == "secrets" {
+            self.deletions.note_secret(&object);
+        }
+        if let Ok(version) = text(&object.value["metadata"]["resourceVersion"]).parse() {
+            let name = self.lasting_host(&host_of(&object.namespace, &object.name));
+            self.versions.insert(version, format!("{resource}/{name}"));
+        }
+
         if object.is_terminating() {
             self.note_deletion(place, &object);
         }

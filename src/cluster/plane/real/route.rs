@@ -78,7 +78,6 @@ impl Route {
         method == Method::GET && !self.has_flag("watch") && !self.takes_any_version()
     }
 
-    /// An operator renews its lease every few seconds, whatever else it does.
     pub fn is_lease(&self) -> bool {
         self.resource.to_string() == "leases.coordination.k8s.io"
     }
@@ -86,6 +85,11 @@ impl Route {
     /// Such as `statefulsets/status`.
     pub fn subject(&self) -> String {
         format!("{}/{}", self.resource.plural, self.subresource).trim_end_matches('/').into()
+    }
+
+    /// For a line of the trace.
+    pub fn shown_name(&self) -> &str {
+        if self.name.is_empty() { "-" } else { &self.name }
     }
 
     /// The path of its object, without the subresource.

@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 use stormglass_lab::__private::ApiAnswer;
 use stormglass_lab::rt::time::{sleep, timeout};
 
-use super::api;
-use super::gateway::{Answer, Client, for_json, passed_on, status_of};
+use super::gateway::{Answer, Client, LOCK, for_json, passed_on, status_of};
 use super::route::Route;
+use super::{api, locks};
 use crate::plane::text;
 
 /// A simulated client gives up a watch that is silent for 45 s. An empty line stands for the pings of HTTP/2.
@@ -115,15 +115,17 @@ impl Watch {
 
         let mut expires = false;
         if self.is_between_events && data != PING && !is_bookmark(&data) {
-            self.client.announce("event", &self.resource).await;
-            troubles.count_effect_of_holds(address);
+            let is_lock = !self.client.is_simulated && (self.resource == "leases" || locks::has_record(&data));
+            self.client.announce("event", &format!("{}{}", self.resource, if is_lock { LOCK } else { "" })).await;
+            troubles.count_effect_of_holds(address, &self.resource);
 
             // The client must then list again, and never sees the states in between.
-            expires =
-                troubles.is_stalled(address) || self.client.draw(|how| matches!(how, ApiAnswer::Expired)).is_some();
+            expires = troubles.is_stalled(address, &self.resource)
+                || self.client.draw(|how| matches!(how, ApiAnswer::Expired)).is_some();
         }
-        while data != PING && troubles.is_held(address) {
+        while data != PING && troubles.is_held(address, &self.resource) {
             sleep(POLL).await;
+            troubles.note_late_event(address);
         }
 
         if expires {
@@ -151,7 +153,7 @@ impl Watch {
             };
 
             // A bookmark that waited for the end of a hold would hide the events behind it.
-            let is_held = self.client.shared.troubles.is_held(self.client.address);
+            let is_held = self.client.shared.troubles.is_held(self.client.address, &self.resource);
             if !(is_held && self.is_between_events && is_plain_bookmark(&data)) {
                 return Some(Ok(data));
             }

@@ -121,6 +121,9 @@ pub enum Detail {
     ApiLags {
         /// The age of that cache when the fault begins.
         by: Span,
+        /// Only the cache of this resource lags, such as `statefulsets`. Default: all resources.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        only: Option<String>,
     },
     /// Hold the events of a pod's watches. A watch that has missed one expires when the fault ends.
     WatchStall {},
