@@ -37,6 +37,7 @@ pub mod shell;
 mod stage;
 pub mod starter;
 mod steering;
+mod operator_log;
 mod system;
 mod worker;
 mod workload;

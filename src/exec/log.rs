@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use crate::operator_log::OperatorLog;
+
 /// Lines of output that a failure is shown with.
 const LINES: usize = 20;
 /// Bytes of such a line.
@@ -15,11 +17,20 @@ pub struct Log {
     count: u64,
     /// What happens after the verdict would hide the lines that lead to it.
     pub is_paused: bool,
+    /// It is kept only on a real control plane, from the start of the load.
+    pub operator_log: Option<OperatorLog>,
 }
 
 impl Log {
     pub fn add(&mut self, mut line: String) {
         if self.is_paused {
+            return;
+        }
+
+        if let Some(operator_log) = &mut self.operator_log {
+            operator_log.add(&line);
+        }
+        if OperatorLog::is_routine(&line) {
             return;
         }
 

@@ -1,5 +1,6 @@
 //! What came of a run, and how it is told.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,8 @@ pub struct Outcome {
     pub(crate) needs_clock_step: Option<NeedsClockStep>,
     /// If its failure is that of the team's tests.
     pub(crate) test_failure: Option<TestFailure>,
+    /// What has stayed wrong for the whole of `ready_within`.
+    pub(crate) lasting_troubles: BTreeSet<String>,
     /// Whether only a dependency has failed, after a boot that has succeeded.
     pub(crate) is_of_dependency: bool,
     /// Whether a hunt has left the seed out. It then has no result.
@@ -57,6 +60,7 @@ impl Outcome {
             outages: Outages::default(),
             needs_clock_step: None,
             test_failure: None,
+            lasting_troubles: BTreeSet::new(),
             is_of_dependency: false,
             is_skipped: false,
             is_last: false,

@@ -110,11 +110,20 @@ pub struct Pool {
     trunks: Mutex<Vec<Trunk>>,
     boots: Boots<u64>,
     images: Arc<OnceLock<Result<Shared, String>>>,
+    /// What has stayed wrong for the whole of `ready_within` in its runs.
+    lasting_troubles: Mutex<BTreeSet<String>>,
 }
 
 impl Pool {
     pub fn new(scenario: Scenario, timeout: Duration) -> Self {
-        Self { scenario, timeout, trunks: Mutex::default(), boots: Boots::default(), images: Arc::default() }
+        Self {
+            scenario,
+            timeout,
+            trunks: Mutex::default(),
+            boots: Boots::default(),
+            images: Arc::default(),
+            lasting_troubles: Mutex::default(),
+        }
     }
 
     /// For a scenario with the same images, such as a plan of this one. To build them takes longer than most runs.
@@ -147,13 +156,15 @@ impl Pool {
             timeout: self.timeout,
             avoided_kinds: BTreeSet::new(),
             tests: TestOrder::default(),
+            lasting_troubles: lock(&self.lasting_troubles).clone(),
         }
     }
 
     /// Runs an order in a fork of a booted worker, or with `alone` from its boot on. A run that finds a spin loop starts again.
     pub fn carry_out(&self, mut order: Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
         loop {
-            let outcome = self.try_once(&order, alone, around);
+            let mut outcome = self.try_once(&order, alone, around);
+            lock(&self.lasting_troubles).append(&mut outcome.lasting_troubles);
 
             match outcome.answer.needed_cut {
                 Some(cut) if outcome.answer.cuts.len() < MOST_CUTS && !order.cuts.contains(&cut) => {

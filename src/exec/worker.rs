@@ -80,6 +80,8 @@ pub struct Order {
     /// The run is left out if its storm has a fault of one of these kinds.
     pub avoided_kinds: BTreeSet<String>,
     pub tests: TestOrder,
+    /// What has stayed wrong for the whole of `ready_within` in earlier runs.
+    pub lasting_troubles: BTreeSet<String>,
 }
 
 impl Order {
@@ -267,6 +269,7 @@ fn run_trunk(play: &mut Play<'_>, first: Order, mut orders: impl Iterator<Item =
             let next = match fork(play, &order) {
                 Forked::Copy => {
                     is_copy = true;
+                    play.learn_troubles(&order);
                     play.session.cut(&order.cuts);
                     return play.add_faults(&order);
                 }

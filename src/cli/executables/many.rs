@@ -86,7 +86,10 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
 /// With these numbers, the tries take about as long as the storms.
 fn share(named: &Named) -> Share {
     let scenarios = Vec::from_iter(driver::SystemUnderTest::can_vary(&named.system, 0).then_some(0));
-    Share { scenarios, storms: 12, small_storms: 0, tries: 32 }
+
+    // A storm on a real control plane restarts its programs, and that costs as much as several tries.
+    let storms = if named.system.scenario().has_control_plane() { 4 } else { 12 };
+    Share { scenarios, storms, small_storms: 0, tries: 32 }
 }
 
 /// What a sweep and a hunt have in common.

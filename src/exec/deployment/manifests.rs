@@ -172,6 +172,20 @@ fn is_other_hook(object: &Node) -> bool {
     hook.is_some_and(|events| !events.contains("-install"))
 }
 
+/// Finds the images and the secrets of an object that a test writes.
+pub(super) fn collect_of_test(deployment: &mut Deployment, object: &Node) -> Result<(), String> {
+    if object.text_at("kind") == Ok(Some("CustomResourceDefinition")) {
+        return Ok(());
+    }
+
+    let is_custom = object.text_at("kind")?.is_some_and(|kind| deployment.operators.defined_kinds.contains(kind));
+    if is_custom {
+        add_credentials(&mut deployment.secrets, object);
+    }
+    // A test may name an image that must never start.
+    collect(deployment, object, true)
+}
+
 /// Finds the containers, Secrets and ConfigMaps at any depth.
 fn collect(deployment: &mut Deployment, node: &Node, has_no_replicas: bool) -> Result<(), String> {
     if let (Ok(Some(kind @ ("Secret" | "ConfigMap"))), Some(metadata)) = (node.text_at("kind"), node.get("metadata")) {

@@ -2,8 +2,10 @@
 //!
 //! A deployment has secrets. So a plan has only the paths of its files, and each command reads them again.
 
+pub mod changes;
 pub mod compose;
 pub mod manifests;
+pub mod suites;
 pub(crate) mod yaml;
 mod assigned_passwords;
 mod command_passwords;
@@ -32,6 +34,9 @@ use crate::scenario::System;
 pub struct Deployment {
     pub containers: Vec<Container>,
     pub objects: Vec<Object>,
+    /// The steps of `control_plane.changes`.
+    #[serde(default)]
+    pub changes: Vec<changes::Change>,
     /// No run needs them, so no worker gets them.
     #[serde(skip)]
     pod_outlines: Vec<Outline>,

@@ -48,7 +48,7 @@ pub fn find(documents: &[Document]) -> Operators {
         operators.defined_kinds.extend(text_below(object, &["spec", "names", "kind"]).map(String::from));
     }
 
-    for object in objects {
+    for object in documents.iter().map(|own| &own.root) {
         let kind = text_below(object, &["kind"]).filter(|kind| operators.defined_kinds.contains(*kind));
         let Some((kind, name)) = kind.zip(text_below(object, &["metadata", "name"])) else { continue };
 

@@ -5,7 +5,9 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use serde_json::Value;
 use serde_saphyr::granit_parser::{ErrorKind, Event, Parser, ScalarStyle, StrInput};
+use stormglass_cluster::documents;
 
 use crate::scenario::read_text;
 
@@ -52,6 +54,18 @@ impl Node {
 
     pub fn with_text(&self, text: &str) -> Self {
         self.with(Content::Text { text: text.into(), is_plain: false })
+    }
+
+    pub fn with_json(&self, value: &Value) -> Self {
+        match value {
+            Value::Null => self.with(Content::Null),
+            Value::String(text) => self.with_text(text),
+            Value::Array(items) => self.with(Content::List(items.iter().map(|item| self.with_json(item)).collect())),
+            Value::Object(keys) => {
+                self.with(Content::Map(keys.iter().map(|(key, own)| (key.clone(), self.with_json(own))).collect()))
+            }
+            _ => self.with(Content::Text { text: value.to_string(), is_plain: true }),
+        }
     }
 
     pub fn place(&self) -> String {
@@ -143,6 +157,19 @@ impl Node {
             "true" | "yes" | "y" | "on" => Ok(Some(true)),
             "false" | "no" | "n" | "off" => Ok(Some(false)),
             _ => Err(value.error(format_args!("`{key}` is true or false"))),
+        }
+    }
+
+    /// As kubectl reads it.
+    pub fn json(&self) -> Value {
+        match &self.content {
+            Content::Null => Value::Null,
+            Content::Text { text, is_plain } => {
+                let typed = if *is_plain { documents(text).unwrap_or_default().pop() } else { None };
+                typed.filter(|value| value.is_boolean() || value.is_number()).unwrap_or_else(|| text.as_str().into())
+            }
+            Content::List(items) => items.iter().map(Self::json).collect(),
+            Content::Map(entries) => entries.iter().map(|(key, value)| (key.clone(), value.json())).collect(),
         }
     }
 

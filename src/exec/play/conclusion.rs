@@ -2,13 +2,16 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use stormglass_cluster::Cluster;
 use stormglass_kernel::linux::Kernel;
 use stormglass_lab::__private::driver::Canary;
 use stormglass_lab::__private::{FailureKind, Findings, Reporting, masked};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::session::{Answer, MISTAKE, Panic};
 
+use super::calm::Calm;
 use super::{PANICKED, Play};
+use crate::operator_log::OperatorLog;
 use crate::replay::Replay;
 use crate::worker::Order;
 use crate::{Outcome, Verdict, evidence};
@@ -48,6 +51,7 @@ impl Play<'_> {
         };
         answer.warnings.extend(answer.machine.differences(&self.scenario.machine));
         answer.warnings.extend(self.stage.role_warnings(&self.session.sim));
+        answer.warnings.extend(self.warnings_of_operator());
         evidence::take_known_losses(&mut losses, &self.scenario.known, &mut answer);
         let loss = evidence::loss(&losses, &self.session.sim.reporter().restores());
         answer.add_notes(outages.lines().into_iter().chain(loss.clone()).collect());
@@ -60,7 +64,7 @@ impl Play<'_> {
             answer.trace_hash.clear();
         }
 
-        let (verdict, message) = match (answer.failure_kind(), &answer.failure) {
+        let (verdict, mut message) = match (answer.failure_kind(), &answer.failure) {
             (_, Some((_, message))) if has_harness_panicked => (Verdict::Crash, message.clone()),
             (Some(FailureKind::Crash), Some((at, message))) => {
                 (Verdict::Crash, self.explain_crash(&answer, message, *at))
@@ -76,10 +80,18 @@ impl Play<'_> {
             }
         };
 
+        if verdict == Verdict::Crash {
+            self.harm_at.set(Some(answer.ended));
+        }
+        if [Verdict::Crash, Verdict::LivenessViolation, Verdict::SafetyViolation].contains(&verdict) {
+            message.extend(self.log_around_fault());
+        }
+
         let log = if verdict <= Verdict::DataLoss { Vec::new() } else { self.log.borrow().lines() };
         let mut outcome =
             Outcome { log, booted: self.booted, answer, outages, ..Outcome::without_run(seed, verdict, message) };
         outcome.test_failure = self.test_failure.take();
+        outcome.lasting_troubles = self.lasting_troubles.take();
         outcome.is_of_dependency = self.is_failure_of_dependency(&outcome);
         outcome.replay = order.recorded.as_ref().map(|recorded| Replay::of(&outcome, recorded));
 
@@ -89,6 +101,33 @@ impl Play<'_> {
             outcome.canary = Canary::of(verdict);
         }
         outcome
+    }
+
+    fn warnings_of_operator(&self) -> Vec<String> {
+        let refusals = self.stage.cluster().map(Cluster::activity).unwrap_or_default().refusals;
+        let mut warnings = Vec::from_iter(refusals.iter().map(ToString::to_string));
+
+        if let Calm::Known(calm) = &self.calm {
+            warnings.extend_from_slice(&calm.warnings);
+        }
+        warnings
+    }
+
+    /// What the pods that call the API have done since the start of the load.
+    pub(super) fn operator_log(&self) -> OperatorLog {
+        let operators = self.stage.cluster().map(Cluster::activity).unwrap_or_default().callers;
+        self.log
+            .borrow()
+            .operator_log
+            .as_ref()
+            .map(|operator_log| operator_log.of_hosts(&operators))
+            .unwrap_or_default()
+    }
+
+    fn log_around_fault(&self) -> Option<String> {
+        let Calm::Known(calm) = &self.calm else { return self.operator_log().beside(None, None) };
+        self.operator_log()
+            .beside(Some(&calm.operator_log), self.harm_at.get().map(|time| time.elapsed().as_secs_f64()))
     }
 
     /// A dependency that fails before any fault is set up wrongly, and that must fail the hunt.

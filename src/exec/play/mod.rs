@@ -1,7 +1,9 @@
 //! The phases of a run: boot and setup; clients and faults; recovery and checks.
 
+mod ahead;
 mod calm;
 mod cause;
+mod changes;
 mod conclusion;
 mod enumerated;
 mod faults;
@@ -25,6 +27,7 @@ use stormglass_lab::session::{Panic, Session};
 use self::calm::Calm;
 use crate::evidence;
 use crate::log::Log;
+use crate::operator_log::OperatorLog;
 use crate::outages::Outages;
 use crate::runner::{Duty, Runner, SLICE, Task};
 use crate::scenario::Scenario;
@@ -76,6 +79,10 @@ pub struct Play<'s> {
     calm: Calm,
     /// If the team's tests have ended the run.
     test_failure: RefCell<Option<TestFailure>>,
+    /// What has stayed wrong for the whole of `ready_within`, in this run or in an earlier one.
+    lasting_troubles: RefCell<BTreeSet<String>>,
+    /// The time of the deletion or the crash that has failed the run.
+    harm_at: Cell<Option<SimTime>>,
 }
 
 impl<'s> Play<'s> {
@@ -112,6 +119,8 @@ impl<'s> Play<'s> {
             fresh_disks: RefCell::default(),
             calm: Calm::default(),
             test_failure: RefCell::default(),
+            lasting_troubles: RefCell::default(),
+            harm_at: Cell::new(None),
         }
     }
 
@@ -223,6 +232,7 @@ impl<'s> Play<'s> {
     pub fn run(&mut self, order: &Order, checkpoint: Checkpoint<'_>) -> Result<(), Panic> {
         let mut lesser_failures = Vec::new();
         self.session.keep_listeners(order.variation.is_some(), order.small.is_some());
+        self.learn_troubles(order);
         if !order.is_canary {
             self.fresh_disks.take();
         }
@@ -252,6 +262,11 @@ impl<'s> Play<'s> {
                 tests.interrupt(&self.session.sim, &order.tests);
             }
 
+            self.prepare_comparison();
+            if self.scenario.control_plane.is_some() {
+                self.log.borrow_mut().operator_log = Some(OperatorLog::default());
+            }
+
             let commands = self.commands.borrow();
             let mut schedule = Schedule::begin(&commands, &self.stage, &self.session.sim);
 
@@ -271,10 +286,12 @@ impl<'s> Play<'s> {
                 return;
             }
             self.load.set([self.session.sim.lab().now(), SimTime::NEVER]);
-            let clients = self.run_clients(&mut schedule, checkpoint);
+            let mut clients = self.run_clients(&mut schedule, checkpoint);
 
             self.session.sim.heal();
             self.session.phase("recovery");
+            self.judge_deletions();
+            self.await_changes(&mut clients);
             self.runner().finish(clients);
             self.load.update(|[began, _]| [began, self.session.sim.lab().now()]);
             let last_command = schedule.as_mut().and_then(Schedule::end_drivers);
@@ -451,9 +468,10 @@ impl<'s> Play<'s> {
 
         self.stage.doubt_health(sim);
         let within = self.stage.ready_within();
-        let deadline = sim.now() + within;
+        let mut wait = self.begin_wait();
         let mut ready_since = sim.now();
         let earliest = sim.now() + self.watch_time().min(within);
+        let trouble = || Some(format!("{:?}", self.stage.unready(sim.now()).first()?));
         loop {
             sim.run_for(5 * SLICE);
             let (excused, mut unready): (Vec<_>, Vec<_>) =
@@ -465,10 +483,10 @@ impl<'s> Play<'s> {
             match unready.first() {
                 None if sim.now() - ready_since < STEADY || sim.now() < earliest => {}
                 None => return sim.reporter().count("damaged servers excused from being ready", excused.len() as u64),
-                Some(_) if sim.now() < deadline => ready_since = sim.now(),
+                Some(_) if !self.has_run_out(&mut wait, &trouble) => ready_since = sim.now(),
                 Some((first, _)) => {
                     let reasons: String = unready.iter().map(|(name, why)| format!("\n  `{name}`: {why}")).collect();
-                    let advice = format!("it had {within:?} without a fault; see `ready_within`");
+                    let advice = format!("{}; see `ready_within`", wait.time_given());
                     let name = format!("is not ready after {after}");
                     let text = format!("{name}{reasons}\n  {advice}{}", self.runner().last_lines(first));
                     let failure = Failure::on(first, FailureKind::Stuck, Evidence::Finding(Finding::new(name, text)));
@@ -507,6 +525,7 @@ impl<'s> Play<'s> {
             if let Some(schedule) = schedule {
                 schedule.drive();
             }
+            self.look_past_stop();
             self.runner().advance(SLICE.min(end - sim.now()), &mut clients);
 
             // Without checks, only the clients can notice the loss.

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use super::control_plane::Programs;
 use super::{Scenario, tidy};
 
 /// The top of the checkout that has both a scenario's folder and the working directory.
@@ -38,10 +37,7 @@ impl Scenario {
         let of_images = self.image.iter_mut().chain(self.images.values_mut()).flat_map(|image| image.sources_mut());
         let of_compose = self.compose.iter_mut().flat_map(|compose| compose.paths_mut());
         let of_manifests = self.manifests.iter_mut().flat_map(|manifests| manifests.paths_mut());
-        let of_plane = self.control_plane.iter_mut().filter_map(|plane| match &mut plane.programs {
-            Programs::Folder(folder) => Some(folder),
-            Programs::Images(_) => None,
-        });
+        let of_plane = self.control_plane.iter_mut().flat_map(|plane| plane.paths_mut());
         let of_tests = self.tests.iter_mut().flat_map(|tests| &mut tests.copy);
 
         of_images.chain(of_compose).chain(of_manifests).chain(of_plane).chain(of_tests).collect()

@@ -10,6 +10,7 @@ use stormglass_lab::__private::Words;
 
 use super::validate::require;
 use super::{Scenario, is_default};
+use crate::deployment::changes::{self, Action, Change};
 
 /// It installs the programs into the folder `kubernetes/bin`.
 pub const INSTALL: &str =
@@ -21,12 +22,33 @@ pub const INSTALL: &str =
 pub(crate) struct ControlPlane {
     /// The folder that has those four programs and kubectl, or the name of an image for each of the five.
     pub programs: Programs,
-    /// Arguments of kubectl. The commands run in order, spread evenly over `for`, and each is repeated until it succeeds.
+    /// What a user does during the faults: arguments of kubectl, or tests of Chainsaw or kuttl. The entries run in order,
+    /// spread evenly over `for`. Each command is repeated until it succeeds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub changes: Vec<Words>,
+    pub changes: Vec<Entry>,
     /// What may differ from a run without faults: patterns of `TYPE/NAME`, or of `TYPE/NAME:FIELD`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub ignore: Vec<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "an entry of `changes` has the arguments of kubectl, or is {test: FOLDER, namespace: NAME}"
+)]
+pub(crate) enum Entry {
+    Command(Words),
+    Test(TestEntry),
+}
+
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TestEntry {
+    /// The folder of one test of Chainsaw or kuttl, or a folder above several.
+    pub test: PathBuf,
+    /// The namespace of the objects that name none. Default: a new namespace for each test.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub namespace: Option<String>,
 }
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -34,6 +56,22 @@ pub(crate) struct ControlPlane {
 pub(crate) enum Programs {
     Folder(PathBuf),
     Images(BTreeMap<String, String>),
+}
+
+impl ControlPlane {
+    pub fn paths_mut(&mut self) -> Vec<&mut PathBuf> {
+        let mut paths = Vec::new();
+        if let Programs::Folder(folder) = &mut self.programs {
+            paths.push(folder);
+        }
+
+        for entry in &mut self.changes {
+            if let Entry::Test(own) = entry {
+                paths.push(&mut own.test);
+            }
+        }
+        paths
+    }
 }
 
 impl Programs {
@@ -62,13 +100,32 @@ impl Scenario {
         numbered.map(|(line, number)| parse(line).map_err(|why| format!("ready, entry {number}: {why}"))).collect()
     }
 
-    pub(crate) fn changes(&self) -> &[Words] {
-        self.control_plane.as_ref().map_or(&[], |plane| &plane.changes)
+    /// Whether it runs the real control plane.
+    pub const fn has_control_plane(&self) -> bool {
+        self.control_plane.is_some()
+    }
+
+    pub(crate) fn changes(&self) -> &[Change] {
+        &self.deployment.changes
+    }
+
+    /// Call it once the manifests are read.
+    pub(super) fn read_changes(&mut self) -> Result<(), String> {
+        let Some(plane) = &self.control_plane else { return Ok(()) };
+
+        changes::read(&plane.changes, &mut self.deployment)?;
+        self.add_secrets_of_changes();
+        Ok(())
     }
 
     /// A diff of the objects can show what the changes have written.
-    pub(super) fn add_secrets_of_changes(&mut self) {
-        let commands = Vec::from_iter(self.changes().iter().filter_map(|change| split(change).ok()));
+    fn add_secrets_of_changes(&mut self) {
+        let mut commands = Vec::new();
+        for change in self.changes() {
+            if let Action::Kubectl(words) = &change.action {
+                commands.push(words.clone());
+            }
+        }
         let secrets = &mut self.deployment.secrets;
 
         for word in commands.iter().flatten() {
@@ -94,16 +151,6 @@ impl Scenario {
             require(
                 has_each,
                 &format!("control_plane: `programs` needs one image for each of: {}", PROGRAMS.join(", ")),
-            )?;
-        }
-        for (change, number) in plane.changes.iter().zip(1..) {
-            let wrong = |why: &str| format!("control_plane: changes, entry {number}: {why}");
-            let words = split(change).map_err(|why| wrong(&why))?;
-
-            let is_complete = words.first().is_some_and(|first| first != "kubectl");
-            require(
-                is_complete,
-                &wrong("write the arguments of kubectl, such as `scale statefulset/db --replicas=1`"),
             )?;
         }
 

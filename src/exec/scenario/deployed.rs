@@ -122,7 +122,7 @@ impl Scenario {
                 let paths = Vec::from_iter(written.list().iter().map(|path| tidy(path)));
                 self.deployment = manifests::load(&paths, Some(self.control_plane.is_some()))?;
                 self.manifests = Some(Paths::Several(paths));
-                self.add_secrets_of_changes();
+                self.read_changes()?;
             }
         }
 

@@ -9,11 +9,16 @@ use serde::{Deserialize, Serialize};
 use stormglass_kernel::Image;
 use stormglass_kernel::runtime::{self, Wanted};
 
-use super::{Text, User, is_default};
+use super::validate::require;
+use super::{Scenario, Text, User, is_default};
+use crate::images::sources_of;
 
-#[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Sources {
+    /// In a pod, its containers run no program, and only become ready. Such an image has no other key.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub stand_in: bool,
     /// A directory that becomes the root.
     #[serde(default, skip_serializing_if = "is_default")]
     pub directory: Option<PathBuf>,
@@ -57,6 +62,27 @@ pub(crate) struct Sources {
 enum Packages {
     Whole(Vec<String>),
     Paths(BTreeMap<String, Vec<PathBuf>>),
+}
+
+impl Scenario {
+    pub(crate) fn is_stand_in(&self, image: &str) -> bool {
+        sources_of(self, image).is_some_and(|(_, sources)| sources.stand_in)
+    }
+
+    pub(super) fn validate_stand_ins(&self) -> Result<(), String> {
+        let of_programs = self.all_programs().filter_map(|program| program.image.as_ref());
+        let mut running = of_programs.chain(self.tests.iter().filter_map(|tests| tests.image.as_ref()));
+        let has_program =
+            self.image.as_ref().is_some_and(|image| image.stand_in) || running.any(|name| self.is_stand_in(name));
+        require(!has_program, "a stand-in runs no program, so only a pod can have it as its image")?;
+
+        let plain = Sources { stand_in: true, ..Sources::default() };
+        for (name, image) in self.images.iter().filter(|(_, image)| image.stand_in) {
+            require(self.is_on_kubernetes(), &format!("images: the stand-in `{name}` needs `manifests`"))?;
+            require(*image == plain, &format!("images: the stand-in `{name}` runs no program; remove its other keys"))?;
+        }
+        Ok(())
+    }
 }
 
 impl Sources {

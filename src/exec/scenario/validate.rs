@@ -41,6 +41,7 @@ impl Scenario {
                 absolute(path)?;
             }
         }
+        self.validate_stand_ins()?;
         self.validate_deployment()?;
         self.validate_application()?;
         self.validate_control_plane()?;

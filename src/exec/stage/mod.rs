@@ -36,7 +36,7 @@ pub use self::wipe::FreshDisks;
 use crate::Scenario;
 use crate::deployment::Secrets;
 use crate::images::Images;
-use crate::workload::{Tests, Workload};
+use crate::workload::{Changes, Tests, Workload};
 
 /// The default for the time in which a program or a command must end.
 pub const WITHIN: Duration = Duration::from_secs(120);
@@ -61,6 +61,7 @@ pub struct Stage {
     pub workloads: RefCell<Vec<Rc<dyn Workload>>>,
     /// They are among the workloads too.
     pub tests: OnceCell<Rc<Tests>>,
+    pub changes: OnceCell<Rc<Changes>>,
     /// Those of the deployment, and the passwords that workloads have found.
     secrets: RefCell<Secrets>,
     /// By host: the name of the image that a step has upgraded its server to.
@@ -99,6 +100,7 @@ impl Stage {
             secrets: scenario.deployment.secrets.clone().into(),
             workloads: RefCell::default(),
             tests: OnceCell::new(),
+            changes: OnceCell::new(),
             scenario,
             services: OnceCell::new(),
             cluster: OnceCell::new(),

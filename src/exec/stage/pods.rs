@@ -25,6 +25,11 @@ impl Stage {
         cluster.set_booting(true);
 
         for (name, image) in &self.images.named {
+            if self.scenario.is_stand_in(name) {
+                cluster.register(name, Program::StandIn);
+                continue;
+            }
+
             cluster.register(name, Program::Executable(self.defaults_of(image)));
             if self.may_image_crash(name) {
                 cluster.may_crash(name);
@@ -182,7 +187,8 @@ impl Stage {
         let name =
             if targets == Targets::Container { target.split('/').next().unwrap_or_default() } else { target.as_str() };
         let may_come = takes_pods && !name.contains(['*', '/']) && self.may_be_pod(name);
-        if may_come || known.iter().any(|own| matches(name, own)) {
+        let may_be_made = takes_pods && !self.scenario.changes().is_empty();
+        if may_come || may_be_made || known.iter().any(|own| matches(name, own)) {
             return Ok(());
         }
         Err(format!("there is no `{target}` for this step; there are: {}", known.join(", ")))

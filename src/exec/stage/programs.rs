@@ -32,6 +32,10 @@ impl Stage {
             }
         };
 
+        if let Some(kubeconfig) = self.cluster().and_then(Cluster::kubeconfig) {
+            settings.add_file(KUBECONFIG, kubeconfig.as_bytes());
+            settings.set_variable("KUBECONFIG".into(), KUBECONFIG.into());
+        }
         for (name, value) in &tests.env {
             settings.set_variable(name.clone(), value.clone());
         }

@@ -1,6 +1,7 @@
 //! A new scenario for a user's compose files or manifests.
 
 mod dependencies;
+mod operator;
 mod tests_key;
 mod workloads;
 
@@ -12,8 +13,7 @@ use serde_json::json;
 use stormglass_kernel::runtime::Reference;
 
 use crate::deployment::compose::{self, Options};
-use crate::deployment::{Deployment, Format, Outline, manifests, yaml};
-use crate::scenario::control_plane::INSTALL;
+use crate::deployment::{Format, Outline, manifests, suites, yaml};
 use crate::scenario::{Date, System, environment, tidy};
 
 pub(crate) fn databases_among(servers: &[Outline]) -> Vec<(System, Vec<String>)> {
@@ -50,25 +50,6 @@ fn format_of(path: &Path) -> Result<Format, String> {
     Format::of(path)?.ok_or_else(|| {
         format!("{} has neither the `services` of a compose file nor the `apiVersion` of a manifest", path.display())
     })
-}
-
-/// The keys for manifests that have an operator; empty for any others.
-fn control_plane(deployment: &Deployment) -> String {
-    let operators = &deployment.operators;
-    if operators.sign.is_none() {
-        return String::new();
-    }
-
-    let example = operators.custom_objects.first().map_or("TYPE/NAME", String::as_str);
-    let conditions = operators
-        .custom_objects
-        .iter()
-        .map(String::as_str)
-        .chain(operators.custom_objects.is_empty().then_some(example));
-    let ready: String =
-        conditions.map(|object| format!("#   - {}\n", json!(format!("{object} --for=condition=Ready")))).collect();
-
-    format!(include_str!("control_plane.yaml.in"), install = INSTALL, example = example.escape_debug(), ready = ready)
 }
 
 /// The entries of `workloads` for the databases of a deployment, and what they cover.
@@ -116,14 +97,17 @@ fn coverage_of_application(servers: &[Outline], dependencies: &BTreeSet<String>,
 /// The scenario is for a folder that is one level below the working directory.
 pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<Starter, String> {
     let here = std::env::current_dir().map_err(|error| error.to_string())?;
+    let (suites, sources): (Vec<_>, Vec<_>) = sources.iter().cloned().partition(|path| !suites::find(path).is_empty());
     let files = Vec::from_iter(sources.iter().map(|path| tidy(&here.join(path))));
 
-    let (key, mut deployment, lasting) = match format_of(sources.first().ok_or("name a file")?)? {
+    let first = sources.first().ok_or("these are only tests; also name the operator's manifests with `--from`")?;
+    let (key, mut deployment, lasting) = match format_of(first)? {
+        Format::Compose if !suites.is_empty() => return Err("tests of Chainsaw or kuttl need manifests".into()),
         Format::Compose => ("compose", compose::load(&Options { files, ..Options::default() }, environment())?, "30s"),
         Format::Manifests => ("manifests", manifests::load(&files, None)?, "2m"),
     };
 
-    if let [file] = sources
+    if let [file] = &sources[..]
         && let Some(other) =
             ["override.yaml", "override.yml"].map(|end| file.with_extension(end)).iter().find(|path| path.exists())
     {
@@ -131,6 +115,8 @@ pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<S
             .warnings
             .insert(format!("{} is left out; to use it, add it to the scenario's `compose`", other.display()));
     }
+
+    let operator = operator::keys(&mut deployment, &suites, tests.is_some())?;
 
     let paths = json!(Vec::from_iter(sources.iter().map(|path| Path::new("..").join(path).display().to_string())));
     let repositories = BTreeSet::from_iter(deployment.images.keys().map(|image| Reference::parse(image).repository));
@@ -141,9 +127,16 @@ pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<S
     let servers = deployment.outlines();
     let is_built = |image: &str| deployment.images.get(image).is_some_and(|image| image.build.is_some());
     let dependencies = dependencies::among(&servers, tests.is_some(), is_built);
-    let dependencies = dependencies.filter(|_| deployment.operators.sign.is_none());
+    let dependencies = dependencies.filter(|_| operator.is_none());
     let (entries, mut coverage) = match &dependencies {
         Some(names) => (String::new(), coverage_of_application(&servers, names, tests.is_some())),
+        // An operator keeps its state in the API, and its servers do not exist yet.
+        None if operator.is_some()
+            && !deployment.operators.defined_kinds.is_empty()
+            && databases_among(&servers).is_empty() =>
+        {
+            (String::new(), vec!["covered: the objects that the operator makes and deletes".into()])
+        }
         None => database_workloads(&servers),
     };
 
@@ -161,20 +154,17 @@ pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<S
     let storm = if is_application { "{}" } else { "{with: [clock_step]}" };
     let workloads = if entries.is_empty() { "# workloads:\n".into() } else { format!("workloads:\n{entries}") };
 
-    if let Some(sign) = &deployment.operators.sign {
-        coverage
-            .push(format!("{sign}, so the scenario runs the real control plane; install that here with `{INSTALL}`"));
-    }
+    coverage.extend(operator.iter().flat_map(|own| own.coverage.clone()));
 
     let text = format!(
         include_str!("starter.yaml.in"),
         name = json!(name),
         key = key,
         paths = paths,
-        control_plane = control_plane(&deployment),
+        control_plane = operator.as_ref().map_or("", |own| &own.lines),
         images = images,
         workloads = workloads,
-        lasting = lasting,
+        lasting = operator.as_ref().map_or(lasting, |own| &own.lasting),
         date = json!(Date::next_hour_but_one()),
         application = application,
         storm = storm

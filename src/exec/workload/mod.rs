@@ -28,7 +28,7 @@ use stormglass_lab::base::{HostId, SimTime};
 use stormglass_lab::sim::mistake;
 use stormglass_lab::world::engine::World;
 
-use self::changes::Changes;
+pub use self::changes::Changes;
 use self::files::FileWorkload;
 use self::pages::Pages;
 use self::ports::Ports;
@@ -130,8 +130,8 @@ pub fn all_of(stage: &Rc<Stage>, sim: &Sim) -> Vec<Rc<dyn Workload>> {
         all.extend(store::watchers(stage, sim));
     }
 
-    if !stage.scenario.changes().is_empty() {
-        all.push(Rc::new(Changes(stage.clone())));
+    if let Some(changes) = Changes::new(stage, sim).filter(|_| !stage.scenario.changes().is_empty()) {
+        all.push(stage.changes.get_or_init(|| Rc::new(changes)).clone());
     }
     all.push(Rc::new(Ports::new(stage, sim)));
 

@@ -92,7 +92,9 @@ impl Tests {
     pub fn new(stage: &Stage, sim: &Sim, tests: &scenario::Tests) -> Self {
         let existing = sim.host_names();
         let names = stage.scenario.own_services().into_iter().flat_map(|service| stage.hosts_of_service(service));
-        let own_hosts = names.filter(|name| existing.contains(name)).collect();
+        // The tests of an operator reach it through the API server.
+        let own_hosts =
+            names.filter(|name| existing.contains(name) && stage.scenario.control_plane.is_none()).collect();
 
         Self {
             own_hosts,
