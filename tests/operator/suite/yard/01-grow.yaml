@@ -1,0 +1,4 @@
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: yard}
+spec: {resources: {requests: {storage: 2Gi}}}
