@@ -50,7 +50,7 @@ fn entries_of(folder: &Path) -> BTreeSet<PathBuf> {
 /// The tests at or below a path: the file of each test of Chainsaw, and the folder of each test of kuttl.
 pub fn find(path: &Path) -> Vec<PathBuf> {
     if path.is_file() {
-        return Vec::from_iter(chainsaw::is_test(path).then(|| path.into()));
+        return if chainsaw::is_test(path) { vec![path.into()] } else { Vec::new() };
     }
 
     let entries = entries_of(path);

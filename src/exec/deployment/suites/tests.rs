@@ -97,8 +97,8 @@ spec:
             size: ($size)
             url: (join('.', [$name, $namespace]))
 ";
-    let (steps, warnings) =
-        read_all(&[("a/chainsaw-test.yaml", test), ("make.yaml", template)], Some("default")).unwrap();
+    let files = [("a/chainsaw-test.yaml", test), ("make.yaml", template)];
+    let (steps, warnings) = read_all(&files, Some("default")).unwrap();
 
     assert_eq!(
         steps,
