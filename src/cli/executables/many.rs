@@ -87,7 +87,7 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
 fn share(named: &Named) -> Share {
     let scenarios = Vec::from_iter(driver::SystemUnderTest::can_vary(&named.system, 0).then_some(0));
 
-    // A storm on a real control plane restarts its programs, and that costs as much as several tries.
+    // Most bugs of an operator need a fault at one of its writes, and a storm seldom hits those.
     let storms = if named.system.scenario().has_control_plane() { 4 } else { 12 };
     Share { scenarios, storms, small_storms: 0, tries: 32 }
 }

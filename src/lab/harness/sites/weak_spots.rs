@@ -1,7 +1,7 @@
 //! Where an operator is most likely to go wrong: around its deletions, and when it misses a change or sees it late.
 //!
-//! The rules know no operator. They follow the three kinds of fault in "Automatic Reliability Testing for Cluster
-//! Management Controllers" (Sun et al., OSDI 2022).
+//! The rules know no operator. They follow the three kinds of bug in the list of the Sieve project: an intermediate state,
+//! a stale state, and an unobserved state.
 
 use std::collections::BTreeMap;
 
