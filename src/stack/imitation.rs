@@ -6,6 +6,9 @@
 //! - A master does not notice that its journal is an old one.
 //! - A client asks one master at a time, in the configured order, and does so twice before it connects.
 //! - It has a connection for each service of the master, and each of them notices a silent leader on its own.
+//! - It reads an under-store only through a worker.
+//! - A worker does not verify the blocks that it reads.
+//! - An upload in the background waits for the job service.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -15,6 +15,7 @@ use crate::base::lock;
 use crate::base::planted::{Bug, planted};
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, timeout_at};
+use crate::stack::imitation;
 use crate::stack::ufs::UfsError;
 use crate::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockId, BlockInfo, FileInfo, FsError, FsResult, UfsRef, WorkerAddress};
@@ -254,14 +255,16 @@ impl Reader {
                 }
             }
         }
+        // Alluxio's client reads an under-store only through a worker.
+        if imitation::is_on() {
+            let no_worker = || FsError::Unavailable("no worker is available".into());
+            return Err(told.map_or_else(no_worker, |told| self.as_own_error(told, ufs)));
+        }
         let read = data.store.read(&ufs.url, &ufs.fingerprint, part.start + part.offset, part.length);
         let bytes = match timeout_at(deadline, read).await {
             // A client without the store's keys knows only what the worker told.
             Ok(Err(error @ UfsError::Unsupported(_))) => {
-                return Err(match told {
-                    Some(FsError::NotFound(url)) if url == ufs.url => FsError::NotFound(self.path.clone()),
-                    told => told.unwrap_or_else(|| error.into()),
-                });
+                return Err(told.map_or_else(|| error.into(), |told| self.as_own_error(told, ufs)));
             }
             Ok(read) => read?,
             Err(_) => return Err(FsError::Unavailable(format!("{} did not answer in time", ufs.url))),
@@ -269,6 +272,14 @@ impl Reader {
         let bytes = whole(bytes, part)?;
         data.counters.under_store.fetch_add(part.length, Ordering::Relaxed);
         Ok((bytes, Source::UnderStore))
+    }
+
+    /// A worker names a missing object by its URL, and a reader by its path.
+    fn as_own_error(&self, told: FsError, ufs: &UfsRef) -> FsError {
+        match told {
+            FsError::NotFound(url) if url == ufs.url => FsError::NotFound(self.path.clone()),
+            other => other,
+        }
     }
 
     /// Whether trying again may help; looks for new locations.

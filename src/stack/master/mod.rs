@@ -37,6 +37,7 @@ mod conflicts;
 mod group;
 mod hidden;
 mod holds;
+mod job_service;
 mod jobs;
 mod leases;
 mod lineage;

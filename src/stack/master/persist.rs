@@ -103,7 +103,10 @@ async fn upload_all(service: &Service, term: &Term) {
         for file in due.into_iter().take(if gathers { 0 } else { room }) {
             gathered = now + GATHER;
             term.uploads.begin(file, service.replica.read(|state, _| state.shared_blocks(file).collect()));
-            running.push(async move { (file, service.persist(term, file).await) });
+            running.push(async move {
+                service.await_job_worker(term, file).await;
+                (file, service.persist(term, file).await)
+            });
         }
         let told = async {
             // Only the completion of a file makes it wanted, and that is told.

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::base::planted::{Bug, planted};
+use crate::stack::imitation;
 use crate::stack::wire::BlockId;
 
 /// Bytes before the block's own.
@@ -113,7 +114,11 @@ fn seed(block: BlockId, chunk: u64) -> u32 {
 
 /// Checks `data`, which begins at chunk `first`, chunk by chunk: the one place where bytes from a disk are believed.
 pub fn verify(block: BlockId, table: &[u32], first: u64, data: &[u8]) -> Result<(), Corrupt> {
-    if planted(Bug::UnverifiedBlock) { Ok(()) } else { matches(block, table, first, data) }
+    // Alluxio keeps no checksums of its blocks.
+    if planted(Bug::UnverifiedBlock) || imitation::is_on() {
+        return Ok(());
+    }
+    matches(block, table, first, data)
 }
 
 fn matches(block: BlockId, table: &[u32], first: u64, data: &[u8]) -> Result<(), Corrupt> {
