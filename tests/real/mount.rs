@@ -1,6 +1,7 @@
 //! The mount, as the kernel and ordinary programs use it.
 
 mod appends;
+pub mod conservation;
 mod deaths;
 mod model;
 

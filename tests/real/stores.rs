@@ -8,6 +8,7 @@ use std::process::Command;
 use stormglass::base::Content;
 use stormglass::stack::ufs::{Stores, UnderStore, WebOptions};
 
+use crate::mount::conservation::{Minio, run_sequences};
 use crate::table::{self, Failed, mount};
 use crate::up::{Up, stdout, until};
 
@@ -108,4 +109,9 @@ fn a_tree_reaches_the_bucket_whole_while_three_leaders_are_killed() {
         rclone(&["check", "--download", "tree", &format!("{remote}/tree")]);
         assert_eq!(rclone(&["lsf", "-R", "--files-only", &remote]).lines().count(), 1029, "nothing else is left");
     }
+}
+
+#[test]
+fn no_version_is_lost_in_a_bucket() {
+    run_sequences(Some(&Minio::start()), ".ci/servers cargo test --test real stores::no_version_is_lost");
 }
