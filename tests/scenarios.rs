@@ -17,7 +17,7 @@ use std::process::{Command, ExitCode};
 use libtest_mimic::{Arguments, Failed, Trial};
 use stormglass::report::snapshot::snapshot;
 use stormglass::sim::outcome::Outcome;
-use stormglass::sim::scenario::{Scenario, load};
+use stormglass::sim::scenario::{ExpectedVerdict, Scenario, load};
 use stormglass::world::engine::EngineKind;
 
 /// Where what fails is kept, with a page for the browser.
@@ -170,7 +170,9 @@ fn run(scenario: &Scenario, seed: u64) -> Result<Outcome, Failed> {
         let said = String::from_utf8_lossy(&output.stderr);
         format!("seed {seed} ended with {} and no outcome\n{said}\n{}", output.status, again(scenario, seed))
     })?;
-    if output.status.code() != Some(i32::from(outcome.verdict.exit_code())) {
+    let declares_its_ending = matches!(scenario.spec.verdict, ExpectedVerdict::Unavailable | ExpectedVerdict::DataLoss);
+    let code = if declares_its_ending && outcome.as_declared() { 0 } else { outcome.verdict.exit_code() };
+    if output.status.code() != Some(i32::from(code)) {
         return Err(format!("seed {seed}: {} exited with {}", outcome.verdict, output.status).into());
     }
     Ok(outcome)

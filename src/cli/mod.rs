@@ -49,7 +49,7 @@ pub use crate::rt::alloc::Allocator;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-   0  pass; with --seeds: every seed ended as the scenario declares
+   0  pass, or a declared `unavailable` or `data_loss`; with --seeds: every seed ended as the scenario declares
    2  bad input: the command line, a scenario or a manifest
   10  safety violation
   11  liveness violation: a deadline was missed, or an `expect` step failed

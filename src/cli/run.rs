@@ -22,7 +22,7 @@ use crate::driver::Input;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
-The report has the trace hash, which is the same for the same scenario and seed. A run that does not end as its scenario declares prints the command that reproduces it. A single run exits with the code of its verdict; a range exits with 0 if every seed ended as declared. See `stormglass --help`.
+The report has the trace hash, which is the same for the same scenario and seed. A run that does not end as its scenario declares prints the command that reproduces it. A single run exits with the code of its verdict, or with 0 if it ends in the `unavailable` or `data_loss` that its scenario declares; a range exits with 0 if every seed ended as declared. See `stormglass --help`.
 
 Examples:
   stormglass run goosefs-leader-crash

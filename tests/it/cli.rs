@@ -85,7 +85,7 @@ fn several_scenarios_are_told_in_their_order_and_a_page_shows_one() {
     let shown = page.to_str().expect("a path");
     let output = stormglass(&["run", plain[0], "--report", shown, "--quiet"]);
     let text = std::fs::read_to_string(&page).expect("a page");
-    assert!(output.status.code() == Some(12) && text.contains("hbase-master-0"), "{output:?}");
+    assert!(output.status.code() == Some(0) && text.contains("hbase-master-0"), "{output:?}");
     std::fs::write(&page, "somebody's text").expect("written");
     let refused = stormglass(&["run", plain[0], "--report", shown, "--quiet"]);
     assert_eq!(

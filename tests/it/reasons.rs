@@ -238,7 +238,13 @@ fn data_loss_fails_unless_declared_or_by_budget() {
         |name, verdict| edited("jindo-writes-and-a-volume-restore", name, &[("verdict: data_loss", verdict)]);
     let (undeclared, by_budget) = (declaring("undeclared", ""), declaring("by-budget", "verdict: by_budget"));
     let as_violation = declaring("as-violation", "verdict: {violation: [CommittedLost]}");
-    let cases: [(&[&str], i32); 5] = [
+    let (declared, as_outage) =
+        (declaring("declared", "verdict: data_loss"), declaring("as-outage", "verdict: unavailable"));
+    let cases: [(&[&str], i32); 9] = [
+        (&[&declared], 0),
+        (&[&undeclared], 20),
+        (&[&as_outage], 20),
+        (&[&as_violation], 20),
         (&[&undeclared, "--seeds", "0..1"], 20),
         (&[&as_violation, "--seeds", "0..1"], 0),
         (&[&by_budget], 20),

@@ -243,6 +243,12 @@ impl Outcome {
         }
     }
 
+    /// The exit code of a single run. An outage or a loss that the scenario declares is a success, and a violation never is.
+    pub fn exit_code(&self) -> u8 {
+        let declares_its_ending = matches!(self.expected, ExpectedVerdict::Unavailable | ExpectedVerdict::DataLoss);
+        if declares_its_ending && self.as_declared() { 0 } else { self.verdict.exit_code() }
+    }
+
     /// The command that reproduces this run; `program` is the name this binary was invoked by.
     pub fn reproduce(&self, program: &str) -> String {
         let engine = match self.engine {

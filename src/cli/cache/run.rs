@@ -109,7 +109,7 @@ fn one(scenario: &Scenario, args: &Args) -> Ended {
         }
         _ => print(&outcome, args),
     }
-    Ok(outcome.verdict.exit_code())
+    Ok(outcome.exit_code())
 }
 
 /// Whether a failure under `posix` shows on ext4. None if the run has not failed, or the file system had no part in it.
@@ -244,7 +244,7 @@ fn for_hunt(scenario: &Scenario, input: &Input, args: &Args) -> Ended {
     } else {
         os::json(&feedback);
     }
-    Ok(outcome.verdict.exit_code())
+    Ok(outcome.exit_code())
 }
 
 fn on_own_cache(scenario: &Scenario, input: &Input, trace: Option<Box<dyn Write>>, args: &Args) -> Judged {

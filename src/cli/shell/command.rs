@@ -185,7 +185,7 @@ fn on_the_cache(named: &str, args: &Args) -> Ended {
     };
     session.close();
     os::painted(&told);
-    Ok(match outcome.verdict.exit_code() {
+    Ok(match outcome.exit_code() {
         0 if !args.command.is_empty() => input.status,
         code => code,
     })
