@@ -67,5 +67,5 @@ steps:
   - run: kubectl create -f app.yaml
   - run: kubectl wait --for=condition=complete job/fluid-copy-test --timeout=600s
   - run: {command: "kubectl logs $(kubectl get pod | awk '/fluid-copy-test/ {print $1}')", name: warm}
-  - expect: {output: {contains: ["real\t0m 0."]}}
+  - expect: {output: {contains: ["real\t0m 0.4"]}} # the guide has 0.40 s
   - run: kubectl delete -f .

@@ -1,7 +1,7 @@
 //! S7: a read returns the bytes of one legal version; never zeros for what was not loaded, never a mixture; staleness within
 //! the bound.
 //!
-//! Bytes are a pure function of (key, version, offset), so the harness compares them and this oracle judges which content
+//! The harness compares the bytes with those that it generated or that a pod wrote, and this oracle judges which content
 //! was legal: for a file that a client wrote, what was completed under its inode; for an under-store's file, one of the versions
 //! that were there by the end of the read, and always the same one for an inode. Cached blocks of a replaced object may be
 //! served for ever, as with Alluxio's `metadata.sync.interval` of -1. Whether a file can be read at all is checked by S2.
@@ -26,9 +26,6 @@ const TELLING: u64 = 8;
 pub fn check(record: &RunRecord) -> Finding {
     alone(record, tally)
 }
-
-/// The error of a read whose bytes the harness cannot compare.
-pub(crate) const UNKNOWN_CONTENT: &str = "nobody knows the content of this file";
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
     let (record, mut finding) = (run.record, Tally::default());
@@ -56,7 +53,7 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
             continue;
         };
         match bytes {
-            BytesSeen::Failed(error) if error == UNKNOWN_CONTENT => finding.skip(Reason::NoReference),
+            BytesSeen::NotCompared => finding.skip(Reason::NoReference),
             BytesSeen::Failed(_) => {}
             BytesSeen::Mismatch { offset, expected, got, zeros, worker } => {
                 finding.check(Some(Violation::WrongBytes {
@@ -74,14 +71,20 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                     None => {
                         // A few bytes may be the same in several versions.
                         let first = (*length >= TELLING).then(|| *shown.entry(*file).or_insert(content));
-                        there(record, path, returned, first)
+                        let mut seeded_here = record.under_store.iter().filter(|version| version.path == *path);
+                        if seeded_here.clone().next().is_none() {
+                            // It was written in an earlier incarnation, or renamed: the harness has traced its content.
+                            finding.check(None);
+                            continue;
+                        }
+                        if seeded_here.any(|version| version.content == *content) {
+                            there(record, path, returned, first)
+                        } else {
+                            // Such a file has replaced the under-store's own.
+                            vec![first.unwrap_or(content).clone()]
+                        }
                     }
                 };
-                if legal.is_empty() && !record.under_store.iter().any(|v| v.path == *path) {
-                    // Written in an earlier incarnation: the bytes matched the one content that the harness knows for it.
-                    finding.check(None);
-                    continue;
-                }
                 let wrong = (!legal.contains(content)).then(|| Violation::WrongVersion {
                     read: Box::new(op.clone()),
                     got: content.clone(),

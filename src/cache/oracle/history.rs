@@ -14,6 +14,8 @@ use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId, OpId};
 
 /// The first number of a mount in a pod; the workload's clients come before.
 pub const FIRST_MOUNT: u32 = 1_000_000;
+/// The first number of somebody who types one of the cache's commands.
+pub(crate) const FIRST_OPERATOR: u32 = 2_000_000;
 /// The number of a leader that removes the staged file of a dead mount.
 pub(crate) const LEADER: u32 = u32::MAX - 2;
 /// Number of whoever asks for service because a step expects some, or the end of a run.
@@ -59,7 +61,8 @@ pub enum Call {
     Read { path: String, file: InodeId, opened: SimTime, offset: u64, length: u64 },
 }
 
-/// Names the bytes of a file: the generator's key and version. Bytes are a pure function of (key, version, offset).
+/// Names the bytes of a file: the generator's key and version. Bytes are a pure function of (key, version, offset), unless a
+/// pod has written them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Content {
     /// What the content is made from: for most files the path at which they were written.
@@ -168,6 +171,8 @@ pub enum BytesSeen {
     },
     /// The read failed with this error, which is no promise about bytes.
     Failed(String),
+    /// The read succeeded, and the harness has no record of the file's bytes.
+    NotCompared,
 }
 
 impl Call {
@@ -309,6 +314,7 @@ impl fmt::Display for Answer {
                 write!(f, "bytes of {} version {}", content.key, content.version)
             }
             Self::Bytes(BytesSeen::Mismatch { offset, .. }) => write!(f, "wrong bytes from offset {offset}"),
+            Self::Bytes(BytesSeen::NotCompared) => f.write_str("bytes that were not compared"),
             Self::Bytes(BytesSeen::Failed(error)) => write!(f, "read failed: {error}"),
         }
     }
@@ -331,6 +337,14 @@ impl fmt::Display for Seen {
 
 /// An operation by its client and number, as reports and traces call it: `client 2 operation 14`.
 pub struct Asker(pub u32, pub OpId);
+
+impl Asker {
+    /// Whether a text begins with the name of a mount in a pod.
+    pub(crate) fn names_a_mount(text: &str) -> bool {
+        let number = text.strip_prefix("mount ").and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
+        number.is_some_and(|number| number < FIRST_OPERATOR - FIRST_MOUNT)
+    }
+}
 
 impl fmt::Display for Asker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,9 +1,9 @@
 //! Reads whose bytes are compared, on the spot, with what they must be.
 
+use super::expected::Expected;
 use super::record::{Recorder, begins};
-use crate::base::{self, SimTime};
-use crate::cache::oracle::bytes::UNKNOWN_CONTENT;
-use crate::cache::oracle::history::{BytesSeen, Call, Content};
+use crate::base::SimTime;
+use crate::cache::oracle::history::{BytesSeen, Call};
 use crate::stack::fuse::{Errno, Fuse, HandleId, Piece, Source};
 use crate::stack::wire::FileInfo;
 
@@ -45,7 +45,7 @@ impl<'a> CheckedFile<'a> {
         Self { fuse, recorder, client, file }
     }
 
-    /// Reads, compares, and gives what came. A file whose content nobody knows is read, and noted as failed.
+    /// Reads, compares, and gives what came.
     pub async fn read(&self, offset: u64, size: u64) -> Result<Vec<Piece>, Errno> {
         let OpenFile { path, opened, handle, info } = &self.file;
         let invoked = self.recorder.now();
@@ -82,19 +82,17 @@ impl<'a> CheckedFile<'a> {
 }
 
 /// Which of the contents the bytes are. The first candidate is the likeliest.
-fn compare(candidates: &[Content], offset: u64, length: u64, pieces: &[Piece]) -> BytesSeen {
+fn compare(candidates: &[Expected], offset: u64, length: u64, pieces: &[Piece]) -> BytesSeen {
     let came = pieces.iter().fold(0, |sum, piece| sum + piece.data.len() as u64);
-    let generator = |content: &Content| base::Content::of(&content.key, content.version);
-    let bad = |content: &Content| {
-        let generator = generator(content);
-        let differs = pieces.iter().find_map(|piece| generator.first_difference(piece.offset, &piece.data));
+    let bad = |expected: &Expected| {
+        let differs = pieces.iter().find_map(|piece| expected.first_difference(piece.offset, &piece.data));
         differs.or((came != length).then(|| offset + length.min(came)))
     };
     let Some(likeliest) = candidates.first() else {
-        return BytesSeen::Failed(UNKNOWN_CONTENT.into());
+        return BytesSeen::NotCompared;
     };
-    if let Some(content) = candidates.iter().find(|content| bad(content).is_none()) {
-        return BytesSeen::Matches(content.clone());
+    if let Some(expected) = candidates.iter().find(|expected| bad(expected).is_none()) {
+        return BytesSeen::Matches(expected.content().clone());
     }
     let at = bad(likeliest).unwrap_or(offset);
     let data: Vec<u8> = pieces.iter().flat_map(|piece| piece.data.iter().copied()).collect();
@@ -103,7 +101,7 @@ fn compare(candidates: &[Content], offset: u64, length: u64, pieces: &[Piece]) -
     let piece = pieces.iter().find(|piece| at < piece.offset + piece.data.len() as u64).or(pieces.last());
     BytesSeen::Mismatch {
         offset: at,
-        expected: generator(likeliest).bytes(at, expected as usize),
+        expected: likeliest.bytes(at, expected as usize),
         got: got[..got.len().min(SHOWN)].to_vec(),
         zeros: !got.is_empty() && got.iter().all(|byte| *byte == 0),
         worker: piece.and_then(|piece| match &piece.source {
@@ -123,10 +121,16 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
+    use crate::base;
+    use crate::cache::oracle::history::Content;
     use crate::stack::wire::WorkerAddress;
 
     fn content(version: u64) -> Content {
         Content { key: "/f".into(), version }
+    }
+
+    fn generated(version: u64) -> Expected {
+        Expected::Generated(content(version))
     }
 
     /// Bytes 10..30 in two pieces, the second from worker 1, each byte changed by `change`.
@@ -143,20 +147,20 @@ mod tests {
     fn the_right_version_is_named() {
         let same = |_, byte| byte;
         for version in [1, 2] {
-            let got = compare(&[content(2), content(1)], 10, 20, &pieces(version, same));
+            let got = compare(&[generated(2), generated(1)], 10, 20, &pieces(version, same));
             assert_eq!(got, BytesSeen::Matches(content(version)));
         }
-        assert_eq!(compare(&[content(1)], 30, 0, &[]), BytesSeen::Matches(content(1)));
-        assert!(matches!(compare(&[], 10, 20, &pieces(1, same)), BytesSeen::Failed(_)));
+        assert_eq!(compare(&[generated(1)], 30, 0, &[]), BytesSeen::Matches(content(1)));
+        assert_eq!(compare(&[], 10, 20, &pieces(1, same)), BytesSeen::NotCompared);
     }
 
     #[test]
     fn a_wrong_byte_is_shown_with_its_worker() {
-        let got = compare(&[content(1)], 10, 20, &pieces(1, |i, byte| if i >= 15 { 0 } else { byte }));
+        let got = compare(&[generated(1)], 10, 20, &pieces(1, |i, byte| if i >= 15 { 0 } else { byte }));
         let expected = base::Content::of("/f", 1).bytes(25, 5);
         let worker = Some("w1".to_owned());
         assert_eq!(got, BytesSeen::Mismatch { offset: 25, expected, got: vec![0; 5], zeros: true, worker });
-        let got = compare(&[content(1)], 10, 20, &pieces(1, |i, byte| byte ^ u8::from(i == 3)));
+        let got = compare(&[generated(1)], 10, 20, &pieces(1, |i, byte| byte ^ u8::from(i == 3)));
         assert!(matches!(got, BytesSeen::Mismatch { offset: 13, zeros: false, worker: None, .. }));
     }
 
@@ -165,8 +169,11 @@ mod tests {
     fn a_mixture_and_a_missing_byte_are_wrong() {
         let mut mixed = pieces(1, |_, byte| byte);
         mixed[1] = pieces(2, |_, byte| byte)[1].clone();
-        assert!(matches!(compare(&[content(1), content(2)], 10, 20, &mixed), BytesSeen::Mismatch { offset: 22, .. }));
-        let got = compare(&[content(1)], 10, 20, &pieces(1, |_, byte| byte)[..1]);
+        assert!(matches!(
+            compare(&[generated(1), generated(2)], 10, 20, &mixed),
+            BytesSeen::Mismatch { offset: 22, .. }
+        ));
+        let got = compare(&[generated(1)], 10, 20, &pieces(1, |_, byte| byte)[..1]);
         assert!(matches!(&got, BytesSeen::Mismatch { offset: 22, got, .. } if got.is_empty()), "{got:?}");
     }
 }

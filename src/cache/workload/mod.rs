@@ -9,6 +9,7 @@
 //! | `client` | [`run`]: one client |
 //! | `operator` | [`Operator`]: who types the cache's commands |
 //! | `check` | reads, compared with what the bytes must be |
+//! | `expected` | what the bytes must be: generated, or written by a pod |
 //! | `pace` | when a client takes its next step |
 //! | `turns` | the order of the steps, which a twin repeats |
 //! | `shared_store/` | a directory that a user and another program both change |
@@ -21,6 +22,7 @@
 
 pub mod check;
 pub mod client;
+mod expected;
 pub(crate) mod keys;
 mod operator;
 pub(crate) mod outside;
@@ -40,6 +42,7 @@ mod write_gate;
 pub use check::{CheckedFile, OpenFile};
 pub(crate) use client::run_with;
 pub use client::{Load, run};
+pub use expected::PodFile;
 pub use operator::Operator;
 pub use plan::LoadSpec;
 pub use programs::{Program, made_of};

@@ -5,16 +5,21 @@
 //! `Stat`: it promises as much about the path. Requests that promise nothing about the namespace are left out.
 
 mod objects;
+mod pods;
 mod unindexed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
+use self::pods::PodChanges;
+use super::expected::Expected;
 use super::programs::edits;
 use super::write_gate::WriteGate;
 use crate::base::{SimTime, lock};
 use crate::cache::oracle::deadlines::SHORT;
-use crate::cache::oracle::history::{Answer, Asker, BytesSeen, Call, Content, Operation, Outcome};
+use crate::cache::oracle::history::{
+    Answer, Asker, BytesSeen, Call, Content, FIRST_MOUNT, FIRST_OPERATOR, Operation, Outcome,
+};
 use crate::cache::oracle::observation::UfsVersion;
 use crate::cache::oracle::shared_store::is_shared;
 use crate::cache::outcome::outage::Stalls;
@@ -27,9 +32,6 @@ use crate::trace::Kind;
 
 /// World time.
 pub type Clock = Arc<dyn Fn() -> SimTime + Send + Sync>;
-
-/// The first operator's number; mounts on Kubernetes have those from 1,000,000 on.
-const FIRST_OPERATOR: u32 = 2_000_000;
 
 /// How many of the files completed last are remembered for later reads.
 const RECENT_MAX: usize = 32;
@@ -53,7 +55,8 @@ struct State {
     opens: BTreeMap<OpId, SimTime>,
     /// What clients write into the files they made; its key is the path of creation.
     contents: BTreeMap<InodeId, Content>,
-    /// Files that somebody else wrote: nobody knows their bytes.
+    pods: PodChanges,
+    /// Files whose bytes are not recorded: those of the cache's own commands, and of `edits`, which checks its own.
     unknown: BTreeSet<InodeId>,
     /// What the bucket objects that the cache wrote hold, by ETag.
     objects: BTreeMap<String, Content>,
@@ -243,8 +246,8 @@ impl Recorder {
         lock(&self.state).contents.get(&file).cloned()
     }
 
-    /// The file is written by a program whose bytes are its own affair: reads of it cannot be judged.
-    pub fn unknown_content(&self, file: InodeId) {
+    /// The bytes of this file are not recorded, so its reads cannot be compared.
+    pub(super) fn unknown_content(&self, file: InodeId) {
         lock(&self.state).unknown.insert(file);
     }
 
@@ -254,12 +257,16 @@ impl Recorder {
     }
 
     /// What the bytes of a file may be, likeliest first: of its writer, or any version of the under-store's file.
-    pub(super) fn candidates(&self, file: InodeId, path: &str) -> Vec<Content> {
+    pub(super) fn candidates(&self, file: InodeId, path: &str) -> Vec<Expected> {
         let state = lock(&self.state);
         match state.contents.get(&file) {
             _ if state.unknown.contains(&file) => Vec::new(),
-            Some(content) => vec![content.clone()],
-            None => state.under_store.iter().rev().filter(|v| v.path == path).map(|v| v.content.clone()).collect(),
+            Some(content) => vec![state.pods.expected(content)],
+            None => {
+                let origins = state.pods.origins(path);
+                let versions = state.under_store.iter().rev().filter(|version| origins.contains(&version.path));
+                versions.map(|version| Expected::Generated(version.content.clone())).collect()
+            }
         }
     }
 
@@ -305,6 +312,9 @@ impl Recorder {
             state.derived(path, inputs);
         }
         let Some(call) = state.call(request) else { return };
+        if let (FIRST_MOUNT.., Call::Rename { from, to }) = (client, &call) {
+            state.note_rename(from, to);
+        }
         begins(client, op, &call);
         let at = state.operations.len();
         state.under_way.insert(op, at);

@@ -13,7 +13,6 @@ use super::programs::{Program, edits};
 use super::record::Recorder;
 use crate::base::{self, Stream};
 use crate::cache::oracle::deadlines::NOTICE;
-use crate::cache::oracle::history::Content;
 use crate::cache::outcome::outage::Access::{Read, Write};
 use crate::cache::outcome::outage::{Access, is_answer};
 use crate::cache::scenario::profile::{LostClose, WORKER_LIST_REFRESH};
@@ -360,8 +359,8 @@ impl<'a> User<'a> {
         source.close().await;
         let bytes: Vec<u8> = read?.iter().flat_map(|piece| piece.data.iter().copied()).collect();
         // Which version it was, of a file that somebody may have replaced.
-        let is = |content: &Content| base::Content::of(&content.key, content.version).bytes(0, bytes.len()) == bytes;
-        let content = known.into_iter().find(is).ok_or(Errno::EIO)?;
+        let version = known.iter().find(|expected| expected.first_difference(0, &bytes).is_none());
+        let content = version.ok_or(Errno::EIO)?.content().clone();
         let (parent, name) = self.split(to)?;
         let (_, open) = self.fuse.create(parent, name).await?;
         self.recorder().unknown_content(open.info.id);

@@ -23,6 +23,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+pub(crate) use self::app::POD_CALL;
 use self::desk::{Desk, Medium, Order};
 pub(crate) use self::images::cache::backup_file;
 pub(crate) use self::images::{

@@ -3,14 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Recorder, State};
-use crate::base::{self, lock};
+use crate::base::lock;
 use crate::cache::oracle::{Call, Content};
+use crate::cache::workload::expected::Expected;
 use crate::stack::wire::{FileInfo, InodeId};
-
-fn is(content: &Content, bytes: &[u8]) -> bool {
-    let generator = base::Content::of(&content.key, content.version);
-    [&bytes[..bytes.len().min(8)], bytes].iter().all(|part| generator.first_difference(0, part).is_none())
-}
 
 impl State {
     /// Whether a file of unknown content may have this length.
@@ -34,9 +30,10 @@ impl Recorder {
         let Some(content) = state.contents.get(&file).filter(|_| !state.unknown.contains(&file)).cloned() else {
             return true;
         };
-        let holds = state.objects.get(etag) == Some(&content) || is(&content, bytes);
+        let holds = state.objects.get(etag) == Some(&content) || state.pods.expected(&content).is_in_object(bytes);
         if holds {
-            state.objects.insert(etag.into(), content);
+            // Pods can write equal bytes to several files. The object keeps the content that it was first taken for.
+            state.objects.entry(etag.into()).or_insert(content);
         }
         holds
     }
@@ -48,21 +45,26 @@ impl Recorder {
             return;
         }
 
-        if let Some(content) = state.contents.values().find(|content| is(content, bytes)).cloned() {
-            state.objects.insert(etag.into(), content);
+        let current = state.contents.values().map(|content| state.pods.expected(content));
+        let source = current.chain(state.pods.files()).find(|expected| expected.is_in_object(bytes));
+        if let Some(source) = source {
+            state.objects.insert(etag.into(), source.content().clone());
         } else if state.has_unknown_file_of(bytes.len() as u64) {
             state.unknown_objects.insert(etag.into());
         }
     }
 
     /// What the bytes of an open file may be, likeliest first.
-    pub(in crate::cache::workload) fn candidates_of(&self, info: &FileInfo, path: &str) -> Vec<Content> {
+    pub(in crate::cache::workload) fn candidates_of(&self, info: &FileInfo, path: &str) -> Vec<Expected> {
         let ufs = info.ufs.as_ref().filter(|_| !self.is_written(info.id));
         let object = ufs.and_then(|ufs| lock(&self.state).objects.get(&ufs.fingerprint).cloned());
         if object.is_none() && ufs.is_some_and(|ufs| lock(&self.state).unknown_objects.contains(&ufs.fingerprint)) {
             return Vec::new();
         }
-        object.map_or_else(|| self.candidates(info.id, path), |content| vec![content])
+        match object {
+            Some(content) => vec![lock(&self.state).pods.expected(&content)],
+            None => self.candidates(info.id, path),
+        }
     }
 
     /// Another dataset may write to the under-store at `url`.

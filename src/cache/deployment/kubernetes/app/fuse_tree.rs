@@ -1,7 +1,7 @@
 //! Files behind a fuse: each call is handed to the fuse's own process, and its end is the call's end.
 //!
-//! Reads are compared with what the bytes must be and go into the history. What applications write is their own affair:
-//! the history is told that nobody knows the content. An open file keeps the door that it was opened through, so it is
+//! Reads are compared with what the bytes must be and go into the history. What applications write is recorded for that
+//! comparison. An open file keeps the door that it was opened through, so it is
 //! broken for good once that fuse is dead.
 
 use std::sync::Arc;
@@ -11,8 +11,13 @@ use bytes::{Bytes, BytesMut};
 use super::tree::{Done, Reading, Space, Stat, Writing, split};
 use crate::cache::deployment::kubernetes::fuse_server::{FuseDoor, Mounted};
 use crate::cache::deployment::kubernetes::machine::Machine;
-use crate::cache::workload::{CheckedFile, OpenFile};
+use crate::cache::workload::{CheckedFile, OpenFile, PodFile};
+use crate::rt::time::{Duration, sleep};
 use crate::stack::fuse::{Attr, Errno, HandleId};
+
+/// How fast bytes pass from a FUSE process through the kernel to a reader. It is fitted to Fluid's guide for Alluxio, whose warm copy
+/// of 550 MiB takes 0.40 s.
+const BYTES_PER_MICROSECOND: u64 = 1_600;
 
 /// A fuse, as a path of a container leads to it.
 #[derive(Clone)]
@@ -89,8 +94,8 @@ impl FuseTree {
     /// Opens for writing.
     pub async fn create(&self, path: String, append: bool) -> Result<Box<dyn Writing>, Errno> {
         self.door.releases.wait_for(&path).await;
-        let written = path.clone();
-        let handle = self.call(move |mounted| async move {
+        let own_path = path.clone();
+        let opened = self.call(move |mounted| async move {
             let (parent, name) = split(&path);
             let created = match mounted.fuse.create(mounted.fuse.node(parent)?, name).await {
                 Ok((_, opened)) => opened,
@@ -100,10 +105,10 @@ impl FuseTree {
                 }
                 Err(errno) => return Err(errno),
             };
-            mounted.recorder.unknown_content(created.info.id);
-            Ok(created.handle)
+            Ok((created.handle, mounted.recorder.pod_creates(created.info.id)))
         });
-        Ok(Box::new(Writer { handle: handle.await?, tree: self.clone(), path: written, offset: 0 }))
+        let (handle, written) = opened.await?;
+        Ok(Box::new(Writer { handle, written, tree: self.clone(), path: own_path, offset: 0 }))
     }
 
     /// Makes a directory.
@@ -163,6 +168,13 @@ impl Reading for Reader {
                 file.read(offset, size).await
             });
             let mut pieces = read.await?;
+
+            let length: u64 = pieces.iter().map(|piece| piece.data.len() as u64).sum();
+            let copying = Duration::from_micros(length / BYTES_PER_MICROSECOND);
+            if !copying.is_zero() {
+                sleep(copying).await;
+            }
+
             if pieces.len() == 1 {
                 return Ok(pieces.remove(0).data);
             }
@@ -183,6 +195,7 @@ impl Reading for Reader {
 struct Writer {
     tree: FuseTree,
     handle: HandleId,
+    written: PodFile,
     path: String,
     offset: u64,
 }
@@ -190,9 +203,14 @@ struct Writer {
 impl Writing for Writer {
     fn write<'a>(&'a mut self, bytes: &'a [u8]) -> Done<'a, ()> {
         Box::pin(async move {
-            let (handle, offset, bytes) = (self.handle, self.offset, bytes.to_vec());
+            let (handle, offset, bytes) = (self.handle, self.offset, Bytes::copy_from_slice(bytes));
             let length = bytes.len() as u64;
-            let write = move |mounted: Arc<Mounted>| async move { mounted.fuse.write(handle, offset, &bytes).await };
+            let written = self.written.clone();
+            let write = move |mounted: Arc<Mounted>| async move {
+                mounted.fuse.write(handle, offset, &bytes).await?;
+                mounted.recorder.pod_appends(&written, bytes);
+                Ok(())
+            };
             self.tree.call(write).await?;
             self.offset += length;
             Ok(())

@@ -1,4 +1,4 @@
-//! Measures how long a container waits for its FUSE mount.
+//! Measures how long a container waits for its FUSE mount, and writes its calls to the trace.
 
 use std::sync::Arc;
 
@@ -7,22 +7,69 @@ use bytes::Bytes;
 use super::tree::{Done, Reading, Writing};
 use crate::cache::outcome::outage::{Access, is_answer};
 use crate::cache::workload::Recorder;
+use crate::rt::backend::tell;
 use crate::stack::fuse::Errno;
+use crate::trace::Kind;
 
-/// The run's recorder and the client's name; none for a path that is not on a mount.
+/// The kind of the trace's lines with the calls of pods.
+pub(crate) const POD_CALL: &str = "pod";
+
+/// Follows the calls on one path. It is empty for a path that is not on a mount.
 #[derive(Clone)]
-pub struct Meter(pub Option<(Arc<Recorder>, String)>);
+pub struct Meter(pub Option<Arc<Caller>>);
+
+/// Who makes a call, and on which path.
+pub struct Caller {
+    pub recorder: Arc<Recorder>,
+    /// The name under which the container's stalls are counted.
+    pub client: String,
+    pub pod: String,
+    /// As the container sees it.
+    pub path: String,
+}
+
+/// Writes the end of a call to the trace, however its future ends.
+struct Traced {
+    asker: String,
+    outcome: String,
+}
+
+impl Drop for Traced {
+    fn drop(&mut self) {
+        tell(|| Kind::Harness { what: POD_CALL, text: format!("{} ends: {}", self.asker, self.outcome) });
+    }
+}
+
+impl Caller {
+    async fn traced<T>(&self, verb: &str, call: impl Future<Output = Result<T, Errno>>) -> Result<T, Errno> {
+        let asker = format!("pod/{} operation {}", self.pod, self.recorder.next_pod_call());
+        tell(|| Kind::Harness { what: POD_CALL, text: format!("{asker} begins: {verb} {}", self.path) });
+
+        let mut traced = Traced { asker, outcome: "gave up (the process ended)".into() };
+        let result = call.await;
+        traced.outcome = match &result {
+            Ok(_) => "done".into(),
+            Err(errno) if is_answer(*errno) => errno.to_string(),
+            Err(errno) => format!("gave up ({errno})"),
+        };
+        result
+    }
+}
 
 impl Meter {
+    /// Makes a call. `verb` names it in the trace.
     pub fn call<'a, T: Send + 'a>(
         self,
+        verb: &'static str,
         access: Access,
         call: impl Future<Output = Result<T, Errno>> + Send + 'a,
     ) -> Done<'a, T> {
-        let Some((recorder, client)) = self.0 else { return Box::pin(call) };
+        let Some(caller) = self.0 else { return Box::pin(call) };
         Box::pin(async move {
+            let recorder = &caller.recorder;
             let now = || recorder.now();
-            let measured = recorder.stalls.measure((client, access), &now, is_answer, call);
+            let traced = caller.traced(verb, call);
+            let measured = recorder.stalls.measure((caller.client.clone(), access), &now, is_answer, traced);
 
             // A wait for the final scan is no outage.
             if access == Access::Write { recorder.pod_writes.pass(measured).await } else { measured.await }
@@ -30,9 +77,9 @@ impl Meter {
     }
 
     /// Makes a change whose wait is not measured.
-    pub async fn change(self, call: impl Future<Output = Result<(), Errno>>) -> Result<(), Errno> {
+    pub async fn change(self, verb: &str, call: impl Future<Output = Result<(), Errno>>) -> Result<(), Errno> {
         match self.0 {
-            Some((recorder, _)) => recorder.pod_writes.pass(call).await,
+            Some(caller) => caller.recorder.pod_writes.pass(caller.traced(verb, call)).await,
             None => call.await,
         }
     }
@@ -40,7 +87,7 @@ impl Meter {
 
 impl Reading for (Box<dyn Reading>, Meter) {
     fn read_at(&self, offset: u64, size: u64) -> Done<'_, Bytes> {
-        self.1.clone().call(Access::Read, self.0.read_at(offset, size))
+        self.1.clone().call("read", Access::Read, self.0.read_at(offset, size))
     }
 
     fn close(self: Box<Self>) -> Done<'static, ()> {
@@ -50,10 +97,10 @@ impl Reading for (Box<dyn Reading>, Meter) {
 
 impl Writing for (Box<dyn Writing>, Meter) {
     fn write<'a>(&'a mut self, bytes: &'a [u8]) -> Done<'a, ()> {
-        self.1.clone().call(Access::Write, self.0.write(bytes))
+        self.1.clone().call("write", Access::Write, self.0.write(bytes))
     }
 
     fn close(self: Box<Self>) -> Done<'static, ()> {
-        self.1.call(Access::Write, self.0.close())
+        self.1.call("close", Access::Write, self.0.close())
     }
 }

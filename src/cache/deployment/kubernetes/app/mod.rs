@@ -26,6 +26,7 @@ mod memory;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use meter::POD_CALL;
 pub use node_tree::NodeTree;
 pub use output::{Captured, Io, Out};
 pub use shell::Shell;

@@ -3,8 +3,10 @@
 //! Every call looks the path up anew, as a kernel does; only open files stay where they are. Mounts without propagation
 //! are those of the container's start: what a node mounts over them later is not seen.
 
+use std::sync::Arc;
+
 use super::fuse_tree::FuseTree;
-use super::meter::Meter;
+use super::meter::{Caller, Meter};
 use super::tree::{Done, FileTree, Reading, Space, Stat, Writing};
 use super::{disk_tree, tree};
 use crate::cache::deployment::kubernetes::images::Launch;
@@ -47,7 +49,10 @@ impl NodeTree {
         // A stall lasts across restarts of a container. Each container has its own, since one may see a recovered mount and
         // another not.
         let spec = &self.launch.spec;
-        Meter(recorder.map(|recorder| (recorder, format!("pod-{}-{}-{}", spec.pod.name, spec.name, spec.pod.uid))))
+        Meter(recorder.map(|recorder| {
+            let client = format!("pod-{}-{}-{}", spec.pod.name, spec.name, spec.pod.uid);
+            Arc::new(Caller { recorder, client, pod: spec.pod.name.clone(), path: path.to_owned() })
+        }))
     }
 
     fn find(&self, path: &str, write: bool) -> Result<At, Errno> {
@@ -64,7 +69,7 @@ impl NodeTree {
 
 impl FileTree for NodeTree {
     fn stat<'a>(&'a self, path: &'a str) -> Done<'a, Stat> {
-        self.meter(path).call(Access::Read, async move {
+        self.meter(path).call("stat", Access::Read, async move {
             match self.find(path, false)? {
                 At::Disk(path) => disk_tree::stat(&path).await,
                 At::Fuse(fuse, path) => fuse.stat(path).await,
@@ -73,7 +78,7 @@ impl FileTree for NodeTree {
     }
 
     fn list<'a>(&'a self, path: &'a str) -> Done<'a, Vec<(String, bool)>> {
-        self.meter(path).call(Access::Read, async move {
+        self.meter(path).call("list", Access::Read, async move {
             match self.find(path, false)? {
                 At::Disk(path) => disk_tree::list(&path).await,
                 At::Fuse(fuse, path) => fuse.list(path).await,
@@ -83,7 +88,7 @@ impl FileTree for NodeTree {
 
     fn open<'a>(&'a self, path: &'a str) -> Done<'a, Box<dyn Reading>> {
         let meter = self.meter(path);
-        meter.clone().call(Access::Read, async move {
+        meter.clone().call("open", Access::Read, async move {
             match self.find(path, false)? {
                 At::Disk(path) => disk_tree::open(&path).await,
                 At::Fuse(fuse, path) => Ok(Box::new((fuse.open(path).await?, meter)) as Box<dyn Reading>),
@@ -93,7 +98,7 @@ impl FileTree for NodeTree {
 
     fn create<'a>(&'a self, path: &'a str, append: bool) -> Done<'a, Box<dyn Writing>> {
         let meter = self.meter(path);
-        meter.clone().call(Access::Write, async move {
+        meter.clone().call("create", Access::Write, async move {
             match self.find(path, true)? {
                 At::Disk(path) => disk_tree::create(&path, append).await,
                 At::Fuse(fuse, path) => Ok(Box::new((fuse.create(path, append).await?, meter)) as Box<dyn Writing>),
@@ -102,7 +107,7 @@ impl FileTree for NodeTree {
     }
 
     fn mkdir<'a>(&'a self, path: &'a str) -> Done<'a, ()> {
-        self.meter(path).call(Access::Write, async move {
+        self.meter(path).call("mkdir", Access::Write, async move {
             match self.find(path, true)? {
                 At::Disk(path) => disk_tree::mkdir(&path).await,
                 At::Fuse(fuse, path) => fuse.mkdir(path).await,
@@ -111,7 +116,7 @@ impl FileTree for NodeTree {
     }
 
     fn unlink<'a>(&'a self, path: &'a str) -> Done<'a, ()> {
-        self.meter(path).call(Access::Write, async move {
+        self.meter(path).call("unlink", Access::Write, async move {
             match self.find(path, true)? {
                 At::Disk(path) => disk_tree::unlink(&path).await,
                 At::Fuse(fuse, path) => fuse.remove(path, false).await,
@@ -127,7 +132,7 @@ impl FileTree for NodeTree {
             let meter = self.meter(path);
             match self.find(path, true)? {
                 At::Disk(path) => disk_tree::rmdir(&path).await,
-                At::Fuse(fuse, path) => meter.change(fuse.remove(path, true)).await,
+                At::Fuse(fuse, path) => meter.change("rmdir", fuse.remove(path, true)).await,
             }
         })
     }
@@ -138,7 +143,7 @@ impl FileTree for NodeTree {
             match (self.find(from, true)?, self.find(to, true)?) {
                 (At::Disk(from), At::Disk(to)) => disk_tree::rename(&from, &to).await,
                 (At::Fuse(fuse, from), At::Fuse(other, to)) if fuse.same(&other) => {
-                    meter.change(fuse.rename(from, to)).await
+                    meter.change("rename", fuse.rename(from, to)).await
                 }
                 _ => Err(Errno::EXDEV),
             }
@@ -151,7 +156,7 @@ impl FileTree for NodeTree {
     }
 
     fn space<'a>(&'a self, path: &'a str) -> Done<'a, Space> {
-        self.meter(path).call(Access::Read, async move {
+        self.meter(path).call("statfs", Access::Read, async move {
             match self.find(path, false)? {
                 At::Disk(on_node) => {
                     let space = fs::space(&on_node).await.map_err(|error| disk_tree::errno(&error))?;
