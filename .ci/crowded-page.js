@@ -20,5 +20,10 @@
   const labels = markLabels();
   const areApart = labels.every((label, index) => label.left + label.width <= (labels[index + 1]?.left ?? canvas.clientWidth));
 
-  document.title = `shaded: ${ofOne !== calm}, no darker: ${ofMany === ofOne}, labels: ${labels.length}, apart: ${areApart}`;
+  // Calls of one lane that run at once get rows of their own, and no text stands on another.
+  run.operations = [0, 1, 2, 3, 4, 5].map((from) => ({ host: 0, from, until: end }));
+  stackOperations();
+  const rows = run.operations.filter((operation) => !operation.crowded).map((operation) => operation.row);
+
+  document.title = `shaded: ${ofOne !== calm}, no darker: ${ofMany === ofOne}, labels: ${labels.length}, apart: ${areApart}, rows: ${rows}`;
 }

@@ -24,12 +24,10 @@ fn the_readme_shows_the_screens_of_a_crash_a_taint_and_a_restore() {
     let readme = std::fs::read_to_string("README.md").unwrap();
     let mut blocks = readme.split("```text\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
 
-    for (scenario, code) in
-        [("goosefs-leader-crash", 0), ("jindo-writes-follow-the-master", 12), ("jindo-writes-and-a-volume-restore", 20)]
-    {
+    for scenario in ["goosefs-leader-crash", "jindo-writes-follow-the-master", "jindo-writes-and-a-volume-restore"] {
         assert!(readme.contains(&format!("cargo run -- run {scenario} --seed 7")), "{scenario}");
         let (ended, screen) = summary(&[scenario, "--seed", "7"]);
-        assert_eq!(ended, Some(code), "{screen}");
+        assert_eq!(ended, Some(0), "{screen}");
         assert!(screen.lines().count() <= 24 && screen.contains(" FUSE process"), "{screen}");
 
         for line in blocks.next().unwrap().lines() {
@@ -50,8 +48,9 @@ fn every_kind_of_declared_ending_fits_a_screen() {
     for (scenario, told) in [
         (
             "alluxio-copies-cold-and-warm",
-            &["cold: `cp -r /data/hbase ./` took 4", "warm: `cp -r /data/hbase ./` took 0."][..],
+            &["cold: `cp -r /data/hbase ./` took 4", "warm: `cp -r /data/hbase ./` took 0.4"][..],
         ),
+        ("goosefs-document", &["shows 9 running pods: 3 hbase-fuse, 3 hbase-master", "masterInfo` shows the leader"]),
         ("jindo-master-moves-with-its-disk", &["is tainted with", "master-0 moves from", "no call went to a master"]),
         ("jindo-no-node-left-in-the-zone", &["finds no node: 0/3 nodes are available"]),
         ("alluxio-backup-and-restore", &["DataBackup ", "with a backup to restore"]),
@@ -107,6 +106,27 @@ fn the_timeline_opens_at_the_taint_and_follows_the_master_to_its_new_node() {
     let nodes =
         Vec::from_iter(run["nodes"].as_array().unwrap().iter().filter(|row| row[1] == master).map(|row| &row[2]));
     assert!(matches!(nodes[..], [from, to] if from != to), "{nodes:?}");
+}
+
+#[test]
+fn pods_and_fuse_have_their_calls_on_their_own_lanes_and_the_losses_are_those_of_the_summary() {
+    let scenario = "jindo-writes-and-a-volume-restore";
+    let (run, _) = timeline(scenario);
+
+    let lanes_of = |asker: &str| {
+        let operations = run["operations"].as_array().unwrap().iter();
+        let own = operations.filter(|operation| operation["asker"].as_str().unwrap().starts_with(asker));
+        Vec::from_iter(own.map(|operation| run["hosts"][operation["host"].as_u64().unwrap() as usize].to_string()))
+    };
+    for (asker, lane) in [("pod/writer ", "pod/writer"), ("pod/reader ", "pod/reader"), ("mount 0 ", "-fuse-")] {
+        let lanes = lanes_of(asker);
+        assert!(!lanes.is_empty() && lanes.iter().all(|own| own.contains(lane)), "{asker}: {lanes:?}");
+    }
+
+    let (_, screen) = summary(&[scenario, "--seed", "7"]);
+    let screen = Vec::from_iter(screen.split_whitespace()).join(" ");
+    let first_loss = String::from_iter(run["lost"][0].as_str().unwrap().chars().take(60));
+    assert!(screen.contains(&format!("lost {first_loss}")), "{first_loss}: {screen}");
 }
 
 #[test]

@@ -149,7 +149,7 @@ fn violations(outcome: &Outcome) -> Vec<String> {
     outcome.violations.iter().map(ToString::to_string).collect()
 }
 
-fn losses(outcome: &Outcome, chronicle: &Chronicle) -> Vec<String> {
+pub(super) fn losses(outcome: &Outcome, chronicle: &Chronicle) -> Vec<String> {
     let same_cause =
         |a: &Loss, b: &Loss| (a.kind, &a.fault, a.at) == (LossKind::File, &b.fault, b.at) && a.kind == b.kind;
 

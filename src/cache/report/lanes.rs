@@ -1,14 +1,18 @@
-//! Moves the logs and the messages of real Alluxio's containers from the lanes of their nodes to those of their pods.
+//! Moves what containers do from the lanes of their nodes to those of their pods: the calls of applications and of FUSE processes,
+//! and the logs and the messages of real Alluxio.
 //!
 //! The containers use their node's network, so the trace names only the node. It also tells which task runs, and who has spawned it.
 
 use std::collections::BTreeMap;
 
+use crate::cache::deployment::kubernetes::POD_CALL;
+use crate::cache::oracle::history::Asker;
 use crate::cache::scenario::{PlannedHost, Role, Scenario};
 use crate::trace::written::Line;
 
 pub struct Lanes {
     hosts: Vec<PlannedHost>,
+    is_real_alluxio: bool,
     /// The lane of each task of a pod.
     tasks: BTreeMap<String, String>,
     /// That of the task that runs, or of the process that starts.
@@ -19,7 +23,13 @@ pub struct Lanes {
 
 impl Lanes {
     pub fn new(scenario: &Scenario) -> Self {
-        Self { hosts: scenario.hosts(), tasks: BTreeMap::new(), current: None, sockets: BTreeMap::new() }
+        Self {
+            hosts: scenario.hosts(),
+            is_real_alluxio: scenario.upstream.is_some(),
+            tasks: BTreeMap::new(),
+            current: None,
+            sockets: BTreeMap::new(),
+        }
     }
 
     /// The lane of a process that is called `POD/CONTAINER`.
@@ -32,6 +42,11 @@ impl Lanes {
         self.hosts.iter().find(is_it).map(|host| host.name.clone())
     }
 
+    fn fuse_on(&self, node: &str) -> Option<&str> {
+        let fuse = self.hosts.iter().find(|host| host.role == Role::Fuse && host.node.as_deref() == Some(node))?;
+        Some(&fuse.name)
+    }
+
     /// Follows a line of the trace. Returns the line with other hosts, if it belongs to a pod.
     pub fn moved(&mut self, text: &str) -> Option<String> {
         let Line { host, what, rest, .. } = Line::read(text)?;
@@ -40,6 +55,9 @@ impl Lanes {
         let (first, others) = rest.split_once(' ').unwrap_or((rest, ""));
 
         match what {
+            POD_CALL => return Some(format!("{time} {first} op {rest}")),
+            "op" if Asker::names_a_mount(rest) => return Some(format!("{time} {} op {rest}", self.fuse_on(node)?)),
+            _ if !self.is_real_alluxio => {}
             "boot" => self.current = self.of_process(node, others),
             "poll" => self.current = self.tasks.get(first).cloned(),
             "spawn" => _ = self.tasks.insert(first.into(), self.current.clone()?),
@@ -73,11 +91,32 @@ mod tests {
     use super::*;
     use crate::cache::scenario::load;
 
-    #[test]
-    fn the_threads_of_a_container_log_and_send_on_the_lane_of_its_pod() {
+    fn lanes() -> Lanes {
         let text = include_str!("../../../examples/alluxio/leader-crash.yaml");
         let read = |_: &str| Ok(include_bytes!("../../../examples/alluxio/manifests/three-masters.yaml").to_vec());
-        let mut lanes = Lanes::new(&load::parse("leader-crash.yaml", text.into(), &read).unwrap());
+        Lanes::new(&load::parse("leader-crash.yaml", text.into(), &read).unwrap())
+    }
+
+    #[test]
+    fn the_calls_of_a_pod_and_of_its_mount_leave_the_lane_of_their_node() {
+        let mut lanes = lanes();
+
+        for (line, want) in [
+            (
+                "n2 pod pod/app operation 1 begins: read /data/a",
+                Some("pod/app op pod/app operation 1 begins: read /data/a"),
+            ),
+            ("n2 op mount 0 operation 4 begins: stat /a", Some("demo-fuse-1 op mount 0 operation 4 begins: stat /a")),
+            ("n2 op mount 1000000 operation 1 begins: stat /typed", None),
+            ("n2 op client 0 operation 4 begins: stat /a", None),
+        ] {
+            assert_eq!(lanes.moved(&format!("1.000000000 {line}")), want.map(|want| format!("1.000000000 {want}")));
+        }
+    }
+
+    #[test]
+    fn the_threads_of_a_container_log_and_send_on_the_lane_of_its_pod() {
+        let mut lanes = Lanes { is_real_alluxio: true, ..lanes() };
 
         for (line, want) in [
             ("n1 boot p1 demo-master-2/alluxio-master", None),

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::io::Write;
 use std::rc::Rc;
 
+use super::brief;
 use super::chronicle::{Chronicle, is_instant, is_volume_step};
 use super::lanes::Lanes;
 use crate::base::SimTime;
@@ -18,7 +19,7 @@ use crate::harness::report::page::{self, Summary, Violation};
 use crate::harness::report::timeline::Timeline;
 use crate::trace::written::Lines;
 
-/// Losses that are listed.
+/// Losses that are marked on the timeline.
 const LOSSES: usize = 10;
 
 /// Collects a run for its report. Clones share the data.
@@ -34,10 +35,10 @@ impl Film {
         self.timeline.trace()
     }
 
-    /// As [`Self::trace`]. With real Alluxio on Kubernetes, what a container does is shown on the lane of its pod.
+    /// As [`Self::trace`]. On Kubernetes, what a container does is shown on the lane of its pod.
     pub(crate) fn trace_of(&self, scenario: &Scenario) -> Box<dyn Write> {
         let mut timeline = self.trace();
-        if scenario.upstream.is_none() || scenario.spec.kubernetes.is_none() {
+        if scenario.spec.kubernetes.is_none() {
             return timeline;
         }
 
@@ -106,6 +107,10 @@ impl Progress for Film {
         self.chronicle.borrow_mut().on_placement(at, placement);
     }
 
+    fn on_final_scan(&mut self, unreadable: usize) {
+        self.chronicle.borrow_mut().on_final_scan(unreadable);
+    }
+
     fn on_screen(&mut self, screen: &Screen) {
         self.chronicle.borrow_mut().on_screen(screen);
         self.timeline.command(screen.at, &screen.host, &screen.command, &screen.text);
@@ -132,6 +137,7 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
     // The timeline opens at the first entry.
     let stuck = Stuck::of(outcome).map(|stuck| Violation::new(Some(stuck.since), "Stuck", &format!("Stuck: {stuck}")));
     let evidence = outcome.violations.iter().flat_map(|found| found.operations());
+    let chronicle = film.chronicle.take();
     let summary = Summary {
         scenario: outcome.scenario.clone(),
         seed: outcome.seed.to_string(),
@@ -141,15 +147,16 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
         again: outcome.reproduce(program),
         ended: outcome.ended,
         violations: stuck.into_iter().chain(violations).chain(losses).collect(),
+        lost: brief::losses(outcome, &chronicle),
         evidence: evidence.map(|op| Asker(op.client, op.op).to_string()).collect(),
     };
 
-    let chronicle = film.chronicle.take();
     for event in chronicle.events(outcome) {
         film.timeline.milestone(event.at, &event.label, &event.sentence(), &event.subjects);
     }
     for (at, pod, node) in chronicle.arrivals() {
         film.timeline.node(*at, pod, node);
+        film.timeline.node(*at, &format!("pod/{pod}"), node);
     }
 
     page::page(film.timeline, &summary)

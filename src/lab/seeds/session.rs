@@ -270,6 +270,7 @@ impl Session {
                 .iter()
                 .map(|(at, message)| Violation::new(Some(*at), FAILURE, message))
                 .collect(),
+            lost: Vec::new(),
             evidence,
         };
         let warnings = answer.warnings.iter().map(|warning| format!("warning: {warning}"));

@@ -2,7 +2,7 @@
 const run = JSON.parse(document.getElementById("run").textContent);
 const at = (id) => document.getElementById(id);
 const lanes = at("lanes"), canvas = at("picture"), pen = canvas.getContext("2d");
-const LANE = 36, HEAD = 40, NAMES = 190, MOST_ARROWS = 2500, MOST_ROWS = 150;
+const LANE = 36, CALL_ROW = 11, MOST_CALL_ROWS = 4, HEAD = 40, NAMES = 190, MOST_ARROWS = 2500, MOST_ROWS = 150;
 const end = Math.max(run.ended, 1);
 const seconds = (t, digits = 3) => (t / 1e6).toFixed(digits) + " s";
 const clamp = (x, low, high) => Math.min(Math.max(x, low), high);
@@ -19,6 +19,33 @@ const events = [
     : [t, from, "net", `${run.words[word]} to ${run.hosts[to]}, connection ${conn}${bytes ? `, ${bytes} bytes` : ""}`, ""]),
 ].sort((a, b) => a[0] - b[0]);
 const messages = run.moves.filter((move) => move[2] >= 0);
+
+/**
+ * Gives each operation a `row` in its lane, so that calls which run at once stand below each other. One that finds no free row
+ * is `crowded` into the last one, without its text. Returns how many rows each lane has.
+ */
+const stackOperations = () => {
+  const busyUntil = run.hosts.map(() => [0]);
+  for (const operation of run.operations.filter(({ host }) => host >= 0).sort((a, b) => a.from - b.from)) {
+    const rows = busyUntil[operation.host];
+    const free = rows.findIndex((until) => until <= operation.from);
+    operation.crowded = free < 0 && rows.length === MOST_CALL_ROWS;
+    operation.row = free < 0 ? Math.min(rows.length, MOST_CALL_ROWS - 1) : free;
+    if (!operation.crowded) rows[operation.row] = operation.until ?? end;
+  }
+  return busyUntil.map((rows) => rows.length);
+};
+const heights = stackOperations().map((rows) => LANE + (rows - 1) * CALL_ROW);
+
+// The lanes of the applications' pods come first, since their calls are what a user sees.
+const callers = new Set(run.operations.map((operation) => operation.host));
+const isApplication = (host) => run.hosts[host].startsWith("pod/") && callers.has(host);
+const tops = [];
+let bottom = HEAD;
+for (const host of [...run.hosts.keys()].sort((a, b) => isApplication(b) - isApplication(a))) {
+  tops[host] = bottom;
+  bottom += heights[host];
+}
 
 /** The first place in a sorted list whose time is not before `t`. */
 const place = (list, t, time = (entry) => entry[0]) => {
@@ -61,7 +88,7 @@ const readColours = () => {
 
 const x = (t) => NAMES + (t - view.from) / (view.to - view.from) * (canvas.clientWidth - NAMES);
 const timeAt = (px) => view.from + (px - NAMES) / (canvas.clientWidth - NAMES) * (view.to - view.from);
-const y = (host) => HEAD + host * LANE - lanes.scrollTop;
+const y = (host) => tops[host] - lanes.scrollTop;
 
 const box = (from, to, top, height, colour, alpha = 1) => {
   const left = Math.max(x(from), NAMES), right = Math.min(x(to), canvas.clientWidth);
@@ -92,7 +119,7 @@ const nodeAt = (host, t) => run.nodes.findLast(([since, own]) => own === host &&
 
 const drawLane = (host) => {
   const top = y(host);
-  if (foundHosts.has(host)) box(view.from, view.to, top, LANE - 1, colours.found, 0.5);
+  if (foundHosts.has(host)) box(view.from, view.to, top, heights[host] - 1, colours.found, 0.5);
   for (const { from, to, role, process, term } of run.bands[host] ?? []) {
     if (to < view.from || from > view.to) continue;
     const colour = process === "Down" ? colours.down : process === "Pending" ? colours.warn : colours[role] ?? colours.other;
@@ -112,15 +139,15 @@ const drawOperations = () => {
   const last = new Map();
   for (const o of run.operations) {
     const to = o.until ?? end;
-    if (to < view.from || o.from > view.to) continue;
+    if (o.host < 0 || to < view.from || o.from > view.to) continue;
     const px = Math.round(x(o.from));
-    if (!o.proof && last.get(o.host) === px && x(to) - px < 2) continue;
-    last.set(o.host, px);
-    const top = y(o.host) + 16;
+    const top = y(o.host) + 16 + o.row * CALL_ROW;
+    if (!o.proof && last.get(top) === px && x(to) - px < 2) continue;
+    last.set(top, px);
     const unclear = o.until === null || o.unknown;
     const width = box(o.from, to, top, 8, o.proof ? colours.bad : unclear ? colours.warn : colours.op, unclear && !o.proof ? 0.5 : 0.9);
     pen.font = "10px system-ui";
-    write(o.call, Math.max(x(o.from), NAMES) + 3, top + 8, colours.text, width - 4);
+    if (!o.crowded) write(o.call, Math.max(x(o.from), NAMES) + 3, top + 8, colours.text, width - 4);
   }
 };
 
@@ -130,7 +157,7 @@ const drawLogs = () => {
     const [t, host, level] = run.logs[i];
     if (host < 0) continue;
     pen.fillStyle = level === "ERROR" ? colours.bad : level === "WARN" ? colours.warn : colours.faint;
-    pen.fillRect(x(t) - 1, y(host) + 27, 2, 6);
+    pen.fillRect(x(t) - 1, y(host) + heights[host] - 9, 2, 6);
   }
 };
 
@@ -165,13 +192,13 @@ const drawFlags = (host, flags) => {
 
   let taken = NAMES;
   for (const { t, text, colour } of flags.sort((a, b) => a.t - b.t)) {
-    box(t, t, y(host) + 1, LANE - 2, colour);
+    box(t, t, y(host) + 1, heights[host] - 2, colour);
 
     const wanted = Math.max(x(t), NAMES) + 4;
     const left = Math.max(wanted, taken);
     if (left - wanted > FARTHEST) continue;
 
-    flagLabels.push([FONT, text, left, y(host) + LANE - 3, colour]);
+    flagLabels.push([FONT, text, left, y(host) + heights[host] - 3, colour]);
     taken = left + pen.measureText(text).width + 10;
   }
 };
@@ -192,7 +219,7 @@ const drawFaults = () => {
 
   for (const host of run.hosts.keys()) {
     const own = visible.filter((fault) => fault.hosts.includes(host));
-    shade(pen, own, x, y(host) + 1, LANE - 2);
+    shade(pen, own, x, y(host) + 1, heights[host] - 2);
 
     const milestones = run.milestones.filter((m) => m.label && m.hosts.includes(host) && m.at >= view.from && m.at <= view.to);
     drawFlags(host, [
@@ -288,9 +315,9 @@ const draw = () => {
   pen.fillRect(0, 0, width, height);
   run.hosts.forEach((name, host) => {
     const top = y(host);
-    if (top < -LANE || top > height) return;
+    if (top < -heights[host] || top > height) return;
     pen.fillStyle = colours.line;
-    pen.fillRect(0, top + LANE - 1, width, 1);
+    pen.fillRect(0, top + heights[host] - 1, width, 1);
     drawLane(host);
     pen.font = "12px system-ui";
     const node = nodeAt(host, view.cursor);
@@ -358,7 +385,7 @@ const search = (text) => {
   matches = wanted ? events.filter((event) => event[3].toLowerCase().includes(wanted)) : [];
   at("found").textContent = wanted ? `hosts: ${foundHosts.size}, events: ${matches.length}` : "";
   const [first] = foundHosts;
-  if (first !== undefined) lanes.scrollTop = clamp(lanes.scrollTop, (first + 1) * LANE + HEAD - lanes.clientHeight, first * LANE);
+  if (first !== undefined) lanes.scrollTop = clamp(lanes.scrollTop, tops[first] + heights[first] - lanes.clientHeight, tops[first] - HEAD);
   draw();
 };
 const step = (way) => {
@@ -420,10 +447,17 @@ document.title = `${run.scenario}, seed ${run.seed}: ${run.verdict}`;
 at("title").textContent = `${run.scenario}, seed ${run.seed}`;
 at("verdict").textContent = `${run.verdict}${run.as_declared && run.violations.length ? ", as the scenario declares" : ""}. Trace ${run.trace}`;
 at("verdict").className = run.as_declared ? "good" : "bad";
-at("violations").replaceChildren(...run.violations.map((violation) => {
+// A loss has its mark on the timeline, and its text in the list of what was lost.
+at("violations").replaceChildren(...run.violations.filter(({ name }) => name !== "DataLoss").map((violation) => {
   const item = document.createElement("li");
   item.textContent = violation.text;
   if (violation.at !== null) item.onclick = () => around(violation.at);
+  return item;
+}));
+at("lost").hidden = !run.lost.length;
+at("losses").replaceChildren(...run.lost.map((loss) => {
+  const item = document.createElement("li");
+  item.textContent = loss;
   return item;
 }));
 at("notes").replaceChildren(...run.notes.map((note) => {
@@ -442,8 +476,8 @@ if (run.stall) at("stall").textContent = `The timeline opens at the ${run.stall[
 const command = document.createElement("code");
 command.textContent = run.again;
 at("again").replaceChildren("Reproduce: ", command);
-at("height").style.height = HEAD + run.hosts.length * LANE + "px";
-lanes.style.height = `min(56vh, ${HEAD + run.hosts.length * LANE + 2}px)`;
+at("height").style.height = bottom + "px";
+lanes.style.height = `min(56vh, ${bottom + 2}px)`;
 readColours();
 // A link can name a part: #from=41.2&to=43.9&find=master-0 in seconds.
 const asked = new URLSearchParams(location.hash.slice(1));
