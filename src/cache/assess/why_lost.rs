@@ -5,6 +5,7 @@ use super::{Failure, Setup};
 use crate::cache::oracle::LossKind;
 use crate::cache::scenario::journal::JournalPlace;
 use crate::cache::scenario::mounts::is_writable;
+use crate::cache::scenario::properties::durable_copies;
 use crate::kube::fluid::api::{MediumType, VolumeType};
 use crate::kube::fluid::flavor::Flavor;
 use crate::stack::wire::WriteType;
@@ -47,7 +48,12 @@ impl Setup {
                     .into();
             }
             Some(WriteType::MustCache) => format!("{setting} keeps a file on one worker only"),
-            Some(_) => format!("{setting} is ASYNC_THROUGH, so one worker has the only copy until the upload"),
+            Some(_) => match durable_copies(&scenario.runtime) {
+                0 | 1 => format!("{setting} is ASYNC_THROUGH, so one worker has the only copy until the upload"),
+                copies => {
+                    format!("{setting} is ASYNC_THROUGH, so {copies} workers have the only copies until the upload")
+                }
+            },
         };
         if let Some(name) = self.property_of_tiers() {
             return format!(

@@ -14,6 +14,7 @@ use crate::cache::oracle::history::SCANNER;
 use crate::cache::oracle::model::{split, within};
 use crate::cache::oracle::{FinalTree, Operation, UfsVersion};
 use crate::cache::scenario::mounts::is_writable;
+use crate::cache::scenario::properties::durable_copies;
 use crate::cache::scenario::target::Role;
 use crate::cache::scenario::{Fault, Scenario, Step};
 use crate::cache::workload::keys::Keys;
@@ -82,6 +83,7 @@ pub struct Workload {
     mounts: Vec<Mount>,
     block_size: u64,
     attr_bound: std::time::Duration,
+    durable_copies: usize,
 }
 
 impl Workload {
@@ -131,6 +133,7 @@ impl Workload {
             mounts,
             block_size: parameters.master.block_size.get(),
             attr_bound: parameters.client.attribute_cache.0,
+            durable_copies: durable_copies(&scenario.runtime),
         }
     }
 
@@ -155,6 +158,7 @@ impl Workload {
             block_size: self.block_size,
             local_host: beside.map(|worker| cluster.members[worker].plan.name.clone()),
             attr_bound: self.attr_bound,
+            durable_copies: self.durable_copies,
             times: cluster.programs().behaviour.data_times(),
             ..FuseOptions::default()
         }

@@ -23,6 +23,7 @@ const COUNT: Read = (|text| Some(json!(text.parse::<u64>().ok()?)), "write a who
 /// Alluxio's cache of metadata keeps entries for 10 min by default.
 const CACHED: Read = (|text| Some(json!(Span::secs(if text.parse().ok()? { 600 } else { 0 }))), "write true or false");
 
+pub(crate) const DURABLE_COPIES: &str = "user.file.replication.durable";
 const CACHE_ENABLED: &str = "user.metadata.cache.enabled";
 const CACHE_TIME: &str = "user.metadata.cache.expiration.time";
 
@@ -109,7 +110,8 @@ pub(crate) fn image_defaults(scenario: &Scenario) -> Parameters {
 /// The properties of a runtime that are nearly spelt as one that acts, each with that one.
 pub(crate) fn typos(runtime: &Value) -> Vec<(&str, String)> {
     let spec = &runtime["spec"];
-    let others = ["user.file.writetype.default", "user.file.metadata.sync.interval", "master.journal.folder"];
+    let others =
+        ["user.file.writetype.default", "user.file.metadata.sync.interval", "master.journal.folder", DURABLE_COPIES];
     let known = TABLE.iter().map(|(name, ..)| *name).chain(others);
     let known = Vec::from_iter(known.flat_map(|name| [format!("alluxio.{name}"), format!("goosefs.{name}")]));
     let places = [spec, &spec["master"], &spec["worker"], &spec["fuse"]];
@@ -123,6 +125,11 @@ pub(crate) fn typos(runtime: &Value) -> Vec<(&str, String)> {
 /// Whether the masters keep a UFS journal, as Fluid has a lone one do.
 pub(crate) fn has_ufs_journal(runtime: &RuntimeManifest) -> bool {
     find(runtime, &runtime.spec(), "master.journal.type").map_or(runtime.masters() == 1, |(_, text)| text == "UFS")
+}
+
+/// How many workers get each block of an `ASYNC_THROUGH` write, as the runtime's clients are configured.
+pub(crate) fn durable_copies(runtime: &RuntimeManifest) -> usize {
+    find(runtime, &runtime.spec(), DURABLE_COPIES).and_then(|(_, text)| text.parse().ok()).unwrap_or(1)
 }
 
 /// The place and text of a property, where the role that reads it gets it from.

@@ -67,6 +67,7 @@ impl RuntimeManifest {
         match self {
             Self::Alluxio(manifest) => manifest.spec.replicas,
             Self::GooseFs(manifest) => manifest.spec.replicas,
+            Self::Jindo(manifest) if manifest.spec.worker.disabled => 0,
             Self::Jindo(manifest) => manifest.spec.replicas,
             Self::Tachyon(tachyon) => tachyon.count.1,
         }

@@ -8,6 +8,7 @@ use super::workers::Workers;
 use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::stack::client::FileSystemClient;
 use crate::stack::ufs::UnderStore;
+use crate::stack::wire::{FsResult, MountInfo, WriteType};
 
 /// Most bytes asked of a worker, or sent to one, at once. A frame holds four times as many.
 pub const CHUNK: u64 = 1 << 20;
@@ -67,11 +68,31 @@ pub(super) struct DataPath {
     pub workers: Workers,
     pub local: LocalWorkers,
     pub store: Arc<dyn UnderStore>,
+    pub durable_copies: usize,
     pub times: DataTimes,
     pub counters: Counters,
 }
 
 impl DataPath {
+    /// The innermost mount that holds a path.
+    pub async fn mount_of(&self, path: &str, deadline: Instant) -> FsResult<Option<MountInfo>> {
+        let holds_path =
+            |mount: &MountInfo| format!("{path}/").starts_with(&format!("{}/", mount.path.trim_end_matches('/')));
+        let mounts = self.client.mounts(false, deadline).await?;
+        Ok(mounts.into_iter().filter(holds_path).max_by_key(|mount| mount.path.len()))
+    }
+
+    /// How many workers must commit each block of the file at `path`.
+    pub async fn copies_at(&self, path: &str, deadline: Instant) -> FsResult<usize> {
+        if self.durable_copies <= 1 {
+            return Ok(1);
+        }
+
+        let mount = Box::pin(self.mount_of(path, deadline)).await?;
+        let is_async = mount.is_some_and(|mount| mount.options.write_type() == WriteType::AsyncThrough);
+        Ok(if is_async { self.durable_copies } else { 1 })
+    }
+
     pub fn counters(&self) -> DataCounters {
         let get = |n: &AtomicU64| n.load(Ordering::Relaxed);
         DataCounters {

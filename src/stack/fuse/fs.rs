@@ -48,6 +48,9 @@ pub struct FuseOptions {
     /// Whether closing a file below a writable mount waits for its under-store. The mount's own write type says whether the
     /// file gets there at all.
     pub write_type: WriteType,
+    /// How many workers get each block that is written below an `ASYNC_THROUGH` mount. Alluxio's
+    /// `user.file.replication.durable`: 1.
+    pub durable_copies: usize,
     /// Time-outs of reads and writes.
     pub times: DataTimes,
 }
@@ -63,6 +66,7 @@ impl Default for FuseOptions {
             handles_max: 4096,
             worker_refresh: Duration::from_secs(120),
             write_type: WriteType::default(),
+            durable_copies: 1,
             times: DataTimes::default(),
         }
     }
@@ -151,6 +155,7 @@ impl Fuse {
                 workers,
                 local: LocalWorkers::default(),
                 store,
+                durable_copies: options.durable_copies,
                 times: options.times,
                 counters: Counters::default(),
             },
@@ -426,10 +431,7 @@ impl Fuse {
     /// Waits until a file is in its under-store, if its mount says that it gets there.
     async fn until_stored(&self, path: &str, file: InodeId) -> Result<(), Errno> {
         let deadline = self.deadline();
-        let inside =
-            |mount: &MountInfo| format!("{path}/").starts_with(&format!("{}/", mount.path.trim_end_matches('/')));
-        let mounts = self.data.client.mounts(false, deadline).await?;
-        let mount = mounts.into_iter().filter(inside).max_by_key(|mount| mount.path.len());
+        let mount = self.data.mount_of(path, deadline).await?;
         let gets_there = |mount: &MountInfo| {
             let write = mount.options.write_type();
             !mount.read_only && writable::is(&mount.url) && write != WriteType::MustCache

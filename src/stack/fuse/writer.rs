@@ -105,13 +105,13 @@ impl Writer {
         }
     }
 
-    /// Gives the current block to a worker.
+    /// Gives the current block to its workers.
     async fn put(&self, data: &DataPath, state: &mut State, deadline: Instant) -> Result<(), Errno> {
         if state.sequence > BlockId::SEQUENCE_MAX {
             return Err(Errno::ENOSPC);
         }
         let block = BlockId::new(self.info.id, state.sequence);
-        if let Err(error) = put_block(data, block, &state.buffer, deadline).await {
+        if let Err(error) = self.put_copies(data, block, &state.buffer, deadline).await {
             tracing::warn!(path = %self.path, block = block.0, %error, "cannot write");
             // Nobody has the block: what comes after it would leave a hole.
             let errno = if let FsError::NoSpace(_) = error { Errno::ENOSPC } else { Errno::EIO };
@@ -120,6 +120,16 @@ impl Writer {
         }
         state.buffer.clear();
         state.sequence += 1;
+        Ok(())
+    }
+
+    /// With fewer workers than copies the write fails, as in Alluxio's `BlockStoreClient.getOutStream`.
+    async fn put_copies(&self, data: &DataPath, block: BlockId, bytes: &[u8], deadline: Instant) -> FsResult<()> {
+        let mut holders = Vec::new();
+        for _ in 0..data.copies_at(&self.path, deadline).await? {
+            let holder = put_block(data, block, bytes, &holders, deadline).await?;
+            holders.push(holder);
+        }
         Ok(())
     }
 }
@@ -148,16 +158,23 @@ impl UploadWatch {
     }
 }
 
-/// Writes a block to one worker after the other until one has committed it.
+/// Writes a block to one worker after the other until one has committed it, and returns that one. `holders` have it already.
 ///
 /// # Errors
 /// The last one, when all workers refused for good or at `deadline`.
-async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Instant) -> FsResult<()> {
+async fn put_block(
+    data: &DataPath,
+    block: BlockId,
+    bytes: &[u8],
+    holders: &[WorkerAddress],
+    deadline: Instant,
+) -> FsResult<WorkerAddress> {
     let mut pause = Pause::new();
     let (mut tries, mut excluded) = (0u64, Vec::new());
     let (mut unknown_rounds, mut full_rounds, mut uploads) = (0, 0, UploadWatch::default());
     loop {
-        let workers = data.workers.for_block(&data.client, block, deadline).await?;
+        let mut workers = data.workers.for_block(&data.client, block, deadline).await?;
+        workers.retain(|worker| !holders.contains(worker));
         let mut last = FsError::Unavailable("there is no worker".into());
         let mut again = workers.is_empty();
         let (mut unknown, mut full) = (false, false);
@@ -183,7 +200,7 @@ async fn put_block(data: &DataPath, block: BlockId, bytes: &[u8], deadline: Inst
             match put {
                 Ok(()) => {
                     data.counters.written.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-                    return Ok(());
+                    return Ok(worker.clone());
                 }
                 Err(error) if Defect::WriteNotRetried.is_planted() => return Err(error),
                 Err(error) => {

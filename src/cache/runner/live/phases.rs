@@ -16,6 +16,7 @@ use crate::cache::outcome::{Outcome, Phase};
 use crate::cache::runner::load::under_store;
 use crate::cache::runner::record::{bounds, hash, judge};
 use crate::cache::runner::{End, Runner, System};
+use crate::cache::scenario::properties::durable_copies;
 use crate::cache::scenario::{ExpectedVerdict, Role, Scenario};
 use crate::cache::workload::scan::scan;
 use crate::cache::workload::{self, Load, LoadSpec, Recorder};
@@ -94,6 +95,7 @@ impl<'a, 'r> Runner<'a, Live<'r>> {
         FuseOptions {
             block_size: parameters.master.block_size.get(),
             attr_bound: parameters.client.attribute_cache.0,
+            durable_copies: durable_copies(&self.scenario.runtime),
             ..FuseOptions::default()
         }
     }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{ADD_KUBERNETES, Problem, Problems};
 use crate::cache::scenario::mounts::is_writable;
-use crate::cache::scenario::{Scenario, on_hosts};
+use crate::cache::scenario::{RuntimeManifest, Scenario, on_hosts};
 use crate::kube::fluid::api::{self, Level};
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::kind::fields;
@@ -98,6 +98,11 @@ pub fn runtime(scenario: &Scenario) -> Vec<Problem> {
         };
         found.add(place, message, format!("write {fix}: Fluid pairs them by name"));
     }
+    if matches!(runtime, RuntimeManifest::Jindo(jindo) if jindo.spec.master.disabled) {
+        let message = "a FUSE-only JindoRuntime is not simulated: its FUSE reads the bucket directly, with no master or cache to fail";
+        found.add("spec.master.disabled", message, "remove `disabled` to test the cache");
+        return found.0;
+    }
     let masters = runtime.masters();
     let place = "spec.master.replicas";
     // What is typed by hand is Fluid's to refuse.
@@ -121,7 +126,7 @@ pub fn runtime(scenario: &Scenario) -> Vec<Problem> {
     let direct = scenario.spec.kubernetes.is_none();
     found.unless(!direct || fits(masters), place, &many(masters, "masters"), help);
     let workers = runtime.workers();
-    found.unless(workers > 0, "spec.replicas", "no workers", "write 1 or more");
+    found.unless(!direct || workers > 0, "spec.replicas", "no workers", "write 1 or more, or add `kubernetes: {}`");
     let help = "write at most one per node, or add nodes: a dataset uses its nodes exclusively";
     found.unless(!direct || fits(workers), "spec.replicas", &many(workers, "workers"), help);
     let levels = &runtime.tieredstore().levels;

@@ -56,8 +56,10 @@ use super::tiered_store::TieredStore;
 )]
 pub struct JindoRuntimeSpec {
     /// Number of workers.
+    #[serde(default)]
     pub replicas: u32,
     /// Where workers keep blocks; the masters' metadata go to the first path unless `namespace.meta-dir` says else.
+    #[serde(default)]
     pub tieredstore: TieredStore,
     /// The masters.
     #[serde(default, skip_serializing_if = "is_default")]

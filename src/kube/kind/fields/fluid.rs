@@ -115,6 +115,9 @@ pub(super) const ALLUXIO_PROPERTIES: &Fields = &[
             "write MUST_CACHE, CACHE_THROUGH, THROUGH or ASYNC_THROUGH",
         ),
     ),
+    ("*.user.file.replication.durable", Only("0 1 2 3 4 5 6 7 8 9", "write a number of copies below 10")),
+    ("*.user.file.replication.min", Only("0", COPIES)),
+    ("*.user.file.replication.max", Only("-1", COPIES)),
     ("*.user.file.replication.*", Only("", COPIES)),
     // The clients of the cache, of under-stores and of ZooKeeper, and the processes that are such clients.
     ("*.user.* *.fuse.* *.underfs.* *.ufs.*.timeout fs.* *.zookeeper.* *.proxy.* *.table.* *.security.*", Idle),

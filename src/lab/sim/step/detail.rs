@@ -193,9 +193,11 @@ pub enum Words {
 #[serde(rename_all = "snake_case")]
 pub enum TaintEffect {
     /// New pods are not scheduled on the node.
+    #[serde(alias = "NoSchedule")]
     NoSchedule,
     /// Running pods are evicted too.
     #[default]
+    #[serde(alias = "NoExecute")]
     NoExecute,
 }
 

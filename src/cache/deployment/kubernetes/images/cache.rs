@@ -16,7 +16,7 @@ use crate::cache::deployment::cluster::{client_options, master_config, server_st
 use crate::cache::deployment::kubernetes::fuse_server;
 use crate::cache::deployment::kubernetes::machine::{Home, Part, Spot};
 use crate::cache::scenario::Parameters;
-use crate::cache::scenario::properties::{applied, settings};
+use crate::cache::scenario::properties::{DURABLE_COPIES, applied, settings};
 use crate::kube::csi::mount::{FileSystem, is_within};
 use crate::kube::fluid::chart::{JOURNAL_BACKUP, unmount_command};
 use crate::kube::fluid::flavor::Flavor;
@@ -409,7 +409,12 @@ async fn fuse(images: Arc<Images>, flavor: Flavor, launch: Launch) -> Result<(),
     let words = launch.words();
     let point = words.get(1).ok_or("no mount point is given")?;
     let parameters = launch.parameters(&images, flavor, "fuse").await?;
+    let durable_copies = match flavor {
+        Flavor::Jindo => 1,
+        _ => Properties::from_java(&launch.spec.env, flavor.word(), "fuse").parse(DURABLE_COPIES).unwrap_or(1),
+    };
     let options = FuseOptions {
+        durable_copies,
         block_size: parameters.master.block_size.get(),
         local_host: Some(launch.machine.id.ip.to_string()),
         attr_bound: parameters.client.attribute_cache.0,
