@@ -5,6 +5,7 @@
     allow(dead_code, clippy::expect_used, reason = "the slow tests are plain functions without that feature")
 )]
 
+mod application_pods;
 mod assess;
 mod cache;
 mod calibration;

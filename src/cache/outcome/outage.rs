@@ -205,6 +205,8 @@ struct State {
     outages: BTreeMap<Access, Outage>,
     /// Of the calls that have ended.
     ended: Vec<Wait>,
+    /// When the latest call ended that had failed, or was abandoned after a long wait.
+    last_unserved: Option<SimTime>,
 }
 
 impl State {
@@ -274,6 +276,15 @@ impl Stalls {
         lock(&self.0).stalls.iter().any(|((name, _), stall)| (stall.failing || stall.since < time) && client(name))
     }
 
+    /// Whether a call has ended unserved at `time` or later, or a change still waits.
+    pub fn has_unserved_call_after(&self, time: SimTime) -> bool {
+        let state = lock(&self.0);
+        let mut stalls = state.stalls.iter();
+        let a_change_waits = stalls.any(|((_, access), stall)| *access == Access::Write && stall.pending > 0);
+
+        a_change_waits || state.last_unserved.is_some_and(|at| at >= time)
+    }
+
     /// The counters that [`Outage::of`] reads.
     pub fn counters(&self, faults: &[FaultEffect], now: SimTime) -> BTreeMap<String, u64> {
         let state = lock(&self.0);
@@ -319,7 +330,7 @@ impl Drop for Call<'_> {
     fn drop(&mut self) {
         let ending = self.served.map_or("is abandoned", |served| if served { "is served" } else { "fails" });
         trace(&self.key.0, format_args!("{} {ending}", self.key.1.name()));
-        let State { stalls, outages, ended } = &mut *lock(&self.stalls.0);
+        let State { stalls, outages, ended, last_unserved } = &mut *lock(&self.stalls.0);
         let (Some(stall), outage, now) =
             (stalls.get_mut(&self.key), outages.entry(self.key.1).or_default(), (self.now)())
         else {
@@ -331,6 +342,10 @@ impl Drop for Call<'_> {
         let wait = Wait { access: self.key.1, from: stall.since, until: now };
         if self.served.is_some() || wait.is_long() {
             ended.push(wait);
+        }
+
+        if !self.served.unwrap_or(!wait.is_long()) {
+            *last_unserved = Some(now);
         }
 
         outage.calls += u64::from(self.served.is_some());

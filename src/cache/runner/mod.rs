@@ -52,6 +52,8 @@ pub(crate) mod prompt;
 mod start;
 pub(crate) mod upstream;
 pub(crate) mod watch;
+mod workerless;
+mod wrong_keys;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

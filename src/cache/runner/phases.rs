@@ -285,6 +285,7 @@ impl Runner<'_, Simulated<'_>> {
         let since = self.now();
         let acked = self.system.recorder().acked();
         let is_read_only = self.is_root_read_only();
+        let wrong_keys = self.wrong_keys();
 
         let is_served = self.wait_for(SERVES_WITHIN, |runner| {
             let recorder = runner.system.recorder();
@@ -299,7 +300,17 @@ impl Runner<'_, Simulated<'_>> {
         if let Some(probe) = probe {
             self.system.lab.world.kill(probe);
         }
-        Ok((!is_served).then(|| Wait::new("a client", "an answer", self.who_leads())))
+        if is_served {
+            return Ok(None);
+        }
+
+        let mut seen = self.who_leads();
+        for (host, refusals) in self.wrong_keys() {
+            if wrong_keys.get(&host) != Some(&refusals) {
+                seen += &format!(", and {host} refuses the mount's access keys");
+            }
+        }
+        Ok(Some(Wait::new("a client", "an answer", seen)))
     }
 
     /// Whether the workload's root is below a mount that takes no writes.

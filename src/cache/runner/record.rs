@@ -79,6 +79,8 @@ impl Runner<'_, Simulated<'_>> {
         let mut outcome = self.outcome_of(&record);
         judge(&record, &evidence, &mut outcome);
         self.add_losses_after_close(&mut outcome);
+        self.judge_lack_of_workers(&mut outcome);
+        self.note_wrong_keys(&mut outcome);
         self.note_error_exits(&mut outcome);
         outcome.tables.push(masters);
         outcome.tables.extend(pending);

@@ -54,6 +54,10 @@ pub(crate) struct Simulated<'a> {
     pub(super) experiments: chaos::Experiments,
     pub(super) recovery: recovery::Recovery,
     pub(super) shortfall: Shortfall,
+    /// How many workers it takes to write a file.
+    pub(super) needed_workers: usize,
+    /// Since when fewer of them run.
+    pub(super) lacks_workers_since: Option<SimTime>,
     pub(super) waits: stuck::Waits,
     pub(super) unfinished: Unfinished,
     /// The oracles have their evidence: what follows is no longer observed.
@@ -196,6 +200,8 @@ impl<'a> Runner<'a> {
             experiments: chaos::Experiments::of(scenario),
             recovery: recovery::Recovery::default(),
             shortfall: Shortfall::default(),
+            needed_workers: super::workerless::needed_workers(scenario),
+            lacks_workers_since: None,
             waits: stuck::Waits::default(),
             unfinished: Unfinished::default(),
             recorded: false,
@@ -355,6 +361,7 @@ impl Runner<'_, Simulated<'_>> {
         if now.since(self.system.told) >= SHORT {
             self.system.told = now;
             self.follow_shortfall();
+            self.follow_workers();
             self.follow_leaderless();
             self.follow_obstacles();
             self.unmount_dead_twins();

@@ -60,6 +60,8 @@ pub struct S3Counters {
     pub requests: u64,
     /// Requests that were not believed.
     pub refused: u64,
+    /// Those of them whose access key was unknown, or whose signature did not fit its secret.
+    pub wrong_keys: u64,
     /// Listings sent.
     pub listings: u64,
     /// Bytes of objects in answers, those cut off included.
@@ -280,6 +282,8 @@ impl S3Server {
         };
         if let Some(why) = refusal {
             counters.refused += 1;
+            counters.wrong_keys +=
+                u64::from(matches!(why, Refusal::InvalidAccessKeyId | Refusal::SignatureDoesNotMatch));
             return Ok((refused(asked, why), None));
         }
         let mut found = answer(buckets, asked);
