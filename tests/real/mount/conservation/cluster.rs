@@ -16,6 +16,8 @@ use crate::up::{Up, stdout, until};
 
 /// Three masters, a worker and the mount take three ports each.
 const PORTS: u16 = 20;
+/// A master renews its metrics more often than this.
+const METRICS_INTERVAL: Duration = Duration::from_millis(150);
 
 pub fn program() -> PathBuf {
     let named = std::env::var_os("STORMGLASS_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_stormglass").into());
@@ -82,9 +84,9 @@ impl Cluster {
             let mut config: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
             config["settings"] = json!({
                 "block_bytes": 64 << 10,
-                "raft_heartbeat_ms": 300,
-                "election_min_ms": 900,
-                "election_max_ms": 1500,
+                "raft_heartbeat_ms": 600,
+                "election_min_ms": 1500,
+                "election_max_ms": 2500,
                 "safe_mode_ms": 400,
                 "retry_budget_ms": 30_000,
                 "retry_wait_max_ms": 200,
@@ -114,12 +116,25 @@ impl Cluster {
     }
 
     /// The master that serves, and how many files it still has to upload.
-    pub fn leader(&self) -> Option<(&str, u64)> {
+    fn leader(&self) -> Option<(&str, u64)> {
         self.masters.iter().find_map(|name| {
             let metrics = self.up().get(name, "/metrics")?;
             let pending = metrics.lines().find_map(|line| line.strip_prefix("stormglass_master_unpersisted_files "))?;
             metrics.contains("\nstormglass_master_leader 1").then_some((name.as_str(), pending.parse().ok()?))
         })
+    }
+
+    /// Whether the leader has nothing to upload.
+    pub fn has_uploaded_all(&self) -> bool {
+        let Some((leader, 0)) = self.leader() else { return false };
+
+        // The metric is a sample. The committed index is sampled with it, and the applied index is always current.
+        std::thread::sleep(METRICS_INTERVAL);
+        let answer = self.up().get(leader, "/facts").unwrap_or_default();
+        let body = answer.split_once("\r\n\r\n").unwrap_or_default().1;
+        let Ok(facts) = serde_json::from_str::<Value>(body) else { return false };
+
+        facts["committed"] == facts["applied"] && self.leader() == Some((leader, 0))
     }
 
     fn await_restart(&mut self) {

@@ -13,7 +13,7 @@ use super::versions::{Id, describe, is_wider};
 
 /// Only a stuck upload takes so long.
 const UPLOADS_WITHIN: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(40);
+const POLL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, Copy)]
 pub enum Rule {
@@ -43,13 +43,9 @@ impl Sequence {
         }
 
         let deadline = Instant::now() + UPLOADS_WITHIN;
-        loop {
+        while !self.cluster().has_uploaded_all() {
+            assert!(Instant::now() < deadline, "the uploads have not ended within {UPLOADS_WITHIN:?}");
             std::thread::sleep(POLL);
-            let pending = self.cluster().leader().map(|(_, pending)| pending);
-            if pending == Some(0) {
-                break;
-            }
-            assert!(Instant::now() < deadline, "the uploads do not end; the leader counts {pending:?}");
         }
         self.log("# the uploads have ended".into());
         self.check_store();
@@ -85,7 +81,9 @@ impl Sequence {
         let owed = std::mem::replace(&mut self.versions.owed, stored);
         self.versions.released.clear();
         for id in owed.difference(&kept) {
-            self.violate(Rule::Conservation, &format!("v{id} is lost"));
+            if !self.versions.all[*id].is_behind_link {
+                self.violate(Rule::Conservation, &format!("v{id} is lost"));
+            }
         }
     }
 
@@ -217,7 +215,8 @@ impl Sequence {
         for file in user_files(&*self.store) {
             let Some(path) = file.key.strip_prefix("main/").filter(|path| !is_at_mount_point(path)) else { continue };
             let is_named = ran.output.contains(path.trim_end_matches(char::REPLACEMENT_CHARACTER));
-            if !is_named && self.versions.identify(&file.bytes).is_some_and(|id| !shown.contains(&id)) {
+            let Some(id) = self.versions.identify(&file.bytes) else { continue };
+            if !is_named && !shown.contains(&id) && !self.versions.all[id].is_behind_link {
                 self.violate(Rule::NothingHidden, &format!("{} is neither shown nor named", file.key));
             }
         }

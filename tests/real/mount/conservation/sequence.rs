@@ -59,6 +59,7 @@ pub struct Sequence {
     pub has_diverged: bool,
     /// Whether the mount may change by itself until the uploads have ended: after a failover, an object can win a conflict.
     pub may_change_by_itself: bool,
+    began: Instant,
     /// From then on, the mount shows what the masters know.
     visible_at: Instant,
     /// The member that is killed during the next command, and how long after its start.
@@ -89,6 +90,7 @@ impl Sequence {
             is_settled: true,
             has_diverged: false,
             may_change_by_itself: false,
+            began: Instant::now(),
             visible_at: Instant::now(),
             next_kill: None,
             snapshot: None,
@@ -120,6 +122,10 @@ impl Sequence {
             Step::Settle => self.settle(),
             Step::LoadMetadata => self.load_metadata(),
             Step::CheckConsistency => drop(self.fs("checkConsistency /")),
+            // Each `fs` command costs as much as ten other steps, so one that is bound to fail is left out.
+            Step::Persist(path) | Step::Free(path) if self.entry(path).is_none() => {}
+            Step::Mount { point, .. } if self.entry(point).is_some() => {}
+            Step::Unmount(point) if self.entry(point).is_none() => {}
             Step::Persist(path) => {
                 self.may_change_by_itself |= self.has_diverged;
                 self.fs(&format!("persist /{path}"));
@@ -147,7 +153,9 @@ impl Sequence {
     }
 
     pub fn log(&mut self, line: String) {
-        self.outcome.log.push(format!("{:>4}  {line}", self.outcome.log.len() + 1));
+        let number = self.outcome.log.len() + 1;
+        let seconds = self.began.elapsed().as_secs_f32();
+        self.outcome.log.push(format!("{number:>4} {seconds:>5.1}s  {line}"));
     }
 
     pub fn violate(&mut self, rule: Rule, what: &str) {

@@ -5,7 +5,7 @@
 
 use stormglass::base::{Seed, Stream};
 
-const STEPS: usize = 45;
+const STEPS: usize = 55;
 const FILES: [&str; 2] = ["x", "y"];
 /// The empty name is the root. Further stores are mounted at [`MOUNT_POINTS`].
 const DIRECTORIES: [&str; 6] = ["", "a", "a/c", "b", "m", "n"];
@@ -153,13 +153,13 @@ type Kind = fn(&mut Generator) -> Step;
 
 /// Each kind of step, with its usual weight.
 const KINDS: &[(u64, Kind)] = &[
-    (14, |g| Step::User(User::Write(g.file(), g.writer(), g.fresh()))),
+    (18, |g| Step::User(User::Write(g.file(), g.writer(), g.fresh()))),
     (3, |g| Step::User(User::Append(g.file()))),
-    (8, |g| Step::User(User::Read(g.file()))),
-    (4, |g| Step::User(User::ReadStart(g.file()))),
-    (3, |g| Step::User(g.copy())),
+    (10, |g| Step::User(User::Read(g.file()))),
+    (8, |g| Step::User(User::ReadStart(g.file()))),
+    (5, |g| Step::User(g.copy())),
     (2, |g| Step::User(User::CopyOut(g.file_or_directory()))),
-    (10, |g| Step::User(g.rename())),
+    (16, |g| Step::User(g.rename())),
     (4, |g| Step::User(User::MoveOut(g.file_or_directory()))),
     (3, |g| Step::User(User::ReadThenUnlink(g.file()))),
     (6, |g| Step::User(User::Remove { path: g.file_or_directory(), with_fs: g.one_in(3) })),
@@ -169,7 +169,7 @@ const KINDS: &[(u64, Kind)] = &[
     (16, |g| Step::Outsider(g.outside_write())),
     (1, |g| Step::Outsider(Outsider::WriteOddName(g.file()))),
     (4, |g| Step::Outsider(Outsider::Remove(g.file_or_directory()))),
-    (2, |g| Step::Outsider(g.link(|path, target| Outsider::Link { path, target }))),
+    (3, |g| Step::Outsider(g.link(|path, target| Outsider::Link { path, target }))),
     (1, |g| Step::Outsider(Outsider::MakePrivate(g.file_or_directory()))),
     (4, |_| Step::Settle),
     (3, |_| Step::LoadMetadata),
@@ -204,7 +204,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
 
     // A kind that is left out cannot hide the faults that the other kinds cause.
     let kinds: Vec<(u64, Kind)> =
-        KINDS.iter().map(|(weight, kind)| (weight * generator.pick(&[0, 1, 1, 3]), *kind)).collect();
+        KINDS.iter().map(|(weight, kind)| (weight * generator.pick(&[0, 1, 1, 1, 2]), *kind)).collect();
     for _ in 0..STEPS {
         let (_, kind) = generator.random.weighted(kinds.iter(), |(weight, _)| *weight).unwrap();
         steps.push(kind(&mut generator));
@@ -263,7 +263,7 @@ impl Generator {
     }
 
     fn fresh(&mut self) -> Fresh {
-        Fresh { is_large: self.one_in(4), is_private: self.one_in(4) }
+        Fresh { is_large: self.one_in(3), is_private: self.one_in(4) }
     }
 
     fn writer(&mut self) -> Writer {

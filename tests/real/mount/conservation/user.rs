@@ -8,7 +8,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use super::rules::Rule;
 use super::sequence::Sequence;
-use super::steps::{Fresh, User, Writer, is_at_mount_point, split};
+use super::steps::{Fresh, MOUNT_POINTS, User, Writer, is_at_mount_point, split};
 use super::store::walk;
 use super::versions::Id;
 
@@ -51,7 +51,7 @@ impl Sequence {
         is_ok
     }
 
-    fn entry(&self, path: &str) -> Option<fs::Metadata> {
+    pub fn entry(&self, path: &str) -> Option<fs::Metadata> {
         fs::symlink_metadata(self.mounted(path)).ok()
     }
 
@@ -85,6 +85,10 @@ impl Sequence {
         shown.iter().for_each(|(id, _)| self.versions.release(*id));
     }
 
+    fn put_behind_link(&mut self, shown: &[Shown]) {
+        shown.iter().for_each(|(id, _)| self.versions.all[*id].is_behind_link = true);
+    }
+
     /// Writes a version into `new`, and returns its path.
     fn prepare(&mut self, id: Id, mode: u32) -> String {
         let name = format!("new/v{id}");
@@ -100,6 +104,7 @@ impl Sequence {
     }
 
     fn write(&mut self, path: &str, writer: Writer, fresh: Fresh) -> Option<()> {
+        self.make_parent(path);
         let target = match writer {
             Writer::MoveIn => self.entry(split(path).0).map(|_| path.to_owned())?,
             Writer::Sed => self.file(path).filter(|real| real == path)?,
@@ -178,6 +183,9 @@ impl Sequence {
         let is_source = |id: &Id| sources.iter().any(|(source, _)| source == id);
         replaced.retain(|(id, _)| !is_source(id) || self.versions.all[*id].may_be_stale());
         self.release(&replaced);
+        if self.entry(from)?.is_symlink() {
+            self.put_behind_link(&replaced);
+        }
 
         // Between two stores, `mv` gives its copy the mode that it has seen.
         for (id, mode) in &sources {
@@ -188,6 +196,7 @@ impl Sequence {
 
     fn copy(&mut self, from: &str, to: &str) -> Option<()> {
         let source = self.file(from)?;
+        self.make_parent(to);
         let target = self.destination(to).filter(|target| *target != source)?;
         let sources = self.transfer(&source, &target)?;
 
@@ -208,7 +217,7 @@ impl Sequence {
 
     fn rename(&mut self, from: &str, to: &str, with_fs: bool) -> Option<()> {
         self.entry(from).filter(|_| !std::path::Path::new(to).starts_with(from))?;
-        self.entry(split(to).0)?;
+        self.make_parent(to);
         let sources = self.transfer(from, to)?;
         self.versions.forget_directories(from);
         self.versions.forget_directories(to);
@@ -287,11 +296,20 @@ impl Sequence {
         self.entry(split(path).0)?;
         let replaced = self.shown(path)?;
         self.release(&replaced);
+        self.put_behind_link(&replaced);
         self.command(&format!("ln -sf {target} mnt/{path}"));
         Some(())
     }
 
+    fn make_parent(&mut self, path: &str) {
+        let (parent, _) = split(path);
+        if !parent.is_empty() && !MOUNT_POINTS.contains(&parent) {
+            self.mkdir(parent, false);
+        }
+    }
+
     fn mkdir(&mut self, path: &str, is_private: bool) -> Option<()> {
+        self.make_parent(path);
         self.entry(split(path).0).filter(|_| self.entry(path).is_none())?;
         self.versions.forget_directories(path);
 

@@ -23,6 +23,8 @@ pub struct Version {
     pub is_copied: bool,
     /// Whether another program has removed or replaced it in the store.
     pub is_withdrawn: bool,
+    /// Whether a user has put a symbolic link in its place. The store may keep it until that link goes.
+    pub is_behind_link: bool,
     /// Whether a restore may have brought it back under a name that it has left.
     pub predates_restore: bool,
 }
@@ -79,6 +81,7 @@ impl Versions {
             is_suffix: false,
             is_copied: false,
             is_withdrawn: false,
+            is_behind_link: false,
             predates_restore: false,
         });
         self.all.len() - 1
