@@ -83,7 +83,7 @@ impl Cluster {
             let path = sandbox.join(name);
             let mut config: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
             config["settings"] = json!({
-                "block_bytes": 64 << 10,
+                "block_bytes": 512 << 10,
                 "raft_heartbeat_ms": 600,
                 "election_min_ms": 1500,
                 "election_max_ms": 2500,

@@ -136,8 +136,13 @@ impl Sequence {
             let length = fs::metadata(path).map_or(length, |found| found.len());
             return [candidates, self.versions.with_length(length)].concat();
         };
-        self.log(format!("cat mnt/{place}  # {}", describe(&bytes)));
-        self.check_one_version(&bytes, &format!("mnt/{place}")).map_or(candidates, |id| vec![id])
+        self.check_read(&bytes, &place).map_or(candidates, |id| vec![id])
+    }
+
+    fn check_read(&mut self, bytes: &[u8], place: &str) -> Option<Id> {
+        let id = self.check_one_version(bytes, &format!("mnt/{place}"))?;
+        self.log(format!("cat mnt/{place}  # v{id}"));
+        Some(id)
     }
 
     fn in_mount(&self, path: &Path) -> String {
@@ -152,10 +157,7 @@ impl Sequence {
         loop {
             let length = fs::metadata(&path).ok()?.len();
             let error = match fs::read(&path) {
-                Ok(bytes) => {
-                    self.log(format!("cat mnt/{place}  # {}", describe(&bytes)));
-                    return self.check_one_version(&bytes, &format!("mnt/{place}"));
-                }
+                Ok(bytes) => return self.check_read(&bytes, &place),
                 Err(error) => error,
             };
             self.log(format!("cat mnt/{place}  # FAILED {error}"));

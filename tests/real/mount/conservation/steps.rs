@@ -12,6 +12,7 @@ const DIRECTORIES: [&str; 6] = ["", "a", "a/c", "b", "m", "n"];
 pub const MOUNT_POINTS: [&str; 2] = ["m", "n"];
 /// What `fs mount` may name. The root of the cache is stored in `main`.
 const AREAS: [&str; 4] = ["second", "second", "main", "main/a"];
+const REWRITES: [Rewrite; 3] = [Rewrite::InPlace, Rewrite::ByRename, Rewrite::SameLengthAndTime];
 
 /// A new version of a file.
 #[derive(Debug, Clone, Copy)]
@@ -37,7 +38,7 @@ pub enum User {
     Write(String, Writer, Fresh),
     Append(String),
     Read(String),
-    /// Leaves a large file partly cached.
+    /// Reads the start of each file at or below the path, which leaves a large one partly cached.
     ReadStart(String),
     Copy {
         from: String,
@@ -147,6 +148,10 @@ pub enum Step {
 struct Generator {
     random: Stream,
     recent_files: Vec<String>,
+    /// Large files cost more, so only some sequences have them.
+    large_percent: u64,
+    /// Half of the outside writes are of this kind.
+    usual_rewrite: Rewrite,
 }
 
 type Kind = fn(&mut Generator) -> Step;
@@ -156,10 +161,11 @@ const KINDS: &[(u64, Kind)] = &[
     (18, |g| Step::User(User::Write(g.file(), g.writer(), g.fresh()))),
     (3, |g| Step::User(User::Append(g.file()))),
     (10, |g| Step::User(User::Read(g.file()))),
-    (8, |g| Step::User(User::ReadStart(g.file()))),
+    (5, |g| Step::User(User::ReadStart(g.file_or_root()))),
     (5, |g| Step::User(g.copy())),
-    (2, |g| Step::User(User::CopyOut(g.file_or_directory()))),
+    (3, |g| Step::User(User::CopyOut(g.file_or_root()))),
     (16, |g| Step::User(g.rename())),
+    (5, |g| Step::User(g.move_across())),
     (4, |g| Step::User(User::MoveOut(g.file_or_directory()))),
     (3, |g| Step::User(User::ReadThenUnlink(g.file()))),
     (6, |g| Step::User(User::Remove { path: g.file_or_directory(), with_fs: g.one_in(3) })),
@@ -187,7 +193,10 @@ const KINDS: &[(u64, Kind)] = &[
 ];
 
 pub fn draw(seed: u64) -> Vec<Step> {
-    let mut generator = Generator { random: Seed(seed).stream("conservation", 0), recent_files: Vec::new() };
+    let mut random = Seed(seed).stream("conservation", 0);
+    let large_percent = *random.pick(&[0, 0, 0, 10, 75]).unwrap();
+    let usual_rewrite = *random.pick(&REWRITES).unwrap();
+    let mut generator = Generator { random, recent_files: Vec::new(), large_percent, usual_rewrite };
 
     let mut steps = Vec::new();
     for directory in ["", "a", "a/c", "b", "m"] {
@@ -197,9 +206,20 @@ pub fn draw(seed: u64) -> Vec<Step> {
             }
         }
     }
+    for _ in 0..generator.pick(&[0, 0, 1, 3]) {
+        steps.push(Step::Outsider(generator.link(|path, target| Outsider::Link { path, target })));
+    }
+
     steps.push(Step::Start { masters: if generator.one_in(8) { 3 } else { 1 } });
+    if generator.one_in(6) {
+        steps.push(Step::Mount { point: "m", area: generator.pick(&AREAS) });
+    }
     if !generator.one_in(3) {
         steps.push(Step::Mount { point: "m", area: "second" });
+    }
+    // The start takes a snapshot of an empty cache. This one is of a warm cache.
+    if generator.one_in(3) {
+        steps.extend([Step::User(User::CopyOut(String::new())), Step::Snapshot { settles: true }]);
     }
 
     // A kind that is left out cannot hide the faults that the other kinds cause.
@@ -262,8 +282,12 @@ impl Generator {
         if self.one_in(4) { self.directory() } else { self.file() }
     }
 
+    fn file_or_root(&mut self) -> String {
+        if self.one_in(3) { String::new() } else { self.file() }
+    }
+
     fn fresh(&mut self) -> Fresh {
-        Fresh { is_large: self.one_in(3), is_private: self.one_in(4) }
+        Fresh { is_large: self.random.ratio(self.large_percent, 100), is_private: self.one_in(4) }
     }
 
     fn writer(&mut self) -> Writer {
@@ -294,6 +318,16 @@ impl Generator {
         User::Move { from, to, with_fs }
     }
 
+    /// Moves a file to the same place in another store.
+    fn move_across(&mut self) -> User {
+        let from = self.file();
+        let to = match from.split_once('/') {
+            Some((_, below)) if is_at_mount_point(&from) => below.to_owned(),
+            _ => format!("m/{from}"),
+        };
+        User::Move { from, to, with_fs: false }
+    }
+
     fn chmod(&mut self) -> User {
         if self.one_in(4) {
             User::Chmod(self.directory(), self.pick(&[0o700, 0o755]))
@@ -310,7 +344,7 @@ impl Generator {
     }
 
     fn outside_write(&mut self) -> Outsider {
-        let rewrite = self.pick(&[Rewrite::InPlace, Rewrite::ByRename, Rewrite::SameLengthAndTime]);
+        let rewrite = if self.one_in(2) { self.usual_rewrite } else { self.pick(&REWRITES) };
         Outsider::Write(self.file(), rewrite, self.fresh())
     }
 

@@ -23,8 +23,8 @@ impl Sequence {
             User::Write(path, writer, fresh) => self.write(path, *writer, *fresh),
             User::Append(path) => self.append(path),
             User::Read(path) => self.file(path).and_then(|path| self.read(path)).map(drop),
-            User::ReadStart(path) => self.file(path).map(|path| {
-                self.command(&format!("head -c 10 mnt/{path} >/dev/null"));
+            User::ReadStart(path) => self.entry(path).map(|_| {
+                self.command(&format!("find mnt/{path} -type f -exec head -c 10 {{}} + >/dev/null"));
             }),
             User::Copy { from, to } => self.copy(from, to),
             User::CopyOut(path) => self.copy_out(path),
@@ -248,7 +248,8 @@ impl Sequence {
 
     fn copy_out(&mut self, path: &str) -> Option<()> {
         self.entry(path)?;
-        let must_succeed = !self.has_diverged && self.outage.is_none();
+        let shown = self.shown(path)?;
+        let must_succeed = self.outage.is_none() && !shown.iter().any(|(id, _)| self.versions.all[*id].may_be_stale());
         if !self.take_out(|out| format!("cp -r mnt/{path} {out}")) && must_succeed {
             self.violate(Rule::Readable, &format!("mnt/{path} cannot be copied"));
         }

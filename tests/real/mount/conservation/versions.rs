@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 const SMALL_BYTES: usize = 100;
-const LARGE_BYTES: usize = 300_000;
+/// The mount reads 1 MiB at once, so only a longer file can be partly cached.
+const LARGE_BYTES: usize = 1_100_000;
 /// The permissions of the group and of other users.
 const SHARED_BITS: u32 = 0o077;
 
