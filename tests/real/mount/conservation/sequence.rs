@@ -134,7 +134,11 @@ impl Sequence {
                 self.settle();
                 self.fs(&format!("free /{path}"));
             }
-            Step::Mount { point, area } => drop(self.fs(&format!("mount /{point} {}", self.store.url(area)))),
+            Step::Mount { point, area } => {
+                // The cache cannot tell the bare mount point of a disk from an empty store that it has never seen.
+                self.end_outage();
+                self.fs(&format!("mount /{point} {}", self.store.url(area)));
+            }
             Step::Unmount(point) => drop(self.fs(&format!("unmount /{point}"))),
             Step::Kill { victim, delay_ms } => self.kill(*victim, Duration::from_millis(*delay_ms)),
             Step::Snapshot { settles } => self.take_snapshot(*settles),

@@ -227,9 +227,26 @@ pub fn draw(seed: u64) -> Vec<Step> {
         KINDS.iter().map(|(weight, kind)| (weight * generator.pick(&[0, 1, 1, 1, 2]), *kind)).collect();
     for _ in 0..STEPS {
         let (_, kind) = generator.random.weighted(kinds.iter(), |(weight, _)| *weight).unwrap();
-        steps.push(kind(&mut generator));
+        let step = kind(&mut generator);
+        let is_restore = matches!(step, Step::Restore { .. });
+        steps.push(step);
+
+        // A restore matters for the files that it rolls back, so the next step returns to one of them.
+        if is_restore && let Some(path) = generator.random.pick(&written_since_snapshot(&steps)) {
+            generator.recent_files = vec![path.clone()];
+            steps.push(generator.use_of(path.clone()));
+        }
     }
     steps
+}
+
+fn written_since_snapshot(steps: &[Step]) -> Vec<String> {
+    let since = steps.iter().rev().take_while(|step| !matches!(step, Step::Snapshot { .. }));
+    let written = since.filter_map(|step| match step {
+        Step::User(User::Write(path, ..) | User::Append(path) | User::Move { to: path, .. }) => Some(path.clone()),
+        _ => None,
+    });
+    written.collect()
 }
 
 fn join(directory: &str, name: &str) -> String {
@@ -326,6 +343,18 @@ impl Generator {
             _ => format!("m/{from}"),
         };
         User::Move { from, to, with_fs: false }
+    }
+
+    /// One of the ways in which a user can part with the version of a file.
+    fn use_of(&mut self, path: String) -> Step {
+        Step::User(match self.random.below(6) {
+            0 => User::MoveOut(path),
+            1 => User::ReadThenUnlink(path),
+            2 => User::Remove { path, with_fs: self.one_in(2) },
+            3 => User::Write(path, self.writer(), self.fresh()),
+            4 => User::Append(path),
+            _ => User::Move { to: self.file_named(split(&path).1), from: path, with_fs: false },
+        })
     }
 
     fn chmod(&mut self) -> User {
