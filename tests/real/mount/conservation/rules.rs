@@ -1,6 +1,6 @@
 //! The rules that every sequence must keep, and where they are checked.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,8 @@ pub enum Rule {
     Modes,
     /// A regular file of the mount can be read, unless the store is away, or has lost that file by no fault of the cache.
     Readable,
-    /// After `fs loadMetadata`, the mount shows no version that another program has removed.
+    /// After `fs loadMetadata`, the mount shows no version that another program has removed. Only a restore leaves the mount with
+    /// versions that the store lacks.
     Current,
     /// The cache names each file of the store that the mount lacks, and each link of the mount that the store lacks.
     NothingHidden,
@@ -202,11 +203,18 @@ impl Sequence {
             return;
         }
 
+        let mut stored = BTreeMap::new();
+        for file in user_files(&*self.store) {
+            if let Some(path) = file.key.strip_prefix("main/").filter(|path| !is_at_mount_point(path)) {
+                stored.extend(self.versions.identify(&file.bytes).map(|id| (path.to_owned(), id)));
+            }
+        }
+
         let mut shown = BTreeSet::new();
         for (path, found) in self.all_in_mount().into_iter().filter(|(_, found)| found.is_file()) {
             let ids = self.shown_at(&path, found.len());
             if let [id] = ids[..] {
-                self.check_shown(id, found.mode(), &path);
+                self.check_shown(id, found.mode(), &self.in_mount(&path), &stored);
             }
             shown.extend(ids);
         }
@@ -214,23 +222,27 @@ impl Sequence {
             self.check_directory_modes(&self.sandbox.join("mnt"));
         }
 
-        for file in user_files(&*self.store) {
-            let Some(path) = file.key.strip_prefix("main/").filter(|path| !is_at_mount_point(path)) else { continue };
+        for (path, id) in stored {
             let is_named = ran.output.contains(path.trim_end_matches(char::REPLACEMENT_CHARACTER));
-            let Some(id) = self.versions.identify(&file.bytes) else { continue };
             if !is_named && !shown.contains(&id) && !self.versions.all[id].is_behind_link {
-                self.violate(Rule::NothingHidden, &format!("{} is neither shown nor named", file.key));
+                self.violate(Rule::NothingHidden, &format!("main/{path} is neither shown nor named"));
             }
         }
     }
 
-    fn check_shown(&mut self, id: Id, mode: u32, path: &Path) {
-        let what = format!("v{id} at mnt/{}", self.in_mount(path));
-        let is_stored = self.versions.owed.contains(&id);
+    /// `stored` has the version of each regular file of the main store, by its path.
+    fn check_shown(&mut self, id: Id, mode: u32, path: &str, stored: &BTreeMap<String, Id>) {
+        let what = format!("v{id} at mnt/{path}");
         let version = &self.versions.all[id];
+        let leads_to_file = || self.store.directory().is_some_and(|root| root.join("main").join(path).is_file());
+        let is_stored = match stored.get(path) {
+            _ if is_at_mount_point(path) => self.versions.owed.contains(&id),
+            Some(found) => *found == id,
+            None => leads_to_file(),
+        };
 
-        if !is_stored && version.is_withdrawn && !version.predates_restore {
-            self.violate(Rule::Current, &format!("{what} is still shown"));
+        if !is_stored && !version.predates_restore {
+            self.violate(Rule::Current, &format!("{what} is shown, and the store lacks it there"));
         } else if is_stored && !version.may_be_stale() && self.store.directory().is_some() {
             self.check_mode(mode, version.mode, &what);
         }
@@ -248,8 +260,9 @@ impl Sequence {
 
     /// `said` is the output of `up`, which has ended.
     pub fn check_links_named(&mut self, links: &[String], said: &str) {
-        // After a change from outside or a restore, the mount may show a link that the store once had.
-        if let Some(link) = links.first().filter(|_| !self.has_diverged && !said.contains("link")) {
+        // After a restore, the mount may show a link that the store once had.
+        let is_restored = self.versions.all.iter().any(|version| version.predates_restore);
+        if let Some(link) = links.first().filter(|_| !is_restored && !said.contains("link")) {
             self.violate(Rule::NothingHidden, &format!("the link mnt/{link} is not stored, and `up` does not say so"));
         }
     }

@@ -152,7 +152,10 @@ impl Sequence {
     fn finish(&mut self) {
         self.load_metadata();
         self.check_all_readable();
-        self.stop();
+
+        let links = self.links_not_stored();
+        let said = self.stop();
+        self.check_links_named(&links, &said);
         self.check_store();
     }
 
@@ -232,14 +235,12 @@ impl Sequence {
         self.is_settled = false;
     }
 
-    fn stop(&mut self) {
+    /// Returns what `up` has printed.
+    fn stop(&mut self) -> String {
         self.settle();
-        let links = self.links_not_stored();
-
         self.log("# stop".into());
         self.next_kill = None;
-        let said = self.cluster().stop();
-        self.check_links_named(&links, &said);
+        self.cluster().stop()
     }
 
     fn restart(&mut self, copies_store: bool) {

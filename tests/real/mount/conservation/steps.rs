@@ -246,7 +246,7 @@ fn written_since_snapshot(steps: &[Step]) -> Vec<String> {
         Step::User(User::Write(path, ..) | User::Append(path) | User::Move { to: path, .. }) => Some(path.clone()),
         _ => None,
     });
-    written.collect()
+    written.filter(|path| FILES.contains(&split(path).1)).collect()
 }
 
 fn join(directory: &str, name: &str) -> String {
