@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-disk-rolled-back
 about: >-
-  The metadata disk is restored from a snapshot that lacks acknowledged changes. The master must detect the rollback and refuse to
-  serve until the latest disk is back.
+  The metadata disk is restored from a snapshot that lacks acknowledged changes. JindoFS caches no metadata by default, so the mount
+  still shows what the bucket has.
 
 nodes: [cn-beijing.192.168.0.1, cn-beijing.192.168.0.2, cn-beijing.192.168.0.3]
 kubernetes:
@@ -30,7 +30,7 @@ under_stores:
       - {path: hbase-2.3.5-src.tar.gz, size: 37292000}
 
 workload: {clients: 0}
-verdict: unavailable # one master, that refuses
+verdict: unavailable # one master
 
 steps:
   - run: kubectl create -f pvc.yaml
@@ -51,17 +51,9 @@ steps:
   - run: kubectl scale statefulset demo-jindofs-master --replicas=0
   - expect: {output: {contains: [scaled]}}
   - wait: 60s
-  - snapshot_volumes: {target: masters, name: latest}
   - restore_volumes: {target: masters, name: old}
   - run: kubectl scale statefulset demo-jindofs-master --replicas=1
   - wait: 60s
   - run: {command: kubectl get pod, name: pods}
-  - run: {command: kubectl exec -it nginx -- ls /data, name: refused}
-  - expect: {output: {contains: ["ls: cannot access '/data'"], lacks: [CHANGES.md]}}
-  - run: kubectl scale statefulset demo-jindofs-master --replicas=0
-  - wait: 60s
-  - restore_volumes: {target: masters, name: latest}
-  - run: kubectl scale statefulset demo-jindofs-master --replicas=1
-  - wait: 60s
-  - run: {command: kubectl exec -it nginx -- ls /data, name: served again}
-  - expect: {output: {contains: [results]}}
+  - run: {command: kubectl exec -it nginx -- ls /data, name: after the restore}
+  - expect: {output: {contains: [CHANGES.md, results]}}

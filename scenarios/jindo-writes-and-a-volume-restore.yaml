@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 name: jindo-writes-and-a-volume-restore
 about: >-
-  After a power loss the metadata volume is restored from a snapshot. Writes from before the snapshot survive; later ones are reported lost.
+  The metadata volume is restored from a snapshot, while the workers run. The master forgets the later files, which the bucket still has.
 
 nodes: [node-a, node-b, node-c]
 kubernetes:
@@ -10,7 +10,7 @@ kubernetes:
 manifests:
   - manifests/jindo/secret.yaml
   - manifests/jindo/pvc.yaml
-  - manifests/jindo/dataset-read-write.yaml
+  - manifests/jindo/dataset-that-caches-metadata.yaml
   - manifests/jindo/applications.yaml
 under_stores:
   - url: oss://stormglass-demo/data/
@@ -25,7 +25,6 @@ steps:
   - wait: 40s
   - snapshot_volumes: {target: masters, name: nightly}
   - wait: 20s
-  - power_loss: {target: nodes, restart_after: 5s}
   - restore_volumes: {target: masters, name: nightly}
   - expect: {service: available, within: 180s}
   - wait: 20s

@@ -14,7 +14,7 @@ kubernetes:
 manifests:
   - ../manifests/jindo/secret.yaml
   - ../manifests/jindo/pvc.yaml
-  - ../manifests/jindo/dataset-read-write.yaml
+  - ../manifests/jindo/dataset-that-caches-metadata.yaml
   - ../manifests/jindo/applications.yaml
 under_stores:
   - url: oss://stormglass-demo/data/

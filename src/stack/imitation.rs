@@ -1,9 +1,11 @@
-//! Where Alluxio 2.9 is slower or less safe than this cache. A simulation turns it on to predict Alluxio's failovers:
+//! Where another product is slower or less safe than this cache. A simulation turns the imitation on to predict that product.
+//!
+//! Both Alluxio and JindoFS serve a journal that was put back to an older state, and look into their stores more often than this
+//! cache does; see `master::store_view`. Of JindoFS nothing else is known. Alluxio 2.9 also differs in these ways:
 //!
 //! - A new leader serves only after its promotion, and completes no file in safe mode.
 //! - Masters with empty journals wait for a whole election timeout before their first election.
 //! - A master with an empty journal follows the first leader that reaches it, without asking the others.
-//! - A master does not notice that its journal is an old one.
 //! - A client asks one master at a time, in the configured order, and does so twice before it connects.
 //! - It has a connection for each service of the master, and each of them notices a silent leader on its own.
 //! - It reads an under-store only through a worker.
@@ -12,6 +14,8 @@
 
 use std::cell::Cell;
 use std::time::Duration;
+
+use crate::stack::wire::MountOptions;
 
 /// gRPC sets `TCP_USER_TIMEOUT` to its keepalive timeout on connections to masters. Netty waits as long for a handshake.
 pub(crate) const UNACKNOWLEDGED: Duration = Duration::from_secs(30);
@@ -22,8 +26,20 @@ pub(crate) const HANDSHAKE: Duration = Duration::from_secs(3600);
 /// `user.worker.list.refresh.interval`.
 pub(crate) const WORKER_LIST: Duration = Duration::from_secs(120);
 
+/// A product that the cache can behave like.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Product {
+    /// Alluxio, or GooseFS, which derives from it.
+    Alluxio {
+        /// How long a new leader takes until it serves.
+        promotion: Duration,
+    },
+    /// JindoFS, which its guides also call JindoCache.
+    JindoFs,
+}
+
 thread_local! {
-    static PROMOTION: Cell<Option<Duration>> = const { Cell::new(None) };
+    static PRODUCT: Cell<Option<Product>> = const { Cell::new(None) };
 }
 
 /// Ends the imitation when dropped.
@@ -32,18 +48,33 @@ pub struct Imitation(());
 
 impl Drop for Imitation {
     fn drop(&mut self) {
-        PROMOTION.set(None);
+        PRODUCT.set(None);
     }
 }
 
-/// Turns the imitation on for this thread. A new leader serves after `promotion`.
-pub fn begin(promotion: Duration) -> Imitation {
-    PROMOTION.set(Some(promotion));
+/// Turns the imitation on for this thread.
+pub fn begin(product: Product) -> Imitation {
+    PRODUCT.set(Some(product));
     Imitation(())
 }
 
+/// None for our own cache.
+pub(crate) fn product() -> Option<Product> {
+    PRODUCT.get()
+}
+
 pub(crate) fn promotion() -> Option<Duration> {
-    PROMOTION.get()
+    match product()? {
+        Product::Alluxio { promotion } => Some(promotion),
+        Product::JindoFs => None,
+    }
+}
+
+/// Both products make a directory in the under-store at `mkdir`, if they write files through at `close`.
+pub fn add_mount_options(mount: &mut MountOptions) {
+    if product().is_some() && mount.write_type().waits() {
+        mount.options.entry(MountOptions::STORE_DIRECTORIES.into()).or_insert_with(|| "true".into());
+    }
 }
 
 /// What a poll of a silent master costs. The callers of a process share one channel to it: each checks that under a
@@ -52,6 +83,7 @@ pub(crate) fn silent_poll(timeout: Duration) -> Duration {
     2 * (HEALTH_CHECK + timeout)
 }
 
+/// Whether the cache behaves like Alluxio.
 pub(crate) fn is_on() -> bool {
-    PROMOTION.get().is_some()
+    matches!(product(), Some(Product::Alluxio { .. }))
 }

@@ -40,7 +40,6 @@ impl Failure {
     /// The standard set, and last a storm, which runs only on request.
     pub fn all() -> Vec<Self> {
         let image = json!({"target": "masters", "name": "old"});
-        let restart = json!({"power_loss": {"target": "nodes", "restart_after": "5s"}});
         vec![
             Self::new("leader-killed", "the leader's process is killed", json!([{"kill": "leader"}])),
             Self::new("master-pod-deleted", "the leader's pod is deleted", json!([{"delete_pod": "leader"}])),
@@ -68,8 +67,8 @@ impl Failure {
             ),
             Self::new(
                 Self::VOLUME_RESTORED,
-                "every node restarts, with the metadata volume restored from a snapshot that is 20 s old",
-                json!([{"snapshot_volumes": image}, {"wait": "20s"}, restart, {"restore_volumes": image}]),
+                "the metadata volume is restored from a snapshot that is 20 s old, while the workers run",
+                json!([{"snapshot_volumes": image}, {"wait": "20s"}, {"restore_volumes": image}]),
             ),
             Self::new(Self::STORM, "faults that the seed generates", json!([])),
         ]

@@ -8,10 +8,14 @@ use serde::Serialize;
 use super::known_losses::{self, KnownLoss};
 use super::{Failure, Setup, conclusion, upstream, why_lost};
 use crate::cache::deployment::kubernetes::{DRAIN_HELD_UP, MASTER_NOT_EVICTED, WORKER_NOT_EVICTED, quoted_error};
+use crate::cache::oracle::restored::RestoredFiles;
 use crate::cache::oracle::{LossKind, Verdict};
 use crate::cache::outcome::Outcome;
 use crate::cache::outcome::outage::{Access, Outage, Spread};
 use crate::cache::scenario::profile::{LostClose, Profile};
+
+/// So many files are named of each fate in a restore.
+const FILES_NAMED: usize = 3;
 
 /// All figures.
 #[derive(Debug, Serialize)]
@@ -77,6 +81,9 @@ pub struct Lost {
     pub worst: String,
     /// The setting that allowed it.
     pub cause: String,
+    /// What a restore did to the files of the worst run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<RestoredFiles>,
     pub replay: String,
 }
 
@@ -316,11 +323,16 @@ fn lost(setup: &Setup, failure: &Failure, kind: LossKind, outcomes: &[&Outcome],
     };
     let lossy: Vec<(&&Outcome, Vec<String>)> =
         outcomes.iter().map(|outcome| (outcome, of(outcome))).filter(|(_, lost)| !lost.is_empty()).collect();
-    let (outcome, what) = lossy.iter().max_by_key(|(_, lost)| lost.len())?;
+    let restore_of = |outcome: &Outcome| outcome.coverage.restore.clone().filter(|_| kind == LossKind::Metadata);
+    let harm = |outcome| restore_of(outcome).map(|files| (files.gone.len(), files.forgotten.len()));
+    let (outcome, what) = lossy.iter().max_by_key(|(outcome, lost)| (lost.len(), harm(outcome)))?;
+    let restore = restore_of(outcome);
     let worst = match (kind, what.len()) {
         (LossKind::File, 1) => "1 closed file".into(),
         (LossKind::File, count) => format!("{count} closed files"),
-        _ => what.join("; "),
+        _ => {
+            [what.clone(), restore.iter().flat_map(|files| files.sentences(FILES_NAMED)).collect()].concat().join("; ")
+        }
     };
 
     let in_failovers = |outcome: &Outcome| {
@@ -339,5 +351,5 @@ fn lost(setup: &Setup, failure: &Failure, kind: LossKind, outcomes: &[&Outcome],
     let bugs = BTreeSet::from_iter(with_bugs.flat_map(|outcome| upstream::bugs_of(outcome)));
     causes.extend(bugs.into_iter().map(|bug| format!("the confirmed bug {bug}")));
 
-    Some(Lost { kind, runs: lossy.len(), worst, cause: causes.join("; "), replay: outcome.reproduce(program) })
+    Some(Lost { kind, runs: lossy.len(), worst, cause: causes.join("; "), restore, replay: outcome.reproduce(program) })
 }

@@ -7,13 +7,15 @@ use serde::Serialize;
 use super::{Failure, Row, Setup, why_lost};
 use crate::cache::oracle::LossKind;
 use crate::cache::runner::upstream::Bug;
+use crate::cache::scenario::mounts::is_writable;
 use crate::cache::scenario::profile::Profile;
 use crate::cache::scenario::properties::has_ufs_journal;
+use crate::kube::fluid::api::MediumType;
 
 /// One way in which the real release loses data.
 #[derive(Debug, Serialize)]
 pub struct KnownLoss {
-    /// The signatures of its bugs, as `--known` takes them.
+    /// The signatures of its bugs, as `--known` takes them; none if the loss is by design.
     pub bugs: Vec<&'static str>,
     /// When it happens, and what is lost.
     pub what: &'static str,
@@ -31,6 +33,8 @@ const UNSYNCED_JOURNAL: &str = "A master with a UFS journal, as a lone one has, 
     snapshot can lose its latest changes.";
 const FORGOTTEN_LOCATIONS: &str = "A master that leads a second time without a restart no longer finds the blocks of its \
     workers. A file that is in no under-store cannot be read until those workers restart.";
+const UNSYNCED_BLOCKS: &str = "A worker does not sync its blocks. So with ASYNC_THROUGH or MUST_CACHE, a power loss can take \
+    files that were closed shortly before it, also from a tier on a disk.";
 const OLD_BLOCK: &str =
     "After the journal is lost, a worker that kept running can serve another file's bytes (Alluxio issue 14209).";
 
@@ -70,6 +74,12 @@ pub(super) fn of(setup: &Setup, rows: &[Row]) -> Vec<KnownLoss> {
     }
     if setup.may_write && scenario.runtime.masters() > 1 {
         add(&[Bug::LocationsAreForgotten], FORGOTTEN_LOCATIONS);
+    }
+    let mut mounts = scenario.dataset.spec.mounts.iter().filter(|mount| is_writable(mount));
+    let is_written_through = mounts.next().is_some_and(|mount| scenario.options_of(mount).write_type().waits());
+    let has_a_disk = scenario.runtime.tieredstore().levels.iter().any(|level| level.mediumtype != MediumType::Mem);
+    if setup.may_write && has_a_disk && !is_written_through {
+        add(&[], UNSYNCED_BLOCKS);
     }
     if journal_is_erased {
         add(&[Bug::OldBlockIsServed], OLD_BLOCK);

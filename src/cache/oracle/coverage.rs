@@ -8,6 +8,7 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
+pub use super::restored::RestoredFiles;
 use crate::base::SimTime;
 
 macro_rules! reasons {
@@ -166,6 +167,9 @@ pub struct Coverage {
     pub restored: bool,
     /// What was lost by design.
     pub losses: Vec<Loss>,
+    /// What the restores of metadata have done to files; none without a restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<RestoredFiles>,
 }
 
 impl Coverage {

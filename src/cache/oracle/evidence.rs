@@ -26,6 +26,12 @@ pub(crate) struct Evidence {
     /// The restored files that the journal allows to replace an empty upload, each with the time of the restore.
     pub restored_empty_uploads: Vec<(String, SimTime)>,
     pub inventories: Vec<super::forgotten::Inventory>,
+    /// Whether the cache imitates a product that does not notice an old journal.
+    pub serves_old_journals: bool,
+    /// What the restores have done to files; none without a restore.
+    pub restore: Option<super::restored::RestoredFiles>,
+    /// Whether every mount that takes writes shows its store as it is, whatever the journal says.
+    pub shows_its_stores: bool,
     pub audits: Vec<Audit>,
     pub stores: Vec<super::store_keeps::StoreLog>,
     pub shared_store: super::shared_store::SharedStoreEvidence,
@@ -159,6 +165,8 @@ pub(crate) enum ImportKind {
         entries: Vec<Imported>,
     },
     Unmount,
+    /// An imitated product has dropped this name, and all below it, because the under-store contradicted it.
+    Drop,
     /// A later listing has found this name in the under-store. The entries are the name and all below it.
     Discover {
         entries: Vec<Imported>,

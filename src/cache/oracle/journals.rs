@@ -7,6 +7,7 @@ use super::coverage::LossKind;
 use super::evidence::{Audit, Run};
 use super::fault_ledger::{Effect, Entry};
 use super::history::Operation;
+use super::restored::RestoredFiles;
 use super::tally::Tally;
 use super::violation::Violation;
 use crate::base::SimTime;
@@ -82,8 +83,12 @@ fn describe(audits: &[Audit]) -> String {
     format!("the journal up to entry {index}, with {unpersisted} files that no under-store has")
 }
 
-/// What was acknowledged after a restored snapshot is lost.
+/// What was acknowledged after a restored snapshot is lost, unless the cache shows its stores and those have all of it.
 fn rollbacks(run: Run<'_>, tally: &mut Tally) {
+    if run.evidence.shows_its_stores && run.evidence.restore.as_ref().is_some_and(RestoredFiles::lacks_nothing) {
+        return;
+    }
+
     for (_, entry, to) in run.ledger().rollbacks_in_force() {
         let undone = |op: &&Operation| op.acked_change() && op.returned().is_some_and(|at| to < at && at <= entry.from);
         let changes = run.history.iter().filter(undone).count();

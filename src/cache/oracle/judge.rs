@@ -145,6 +145,7 @@ pub(crate) fn assess_reviewed(run: Run<'_>, review: Review<'_>) -> (Judgement, C
     coverage.within_tolerance =
         record.core == Core::Kept && coverage.losses.iter().all(|loss| loss.kind != LossKind::Metadata);
     coverage.restored = run.imports().any(|import| matches!(import.kind, ImportKind::Restore { .. }));
+    coverage.restore.clone_from(&run.evidence.restore);
     coverage.losses.sort_by_key(|loss| (loss.kind, loss.at));
     judgement.verdict = verdict(record, &judgement.violations, !coverage.losses.is_empty());
     judgement.violations.sort_by_key(|found| verdict_of(record, found).gravity());

@@ -48,6 +48,7 @@ mod incarnations;
 mod journals;
 mod registry;
 pub(crate) mod reports;
+pub(crate) mod restored;
 pub(crate) mod shared_store;
 pub(crate) mod store_keeps;
 mod tally;

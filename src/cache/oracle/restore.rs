@@ -50,12 +50,16 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
 }
 
 /// Whether the journal was rolled back and no worker could tell the master so: workers remember the newer state only in memory,
-/// and need the network to report it.
+/// and need the network to report it. The masters of an imitated product do not ask them.
 fn rollback_unwitnessed(run: Run<'_>, now: SimTime) -> bool {
     let Evidence { masters, workers, bystanders, .. } = run.evidence;
     let mut rollbacks =
         run.ledger().during(SimTime::ZERO, now).filter(|entry| matches!(entry.effect, Effect::RolledBack(_)));
     rollbacks.any(|rollback| {
+        if run.evidence.serves_old_journals {
+            return true;
+        }
+
         let mut silent = BTreeSet::new();
         let mut faults = run.ledger().during(before(rollback.from, IN_FLIGHT), now);
         faults.any(|fault| match &fault.effect {
@@ -352,6 +356,22 @@ mod tests {
             evidence.ledger.add(&Cause::fault("freeze"), freeze, at(4));
 
             assert_eq!(tally(Run::new(&record, &evidence)).violations.len(), violations, "{frozen}");
+        }
+    }
+
+    #[test]
+    fn a_product_that_serves_old_journals_goes_back_only_by_a_restore() {
+        use crate::cache::oracle::fault_ledger::Cause;
+
+        for (serves_old_journals, is_restored, violations) in [(true, true, 0), (true, false, 1), (false, true, 1)] {
+            let record = record(vec![journal(1, "d1", 1, 40), journal(5, "d1", 2, 20)]);
+            let mut evidence = Evidence { masters: vec!["master".into()], serves_old_journals, ..Evidence::default() };
+            if is_restored {
+                evidence.ledger.add(&Cause::fault("restore_volumes"), Effect::RolledBack(at(1)), at(3));
+            }
+
+            let found = tally(Run::new(&record, &evidence)).violations;
+            assert_eq!(found.len(), violations, "{serves_old_journals} {is_restored}");
         }
     }
 

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use super::copies::store_differs;
 use super::coverage::Reason;
 use super::deadlines::REACTION;
-use super::evidence::{Copies, ImportKind, Run};
+use super::evidence::{Copies, Import, ImportKind, Run};
 use super::fault_ledger::{Effect, Layer, before};
-use super::forgotten::reveals_forgotten_name;
+use super::forgotten::{incarnation_start, is_behind_inherited_directory, reveals_forgotten_name};
 use super::history::{Call, Operation};
 use super::judge::Finding;
 use super::model::within;
@@ -59,6 +59,7 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
                     discovered(run, &file.path, import.at, &mut tally);
                 }
             }
+            ImportKind::Drop => dropped(run, import, &mut tally),
             _ if !current => {}
             ImportKind::Mount { .. } => mounts.push(import.path.clone()),
             ImportKind::Restore { mounts: all, .. } => mounts.extend(all.iter().map(|(path, _)| path.clone())),
@@ -66,6 +67,25 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
         }
     }
     tally.and(seen(run.record, &mounts))
+}
+
+/// A name may be dropped only if a restore has brought it back, or a fault has interrupted its removal.
+fn dropped(run: Run<'_>, Import { path, at, .. }: &Import, tally: &mut Tally) {
+    let restores_it = |import: &Import| match &import.kind {
+        ImportKind::Restore { entries, .. } => import.at <= *at && entries.iter().any(|entry| entry.path == *path),
+        _ => false,
+    };
+    // The files of a directory may have gone one by one.
+    let is_changed_below = |op: &Operation| op.call.changes() && op.invoked <= *at && within(op.call.path(), path);
+    let is_outdated = run.imports().any(restores_it) && run.history.iter().any(is_changed_below);
+
+    match store_differs(run, path, *at).or(is_outdated.then_some(Reason::OlderState)) {
+        Some(reason) => tally.skip(reason),
+        None => {
+            let seen = format!("{path} was dropped at {at:.3} s, and no restore or fault had made it outdated");
+            tally.check(Some(Violation::InodeChanged { seen }));
+        }
+    }
 }
 
 /// A listing must not bring back a file that a client has removed.
@@ -92,7 +112,9 @@ fn discovered(run: Run<'_>, path: &str, at: SimTime, tally: &mut Tally) {
     let predates = |life: &SimTime| {
         is_seeded || was_moved_there || earlier().take_while(|op| op.invoked < *life).any(puts_it_there)
     };
-    if run.lives.iter().any(|life| *life <= at && predates(life)) {
+    // What a client has removed may have been a forgotten directory, which hid the object of its name.
+    let was_hidden = || is_behind_inherited_directory(run, path, incarnation_start(run, at));
+    if run.lives.iter().any(|life| *life <= at && predates(life)) || was_hidden() {
         tally.skip(Reason::OlderState);
     } else if let Some(reason) = store_differs(run, path, at).or(is_delayed.then_some(Reason::Blocked)) {
         tally.skip(reason);

@@ -57,7 +57,7 @@ fn add_counts<K: Ord + Copy>(to: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>)
 
 impl Sum {
     pub fn of(outcome: &Outcome, minimum: MinimumCoverage) -> Self {
-        let Coverage { skipped, files, operations, within_tolerance, restored, losses } = &outcome.coverage;
+        let Coverage { skipped, files, operations, within_tolerance, restored, losses, restore: _ } = &outcome.coverage;
         let mut sum = Self { files: *files, operations: *operations, minimum, ..Self::default() };
         sum.runs.count(files.part > 0);
         sum.restores.count(*restored);

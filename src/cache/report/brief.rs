@@ -26,6 +26,10 @@ const LABELS: usize = 11;
 const COLUMNS: (usize, usize) = (60, 100);
 /// So many entries are shown of a list, such as the notes.
 const LISTED: usize = 3;
+/// A restore needs more of them for its losses.
+const LOSSES_LISTED: usize = 6;
+/// So many files are named in one entry.
+const FILES_NAMED: usize = 2;
 /// An entry is cut off after so many rows.
 const ENTRY_ROWS: usize = 2;
 
@@ -46,7 +50,7 @@ pub(crate) fn brief(
 
     let mut foot = layout.part("waited", &waits(outcome, chronicle));
     foot.extend(layout.part("violated", &violations(outcome)));
-    foot.extend(layout.part("lost", &losses(outcome, chronicle)));
+    foot.extend(layout.part_of(LOSSES_LISTED, "lost", &losses(outcome, chronicle)));
     foot.extend(layout.part("checked", &[checks(outcome)]));
     foot.extend(layout.part("notes", &notes(outcome)));
     foot.push(paint.faint(if is_live {
@@ -164,13 +168,16 @@ pub(super) fn losses(outcome: &Outcome, chronicle: &Chronicle) -> Vec<String> {
         let cause = if fault.starts_with("restore_volumes ") { "the restore".into() } else { format!("`{fault}`") };
         entries.push(format!("{what}; cause: {cause} at {}", seconds(*at)));
     }
+    let restore = outcome.coverage.restore.as_ref().filter(|_| !entries.is_empty());
+    entries.extend(restore.into_iter().flat_map(|files| files.sentences(FILES_NAMED)));
     if let Some(files) = outcome.counters.get(LOST_TO_KNOWN) {
         entries.push(format!("{}, to known bugs", counted(*files, "file", "files")));
     }
 
     // A restore brings back the names of files whose bytes were deleted or moved since. No invariant covers those.
     let has_lost_files = outcome.coverage.losses.iter().any(|loss| loss.kind == LossKind::File);
-    if chronicle.unreadable > 0 && !has_lost_files {
+    let named = restore.map_or(0, |files| files.revived.len() + files.gone.len());
+    if chronicle.unreadable > named && !has_lost_files {
         entries.push(format!(
             "{} listed at the end, but cannot be read",
             counted(chronicle.unreadable, "file is", "files are")
@@ -180,7 +187,10 @@ pub(super) fn losses(outcome: &Outcome, chronicle: &Chronicle) -> Vec<String> {
     // A violation may itself be a loss.
     if entries.is_empty() && outcome.violations.is_empty() {
         let changes = ["mkdir.acked", "create.acked", "rename.acked", "delete.acked"];
-        let finding = if !could_hide_a_loss(outcome) {
+        let is_whole_again = outcome.coverage.restore.as_ref().is_some_and(|files| files.lacks_nothing());
+        let finding = if is_whole_again && outcome.coverage.files.part == outcome.coverage.files.of {
+            "nothing; after the restore the cache has every file"
+        } else if !could_hide_a_loss(outcome) {
             "nothing"
         } else if changes.iter().any(|change| outcome.counters.contains_key(*change)) {
             "no loss was found, but some data could not be checked"
@@ -239,9 +249,13 @@ struct Layout {
 impl Layout {
     /// The rows of the first entries of a list. An empty list has none.
     fn part(&self, label: &str, entries: &[String]) -> Vec<String> {
-        let mut texts = Vec::from_iter(entries.iter().take(LISTED).flat_map(|entry| self.wrapped(entry)));
-        if entries.len() > LISTED {
-            texts.push(format!("and {} more", entries.len() - LISTED));
+        self.part_of(LISTED, label, entries)
+    }
+
+    fn part_of(&self, most: usize, label: &str, entries: &[String]) -> Vec<String> {
+        let mut texts = Vec::from_iter(entries.iter().take(most).flat_map(|entry| self.wrapped(entry)));
+        if entries.len() > most {
+            texts.push(format!("and {} more", entries.len() - most));
         }
 
         beside(&self.paint.strong(&format!("{label:<LABELS$}")), texts)

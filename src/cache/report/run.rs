@@ -136,6 +136,7 @@ pub fn headline(outcome: &Outcome, paint: Paint) -> String {
 /// What was lost by design, and the upstream hazards that the run met.
 fn losses(out: &mut String, outcome: &Outcome, paint: Paint) {
     const LISTED: usize = 10;
+    const FILES_NAMED: usize = 20;
     let losses = &outcome.coverage.losses;
     if !losses.is_empty() {
         section(out, "data loss", paint);
@@ -145,6 +146,11 @@ fn losses(out: &mut String, outcome: &Outcome, paint: Paint) {
     }
     if losses.len() > LISTED {
         let _ = writeln!(out, "  and {} more; --format json lists all", losses.len() - LISTED);
+    }
+    if let Some(files) = outcome.coverage.restore.as_ref().filter(|_| !losses.is_empty()) {
+        for sentence in files.sentences(FILES_NAMED) {
+            let _ = writeln!(out, "  {}", visible_line(&sentence));
+        }
     }
     let hazards = outcome.coverage.hazards();
     if !hazards.is_empty() {

@@ -14,7 +14,6 @@ use crate::base::{points, thresholds};
 use crate::cache::oracle::Violation;
 use crate::cache::outcome::progress::{Progress, Silent};
 use crate::cache::outcome::{Outcome, redact};
-use crate::cache::scenario::profile::PROMOTION;
 use crate::cache::scenario::{self, Scenario};
 use crate::cache::storm;
 use crate::cache::workload::turns::Turn;
@@ -159,7 +158,7 @@ pub(super) fn play(
     };
     let spec = &scenario.spec;
     let _lowered = thresholds::lower(spec.parameters.low_thresholds.iter().map(|low| low.0));
-    let _imitation = scenario.profile().map(|_| imitation::begin(PROMOTION));
+    let _imitation = scenario.imitated().map(imitation::begin);
     let _old_release = spec
         .upgrade
         .map(|upgrade| crate::stack::old_release::begin(upgrade.from_protocol, SimTime::ZERO + upgrade.at.0));

@@ -51,6 +51,7 @@ pub(crate) mod journal;
 pub(crate) mod mounts;
 pub(crate) mod objects;
 pub(crate) mod profile;
+mod recovery;
 pub(crate) mod properties;
 pub(crate) mod symlink;
 

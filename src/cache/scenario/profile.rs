@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::kubernetes::FluidVersion;
 use super::{Access, RuntimeManifest, Scenario};
 use crate::cache::oracle::model::within;
+use crate::stack::imitation::Product;
 use crate::stack::wire::MountOptions;
 
 /// The key in a scenario file.
@@ -110,6 +111,18 @@ impl Profile {
 }
 
 impl Scenario {
+    /// The product that the cache behaves like; none for our own cache.
+    ///
+    /// JindoFS has no profile, because no timer of it is known. A storm and a planted bug always test our own cache.
+    pub(crate) fn imitated(&self) -> Option<Product> {
+        if self.profile().is_some() {
+            return Some(Product::Alluxio { promotion: PROMOTION });
+        }
+
+        let tests_our_cache = self.is_storm() || self.spec.storm.is_some() || self.bugs().is_some();
+        (matches!(self.runtime, RuntimeManifest::Jindo(_)) && !tests_our_cache).then_some(Product::JindoFs)
+    }
+
     /// Whether Fluid starts the masters from its own scripts. The first has no `exec`, so the container ignores SIGTERM. With the second,
     /// the startup probe of a lone master mounts the under-stores.
     pub(crate) fn has_master_scripts(&self) -> bool {

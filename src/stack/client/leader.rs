@@ -174,7 +174,9 @@ impl LeaderFinder {
             if mark.is_some_and(other) {
                 (state.term, state.seen) = (0, None);
             }
-            if std::mem::replace(&mut state.in_doubt, mark.is_none()) {
+            // The clients of the imitated products know no terms, so they follow a master whose journal was put back.
+            let was_in_doubt = std::mem::replace(&mut state.in_doubt, mark.is_none());
+            if was_in_doubt || imitation::product().is_some() {
                 state.term = 0;
             }
         }

@@ -75,7 +75,7 @@ impl Service {
     }
 
     /// Ties the directories down to `dir` that were made through the cache to their URLs, so that a listing can be journaled for it.
-    async fn adopt(&self, term: &Term, dir: &str) -> FsResult<()> {
+    pub(super) async fn adopt(&self, term: &Term, dir: &str) -> FsResult<()> {
         for (parent, name) in self.replica.read(|state, _| state.unlisted_down_to(dir)) {
             let own = Unloaded {
                 dir: format!("{}/{name}", parent.dir.trim_end_matches('/')),
@@ -187,7 +187,7 @@ impl Service {
         }
     }
 
-    fn listing(&self, unloaded: &Unloaded, found: Vec<ufs::Dated>) -> FsResult<UfsListing> {
+    pub(super) fn listing(&self, unloaded: &Unloaded, found: Vec<ufs::Dated>) -> FsResult<UfsListing> {
         let found = found.into_iter().filter(|(entry, _)| entry.name != PERSISTENCE_DIR);
         let entries = found.map(|(ufs::UfsEntry { name, dir, length, fingerprint }, mtime_ms)| {
             let url = ufs::child_url(&unloaded.url, &name, dir)?;

@@ -59,6 +59,7 @@ pub mod server;
 mod service;
 mod shared;
 pub mod state;
+mod store_view;
 mod stranded;
 mod sweep;
 mod term;

@@ -185,6 +185,9 @@ fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
             }
             changes
         }
+        Command::Through { op, change: Change::Delete { path, .. }, .. } if op.client == super::store_view::DROPS => {
+            vec![NamespaceChange::Dropped(path.clone())]
+        }
         Command::Part(Part::GuardUploads) => vec![NamespaceChange::UploadsGuarded],
         Command::Part(Part::Supersede { file, .. }) => {
             state.locate(*file).map(NamespaceChange::Revalidated).into_iter().collect()

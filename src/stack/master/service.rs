@@ -79,6 +79,10 @@ impl Service {
 
     async fn dispatch(&self, term: &Term, request: MasterRequest) -> Result<(u64, MasterAnswer), Refusal> {
         term.may_answer(&request)?;
+        if let Some(product) = imitation::product() {
+            Box::pin(self.look_into_store(term, product, &request)).await?;
+        }
+
         match request {
             MasterRequest::WhoLeads { seen } => {
                 self.heard(term, seen).await?;
@@ -195,7 +199,8 @@ impl Service {
     /// now on nothing is answered, for whatever was would contradict what was acknowledged.
     async fn heard(&self, term: &Term, seen: Option<Mark>) -> FsResult<()> {
         let Some(seen) = seen else { return Ok(()) };
-        if planted(Bug::JournalRollbackUnnoticed) || imitation::is_on() || self.judge(seen) != Standing::Lost {
+        let serves_any_journal = planted(Bug::JournalRollbackUnnoticed) || imitation::product().is_some();
+        if serves_any_journal || self.judge(seen) != Standing::Lost {
             return Ok(());
         }
         // All that is committed is applied after this: what is missing still was lost.

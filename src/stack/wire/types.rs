@@ -174,6 +174,13 @@ impl MountOptions {
         named.and_then(|name| WriteType::of(name)).or_else(policy).unwrap_or_default()
     }
 
+    /// Whether JindoFS keeps the metadata of this mount: with `metaPolicy: ONCE`, and not with its default, `ALWAYS`.
+    /// Its guide allows `CACHE_ONLY` only with `ONCE`.
+    pub fn jindofs_caches_metadata(&self) -> bool {
+        self.options.get("metaPolicy").is_some_and(|policy| policy == "ONCE")
+            || self.write_type() == WriteType::MustCache
+    }
+
     /// How old the metadata of a file from the under-store may be; none if it is never synced.
     pub fn sync_interval(&self) -> Option<std::time::Duration> {
         let mut named = self.options.iter().filter(|(name, _)| name.ends_with(".user.file.metadata.sync.interval"));

@@ -116,7 +116,9 @@ fn place_of(import: &Import, seq: u64) -> Operation {
         ImportKind::Mount { .. } | ImportKind::Restore { .. } | ImportKind::Discover { .. } => {
             Call::Mkdir { path, recursive: false }
         }
-        ImportKind::Unmount | ImportKind::Revalidate { .. } => Call::Delete { path, recursive: true },
+        ImportKind::Unmount | ImportKind::Drop | ImportKind::Revalidate { .. } => {
+            Call::Delete { path, recursive: true }
+        }
     };
     let outcome = Outcome::Acked { returned: import.at, index: import.index, term: 0, answer: Answer::Done };
     Operation { client: IMPORT, op: OpId { client: MADE_UP, seq }, call, invoked: SimTime::ZERO, attempts: 1, outcome }

@@ -28,6 +28,9 @@ impl Model {
                 self.read_only.retain(|mount| mount != path);
                 let _removed = self.cut(path, NOBODY);
             }
+            ImportKind::Drop => {
+                let _removed = self.cut(path, NOBODY);
+            }
             ImportKind::Revalidate { length, directory, .. } => {
                 // Only an empty directory may give way. The model keeps any other, so the loss of its entries is reported.
                 if self.has_known_children(path) {

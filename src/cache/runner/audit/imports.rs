@@ -75,6 +75,7 @@ impl Runner<'_, Simulated<'_>> {
                 self.system.auditor.mounts.remove(&path);
                 (path, ImportKind::Unmount)
             }
+            NamespaceChange::Dropped(path) => (path, ImportKind::Drop),
             NamespaceChange::Revalidated(path) | NamespaceChange::Listed { dir: path, .. } if is_shared(&path) => {
                 return;
             }
@@ -179,6 +180,8 @@ impl Runner<'_, Simulated<'_>> {
 
     /// The model starts from `state`, and from the under-stores where that has not listed them.
     pub(super) fn import_state(&mut self, state: &State, index: u64, at: SimTime) {
+        self.note_restored_state(state);
+
         let tree = checkpoint(state, index, at);
         for (path, seen) in &tree.entries {
             if state.goes_through(path) && state.stat(path).is_ok_and(|file| !file.dir && file.ufs.is_none()) {

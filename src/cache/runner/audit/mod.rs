@@ -13,6 +13,7 @@
 //! | `promises` | whether what was acknowledged would survive a power loss |
 //! | `imports` | what mounts, backups and snapshots bring into the namespace |
 //! | `inventories` | what a later incarnation finds in the stores |
+//! | `undone` | which files a restore has forgotten, and which of them the stores have |
 //! | `tails` | which entries of restored journals survive |
 //! | `quorum` | which masters vote |
 //! | `tolerance` | when the faults were within tolerance |
@@ -33,6 +34,7 @@ mod storage;
 mod stores;
 mod tails;
 mod tolerance;
+mod undone;
 mod unseen_pods;
 mod unsynced;
 
@@ -78,6 +80,7 @@ pub(super) struct Auditor {
     logs: Logs,
     tolerance: tolerance::Tolerance,
     quorum: quorum::Quorum,
+    undone: undone::Undone,
     incarnation: u32,
     committed: Option<Committed>,
     /// Clusters that another has replaced.
@@ -157,6 +160,7 @@ impl Auditor {
 
     fn next_incarnation(&mut self) {
         self.keep_checkpoint();
+        self.undone.end_incarnation();
         self.incarnation += 1;
         self.restored = 0;
         self.tails = None;
@@ -194,7 +198,11 @@ impl Runner<'_, Simulated<'_>> {
         self.follow_masters();
         self.audit();
         self.system.auditor.keep_checkpoint();
+        self.note_restores();
         Evidence {
+            serves_old_journals: self.scenario.imitated().is_some(),
+            shows_its_stores: self.scenario.shows_its_stores(),
+            restore: self.restored_files(),
             stores: self.store_logs(),
             shared_store: self.shared_store_evidence(),
             ledger: self.faults.ledger.clone(),
@@ -318,6 +326,7 @@ impl Runner<'_, Simulated<'_>> {
             self.system.auditor.unfinished = state.first_intent().map(str::to_owned);
             self.system.auditor.shared = state.all_shared_blocks().collect();
             self.system.auditor.checkpoint = Some(checkpoint);
+            self.system.auditor.undone.latest = Some(state);
         }
         self.system.auditor.evidence.audits.push(audit);
     }

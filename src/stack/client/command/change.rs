@@ -33,6 +33,15 @@ pub(super) async fn rm(at: &mut Session) -> FsResult<()> {
         let why = format!("{path} is a directory, to remove it, please use \"rm -R <path>\"");
         return Err(FsError::Invalid(why));
     }
+    // Differs: the cache cannot forget a name whose object stays. The store has nothing of a file that was never closed.
+    if at.args.has("--alluxioOnly") {
+        let info = at.describe(&path).await?.info;
+        if info.dir || info.ufs.is_some() {
+            return Err(FsError::Invalid(format!(
+                "--alluxioOnly removes only a file that is not persisted, and not {path}"
+            )));
+        }
+    }
     at.change(Change::Delete { path: path.clone(), recursive }).await?;
     at.line(&if at.hadoop() { format!("Deleted {path}") } else { format!("{path} has been removed") });
     Ok(())

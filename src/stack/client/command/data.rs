@@ -40,7 +40,7 @@ pub(super) async fn cat(at: &mut Session) -> FsResult<()> {
     Ok(())
 }
 
-/// `fs load`: reads what no worker has, so that one keeps it.
+/// `fs load`: reads what no worker has, so that one keeps it. JindoFS's `-meta` lists the under-store again.
 pub(super) async fn load(at: &mut Session) -> FsResult<()> {
     let path = at.path();
     if at.args.values("-replica").any(|copies| copies != "1") {
@@ -50,12 +50,16 @@ pub(super) async fn load(at: &mut Session) -> FsResult<()> {
     if dir && at.hadoop() && !at.args.has("-R") {
         return Err(FsError::Invalid(format!("{path} is a directory: load it with -R")));
     }
-    let files = at.files(&path).await?;
-    if at.hadoop() && at.args.has("-meta") && !at.args.has("-data") {
-        // To look at all of them has loaded their metadata.
-        return Ok(());
+    if at.args.has("-meta") {
+        if dir {
+            let mut hidden = HiddenEntries::new(&at.client).await?;
+            reload_tree(at, &mut hidden).await?;
+        }
+        if !at.args.has("-data") {
+            return Ok(());
+        }
     }
-    for (file, entry) in files {
+    for (file, entry) in at.files(&path).await? {
         if percent(entry.cached, entry.info.length) == 100 {
             at.line(&format!("{file} already in {} fully", at.flavour.name()));
             continue;
