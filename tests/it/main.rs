@@ -47,6 +47,7 @@ mod prompt;
 mod raft_appends;
 mod reasons;
 mod relay;
+mod restores;
 mod scenario_in_rust;
 #[cfg(target_os = "linux")]
 mod screens;
