@@ -57,7 +57,7 @@ fn what_cannot_run_on_real_alluxio_is_refused_with_the_reason() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn the_scenarios_for_real_alluxio_end_as_they_declare_on_the_model() {
-    let files = ["leader-crash", "taint", "volume-restore", "backup-restore"]
+    let files = ["leader-crash", "taint", "volume-restore", "restore-under-running-workers", "backup-restore"]
         .map(|name| format!("examples/alluxio/{name}.yaml"));
     let output = program().args(["run", "--quiet"]).args(files).output().unwrap();
     assert!(output.status.success(), "{}", text(&output.stdout));

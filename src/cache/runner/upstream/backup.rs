@@ -1,4 +1,4 @@
-//! The commands that back up and restore the metadata of real Alluxio, whose masters are hosts.
+//! The commands that back up and restore the metadata of real Alluxio, whose masters are hosts, and those that recover files afterwards.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -47,6 +47,28 @@ pub fn is_supported(run: &Run) -> bool {
     run.command.line().calls().iter().all(runs)
 }
 
+/// The class and the arguments of a command that recovers forgotten files, if these are its words after the program.
+fn recovery_request(words: &[String]) -> Option<Vec<String>> {
+    let (class, arguments) = match words {
+        [fs, name, arguments @ ..] if fs == "fs" && name == "loadMetadata" => ("LoadMetadata", arguments),
+        // Any other `rm` would remove files behind the back of the oracles.
+        [fs, name, arguments @ ..]
+            if fs == "fs" && name == "rm" && arguments.iter().any(|word| word == "--alluxioOnly") =>
+        {
+            ("Rm", arguments)
+        }
+        _ => return None,
+    };
+    Some([&["shell".into(), class.into()], arguments].concat())
+}
+
+/// Whether the step only recovers forgotten files. Such a step runs on Kubernetes too.
+pub fn is_recovery(run: &Run) -> bool {
+    let recovers =
+        |call: &Call| call.program == "alluxio" && call.words.as_deref().and_then(recovery_request).is_some();
+    run.command.line().calls().iter().all(recovers)
+}
+
 struct Shell {
     clients: Arc<Clients>,
     backups: Backups,
@@ -78,10 +100,17 @@ impl shell::Runner for Shell {
             if let Some(status) = self.requests.run(&words, output).await {
                 return status;
             }
-            let Some(arguments) = backup_arguments(&words[1..]).filter(|_| words[0] == "alluxio") else {
+            if words[0] != "alluxio" {
+                return other(&words, output);
+            }
+
+            let result = if let Some(arguments) = backup_arguments(&words[1..]) {
+                self.backup(arguments).await
+            } else if let Some(request) = recovery_request(&words[1..]) {
+                self.clients.doors.administer(&request).await.map(|_| String::new())
+            } else {
                 return other(&words, output);
             };
-            let result = self.backup(arguments).await;
             match &result {
                 Ok(text) => output(Stream::Out, text),
                 Err(why) => output(Stream::Err, &format!("alluxio: {why}\n")),

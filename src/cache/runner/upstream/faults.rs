@@ -11,6 +11,7 @@ use crate::cache::faults::{self, Faults, cannot_restore, end_due, heal_all};
 use crate::cache::oracle::deadlines::{REST, SHORT};
 use crate::cache::oracle::fault_ledger::Effect;
 use crate::cache::runner::{Runner, System};
+use crate::cache::scenario::fault::Stop;
 use crate::cache::scenario::profile::GRACE;
 use crate::cache::scenario::properties::has_ufs_journal;
 use crate::cache::scenario::{Fault, Role, Scenario};
@@ -307,6 +308,14 @@ impl<'p> Runner<'_, Upstream<'p>> {
             self.system.trace("fault", format!("{fault} skipped: {why}"));
             return self.skip(fault.to_string(), why);
         }
+
+        // No disk is replaced under a process, so the masters on the volumes end first. The kubelet restarts them.
+        if let Fault::RestoreVolumes(image) = fault
+            && !self.faults.running_holders(&self.cluster, &image.name, &aim.members).is_empty()
+        {
+            self.inject(&Fault::Kill(Stop { target: image.target.clone(), restart_after: None }));
+        }
+
         let members = &self.cluster.members;
         let is_hit = |worker: usize| aim.members.iter().any(|aimed| members[*aimed].host == members[worker].host);
         let mut workers = self.cluster.of(Role::Worker).filter(|worker| members[*worker].running());

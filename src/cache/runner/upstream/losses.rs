@@ -39,6 +39,12 @@ struct Rollback {
     to: Option<Move>,
 }
 
+/// A file whose close was acknowledged.
+pub struct Written {
+    pub path: String,
+    pub length: u64,
+}
+
 pub struct Losses {
     masters: usize,
     /// Of the homes that clients choose now.
@@ -151,20 +157,22 @@ impl Losses {
     }
 
     /// Takes what went with the journals out of the record. `homes` are each with its epoch.
+    ///
+    /// Each loss comes with the acknowledged files that the cache lacks at the end.
     pub fn metadata(
         &self,
         homes: &[(String, u32)],
         history: &mut Vec<Operation>,
         mut tree: Option<&mut FinalTree>,
-    ) -> Vec<Loss> {
+    ) -> Vec<(Loss, Vec<Written>)> {
         let (mut losses, mut gone) = (Vec::new(), BTreeSet::new());
         for Rollback { fault, when, to } in &self.rollbacks {
-            let mut lost = 0;
+            let mut lost = Vec::new();
             for (home, epoch) in homes.iter().filter(|(_, epoch)| *epoch <= when.epoch) {
                 match to.filter(|to| *epoch <= to.epoch) {
                     Some(to) => doubt(home, history, |op| op.invoked < when.at && op.returned() >= Some(to.at)),
                     None if !self.survives(*epoch) && gone.insert(home) => {
-                        lost += abandon(home, when.at, history, tree.as_deref_mut())
+                        lost.extend(abandon(home, when.at, history, tree.as_deref_mut()));
                     }
                     None => {}
                 }
@@ -174,8 +182,8 @@ impl Losses {
                 Some(_) => "the changes after the snapshot",
                 None => "the journals",
             };
-            let what = format!("{what}, with {lost} files that no under-store has");
-            losses.push(Loss { kind: LossKind::Metadata, what, fault: fault.clone(), at: when.at });
+            let loss = Loss { kind: LossKind::Metadata, what: what.into(), fault: fault.clone(), at: when.at };
+            losses.push((loss, lost));
         }
         losses
     }
@@ -193,25 +201,27 @@ fn doubt(home: &str, history: &mut [Operation], picks: impl Fn(&Operation) -> bo
 }
 
 /// Takes a home out of the record from the moment at which its journals were lost. Returns the acknowledged files that it lacks at the end.
-fn abandon(home: &str, at: SimTime, history: &mut Vec<Operation>, tree: Option<&mut FinalTree>) -> usize {
+fn abandon(home: &str, at: SimTime, history: &mut Vec<Operation>, tree: Option<&mut FinalTree>) -> Vec<Written> {
     doubt(home, history, |op| op.returned() >= Some(at));
-    let mut kept = BTreeSet::new();
+    let mut kept = BTreeMap::new();
     for op in history.iter().filter(|op| within(op.call.path(), home)) {
         let name = split(op.call.path()).1;
         match op.call {
-            Call::Complete { .. } if op.acked_change() => kept.insert(name.to_owned()),
+            Call::Complete { length, .. } if op.acked_change() => {
+                kept.insert(name.to_owned(), Written { path: op.call.path().into(), length })
+            }
             Call::Delete { .. } => kept.remove(name),
-            _ => false,
+            _ => None,
         };
     }
     let op = OpId { client: SCANNER.into(), seq: history.len() as u64 };
     let call = Call::Delete { path: home.into(), recursive: true };
     history.push(Operation { client: SCANNER, op, call, invoked: at, attempts: 1, outcome: unknown(at) });
-    let Some(tree) = tree else { return 0 };
+    let Some(tree) = tree else { return Vec::new() };
     tree.unreadable.retain(|file| !within(&file.path, home));
     let found = tree.entries.extract_if(.., |(path, _)| within(path, home));
     found.filter(|(_, seen)| seen.completed).for_each(|(_, seen)| _ = kept.remove(&seen.name));
-    kept.len()
+    kept.into_values().collect()
 }
 
 #[cfg(test)]

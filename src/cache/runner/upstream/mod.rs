@@ -271,7 +271,7 @@ impl System for Upstream<'_> {
             return runner.type_command(run);
         }
 
-        let why = "real Alluxio runs only the commands of a backup and its restore on hosts, and `kubectl` on the simulated \
+        let why = "real Alluxio runs only `fs loadMetadata`, the commands of a backup and its restore on hosts, and `kubectl` on the simulated \
             Kubernetes; `exec` needs `access: mount`, and has no `alluxio`";
         if runner.system.is_prompted {
             return Err(End::Stuck(why.into()));

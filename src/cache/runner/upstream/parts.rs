@@ -173,8 +173,9 @@ pub fn can_use_mount(scenario: &Scenario) -> bool {
     !(has_read_only_mount(scenario) && scenario.spec.workload.writes())
 }
 
+/// Whether the Java client carries the step out.
 pub fn runs_on_hosts(scenario: &Scenario, run: &Run) -> bool {
-    scenario.spec.kubernetes.is_none() && backup::is_supported(run)
+    backup::is_recovery(run) || scenario.spec.kubernetes.is_none() && backup::is_supported(run)
 }
 
 /// Why a scenario cannot run on any real Alluxio, if it cannot.

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::diagnosis::Bug;
-use super::{Upstream, config};
+use super::losses::Written;
+use super::{Upstream, config, stores};
 use crate::base::lock;
 use crate::cache::oracle::deadlines::RESPONSE;
 use crate::cache::oracle::evidence::Evidence;
 use crate::cache::oracle::history::Operation;
-use crate::cache::oracle::{Bounds, Goal, Reason, RunRecord, Verdict, Violation};
+use crate::cache::oracle::restored::RestoredFiles;
+use crate::cache::oracle::{Bounds, Goal, Loss, Reason, RunRecord, Verdict, Violation};
 use crate::cache::outcome::signature::{self, Diagnosis};
 use crate::cache::outcome::{LEADER_CHANGES, Outcome};
 use crate::cache::runner::record::{bounds, hash, judge_reviewed};
@@ -127,6 +129,33 @@ impl Runner<'_, Upstream<'_>> {
         known
     }
 
+    /// Tells the files that went with the journals apart: those that the under-store still has, and those that are gone.
+    fn with_fates(&self, lost: Vec<(Loss, Vec<Written>)>) -> (Vec<Loss>, RestoredFiles) {
+        let is_stored = |file: &Written| match config::written_mount(self.scenario) {
+            Some(mount) if self.system.parts.buckets && stores::is_on_s3(mount) => {
+                stores::has_object(&self.cluster, mount, &file.path, file.length)
+            }
+            // The harness cannot read the shared directory. A close that writes through has put the file there.
+            _ => config::write_type(self.scenario).waits(),
+        };
+
+        let mut losses = Vec::new();
+        let mut files = RestoredFiles::default();
+        for (loss, written) in lost {
+            let (forgotten, gone): (Vec<_>, Vec<_>) = written.into_iter().partition(is_stored);
+            let what = format!("{}, with {} files that no under-store has", loss.what, gone.len());
+
+            losses.push(Loss { what, ..loss });
+            files.forgotten.extend(forgotten.into_iter().map(|file| file.path));
+            files.gone.extend(gone.into_iter().map(|file| file.path));
+        }
+
+        if !files.forgotten.is_empty() {
+            files.recover_with = self.scenario.recovery_commands(std::iter::empty());
+        }
+        (losses, files)
+    }
+
     pub(super) fn judged(mut self, end: Option<End>) -> Outcome {
         self.note_unreported_blocks();
 
@@ -196,7 +225,9 @@ impl Runner<'_, Upstream<'_>> {
         files.for_each(|_| outcome.coverage.files.count(true));
         if !losses.is_empty() {
             outcome.coverage.within_tolerance = false;
+            let (losses, files) = self.with_fates(losses);
             outcome.coverage.losses.splice(0..0, losses);
+            outcome.coverage.restore = Some(files).filter(|_| !self.system.losses.restored_times().is_empty());
             if outcome.verdict.good() {
                 outcome.verdict = Verdict::DataLoss;
             }
