@@ -70,11 +70,9 @@ pub(crate) fn promotion() -> Option<Duration> {
     }
 }
 
-/// Both products make a directory in the under-store at `mkdir`, if they write files through at `close`.
-pub fn add_mount_options(mount: &mut MountOptions) {
-    if product().is_some() && mount.write_type().waits() {
-        mount.options.entry(MountOptions::STORE_DIRECTORIES.into()).or_insert_with(|| "true".into());
-    }
+/// Whether `mkdir` also makes the directory in the under-store. Both products do so if they write files through at `close`.
+pub(crate) fn stores_directories(mount: &MountOptions) -> bool {
+    product().is_some() && mount.write_type().waits()
 }
 
 /// What a poll of a silent master costs. The callers of a process share one channel to it: each checks that under a

@@ -9,7 +9,6 @@ use crate::base::Secret;
 use crate::cache::scenario::program::Program;
 use crate::kube::fluid::api::{DatasetSpec, Mount};
 use crate::kube::fluid::chart::mount_options;
-use crate::stack::imitation;
 use crate::stack::ufs::access::Access;
 use crate::stack::ufs::bucket::Scheme;
 use crate::stack::ufs::writable;
@@ -83,7 +82,6 @@ impl Scenario {
         });
         let mut all = MountOptions { options, secrets: secrets.collect() };
         Profile::add_write_type(self.profile(), &mut all);
-        imitation::add_mount_options(&mut all);
         all
     }
 

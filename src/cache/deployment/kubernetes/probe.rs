@@ -22,7 +22,6 @@ use crate::rt::fs;
 use crate::rt::time::{Duration, timeout};
 use crate::rt::{Either, select2};
 use crate::stack::client::FileSystemClient;
-use crate::stack::imitation;
 use crate::stack::ufs::writable;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterRequest};
 use crate::stack::wire::{FsError, MountOptions, TierUsage};
@@ -201,7 +200,6 @@ impl CacheProbe for ExecProbe {
         let secrets = secrets.into_iter().map(|(name, value)| (name, Secret::new(value))).collect();
         let mut options = MountOptions { options, secrets };
         Profile::add_write_type(self.images.behaviour.0, &mut options);
-        imitation::add_mount_options(&mut options);
         // A web under-store cannot be written, whatever the dataset says.
         let read_only = read_only || !writable::is(&location);
         let is_subject = self.images.is_subject(&master.namespace, &master.name);

@@ -119,7 +119,11 @@ impl State {
     pub(crate) fn directory_to_store(&self, change: &Change) -> Option<String> {
         let Change::Mkdir { path, recursive } = change else { return None };
         let path = FsPath::parse(path).ok()?;
-        self.through(path)?.1.options.options.get(MountOptions::STORE_DIRECTORIES).filter(|value| *value == "true")?;
+        let options = &self.through(path)?.1.options;
+        let is_asked = options.options.get(MountOptions::STORE_DIRECTORIES).map(|value| value == "true");
+        if !is_asked.unwrap_or_else(|| crate::stack::imitation::stores_directories(options)) {
+            return None;
+        }
         let (_, missing) = self.tree.descend(path).ok()?;
         self.target_of(path, true).filter(|_| !missing.is_empty() && (*recursive || !missing.contains('/')))
     }
