@@ -25,11 +25,13 @@ pub enum Program {
     Writes,
     /// Appends, overwrites, truncates, links and renames as the kernel does it, and compares what it reads with a model.
     Edits,
+    /// Puts new files under a few names of its own: by overwrites, after deletes, and by renames of files and directories.
+    Reuses,
 }
 
 impl Program {
     /// All of them.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Mix,
         Self::Ring,
         Self::Copies,
@@ -39,6 +41,7 @@ impl Program {
         Self::Reads,
         Self::Writes,
         Self::Edits,
+        Self::Reuses,
     ];
 
     /// Its name in scenario files.
@@ -53,6 +56,7 @@ impl Program {
             Self::Reads => "reads",
             Self::Writes => "writes",
             Self::Edits => "edits",
+            Self::Reuses => "reuses",
         }
     }
 }

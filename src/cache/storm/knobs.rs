@@ -95,6 +95,7 @@ const KNOBS: &[Knob] = &[
                 Program::Mix | Program::Jobs => false,
                 Program::Reads | Program::Writes => dice.ratio(1, 12),
                 Program::Edits => dice.ratio(1, 2),
+                Program::Reuses => dice.ratio(1, 5),
                 _ => dice.ratio(1, 3),
             };
             load.programs = Program::ALL.into_iter().filter(drawn).collect();

@@ -10,6 +10,7 @@ mod jobs;
 mod mix;
 pub(super) mod neighbour;
 mod reads;
+mod reuses;
 mod rewrites;
 mod ring;
 mod writes;
@@ -76,6 +77,7 @@ registry! {
     Reads in reads,
     Writes in writes,
     Edits in edits,
+    Reuses in reuses,
 }
 
 /// The names directly in the directory `dir`, from a tree of everything.
