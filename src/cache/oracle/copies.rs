@@ -387,11 +387,6 @@ pub(super) fn store_differs(run: Run<'_>, path: &str, at: SimTime) -> Option<Rea
     names(run, path, at).find_map(|(name, until)| differs_in_place(run, &name, until))
 }
 
-/// Whether a rollback has undone a change of the file at `path`, under this name or an earlier one.
-pub(super) fn was_rolled_back(run: Run<'_>, path: &str, at: SimTime) -> bool {
-    names(run, path, at).any(|(name, until)| is_undone(run, &name, until))
-}
-
 /// Where the operation moves `path`, if it renames that file or a directory above it.
 pub(super) fn new_name(op: &Operation, path: &str) -> Option<String> {
     match &op.call {

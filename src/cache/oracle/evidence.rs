@@ -35,6 +35,8 @@ pub(crate) struct Evidence {
     pub audits: Vec<Audit>,
     pub stores: Vec<super::store_keeps::StoreLog>,
     pub shared_store: super::shared_store::SharedStoreEvidence,
+    /// The paths under which a listing or a read has made the cache show a new version from its store, each with the time.
+    pub sightings: Vec<(String, SimTime)>,
     pub checkpoints: Vec<Checkpoint>,
     /// The masters' names.
     pub masters: Vec<String>,
@@ -140,6 +142,15 @@ impl Window {
 
     pub fn length(self) -> Duration {
         self.until.since(self.from)
+    }
+}
+
+impl Evidence {
+    /// Whether the cache has come to show a version from its store at `path` between these times.
+    pub fn is_sighted(&self, path: &str, from: SimTime, until: SimTime) -> bool {
+        // A sighting is noted at the end of its slice of time.
+        let is_in_time = |at: SimTime| from <= at && at.since(until.min(at)) <= super::deadlines::SHORT;
+        self.sightings.iter().any(|(own, at)| own == path && is_in_time(*at))
     }
 }
 

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::conflicts::conflict_of;
-use super::copies::{interrupted, was_rolled_back};
 use super::deadlines::{IN_FLIGHT, REACTION};
 use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};
@@ -17,11 +16,12 @@ use super::{Call, Core, Operation, Reason, Violation};
 use crate::base::SimTime;
 use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::master::is_staged;
-use crate::world::store_log::{Author, StoreChange};
+use crate::world::store_log::{Author, Origin, StoreChange};
 
 mod conflicts;
 #[cfg(test)]
 mod tests;
+mod unseen;
 
 /// How many files a leader uploads at once, unless that threshold is lowered. More may wait for each other.
 const UPLOADS_AT_ONCE: usize = 16;
@@ -65,6 +65,9 @@ struct Object<'a> {
     stray: bool,
     /// Whether a rename copied it from an object that the cluster of that time had never seen.
     moved_unseen: bool,
+    /// Whether it came to its path behind the cache's back, or was moved there as a version that the cache did not show.
+    came_unseen: bool,
+    origin: Option<Origin>,
 }
 
 struct Store<'a> {
@@ -130,7 +133,8 @@ type Broken = fn(String) -> Violation;
 impl<'a> Store<'a> {
     fn replay(&mut self) {
         let (mut theirs, log) = (BTreeSet::new(), self.log);
-        for StoreChange { at, path, object, by } in log.changes.iter().filter(|change| !change.path.ends_with('/')) {
+        for change in log.changes.iter().filter(|change| !change.path.ends_with('/')) {
+            let StoreChange { at, path, object, by, origin } = change;
             theirs.extend(object.filter(|_| *by == Author::Outside));
             let old = match *object {
                 Some(content) => {
@@ -150,41 +154,73 @@ impl<'a> Store<'a> {
                         None => self.is_stray(path, *at) || self.has_outlived_a_restore(path, *at),
                     };
                     let moved_unseen = original.is_some_and(|original| self.was_hidden(original, *at));
-                    let object = Object { path, content, since: *at, born, inherited, theirs, stray, moved_unseen };
+                    let came_unseen = original.map_or(*by == Author::Outside, |original| self.is_unseen(original, *at));
+                    let object = Object {
+                        path,
+                        content,
+                        since: *at,
+                        born,
+                        inherited,
+                        theirs,
+                        stray,
+                        moved_unseen,
+                        came_unseen,
+                        origin: *origin,
+                    };
                     self.objects.insert(path, object)
                 }
                 None => self.objects.remove(path.as_str()),
             };
             let old = old.filter(|old| *by == Author::Process && !is_temporary(path) && Some(old.content) != *object);
-            if let Some(old) = old.filter(|old| object.is_some() && !old.theirs) {
-                self.judge_replacement(path, old, *at);
+            if let Some(old) = old {
+                self.judge_destruction(change, old);
             }
-
-            let judged = old.and_then(|old| match object {
-                _ if self.has_conflict_copy(path, old.content) => Some((old, true)),
-                None => Some((old, self.is_deleted(path, old, *at) || self.has_moved(path, old, *at))),
-                Some(_) => old.theirs.then(|| (old, self.is_written(path, *at))),
-            });
             if object.is_some() && *by == Author::Process {
                 self.last_stored.insert(path, *at);
             }
-            let Some((old, asked)) = judged else { continue };
-            match (!asked).then(|| self.why_removed(path, old, *at)).flatten() {
-                Some(reason) => self.tally.skip(reason),
-                None => self.tally.check((!asked).then(|| {
-                    let whose = if old.theirs { "another program" } else { "the cache" };
-                    let seen = format!(
-                        "{whose} stored {path} at {:.3} s; at {at:.3} s it was removed unasked and without a copy",
-                        old.since
-                    );
-                    if old.theirs {
-                        Violation::ForeignObjectDestroyed { seen }
-                    } else {
-                        Violation::ObjectDropped { seen }
-                    }
-                })),
-            }
         }
+    }
+
+    /// The cache removes the object `old`, or replaces it by other content.
+    fn judge_destruction(&mut self, change: &StoreChange, old: Object<'_>) {
+        let StoreChange { at, path, .. } = change;
+        let is_removal = change.object.is_none();
+        if self.has_conflict_copy(path, old.content) {
+            return self.tally.check(None);
+        }
+        if let Some(violation) = self.late_work(change, old) {
+            return self.tally.check(Some(violation));
+        }
+        if is_removal && self.has_moved(path, old, *at) {
+            return self.tally.check(None);
+        }
+
+        let is_asked =
+            if is_removal { self.is_deleted(path, old, *at) } else { !old.theirs || self.is_written(path, *at) };
+        let how = if !is_asked {
+            "unasked"
+        } else if self.is_unseen(old, *at) {
+            "as a version that the cache did not show,"
+        } else if old.theirs {
+            return self.tally.check(None);
+        } else {
+            return self.judge_restored(change, old);
+        };
+
+        if let Some(reason) = (!is_asked).then(|| self.why_removed(path, old, *at)).flatten() {
+            return self.tally.skip(reason);
+        }
+        let whose = if old.theirs { "another program" } else { "the cache" };
+        let seen = format!(
+            "{whose} stored {path} at {:.3} s; at {at:.3} s it was removed {how} and without a copy",
+            old.since
+        );
+        let broken: Broken = if old.theirs {
+            |seen| Violation::ForeignObjectDestroyed { seen }
+        } else {
+            |seen| Violation::ObjectDropped { seen }
+        };
+        self.tally.check(Some(broken(seen)));
     }
 
     fn removals_until(&self, at: SimTime) -> impl Iterator<Item = &'a Operation> {
@@ -237,19 +273,16 @@ impl<'a> Store<'a> {
         self.run.history.iter().any(|op| op.invoked <= at && may_hold(op) && writes(op, path) && unfinished(op))
     }
 
-    /// Why an object may have been removed unasked. A late request cannot be told from a new object with the same content, and a frozen
-    /// master's `unlink` has no condition.
+    /// Why an object may have been removed at a client's request, although no request of that time names it.
     fn why_removed(&self, path: &str, object: Object<'_>, at: SimTime) -> Option<Reason> {
         // The client's request may have been held up, and then deletes a later file. S2 checks that the file goes with its object.
         let held_up = |op: &Operation| {
             let faults = |ended| self.run.ledger().during(op.invoked, ended).next().is_some();
             matches!(op.call, Call::Delete { .. }) && op.answer().is_none() && op.returned().is_some_and(faults)
         };
-        let late = !object.theirs && self.removals_until(at).any(|op| takes(op, path) && held_up(op));
-        was_rolled_back(self.run, path, at)
-            .then_some(Reason::OlderState)
-            .or_else(|| interrupted(self.run, path, before(at, REACTION), at).then_some(Reason::StoreChangedFirst))
-            .or(late.then_some(Reason::Blocked))
+        let is_shown = !object.theirs && !self.is_unseen(object, at);
+        let is_late = is_shown && self.removals_until(at).any(|op| takes(op, path) && held_up(op));
+        is_late.then_some(Reason::Blocked)
     }
 
     /// At the end, each object that the cache wrote is a file. Conflict copies were judged when they were stored.

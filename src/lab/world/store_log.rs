@@ -1,6 +1,8 @@
 //! Every change of the objects in an under-store, in order, for the oracles.
 
-use crate::base::SimTime;
+use std::net::IpAddr;
+
+use crate::base::{HostId, SimTime};
 
 /// Who changed an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,6 +13,15 @@ pub enum Author {
     Outside,
     /// Nobody: the change was not synced.
     PowerLoss,
+}
+
+/// Where a change came from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// A call on a disk, by a process of this host.
+    Host(HostId),
+    /// A request from this address.
+    Address(IpAddr),
 }
 
 /// An object is put at a path, or removed from it. The new name of a rename comes before the old one.
@@ -24,4 +35,11 @@ pub struct StoreChange {
     pub object: Option<u64>,
     /// Who did it.
     pub by: Author,
+    /// None unless a process has made a call or a request for it.
+    pub origin: Option<Origin>,
+}
+
+/// The end of a log, from this time on.
+pub(super) fn since(log: &[StoreChange], from: SimTime) -> Vec<StoreChange> {
+    log[log.partition_point(|change| change.at < from)..].to_vec()
 }

@@ -36,7 +36,7 @@ fn refused(call: Call, errno: Errno, inventory: Inventory) -> Case {
 fn logged(mut case: Case, changes: &[(u64, &str, Option<u64>)]) -> Case {
     let mut log = StoreLog { point: "/".into(), ..StoreLog::default() };
     for &(ms, path, object) in changes {
-        log.changes.push(StoreChange { at: at(ms), path: path.into(), object, by: Author::Outside });
+        log.changes.push(StoreChange { at: at(ms), path: path.into(), object, by: Author::Outside, origin: None });
     }
 
     case.evidence.stores.push(log);

@@ -1,4 +1,4 @@
-//! The rules of S17 for conflicts: an upload from a restored journal spares a newer object, and a conflict copy has a cause.
+//! The rules of S17 for conflicts: an upload or a delete after a restore spares a newer object, and a conflict copy has a cause.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,9 @@ use crate::cache::oracle::copies::{
 };
 use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::oracle::evidence::{Import, ImportKind};
-use crate::cache::oracle::model::within;
 use crate::cache::oracle::{Call, Operation, Outcome, Reason, Violation};
 use crate::stack::master::CONFLICT_MARK;
-use crate::stack::wire::master::is_staged;
+use crate::world::store_log::StoreChange;
 
 /// The path whose conflict the object at `path` keeps, if it is a conflict copy.
 pub(super) fn conflict_of(path: &str) -> Option<&str> {
@@ -58,9 +57,12 @@ impl<'a> Store<'a> {
         }
     }
 
-    /// The cache replaces its own object `old`. If a restore has made it forget that object, it must keep a copy.
-    pub(super) fn judge_replacement(&mut self, path: &str, old: Object<'_>, at: SimTime) {
-        let Some(restore) = self.last_restore(at).filter(|restore| old.since <= restore.at) else { return };
+    /// The cache removes or replaces its own object `old`, and keeps no copy. A restore must not have made it forget that object.
+    pub(super) fn judge_restored(&mut self, change: &StoreChange, old: Object<'_>) {
+        let (path, at) = (change.path.as_str(), change.at);
+        let Some(restore) = self.last_restore(at).filter(|restore| old.since <= restore.at) else {
+            return self.tally.check(None);
+        };
         // Without it, no write is known to be later than the restored file.
         let Some(origin) = origin_of_restored(self.run, restore, path) else {
             return self.tally.skip(Reason::NoReference);
@@ -103,15 +105,13 @@ impl<'a> Store<'a> {
             return self.tally.check(None);
         }
 
-        let lost = (!self.has_conflict_copy(path, old.content)).then(|| {
-            let seen = format!(
-                "{path} was stored at {:.3} s; after the restore of older metadata at {:.3} s an upload replaced it at {at:.3} s, \
-                 and no copy is left",
-                old.since, restore.at
-            );
-            Violation::NewerObjectOverwritten { seen }
-        });
-        self.tally.check(lost);
+        let destroyed = if change.object.is_some() { "an upload replaced" } else { "a delete removed" };
+        let seen = format!(
+            "{path} was stored at {:.3} s; after the restore of older metadata at {:.3} s {destroyed} it at {at:.3} s, \
+             and no copy is left",
+            old.since, restore.at
+        );
+        self.tally.check(Some(Violation::NewerObjectOverwritten { seen }));
     }
 
     /// Whether the store has logged the object as empty.
@@ -168,24 +168,16 @@ impl<'a> Store<'a> {
         last_write.is_some_and(|op| op.invoked <= restore.at)
     }
 
-    fn last_restore(&self, at: SimTime) -> Option<&Import> {
+    pub(super) fn last_restore(&self, at: SimTime) -> Option<&Import> {
         self.run.imports().rfind(|import| import.at <= at && matches!(import.kind, ImportKind::Restore { .. }))
     }
 
-    /// Whether the cache has noticed the object since the restore, or a client has asked to rename another one over it.
+    /// Whether the cache has noticed the object since the restore.
     fn is_known_again(&self, path: &str, restore: &Import, at: SimTime) -> bool {
         // An import is noted at the end of its slice of time, so it can follow the upload.
-        let noticed = |import: &Import| {
+        self.run.imports().any(|import| {
             let is_in_time = (restore.at..=at + SHORT).contains(&import.at);
             is_in_time && import.path == path && matches!(import.kind, ImportKind::Revalidate { .. })
-        };
-        let renames_over = |op: &Operation| {
-            // The restored journal may hold the intent of a rename that had ended since.
-            let is_resumed = self.run.evidence.resumed.contains(&(op.op, restore.at));
-            let is_open = is_resumed || op.answer().is_none() || op.returned() >= Some(restore.at);
-            let is_target = matches!(&op.call, Call::Rename { from, to } if !is_staged(from) && within(path, to));
-            is_target && is_open && op.invoked <= at && may_hold(op)
-        };
-        self.run.imports().any(noticed) || self.run.history.iter().any(renames_over)
+        })
     }
 }

@@ -1,10 +1,13 @@
 //! Runs that a rule or an exemption lets pass, and bugs right beside them.
 
+mod unseen;
+
 use super::*;
 use crate::base::HostId;
 use crate::cache::oracle::Outcome;
 use crate::cache::oracle::evidence::{Evidence, Imported};
 use crate::cache::oracle::fault_ledger::Cause;
+use crate::cache::oracle::observation::MasterObservation;
 use crate::cache::oracle::record::Outage;
 use crate::cache::oracle::testing::{History, at, file};
 use crate::cache::oracle::{FinalTree, RunRecord};
@@ -19,14 +22,21 @@ struct Case {
     files: Vec<&'static str>,
     lives: Vec<SimTime>,
     core: Core,
+    masters: Vec<MasterObservation>,
 }
 
 /// A store at `/m`, and the files that the namespace has in the end.
 fn store(files: &[&'static str]) -> Case {
     let log = StoreLog { point: "/m".into(), timed: true, ..StoreLog::default() };
     let evidence = Evidence { stores: vec![log], ..Evidence::default() };
-    let case =
-        Case { history: History::default(), evidence, files: files.into(), lives: Vec::new(), core: Core::default() };
+    let case = Case {
+        history: History::default(),
+        evidence,
+        files: files.into(),
+        lives: Vec::new(),
+        core: Core::default(),
+        masters: Vec::new(),
+    };
     case.import(0, ImportKind::Mount { read_only: false, entries: Vec::new() })
 }
 
@@ -43,7 +53,13 @@ impl Case {
 
     fn change(self, ms: u64, path: &str, object: Option<u64>, by: Author) -> Self {
         self.with(|case| {
-            case.evidence.stores[0].changes.push(StoreChange { at: at(ms), path: path.into(), object, by })
+            case.evidence.stores[0].changes.push(StoreChange {
+                at: at(ms),
+                path: path.into(),
+                object,
+                by,
+                origin: None,
+            })
         })
     }
 
@@ -57,6 +73,11 @@ impl Case {
 
     fn removed(self, ms: u64, path: &str) -> Self {
         self.change(ms, path, None, Author::Process)
+    }
+
+    /// The cache comes to show the version that its store has at `path`.
+    fn sighted(self, ms: u64, path: &str) -> Self {
+        self.with(|case| case.evidence.sightings.push((path.into(), at(ms))))
     }
 
     fn asked(self, ask: impl FnOnce(&mut History)) -> Self {
@@ -73,7 +94,15 @@ impl Case {
         let entries = self.files.iter().map(|path| ((*path).to_owned(), file(path, 1, 1))).collect();
         let final_tree = Some(FinalTree { entries, ..FinalTree::default() });
         let (history, lives, core) = (self.history.ops, self.lives, self.core);
-        let record = RunRecord { history, lives, core, final_tree, ended: at(2_000_000), ..RunRecord::default() };
+        let record = RunRecord {
+            history,
+            lives,
+            core,
+            masters: self.masters,
+            final_tree,
+            ended: at(2_000_000),
+            ..RunRecord::default()
+        };
         let tally = tally(Run::new(&record, &self.evidence));
         let skipped = tally.skipped.keys().map(|reason| format!("{reason:?}"));
         tally.violations.iter().map(|found| found.name().to_owned()).chain(skipped).collect::<Vec<_>>().join(" ")
@@ -107,7 +136,7 @@ fn an_object_goes_only_when_it_is_deleted_or_has_a_copy() {
             given_up().fault(2, Layer::Network).theirs(190_000, "/m/f", 1).removed(200_000, "/m/f"),
             "ForeignObjectDestroyed",
         ),
-        (rolled_back(3).put(10, "/m/f", 1).removed(30, "/m/f"), "OlderState"),
+        (rolled_back(3).put(10, "/m/f", 1).removed(30, "/m/f"), "ObjectDropped"),
         (rolled_back(7).put(10, "/m/f", 1).removed(30, "/m/f"), "ObjectDropped"),
         (rolled_back(3).put(10, "/m/g", 1).removed(30, "/m/g"), "ObjectDropped"),
         (stored(&[]).removed(30, "/m/f"), "ObjectDropped"),
@@ -120,7 +149,7 @@ fn an_object_goes_only_when_it_is_deleted_or_has_a_copy() {
         (renamed(&["/m/g"]).put(25, "/m/g", 2).removed(30, "/m/f"), "ObjectDropped"),
         (renamed(&["/m/h"]).put(25, "/m/h", 1).removed(30, "/m/f"), "ObjectDropped"),
         (renamed(&[]).put(25, "/m/g", 1).removed(28, "/m/g").removed(30, "/m/f"), "ObjectDropped"),
-        (retried().put(40, "/m/f", 1).removed(50, "/m/f"), "StoreChangedFirst"),
+        (retried().put(40, "/m/f", 1).removed(50, "/m/f"), "ObjectDropped"),
         (retried().put(40, "/m/f", 1).removed(200_000, "/m/f"), "ObjectDropped"),
         // It is undone.
         (renamed(&["/m/f"]).put(25, "/m/g", 1).removed(30, "/m/g"), ""),
@@ -135,13 +164,13 @@ fn what_another_program_wrote_stays_unless_a_client_names_it() {
         case.asked(|asked| _ = asked.rename("/m/d", "/m/e").span(20, 50).acked(1))
     };
     let given_up = |ms| store(&[]).asked(|asked| _ = asked.delete("/m/t").span(0, 5)).theirs(ms, "/m/t", 1);
-    let replaced = || store(&["/m/t"]).theirs(10, "/m/t", 1).put(30, "/m/t", 2);
+    let replaced = || store(&["/m/t"]).theirs(10, "/m/t", 1).sighted(15, "/m/t").put(30, "/m/t", 2);
     expect([
         (copied().removed(30, "/m/d/t"), ""),
         (copied().theirs(27, "/m/d/t", 2), ""),
         (copied().theirs(27, "/m/d/t", 2).removed(30, "/m/d/t"), "ForeignObjectDestroyed"),
-        (given_up(10).removed(90_000, "/m/t"), ""),
-        (given_up(60_000).removed(90_000, "/m/t"), "ForeignObjectDestroyed"),
+        (given_up(10).sighted(15, "/m/t").removed(90_000, "/m/t"), ""),
+        (given_up(60_000).sighted(60_005, "/m/t").removed(90_000, "/m/t"), "ForeignObjectDestroyed"),
         (replaced(), "ForeignObjectDestroyed"),
         (replaced().asked(|asked| _ = asked.create("/m/t").span(20, 21).acked(1)), ""),
         (
@@ -149,6 +178,7 @@ fn what_another_program_wrote_stays_unless_a_client_names_it() {
                 .asked(|asked| _ = asked.create("/m/t").span(0, 1).acked(1))
                 .put(5, "/m/t", 3)
                 .theirs(10, "/m/t", 1)
+                .sighted(15, "/m/t")
                 .put(30, "/m/t", 2),
             "ForeignObjectDestroyed",
         ),
@@ -322,13 +352,14 @@ fn an_upload_after_a_restore_keeps_a_newer_object() {
         (unordered.put(110, "/m/f", 1), "NoReference"),
         // A restore is no reason to remove the newer object.
         (restored_after_a_later_version(&[]).removed(110, "/m/f"), "ObjectDropped"),
-        (renamed_before().with(resumed).put(110, "/m/f", 3), ""),
+        (renamed_before().with(resumed).put(110, "/m/f", 3), "NewerObjectOverwritten"),
         (renamed_before().put(110, "/m/f", 3), "NewerObjectOverwritten"),
         (restored().put(110, "/m/f", 1), "NewerObjectOverwritten"),
         (restored().put(105, COPY, 2).put(110, "/m/f", 1), "OlderState"),
         (restored().put(105, COPY, 1).put(110, "/m/f", 1), "NewerObjectOverwritten OlderState"),
         (restored().put(110, COPY, 1), "OlderState"),
-        (restored().asked(renamed_over).put(110, "/m/f", 3), ""),
+        (restored().asked(renamed_over).put(110, "/m/f", 3), "NewerObjectOverwritten"),
+        (noticed(102).asked(renamed_over).put(110, "/m/f", 3), ""),
     ]);
 }
 

@@ -57,6 +57,8 @@ impl Runner<'_, Simulated<'_>> {
         if index <= self.system.auditor.restored || !self.system.auditor.events.insert(event.clone()) {
             return;
         }
+        self.note_sightings(&event.change);
+
         let (path, kind) = match event.change {
             NamespaceChange::Bootstrapped => return self.import_backup(index),
             NamespaceChange::Mounted { path, url, read_only } => {
@@ -111,6 +113,19 @@ impl Runner<'_, Simulated<'_>> {
             _ => return,
         };
         self.add_import(Import { at: self.now(), index, path, kind });
+    }
+
+    fn note_sightings(&mut self, change: &NamespaceChange) {
+        let now = self.now();
+        let sightings = &mut self.system.auditor.evidence.sightings;
+
+        match change {
+            NamespaceChange::Revalidated(path) => sightings.push((path.clone(), now)),
+            NamespaceChange::Listed { added, .. } => {
+                sightings.extend(added.iter().map(|(path, _)| (path.clone(), now)))
+            }
+            _ => {}
+        }
     }
 
     /// The names that a listing has added to `dir`. The model gets what the store has below them at once.

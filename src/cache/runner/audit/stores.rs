@@ -16,7 +16,7 @@ use crate::cache::scenario::fault::StoreFailure;
 use crate::cache::scenario::mounts::is_writable;
 use crate::cache::workload::outside::THEIRS;
 use crate::stack::wire::WriteType;
-use crate::world::store_log::{Author, StoreChange};
+use crate::world::store_log::{Author, Origin, StoreChange};
 
 impl Runner<'_, Simulated<'_>> {
     /// The faults that only delayed a store's answers. Two faults that differ only in their answers have one cause.
@@ -35,6 +35,12 @@ impl Runner<'_, Simulated<'_>> {
         let store = self.cluster.store_of(&self.system.lab, shared.url());
         let objects = store.map(|store| store.objects_below(shared.url())).unwrap_or_default();
         shared.evidence(objects.iter().map(|object| object.length).collect())
+    }
+
+    /// The host that has an address, if one still has it.
+    fn as_host(&self, origin: Origin) -> Origin {
+        let member = self.cluster.members.iter().find(|member| origin == Origin::Address(member.ip.into()));
+        member.map_or(origin, |member| Origin::Host(member.host))
     }
 
     pub(super) fn store_logs(&mut self) -> Vec<StoreLog> {
@@ -61,7 +67,8 @@ impl Runner<'_, Simulated<'_>> {
                 let theirs =
                     change.object.is_some_and(|object| seen.insert(object)) && rest.rsplit('/').next() == Some(THEIRS);
                 let by = if theirs { Author::Outside } else { change.by };
-                Some(StoreChange { path: format!("{}{rest}", point.trim_end_matches('/')), by, ..*change })
+                let origin = change.origin.filter(|_| !theirs).map(|origin| self.as_host(origin));
+                Some(StoreChange { path: format!("{}{rest}", point.trim_end_matches('/')), by, origin, ..*change })
             };
             let entries = |how| {
                 let failures = &self.system.auditor.damage.failures;

@@ -18,6 +18,7 @@ use super::fault::{DiskFault, FaultId, Faults};
 use super::files::Tables;
 use super::flusher::Flusher;
 use super::fs::FileSystem;
+use super::store_calls::StoreCalls;
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::rt::errno;
 
@@ -99,6 +100,7 @@ pub struct Disks {
     crash_state: Cell<Option<u8>>,
     crash_states: Cell<u8>,
     pub(super) read_listener: RefCell<Option<ReadListener>>,
+    pub(super) store_calls: StoreCalls,
 }
 
 /// Gets the time, the host and the path of a read.
@@ -145,6 +147,7 @@ impl Disks {
             crash_state: Cell::new(None),
             crash_states: Cell::new(0),
             read_listener: RefCell::new(None),
+            store_calls: StoreCalls::default(),
             now: Rc::new(now),
             process: Rc::new(process),
             state: RefCell::new(state),

@@ -15,6 +15,7 @@ use super::drive::Disk;
 use super::fault::Pages;
 use super::fs::{FileSystem, Inode, Scope};
 use super::status::FileId;
+use super::store_calls::NEXT_TURN;
 use crate::base::{HostId, ProcessId};
 use crate::rt::backend::{DiskSpace, FileKey, FileKind, Files, Metadata, OpenFlags, Stalled, SyncKey, Timed, tell};
 use crate::rt::errno;
@@ -146,7 +147,10 @@ impl Disks {
         match target(&mut state, file) {
             Ok(mut target) => {
                 let stalled = stall(target.handle.owner.disk, target.disk);
-                Timed { result: call(&mut target), takes: Duration::ZERO, stalled }
+                let result = call(&mut target);
+                let Target { disk, handle } = target;
+                let stalled = stalled.or_else(|| self.after_call(disk, handle.owner.host, &handle.path));
+                Timed { result, takes: Duration::ZERO, stalled }
             }
             Err(error) => refused(error),
         }
@@ -158,10 +162,19 @@ impl Disks {
         match found.map(|(id, within)| (id, state.disk(id), within)) {
             Ok((id, Some(disk), within)) => {
                 let stalled = stall(id, disk);
-                Timed { result: call(disk, &within), takes: Duration::ZERO, stalled }
+                let result = call(disk, &within);
+                let stalled = stalled.or_else(|| self.after_call(disk, host, path));
+                Timed { result, takes: Duration::ZERO, stalled }
             }
             Ok((_, None, _)) => refused(errno::error(errno::ENODEV)),
             Err(error) => refused(error),
+        }
+    }
+
+    fn announce_write(&self, file: FileKey) {
+        let opened = self.state.borrow().tables.handles.get(file.0).map(|own| (own.owner.host, own.path.clone()));
+        if let Some((host, path)) = opened {
+            self.announce_change(host, "write", &[&path]);
         }
     }
 
@@ -174,16 +187,17 @@ impl Disks {
     pub(super) fn change(
         &self,
         (host, path): (HostId, &str),
-        (what, which): (&'static str, &str),
+        (what, which): (&'static str, &[&str]),
         call: impl FnOnce(&mut Disk, &str) -> io::Result<()>,
     ) -> Timed<()> {
+        self.announce_change(host, what, which);
         let now = (self.now)();
         self.on_path(host, path, |disk, within| {
             disk.write_back(now);
             writable(disk, path)?;
             call(disk, within)?;
-            disk.note(now, within, Author::Process);
-            told(what, &which.into(), 0);
+            disk.note(now, within, Author::Process, Some(host));
+            told(what, &which.join(" to ").into(), 0);
             Ok(())
         })
     }
@@ -228,7 +242,7 @@ impl Disks {
             disk.fs.set_len(inode, 0)?;
         }
         if flags.create || flags.create_new {
-            disk.note((self.now)(), within, Author::Process);
+            disk.note((self.now)(), within, Author::Process, Some(host));
         }
         Ok((id, inode))
     }
@@ -354,6 +368,9 @@ fn end(disk: &mut Disk, sync: &Sync) -> io::Result<()> {
 
 impl Files for Disks {
     fn open(&self, host: HostId, path: &str, flags: OpenFlags) -> Timed<FileKey> {
+        if flags.create || flags.create_new || flags.truncate {
+            self.announce_change(host, "create", &[path]);
+        }
         let Timed { takes, stalled, .. } = self.on_path(host, path, |_, _| Ok(()));
         let found = self.open_now(host, path, flags);
         let result = found.and_then(|(disk, inode)| self.add_handle(host, FileId { disk, inode }, flags, path));
@@ -385,6 +402,7 @@ impl Files for Disks {
     }
 
     fn write_at(&self, file: FileKey, offset: u64, data: &[u8]) -> Timed<usize> {
+        self.announce_write(file);
         self.on_file(file, |Target { disk, handle }| {
             if !(handle.flags.write || handle.flags.append) {
                 return Err(errno::error(errno::EBADF));
@@ -459,6 +477,9 @@ impl Files for Disks {
     }
 
     fn poll_answers(&self, device: Stalled, cx: &mut Context<'_>) -> Poll<()> {
+        if device == NEXT_TURN {
+            return self.poll_next_turn(cx);
+        }
         let mut state = self.state.borrow_mut();
         let Some(disk) = state.disk(DiskId(device.0)).filter(|disk| disk.faults.stalled()) else {
             return Poll::Ready(());
@@ -482,27 +503,27 @@ impl Files for Disks {
     fn rename(&self, host: HostId, from: &str, to: &str) -> Timed<()> {
         let target = self.state.borrow().resolve(host, to).map(|(id, within)| (id, within.into_owned()));
         let source = self.state.borrow().resolve(host, from).map(|(id, _)| id);
-        self.change((host, from), ("rename", &format!("{from} to {to}")), |disk, within| {
+        self.change((host, from), ("rename", &[from, to]), |disk, within| {
             let (id, to) = target?;
             if id != source? {
                 return Err(errno::error(errno::EXDEV));
             }
             disk.fs.rename(within, &to)?;
-            disk.note((self.now)(), &to, Author::Process);
+            disk.note((self.now)(), &to, Author::Process, Some(host));
             Ok(())
         })
     }
 
     fn remove_file(&self, host: HostId, path: &str) -> Timed<()> {
-        self.change((host, path), ("remove", path), |disk, within| disk.fs.remove_file(within))
+        self.change((host, path), ("remove", &[path]), |disk, within| disk.fs.remove_file(within))
     }
 
     fn create_dir(&self, host: HostId, path: &str) -> Timed<()> {
-        self.change((host, path), ("make", path), |disk, within| disk.fs.create_dir(within))
+        self.change((host, path), ("make", &[path]), |disk, within| disk.fs.create_dir(within))
     }
 
     fn remove_dir(&self, host: HostId, path: &str) -> Timed<()> {
-        self.change((host, path), ("remove", path), |disk, within| disk.fs.remove_dir(within))
+        self.change((host, path), ("remove", &[path]), |disk, within| disk.fs.remove_dir(within))
     }
 
     fn read_dir(&self, host: HostId, path: &str) -> Timed<Vec<(String, FileKind)>> {

@@ -20,6 +20,7 @@
 //! | `status.rs` | what guests need besides: inodes, links, modes and times |
 //! | `page_cache.rs` | what the kernel needs for holes, mappings and partial syncs |
 //! | `watched.rs` | a disk that holds an under-store |
+//! | `store_calls.rs` | the calls on such a disk, one by one |
 //!
 //! Not modelled: the loss of modes and times in a crash, the space of metadata, and writeback under memory pressure.
 
@@ -38,6 +39,7 @@ pub(crate) mod page_cache;
 mod numbered_states;
 mod ranges;
 mod status;
+mod store_calls;
 mod watched;
 #[cfg(test)]
 mod model;
@@ -53,6 +55,7 @@ pub use fault::{DiskFault, FaultId, Odds, Pages};
 pub use fs::FileSystem;
 #[doc(hidden)]
 pub use status::{Attributes, FileId, Status};
+pub(crate) use store_calls::{StoreCall, stepped_line};
 
 /// Bytes that a disk writes all or not at all.
 pub const SECTOR: usize = 512;

@@ -92,14 +92,14 @@ impl Disks {
     /// Gives a file another name.
     pub fn link(&self, host: HostId, file: FileId, path: &str) -> Timed<()> {
         let same_disk = self.state.borrow().resolve(host, path).is_ok_and(|(disk, _)| disk == file.disk);
-        self.change((host, path), ("link", path), |disk, within| {
+        self.change((host, path), ("link", &[path]), |disk, within| {
             if same_disk { disk.fs.link(file.inode, within) } else { Err(errno::error(errno::EXDEV)) }
         })
     }
 
     /// Makes a file whose content is as durable as its name: a symbolic link, or a socket.
     pub fn create_node(&self, host: HostId, path: &str, attributes: Attributes, content: &[u8]) -> Timed<()> {
-        self.change((host, path), ("make", path), |disk, within| {
+        self.change((host, path), ("make", &[path]), |disk, within| {
             let inode: Inode = disk.fs.open(within, true, true)?;
             *disk.fs.attributes(inode)?.1 = Some(Box::new(attributes));
             disk.fs.write_at(inode, 0, content, u64::MAX)?;

@@ -6,11 +6,11 @@ use std::io;
 use super::disks::{DiskId, Disks};
 use super::drive::Disk;
 use super::fs::{FileSystem, Inode};
-use crate::base::SimTime;
+use crate::base::{HostId, SimTime};
 use crate::rt::backend::FileKind;
 use crate::rt::errno;
 use crate::rt::fs::unix::{Status, Type};
-use crate::world::store_log::{Author, StoreChange};
+use crate::world::store_log::{self, Author, Origin, StoreChange};
 
 #[derive(Default)]
 pub(super) struct Watch {
@@ -21,7 +21,8 @@ pub(super) struct Watch {
 
 impl Disk {
     /// Logs how the files at `top` and below have changed, if the disk is watched.
-    pub(super) fn note(&mut self, at: SimTime, top: &str, by: Author) {
+    pub(super) fn note(&mut self, at: SimTime, top: &str, by: Author, caller: Option<HostId>) {
+        let origin = caller.map(Origin::Host);
         let Some(Watch { files, log, empty_puts }) = &mut self.watch else { return };
         let found = self.fs.statuses(top).into_iter().filter(|(_, status)| status.kind == Type::File);
         let now: BTreeMap<String, Status> = found.collect();
@@ -32,7 +33,7 @@ impl Disk {
             if files.get(&path) == Some(&inode) {
                 continue;
             }
-            let change = StoreChange { at, path: path.clone(), object: Some(inode), by };
+            let change = StoreChange { at, path: path.clone(), object: Some(inode), by, origin };
 
             // A process writes a file after it has created it, so the length under its first name says nothing.
             if len == 0 && (by != Author::Process || files.values().any(|named| *named == inode)) {
@@ -44,7 +45,7 @@ impl Disk {
 
         for path in gone {
             files.remove(&path);
-            log.push(StoreChange { at, path, object: None, by });
+            log.push(StoreChange { at, path, object: None, by, origin });
         }
     }
 }
@@ -86,6 +87,13 @@ impl Disks {
         watch.map(|watch| std::mem::take(&mut watch.log)).unwrap_or_default()
     }
 
+    /// The changes from this time on that nobody has taken.
+    pub fn changes_since(&self, disk: DiskId, from: SimTime) -> Vec<StoreChange> {
+        let mut state = self.state.borrow_mut();
+        let watch = state.disk(disk).and_then(|disk| disk.watch.as_ref());
+        watch.map(|watch| store_log::since(&watch.log, from)).unwrap_or_default()
+    }
+
     /// The changes since the last call that gave a name to an empty file. A process's creation of a file does not count.
     pub fn take_empty_puts(&self, disk: DiskId) -> Vec<StoreChange> {
         let mut state = self.state.borrow_mut();
@@ -106,7 +114,7 @@ impl Disks {
         let inode = disk.fs.open(path, true, true)?;
         disk.fs.write_at(inode, 0, content, u64::MAX)?;
         disk.fs.sync_all();
-        disk.note((self.now)(), path, Author::Outside);
+        disk.note((self.now)(), path, Author::Outside, None);
         Ok(inode as u64)
     }
 
@@ -115,7 +123,7 @@ impl Disks {
         let mut state = self.state.borrow_mut();
         if let Some(disk) = state.disk(id) {
             disk.crash((self.now)());
-            disk.note((self.now)(), "", Author::PowerLoss);
+            disk.note((self.now)(), "", Author::PowerLoss, None);
         }
     }
 }

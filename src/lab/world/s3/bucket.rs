@@ -8,10 +8,10 @@ use std::ops::Bound;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::base::Content;
 use crate::base::sigv4::payload_hash;
+use crate::base::{Content, SimTime};
 use crate::rt::backend::world_now;
-use crate::world::store_log::{Author, StoreChange};
+use crate::world::store_log::{self, Author, Origin, StoreChange};
 use crate::world::web::body::FileBytes;
 
 /// One object.
@@ -62,6 +62,8 @@ struct Watch {
     contents: BTreeMap<String, u64>,
     log: Vec<StoreChange>,
     empty_puts: Vec<StoreChange>,
+    /// Of the request that is being answered.
+    origin: Option<Origin>,
 }
 
 impl Watch {
@@ -144,6 +146,19 @@ impl Bucket {
         self.watch.as_mut().map(|watch| std::mem::take(&mut watch.log)).unwrap_or_default()
     }
 
+    /// The changes from this time on that nobody has taken.
+    #[doc(hidden)]
+    pub fn changes_since(&self, from: SimTime) -> Vec<StoreChange> {
+        self.watch.as_ref().map(|watch| store_log::since(&watch.log, from)).unwrap_or_default()
+    }
+
+    /// The log names this origin for the changes from now on.
+    pub(super) const fn set_origin(&mut self, origin: Option<Origin>) {
+        if let Some(watch) = &mut self.watch {
+            watch.origin = origin;
+        }
+    }
+
     /// The changes since the last call that stored an empty object.
     #[doc(hidden)]
     pub fn take_empty_puts(&mut self) -> Vec<StoreChange> {
@@ -153,7 +168,8 @@ impl Bucket {
     fn note(&mut self, key: &str, object: Option<&Object>, by: Author) {
         let Some(watch) = &mut self.watch else { return };
         let content = object.map(|object| watch.number(&object.etag));
-        let change = StoreChange { at: world_now(), path: format!("/{key}"), object: content, by };
+        let change =
+            StoreChange { at: world_now(), path: format!("/{key}"), object: content, by, origin: watch.origin };
 
         if object.is_some_and(|object| object.length == 0) {
             watch.empty_puts.push(change.clone());

@@ -4,7 +4,7 @@
 //! that had none is a finding. Objects outlive the process, as a cloud's do.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -20,12 +20,14 @@ use super::auth::{self, Keys, Refusal, verify};
 use super::bucket::Bucket;
 use crate::base::percent::decode;
 use crate::base::{Content, Secret, Stream, lock};
+use crate::rt::chan::Notify;
 use crate::rt::chance;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
 use crate::rt::net::{TcpListener, TcpStream};
 use crate::rt::task::Scope;
-use crate::rt::time::{sleep, wall};
+use crate::rt::time::{sleep, wall, yield_now};
+use crate::world::store_log::Origin;
 use crate::world::web::Ratio;
 use crate::world::web::answer::{Answer, AnswerBody};
 use crate::world::web::body::FileBytes;
@@ -85,6 +87,7 @@ pub struct S3Counters {
 /// An object store: outlives the host that serves it.
 pub struct S3Server {
     state: Mutex<State>,
+    released: Notify,
 }
 
 #[derive(Default)]
@@ -97,12 +100,23 @@ struct State {
     counters: S3Counters,
     /// What stale listings show.
     old: Option<Buckets>,
+    stepping: Stepping,
+}
+
+/// Lets a fault come between the sending of a request and its effect. Requests are known by their numbers.
+#[derive(Default)]
+struct Stepping {
+    /// Whether each request ends its task's turn before it takes effect.
+    is_on: bool,
+    /// The request that waits for its next turn, and its sender.
+    latest: Option<(u64, IpAddr)>,
+    held: Vec<(u64, IpAddr)>,
 }
 
 impl S3Server {
     /// A healthy server that lets these accounts in. Without any, nobody gets in.
     pub fn new(buckets: Buckets, keys: Keys) -> Arc<Self> {
-        Arc::new(Self { state: Mutex::new(State { buckets, keys, ..State::default() }) })
+        Arc::new(Self { state: Mutex::new(State { buckets, keys, ..State::default() }), released: Notify::default() })
     }
 
     /// Who may come in from now on.
@@ -134,6 +148,26 @@ impl S3Server {
             _ => {}
         }
         state.faults = faults;
+    }
+
+    /// Begins or ends the stepping of requests, which [`Self::hold_latest`] needs.
+    #[doc(hidden)]
+    pub fn step_requests(&self, is_on: bool) {
+        lock(&self.state).stepping.is_on = is_on;
+    }
+
+    /// Keeps the request that has just arrived from taking effect, if it is from this sender.
+    #[doc(hidden)]
+    pub fn hold_latest(&self, sender: IpAddr) {
+        let stepping = &mut lock(&self.state).stepping;
+        stepping.held.extend(stepping.latest.filter(|(_, from)| *from == sender));
+    }
+
+    /// Lets the held requests of a sender go on.
+    #[doc(hidden)]
+    pub fn release(&self, sender: IpAddr) {
+        lock(&self.state).stepping.held.retain(|(_, from)| *from != sender);
+        self.released.notify_waiters();
     }
 
     /// So far.
@@ -180,13 +214,13 @@ impl S3Server {
     async fn accept(self: Arc<Self>, listener: TcpListener, chance: Arc<Mutex<Stream>>) -> io::Result<()> {
         let connections = Scope::new();
         loop {
-            let (stream, _) = listener.accept().await?;
-            connections.spawn("s3-connection", self.clone().connection(stream, chance.clone()));
+            let (stream, peer) = listener.accept().await?;
+            connections.spawn("s3-connection", self.clone().connection(stream, peer.ip(), chance.clone()));
         }
     }
 
-    async fn connection(self: Arc<Self>, stream: TcpStream, chance: Arc<Mutex<Stream>>) {
-        let service = service_fn(|request| self.clone().respond(request, chance.clone()));
+    async fn connection(self: Arc<Self>, stream: TcpStream, sender: IpAddr, chance: Arc<Mutex<Stream>>) {
+        let service = service_fn(|request| self.clone().respond(request, sender, chance.clone()));
         let mut http = http1::Builder::new();
         // hyper reads the machine's clock for both of these.
         http.auto_date_header(false).header_read_timeout(None);
@@ -200,16 +234,18 @@ impl S3Server {
     async fn respond(
         self: Arc<Self>,
         request: Request<Incoming>,
+        sender: IpAddr,
         chance: Arc<Mutex<Stream>>,
     ) -> io::Result<Response<WebBody>> {
         crate::world::requests::trace(&request);
         let delay = self.arrived();
+        self.wait_if_held(sender).await;
         let (parts, body) = request.into_parts();
         let body = collect(body).await?;
         if !delay.is_zero() {
             sleep(delay).await;
         }
-        let (answer, cut) = self.decide(&parts, &body, &mut lock(&chance))?;
+        let (answer, cut) = self.decide(&parts, &body, sender, &mut lock(&chance))?;
         let mut response = Response::new(WebBody::new(answer.body, cut));
         *response.status_mut() = answer.status;
         for (name, value) in answer.headers {
@@ -228,15 +264,33 @@ impl S3Server {
         delay
     }
 
+    async fn wait_if_held(&self, sender: IpAddr) {
+        let request = {
+            let mut state = lock(&self.state);
+            if !state.stepping.is_on {
+                return;
+            }
+            let number = state.counters.requests;
+            *state.stepping.latest.insert((number, sender))
+        };
+
+        yield_now().await;
+        lock(&self.state).stepping.latest.take_if(|latest| *latest == request);
+        while lock(&self.state).stepping.held.contains(&request) {
+            self.released.notified().await;
+        }
+    }
+
     /// The answer, and after how many bytes of its body the connection breaks.
     fn decide(
         &self,
         parts: &http::request::Parts,
         body: &Bytes,
+        sender: IpAddr,
         chance: &mut Stream,
     ) -> io::Result<(Answer, Option<u64>)> {
         let mut state = lock(&self.state);
-        let State { buckets, keys, tokens, faults, counters, old } = &mut *state;
+        let State { buckets, keys, tokens, faults, counters, old, .. } = &mut *state;
         let mut drawn = |odds: Ratio| chance.ratio(odds.num, odds.den);
         let (error, throttle) = (drawn(faults.errors), drawn(faults.throttle));
         let (truncate, lose) = (drawn(faults.truncate), drawn(faults.lose_answer));
@@ -286,7 +340,9 @@ impl S3Server {
                 u64::from(matches!(why, Refusal::InvalidAccessKeyId | Refusal::SignatureDoesNotMatch));
             return Ok((refused(asked, why), None));
         }
+        buckets.values_mut().for_each(|bucket| bucket.set_origin(Some(Origin::Address(sender))));
         let mut found = answer(buckets, asked);
+        buckets.values_mut().for_each(|bucket| bucket.set_origin(None));
         if query.contains("list-type=2") && reads {
             counters.listings += 1;
             if let Some(old) = old {

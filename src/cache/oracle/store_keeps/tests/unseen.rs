@@ -1,0 +1,91 @@
+//! A version goes only while the cache shows it, and never by the hand of a deposed master.
+
+use super::*;
+use crate::cache::oracle::observation::Role;
+use crate::cache::oracle::testing::master;
+
+impl Case {
+    fn deleted(self, ms: u64, path: &str) -> Self {
+        self.asked(|asked| _ = asked.delete(path).span(ms, ms + 20).acked(9))
+    }
+
+    /// The master on this host leads from now on.
+    fn elected(self, ms: u64, host: u32, term: u64) -> Self {
+        let seen = MasterObservation { host: HostId(host), role: Role::Leader, ..master(ms, host.into(), term) };
+        self.with(|case| case.masters.push(seen))
+    }
+
+    /// The last change came from this host.
+    fn by(self, host: u32) -> Self {
+        self.with(|case| case.evidence.stores[0].changes.last_mut().unwrap().origin = Some(Origin::Host(HostId(host))))
+    }
+}
+
+#[test]
+fn a_delete_destroys_another_programs_file_only_in_the_version_that_is_shown() {
+    let replaced = || store(&[]).theirs(0, "/m/t", 1).theirs(5_000, "/m/t", 2);
+    let unlinked = |case: Case| case.deleted(9_000, "/m/t").removed(9_010, "/m/t");
+    let moved = |case: Case| {
+        let case = case.asked(|asked| _ = asked.rename("/m/t", "/m/u").span(8_000, 8_020).acked(1));
+        case.put(8_005, "/m/u", 2).removed(8_010, "/m/t").deleted(9_000, "/m/u").removed(9_010, "/m/u")
+    };
+    let kept = replaced().deleted(9_000, "/m/t").put(9_005, "/m/t.conflict-0000beef", 2).removed(9_010, "/m/t");
+
+    expect([
+        (unlinked(store(&[]).theirs(0, "/m/t", 1)), ""),
+        (unlinked(replaced()), "ForeignObjectDestroyed"),
+        (unlinked(replaced().sighted(6_000, "/m/t")), ""),
+        (unlinked(replaced().sighted(4_000, "/m/t")), "ForeignObjectDestroyed"),
+        (unlinked(replaced().sighted(6_000, "/m/other")), "ForeignObjectDestroyed"),
+        (moved(replaced()), "ForeignObjectDestroyed"),
+        (moved(replaced().sighted(6_000, "/m/t")), ""),
+        (kept, ""),
+    ]);
+}
+
+#[test]
+fn a_write_replaces_another_programs_file_only_in_the_version_that_is_shown() {
+    let written = |case: Case| case.asked(|asked| _ = asked.create("/m/t").span(20, 21).acked(1)).put(30, "/m/t", 2);
+    let theirs = || store(&["/m/t"]).theirs(10, "/m/t", 1);
+
+    expect([(written(theirs()), "ForeignObjectDestroyed"), (written(theirs().sighted(15, "/m/t")), "")]);
+}
+
+#[test]
+fn a_delete_after_a_restore_spares_what_the_restore_has_forgotten() {
+    let unlinked = |case: Case| case.deleted(200, "/m/f").removed(210, "/m/f");
+    let noticed = |case: &mut Case| {
+        let kind = ImportKind::Revalidate { url: "s3://b/f".into(), length: Some(5), directory: Vec::new() };
+        case.evidence.imports.get_or_insert_default().push(Import { at: at(150), index: 2, path: "/m/f".into(), kind });
+    };
+    let forgotten = || {
+        let restore = ImportKind::Restore { mounts: vec![("/m".into(), false)], entries: Vec::new() };
+        store(&[]).put(10, "/m/d/f", 1).import(100, restore)
+    };
+    let tree_removed = |case: Case| case.deleted(200, "/m/d").removed(210, "/m/d/f");
+
+    expect([
+        (unlinked(restored_after_a_later_version(&[])), "NewerObjectOverwritten"),
+        (unlinked(restored_after_a_later_version(&[]).with(noticed)), ""),
+        (tree_removed(forgotten()), "ObjectDropped"),
+        (tree_removed(forgotten().sighted(150, "/m/d/f")), "NoReference"),
+    ]);
+}
+
+#[test]
+fn a_deposed_master_destroys_nothing_that_its_successor_has_stored() {
+    let taken_over = |files| store(files).elected(0, 1, 1).put(10, "/m/f", 1).by(1).elected(1_000, 2, 2);
+    let rewritten = |files| taken_over(files).put(2_000, "/m/f", 2).by(2);
+    // A client's delete is under way, so only the master tells the late removal from the right one.
+    let removed_by = |case: Case, host| case.deleted(5_000, "/m/f").removed(5_010, "/m/f").by(host);
+
+    expect([
+        (removed_by(rewritten(&[]), 1), "ObjectDropped"),
+        (removed_by(rewritten(&[]), 2), ""),
+        (removed_by(rewritten(&[]).elected(4_000, 1, 3), 1), ""),
+        (removed_by(taken_over(&[]), 1), ""),
+        (removed_by(taken_over(&[]).put(2_000, "/m/f", 1).by(2), 1), "ObjectDropped"),
+        (rewritten(&["/m/f"]).put(5_000, "/m/f", 3).by(1), "ObjectDropped"),
+        (rewritten(&["/m/f"]).put(5_000, "/m/f", 2).by(1), ""),
+    ]);
+}
