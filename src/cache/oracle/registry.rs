@@ -28,7 +28,7 @@ pub(super) const REGISTRY: &[Entry] = &[
     oracle("S11", "one process per pod, one writer per disk", identity::check).with(|of| identity::tally(of.run)),
     oracle("S12", "status fields are accurate in time", rows::check).with(|of| rows::tally(of.run)),
     oracle("S13", "secrets are not exposed", secrets::check),
-    oracle("S14", "workload invariants hold", programs::check).needs_scan().with(workloads),
+    oracle("S14", "workload invariants hold", programs::check).needs_scan().with(|of| workloads(of).and(shared_store::reads(of.run))),
     oracle("S15", "under-store files are visible", stored::check).needs_scan().with(|of| stored::tally(of.run).and(shared_store::visible(of.run))),
     observer::<api_objects::ApiObjects>("S16", "API objects keep their invariants"),
     oracle("S17", "the under-store keeps its data", |_| Finding::default()).with(|of| store_keeps::tally(of.run).and(shared_store::kept(of.run))),

@@ -198,10 +198,13 @@ pub(crate) async fn run_with(
     load: Arc<Load>,
     number: u32,
     client: ClientOptions,
-    mount: impl FnOnce(Arc<FileSystemClient>) -> Fuse,
+    mount: impl FnOnce(Arc<FileSystemClient>) -> Fuse + Clone,
 ) {
     let _running = Running::new(&load, number);
-    let shared_store = load.shared_store.get().filter(|_| number == 0).map(|store| (store, client.clone()));
+    let shared_store = load.shared_store.get().filter(|_| number == 0);
+    // Its user has a mount of its own, whose calls stay out of the history.
+    let shared_store =
+        shared_store.map(|store| (store, mount.clone()(Arc::new(FileSystemClient::new(client.clone())))));
     let client = Arc::new(FileSystemClient::audited(client, load.recorder.audit(number)));
     let user = User::new(&load, number, mount(client));
     let program = load.spec.program(number);
@@ -214,7 +217,7 @@ pub(crate) async fn run_with(
     let first = async {
         let own = work(&load, &user, Seat::First, stream);
         match shared_store {
-            Some((store, options)) => join(own, Box::pin(store.change_until_over(&load, options))).await.0,
+            Some((store, fuse)) => join(own, Box::pin(store.change_until_over(&load, &fuse))).await.0,
             None => own.await,
         }
     };

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use crate::cache::oracle::model::{split, within};
+use crate::cache::oracle::shared_store::content_of;
 use crate::rt::fs::unix::{self, Type};
 use crate::rt::fs::{self, FileKind};
 use crate::rt::time::{Instant, wall};
@@ -115,7 +116,7 @@ impl Outside {
 
     /// Makes a file of this length durably, or without a length a directory. Missing parents are made too.
     pub(super) async fn make(&self, path: &str, length: Option<u64>) -> io::Result<()> {
-        let bytes = vec![b'x'; length.unwrap_or(0) as usize];
+        let bytes = content_of(length.unwrap_or(0));
         match self {
             Self::Bucket(server, root) => {
                 let key = root.child(path, length.is_none()).key;

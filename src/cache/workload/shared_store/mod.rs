@@ -8,10 +8,10 @@ mod user;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Mutex;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 
-use self::moves::{Command, Intrusion, Shown, View};
+use self::moves::{Command, Intrusion, Reading, Shown, View};
 use self::user::User;
 use super::client::Load;
 use super::outside::Outside;
@@ -19,10 +19,14 @@ use super::pace::Pauses;
 use crate::base::{SimTime, Stream, lock};
 use crate::cache::oracle::deadlines::{NOTICE, SHORT, TAKEOVER};
 use crate::cache::oracle::model::within;
-use crate::cache::oracle::shared_store::{ForeignFile, LastLoad, SHARED_DIRECTORY, SharedStoreEvidence};
+use crate::cache::oracle::shared_store::{
+    ForeignFile, LastLoad, NearMiss, SHARED_DIRECTORY, SharedRead, SharedStoreEvidence,
+};
+use crate::rt::backend::world_now;
 use crate::rt::chance;
 use crate::rt::time::Instant;
-use crate::stack::client::ClientOptions;
+use crate::stack::client::{ClientOptions, FileSystemClient};
+use crate::stack::fuse::Fuse;
 use crate::stack::wire::FsError;
 use crate::stack::wire::master::is_staged;
 
@@ -32,6 +36,11 @@ const OPEN_CASES: usize = 2;
 const CASES_MAX: usize = 40;
 /// The turns that follow each other without a pause.
 const TURNS_AT_ONCE: u64 = 3;
+/// What a long file has more than a short one. It spans two of the small blocks of a storm. Short lengths are even, and this is odd.
+const LONG_BY: u64 = 4_097;
+/// The bytes that a peek reads, and more than any file has.
+const PEEK: u64 = 16;
+const WHOLE: u64 = 1 << 20;
 /// How `fs loadMetadata` begins its list of hidden entries.
 const HIDDEN_HEADING: &str = "Entries of the under-store that the cache does not show";
 
@@ -47,8 +56,9 @@ pub(crate) struct SharedStore {
 #[derive(Default)]
 struct State {
     cases: Vec<Case>,
-    /// The length of the other program's latest file.
-    last_length: u64,
+    /// How often the other program has changed the store.
+    intrusions: u64,
+    reads: Vec<SharedRead>,
     last_load: Option<LastLoad>,
 }
 
@@ -65,6 +75,7 @@ struct Turn {
     case: usize,
     /// The case's directory, from the root of the work.
     directory: String,
+    looked_at: SimTime,
     view: View,
     /// The lengths of the store's files, by their paths within the case.
     stored: BTreeMap<String, u64>,
@@ -91,12 +102,12 @@ impl SharedStore {
             let is_safe = |length: &u64| case.at_risk.as_ref().is_none_or(|at_risk| !at_risk.contains(length));
             owed.extend(case.owed.clone().into_iter().filter(|(length, _)| is_safe(length)));
         }
-        SharedStoreEvidence { owed, left, last_load: state.last_load.clone() }
+        SharedStoreEvidence { owed, left, last_load: state.last_load.clone(), reads: state.reads.clone() }
     }
 
     /// Takes turns as the user and as the other program, until the load ends.
-    pub(super) async fn change_until_over(&self, load: &Load, options: ClientOptions) {
-        let user = User::new(options);
+    pub(super) async fn change_until_over(&self, load: &Load, fuse: &Fuse) {
+        let user = User::new(fuse.client().clone());
         let mut rng = chance::stream("shared store");
         let mut pauses = Pauses::new(&load.pacer, (SHORT, NOTICE * 2), 1);
 
@@ -107,46 +118,76 @@ impl SharedStore {
                 if load.over() || load.paused.load(Ordering::Relaxed) {
                     break;
                 }
-                let Some(turn) = self.begin_turn(&user, &mut rng).await else { break };
+                let Some(case) = lock(&self.state).pick_case(&mut rng) else { break };
+                let Some(turn) = self.begin_turn(case, &user).await else { break };
 
                 // An upload checks its place in a local store, and then renames. Nobody can guard what comes between.
                 let is_uploading = turn.view.values().any(|shown| *shown == Shown::UnstoredFile { is_pending: true });
                 if !is_uploading && rng.ratio(2, 5) {
                     self.intrude(&turn, load.recorder().now(), &mut rng).await;
+                } else if let Some(reading) =
+                    Reading::draw(&turn.view, &turn.stored, &mut rng).filter(|_| rng.ratio(1, 3))
+                {
+                    self.read(&turn, reading, &user, fuse).await;
                 } else {
-                    self.command(&turn, &user, &mut rng).await;
+                    self.command(&turn, &user, Command::draw(&turn.view, &mut rng)).await;
                 }
             }
         }
     }
 
     /// None if the cache or the store does not answer promptly.
-    async fn begin_turn(&self, user: &User, rng: &mut Stream) -> Option<Turn> {
-        let case = lock(&self.state).pick_case(rng)?;
+    async fn begin_turn(&self, case: usize, user: &User) -> Option<Turn> {
         let directory = format!("{SHARED_DIRECTORY}/case-{case}");
         let path = self.path_of(&directory);
         let due = Instant::now() + TAKEOVER;
 
         user.enter(&self.root, &path).await.ok()?;
+        let looked_at = world_now();
         let view = user.look(&path).await.ok()?;
         let stored = self.files_within(&directory).await.ok()?;
 
-        (Instant::now() < due).then_some(Turn { case, directory, view, stored, due })
+        (Instant::now() < due).then_some(Turn { case, directory, looked_at, view, stored, due })
     }
 
-    async fn command(&self, turn: &Turn, user: &User, rng: &mut Stream) {
-        let command = Command::draw(&turn.view, rng);
+    async fn read(&self, turn: &Turn, reading: Reading, user: &User, fuse: &Fuse) {
+        let (name, asked) = match &reading {
+            Reading::Peek(name) => (name, PEEK),
+            Reading::Take(name) => (name, WHOLE),
+        };
+        let path = self.path_of(&format!("{}/{name}", turn.directory));
+        let Some((length, bytes)) = user::read(fuse, &path, asked).await else { return };
+        lock(&self.state).reads.push(SharedRead { path, at: world_now(), length, asked, bytes });
+
+        // The read may have made the cache show another version.
+        if let Reading::Take(name) = reading
+            && let Some(turn) = self.begin_turn(turn.case, user).await
+        {
+            self.command(&turn, user, Command::Unlink(name)).await;
+        }
+    }
+
+    async fn command(&self, turn: &Turn, user: &User, command: Command) {
+        let top = self.path_of(&turn.directory);
+        let named = turn.lengths(|path, length| command.names(&turn.view, path, length));
         {
             let case = &mut lock(&self.state).cases[turn.case];
-            case.at_risk = Some(turn.lengths(|path, _| command.may_name(path)));
+            case.at_risk = Some(named.clone());
             for file in case.owed.values_mut() {
                 file.commands.push(format!("`{command}`"));
             }
+            for (path, length) in turn.stored.iter().filter(|(path, _)| command.may_name(path)) {
+                let Some(file) = case.owed.get_mut(length) else { continue };
+                file.near_misses.push(NearMiss {
+                    path: format!("{top}/{path}"),
+                    from: turn.looked_at,
+                    until: SimTime::NEVER,
+                });
+            }
         }
 
-        let is_answered = user.run(&self.path_of(&turn.directory), &command).await;
+        let is_answered = user.run(&top, &command).await;
         if is_answered && Instant::now() < turn.due {
-            let named = turn.lengths(|path, length| command.names(&turn.view, path, length));
             lock(&self.state).cases[turn.case].end_turn(&named);
         }
     }
@@ -164,8 +205,8 @@ impl SharedStore {
         let length = {
             let mut state = lock(&self.state);
             state.cases[turn.case].at_risk = Some(removed.clone());
-            state.last_length += 1;
-            state.last_length
+            state.intrusions += 1;
+            2 * state.intrusions + if rng.ratio(1, 2) { LONG_BY } else { 0 }
         };
 
         let place = |path: &str| format!("{}/{path}", turn.directory);
@@ -186,7 +227,8 @@ impl SharedStore {
         let case = &mut lock(&self.state).cases[turn.case];
         case.end_turn(&removed);
         if matches!(intrusion, Intrusion::WriteFile(_)) {
-            let file = ForeignFile { path: self.path_of(&place(target)), stored_at: now, commands: Vec::new() };
+            let path = self.path_of(&place(target));
+            let file = ForeignFile { path, stored_at: now, commands: Vec::new(), near_misses: Vec::new() };
             case.owed.insert(length, file);
         }
     }
@@ -196,7 +238,7 @@ impl SharedStore {
     /// # Errors
     /// What has failed.
     pub async fn load_metadata(&self, options: ClientOptions) -> Result<(), String> {
-        let user = User::new(options);
+        let user = User::new(Arc::new(FileSystemClient::new(options)));
         let top = self.path_of(SHARED_DIRECTORY);
         let failed = |error: &dyn std::fmt::Display| format!("cannot load the metadata of {top}: {error}");
 
@@ -266,6 +308,10 @@ impl Case {
     fn end_turn(&mut self, given_up: &BTreeSet<u64>) {
         self.owed.retain(|length, _| !given_up.contains(length));
         self.at_risk = None;
+
+        for command in self.owed.values_mut().flat_map(|file| &mut file.near_misses) {
+            command.until = command.until.min(world_now());
+        }
     }
 }
 

@@ -33,6 +33,15 @@ pub(super) enum Command {
     LoadMetadata,
 }
 
+/// How the user reads a stored file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Reading {
+    /// Only its start, which leaves a longer file partly cached.
+    Peek(String),
+    /// All of it, and then an unlink, as `mv` to another file system does.
+    Take(String),
+}
+
 /// What the other program does in the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Intrusion {
@@ -59,17 +68,10 @@ impl Command {
 
     /// Whether a user who sees `view` names the stored file of this path and length.
     pub fn names(&self, view: &View, path: &str, length: u64) -> bool {
-        let is_shown_file = view.get(path).is_some_and(|shown| *shown != Shown::Directory);
-
-        match self {
-            Self::Unlink(own) => own == path,
-            Self::RemoveTree(top) => is_shown_file && within(path, top),
-            Self::Rename { to, .. } => to == path && view.get(path) == Some(&Shown::StoredFile { length }),
-            Self::Mkdir(_) | Self::Touch(_) | Self::Rmdir(_) | Self::LoadMetadata => false,
-        }
+        self.may_name(path) && view.get(path) == Some(&Shown::StoredFile { length })
     }
 
-    /// Whether the command names the stored file at `path` if it is carried out late, when the cache may show anything.
+    /// Whether the command names the stored file at `path` if the cache shows that file when it is carried out.
     pub fn may_name(&self, path: &str) -> bool {
         match self {
             Self::Unlink(own) | Self::Rmdir(own) | Self::Rename { to: own, .. } => own == path,
@@ -90,6 +92,27 @@ impl fmt::Display for Command {
             Self::Rename { from, to } => write!(f, "mv {from} {to}"),
             Self::LoadMetadata => f.write_str("fs loadMetadata -R"),
         }
+    }
+}
+
+impl Reading {
+    /// It prefers a file that the other program has replaced. `stored` has the lengths of the store's files.
+    pub fn draw(view: &View, stored: &BTreeMap<String, u64>, rng: &mut Stream) -> Option<Self> {
+        let mut files = Vec::new();
+        let mut replaced = Vec::new();
+        for (path, shown) in view {
+            let Shown::StoredFile { length } = shown else { continue };
+            files.push(path);
+            if stored.get(path).is_some_and(|newer| newer != length) {
+                replaced.push(path);
+            }
+        }
+
+        if let Some(path) = rng.pick(&replaced) {
+            return Some(Self::Take((*path).clone()));
+        }
+        let path = (*rng.pick(&files)?).clone();
+        Some(if rng.ratio(1, 4) { Self::Take(path) } else { Self::Peek(path) })
     }
 }
 
@@ -132,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_names_only_files_that_its_user_sees() {
+    fn a_command_names_only_versions_that_its_user_sees() {
         let view: View = [("a", Shown::Directory), ("a/a", Shown::StoredFile { length: 5 })]
             .map(|(path, shown)| (path.to_owned(), shown))
             .into();
@@ -140,9 +163,11 @@ mod tests {
 
         for (command, path, length, is_named) in [
             (Command::Rmdir("a".into()), "a", 9, false),
-            (Command::Unlink("a/a".into()), "a/a", 9, true),
+            (Command::Unlink("a/a".into()), "a/a", 5, true),
+            (Command::Unlink("a/a".into()), "a/a", 9, false),
             (Command::Unlink("a/a".into()), "a/a/a", 9, false),
-            (Command::RemoveTree("a".into()), "a/a", 9, true),
+            (Command::RemoveTree("a".into()), "a/a", 5, true),
+            (Command::RemoveTree("a".into()), "a/a", 9, false),
             (Command::RemoveTree("a".into()), "a/b", 9, false),
             (Command::RemoveTree("a".into()), "a", 9, false),
             (rename_to("a/a"), "a/a", 5, true),

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use super::moves::{Command, Shown, View};
-use crate::stack::client::{ClientOptions, FileSystemClient, Printed, run_words};
-use crate::stack::fuse::FuseOptions;
+use crate::cache::oracle::deadlines::TAKEOVER;
+use crate::rt::time::timeout;
+use crate::stack::client::{FileSystemClient, Printed, run_words};
+use crate::stack::fuse::{Fuse, FuseOptions};
 use crate::stack::wire::master::{Change, Described};
 use crate::stack::wire::{FsError, FsResult};
 
@@ -13,8 +15,8 @@ pub(super) struct User {
 }
 
 impl User {
-    pub fn new(options: ClientOptions) -> Self {
-        Self { client: Arc::new(FileSystemClient::new(options)) }
+    pub const fn new(client: Arc<FileSystemClient>) -> Self {
+        Self { client }
     }
 
     /// The mount points that take writes.
@@ -93,6 +95,15 @@ impl User {
     async fn change(&self, change: Change) -> FsResult<()> {
         self.client.change(change, self.client.deadline()).await.answer().map(drop)
     }
+}
+
+/// The length of a file, and up to `size` bytes from its start. None if they do not come promptly.
+pub(super) async fn read(fuse: &Fuse, path: &str, size: u64) -> Option<(u64, Vec<u8>)> {
+    let open = fuse.open(fuse.node(path).ok()?, libc::O_RDONLY).await.ok()?;
+    let bytes = timeout(TAKEOVER, fuse.read(open.handle, 0, size)).await;
+    let _a_reader_has_nothing_to_flush = fuse.release(open.handle).await;
+
+    Some((open.info.length, bytes.ok()?.ok()?.into()))
 }
 
 fn shown(row: &Described) -> Shown {
