@@ -93,13 +93,23 @@ impl From<Step> for own::Step {
 /// The released `says` carries the later fields behind this character, which no line of a trace has.
 const LATER_FIELDS: char = '\0';
 
-/// `nth`, `after`, `delay` and `crash_state`. An earlier release wrote only the first two.
+/// `nth`, `after`, `delay`, `crash_state` and `until_rewritten`. An earlier release wrote only the first two.
 #[derive(Default, serde::Deserialize)]
-struct LaterFields(Option<u32>, Option<String>, #[serde(default)] Option<Span>, #[serde(default)] Option<u8>);
+struct LaterFields(
+    Option<u32>,
+    Option<String>,
+    #[serde(default)] Option<Span>,
+    #[serde(default)] Option<u8>,
+    #[serde(default)] Option<String>,
+);
 
 impl From<own::Moment> for Moment {
-    fn from(own::Moment { mut says, nth, after, on, delay, within, then, crash_state }: own::Moment) -> Self {
-        if delay.is_some() || crash_state.is_some() {
+    fn from(moment: own::Moment) -> Self {
+        let own::Moment { mut says, nth, after, on, delay, within, then, crash_state, until_rewritten } = moment;
+        if until_rewritten.is_some() {
+            let later = serde_json::json!([nth, after, delay, crash_state, until_rewritten]);
+            says = format!("{says}{LATER_FIELDS}{later}");
+        } else if delay.is_some() || crash_state.is_some() {
             says = format!("{says}{LATER_FIELDS}{}", serde_json::json!([nth, after, delay, crash_state]));
         } else if nth.is_some() || after.is_some() {
             says = format!("{says}{LATER_FIELDS}{}", serde_json::json!([nth, after]));
@@ -111,10 +121,11 @@ impl From<own::Moment> for Moment {
 impl From<Moment> for own::Moment {
     fn from(Moment { says, on, within, then }: Moment) -> Self {
         let (says, later) = says.rsplit_once(LATER_FIELDS).unwrap_or((&says, ""));
-        let LaterFields(nth, after, delay, crash_state) = serde_json::from_str(later).unwrap_or_default();
+        let LaterFields(nth, after, delay, crash_state, until_rewritten) =
+            serde_json::from_str(later).unwrap_or_default();
 
         let then = then.map(|fault| Box::new((*fault).into()));
-        Self { says: says.into(), nth, after, on, delay, within, then, crash_state }
+        Self { says: says.into(), nth, after, on, delay, within, then, crash_state, until_rewritten }
     }
 }
 

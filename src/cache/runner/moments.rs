@@ -1,7 +1,11 @@
 //! Moments that steps look out for: the scenario stops where one comes, or a fault strikes there while the scenario goes on.
 
+mod until_rewritten;
+
 use std::time::Duration;
 
+pub(super) use self::until_rewritten::NOT_REWRITTEN;
+use self::until_rewritten::Sleepers;
 use super::{End, Runner, Simulated, System};
 use crate::base::{SimTime, Stream};
 use crate::cache::oracle::Goal;
@@ -27,6 +31,7 @@ pub(super) struct Moments {
     early: Vec<(SimTime, Fault, Stream)>,
     /// When they were last tried, and the cluster's count of changes then.
     tried: (SimTime, u64),
+    sleepers: Sleepers,
 }
 
 #[derive(Debug)]
@@ -200,6 +205,7 @@ impl Runner<'_, Simulated<'_>> {
     /// Tells the world what to look out for.
     pub(super) fn look_out(&mut self) {
         let all = self.sought_lines();
+        self.step_store_calls();
         if self.moments.asked.as_ref() != Some(&all) {
             self.moments.asked = Some(all.clone());
             self.system.lab.world.look_out(all);
@@ -213,7 +219,13 @@ impl Runner<'_, Simulated<'_>> {
             self.moments.tried = (self.now(), self.cluster.changes());
             self.strike_early(self.now());
         }
+        self.follow_sleepers();
+
+        let sleeper = self.coming_sleeper();
         self.strike_at_moment();
+        if let Some(sleeper) = sleeper {
+            self.add_sleeper(sleeper);
+        }
     }
 
     /// Injects the fault of a step, or lets it wait for a target.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::moments::NOT_REWRITTEN;
 use crate::base::{Seed, SimTime};
 use crate::cache::outcome::progress::Progress;
 use crate::cache::outcome::{Outcome, Phase};
@@ -53,15 +54,23 @@ impl Surveyed<'_> {
 
     /// Those of the scenario's storm, if it names any.
     fn kinds(&self) -> BTreeSet<String> {
-        match self.scenario.spec.storm.as_ref().filter(|storm| !storm.faults.is_empty()) {
-            Some(storm) => storm.faults.iter().cloned().collect(),
-            None => Fault::keys().map(String::from).collect(),
+        let mut kinds: BTreeSet<String> =
+            match self.scenario.spec.storm.as_ref().filter(|storm| !storm.faults.is_empty()) {
+                Some(storm) => storm.faults.iter().cloned().collect(),
+                None => Fault::keys().map(String::from).collect(),
+            };
+        if self.plan.upstream.is_none() {
+            kinds.insert(Terms::UNTIL_REWRITTEN.into());
         }
+        kinds
     }
 
     fn has_struck(&self, small: &Small) -> bool {
         let last = small.moments().len().checked_sub(1).and_then(|place| self.plan.spec.steps.get(place));
-        let Some(Step::Moment(Moment { then: Some(fault), .. })) = last else { return false };
+        let Some(Step::Moment(Moment { then: Some(fault), until_rewritten, .. })) = last else { return false };
+        if until_rewritten.is_some() && self.outcome.notes.iter().any(|note| note.starts_with(NOT_REWRITTEN)) {
+            return false;
+        }
 
         let text = fault.to_string();
         self.outcome.faults.iter().rfind(|own| own.fault == text).is_some_and(|own| own.effects > 0)

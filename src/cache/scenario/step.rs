@@ -118,12 +118,19 @@ pub struct Moment {
     /// The number of the state that a power loss in `then` leaves; 0 keeps nothing that was not synced. Default: drawn.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_state: Option<u8>,
+    /// Begin the `freeze` in `then` before the next call to an under-store takes effect, and end it once a successor has
+    /// rewritten this path there. `same` is the path of the line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_rewritten: Option<String>,
 }
 
 impl Moment {
+    /// The value of `until_rewritten` that stands for the path of the line.
+    pub(crate) const SAME_PATH: &'static str = "same";
+
     /// Waits for the next such line.
     pub(crate) const fn new(says: String, on: Option<Targets>, within: Span, then: Option<Box<Fault>>) -> Self {
-        Self { says, nth: None, after: None, on, delay: None, within, then, crash_state: None }
+        Self { says, nth: None, after: None, on, delay: None, within, then, crash_state: None, until_rewritten: None }
     }
 
     const fn within() -> Span {
@@ -146,6 +153,9 @@ impl std::fmt::Display for Moment {
         }
         if let Some(state) = self.crash_state {
             write!(f, " with crash state {state}")?;
+        }
+        if let Some(path) = &self.until_rewritten {
+            write!(f, " until {path} is rewritten")?;
         }
         write!(f, " within {}", self.within)?;
         self.then.as_ref().map_or(Ok(()), |fault| write!(f, ": {fault}"))

@@ -54,6 +54,14 @@ pub fn steps(storm: &Storm, scenario: &Scenario, long: bool, seed: Seed, variati
                 .collect()
         });
         told.extend(fenced);
+        if allowed(storm, "freeze") {
+            told.extend(fencing::draw_late_change(
+                scenario,
+                &scene,
+                storm.lasting.0,
+                &mut chance(seed, "late change", 0),
+            ));
+        }
     }
     let calms = generator.calms();
     told.retain(|(at, _)| !calms.iter().any(|calm| calm.contains(at)));

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 
 use super::{StoredObject, url_path};
-use crate::base::{self, HostId, Stream, lock};
+use crate::base::{self, HostId, SimTime, Stream, lock};
 use crate::cache::oracle::history::Content;
 use crate::cache::scenario::UnderStore;
 use crate::rt::fs::unix::{Status, Type};
@@ -125,6 +125,10 @@ impl Directory {
         chance.shuffle(&mut files);
         files.truncate(most.map_or(usize::MAX, |most| most as usize));
         files.iter().filter(|(path, length, version)| self.seed(path, *length, version + 1)).count() as u64
+    }
+
+    pub(super) fn changes_since(&self, from: SimTime) -> Vec<StoreChange> {
+        self.disks.changes_since(self.disk, from)
     }
 
     pub(super) fn take_changes(&self) -> Vec<StoreChange> {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::directory::Directory;
 use super::{Cluster, StoreServer, url_path};
+use crate::base::SimTime;
 use crate::cache::oracle::history::Content;
 use crate::cache::scenario::Scenario;
 use crate::cache::workload::outside::Outside;
@@ -74,7 +75,7 @@ impl Cluster {
         directory.map(Store::Directory).or_else(|| self.programs.server_of(url).cloned().map(Store::Server))
     }
 
-    fn buckets(&self, scenario: &Scenario) -> Vec<(Arc<S3Server>, BucketUrl)> {
+    pub(crate) fn buckets(&self, scenario: &Scenario) -> Vec<(Arc<S3Server>, BucketUrl)> {
         let bucket = |url: &str| match self.programs.server_of(url)? {
             StoreServer::Objects(server, _) => Some((server.clone(), url.parse().ok()?)),
             _ => None,
@@ -84,6 +85,15 @@ impl Cluster {
 
     pub(super) fn watch_buckets(&self, scenario: &Scenario) {
         self.buckets(scenario).iter().for_each(|(server, place)| server.with_bucket(&place.bucket, Bucket::watch));
+    }
+
+    /// The changes of all buckets and directories from this time on, each with its path in its store.
+    pub(crate) fn store_changes_since(&self, lab: &Lab, scenario: &Scenario, from: SimTime) -> Vec<StoreChange> {
+        let mut changes = self.directory.as_ref().map(|at| at.open(lab).changes_since(from)).unwrap_or_default();
+        for (server, place) in self.buckets(scenario) {
+            changes.extend(server.with_bucket(&place.bucket, |bucket| bucket.changes_since(from)));
+        }
+        changes
     }
 
     /// The changes of all buckets and directories since the last call, with URLs for paths.

@@ -2,6 +2,7 @@
 //!
 //! Roles such as `leader` are resolved in the run; here only what can never be is refused.
 
+use crate::cache::scenario::Moment;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Problem, Problems};
@@ -70,6 +71,20 @@ pub fn names(scenario: &Scenario) -> Vec<Problem> {
                     "`crash_state` needs a `power_loss` in `then`",
                     "leave it out",
                 );
+                if let Some(path) = &moment.until_rewritten {
+                    found.unless(
+                        matches!(moment.then.as_deref(), Some(Fault::Freeze(_))),
+                        &format!("{place}.until_rewritten"),
+                        "`until_rewritten` needs a `freeze` in `then`",
+                        "leave it out",
+                    );
+                    found.unless(
+                        path.starts_with('/') || path == Moment::SAME_PATH,
+                        &format!("{place}.until_rewritten"),
+                        "this is no path",
+                        "write a path that begins with `/`, or `same`",
+                    );
+                }
                 if let Some(on) = &moment.on {
                     hosts.check(&mut found, &format!("{place}.on"), on);
                 }

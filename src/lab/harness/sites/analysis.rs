@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::api_line::{ApiLine, changed_resource};
 use super::harm::Harm;
 use super::site::{Anchor, Call, EarlierWrite, Part, Party, Site, View};
-use super::surveyor::{Line, Meaning, Notes};
+use super::surveyor::{DirectoryCall, Line, Meaning, Notes};
 use super::weak_spots::{Happening, StaleView, WeakSpots};
 use crate::base::seed::mix;
 use crate::base::{HostId, ProcessId, Seed, SimTime};
@@ -62,12 +62,15 @@ struct Group {
 }
 
 pub(super) struct Analysis<'a> {
-    lines: &'a [Line],
+    pub lines: &'a [Line],
+    pub directory_calls: &'a [DirectoryCall],
     templates: Vec<&'a str>,
-    load: (SimTime, SimTime),
+    pub load: (SimTime, SimTime),
     actors: Vec<Actor>,
     /// By line.
-    actor_of: Vec<Option<usize>>,
+    pub actor_of: Vec<Option<usize>>,
+    /// By call on a directory.
+    pub actor_of_call: Vec<Option<usize>>,
     /// The actor that stands for a whole host.
     actor_on: BTreeMap<HostId, Option<usize>>,
 }
@@ -104,6 +107,8 @@ impl<'a> Analysis<'a> {
                 actor_on.insert(receiver, place_of(receiver, None));
             }
         }
+        let directory_calls = &notes.directory_calls;
+        let actor_of_call = directory_calls.iter().map(|call| place_of(call.host, call.process)).collect();
 
         let actor = |party| Actor {
             party,
@@ -117,7 +122,8 @@ impl<'a> Analysis<'a> {
         };
         let actors = parties.into_iter().map(actor).collect();
 
-        let mut analysis = Self { lines: &notes.lines, templates, load, actors, actor_of, actor_on };
+        let mut analysis =
+            Self { lines: &notes.lines, directory_calls, templates, load, actors, actor_of, actor_of_call, actor_on };
         analysis.find_roles();
         analysis
     }
@@ -132,6 +138,16 @@ impl<'a> Analysis<'a> {
 
     fn kind_of(&self, actor: usize) -> &str {
         host_kind(&self.actors[actor].party.name)
+    }
+
+    pub fn party_of(&self, actor: usize) -> &Party {
+        &self.actors[actor].party
+    }
+
+    /// Whether it is a server, and another one of its kind could take its place.
+    pub fn has_standby(&self, actor: usize) -> bool {
+        let is_peer = |peer: usize| peer != actor && self.kind_of(peer) == self.kind_of(actor);
+        self.is_server(actor) && (0..self.actors.len()).any(is_peer)
     }
 
     fn is_server(&self, actor: usize) -> bool {
@@ -158,7 +174,7 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    fn label(&self, actor: usize) -> String {
+    pub fn label(&self, actor: usize) -> String {
         let role = if self.actors[actor].stands_out { " (distinct)" } else { "" };
         format!("{}{role}", self.kind_of(actor))
     }
@@ -224,6 +240,8 @@ impl<'a> Analysis<'a> {
                 ..self.site(id, group, seed)
             });
         }
+
+        sites.extend(self.store_change_sites(seed, from));
 
         // After a first fault, the same views would only come at other times.
         if from == self.load.0 {
@@ -470,6 +488,7 @@ impl<'a> Analysis<'a> {
             urgent: Vec::new(),
             until_next_change: None,
             view: None,
+            at_stake: None,
         }
     }
 
@@ -489,7 +508,7 @@ impl<'a> Analysis<'a> {
     }
 
     /// How a plan finds this line. None for a line that the trace lacks, and for one at the very start of the load.
-    fn anchor(&self, place: usize) -> Option<Anchor> {
+    pub fn anchor(&self, place: usize) -> Option<Anchor> {
         let line = &self.lines[place];
         let Meaning::Traced(event) = &line.meaning else { return None };
         let delay = line.at.since(self.load.0).checked_sub(Duration::from_nanos(1))?;
@@ -517,7 +536,7 @@ impl<'a> Analysis<'a> {
 
 /// The last two names of a path, with `*` for each part that looks like a number or a random name. Of a rename, that is
 /// the new path.
-fn path_template(path: &str) -> String {
+pub(super) fn path_template(path: &str) -> String {
     /// A longer run of letters is no word.
     const LONGEST_WORD: usize = 16;
 
@@ -539,14 +558,14 @@ fn pair(one: HostId, other: HostId) -> (HostId, HostId) {
     (one.min(other), one.max(other))
 }
 
-const fn receiver_of(line: &Line) -> Option<HostId> {
+pub(super) const fn receiver_of(line: &Line) -> Option<HostId> {
     match &line.meaning {
         Meaning::Traced(Event { kind: Kind::Net { peer, .. }, .. }) => Some(*peer),
         _ => None,
     }
 }
 
-fn is_request(line: &Line) -> bool {
+pub(super) fn is_request(line: &Line) -> bool {
     matches!(&line.meaning, Meaning::Traced(event) if call_of(&event.kind) == Some(Call::Request))
 }
 

@@ -47,16 +47,19 @@ pub enum Harm {
     Restart,
     /// A dependency is killed, and its connections fall silent.
     SilentKill,
+    /// A server freezes before it changes an under-store, and wakes once its successor has written the same path.
+    LateChange,
 }
 
 impl Harm {
     /// All of them, in the order of a report.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::ErrorOnce,
         Self::Errors,
         Self::FullDisk,
         Self::LostAnswer,
         Self::Stall,
+        Self::LateChange,
         Self::Cut,
         Self::CutFromPeers,
         Self::Kill,
@@ -71,6 +74,8 @@ impl Harm {
     fn draw_length(self, terms: &Terms, rng: &mut Stream) -> Duration {
         let is_long = match self {
             Self::ErrorOnce | Self::LostAnswer => return Duration::ZERO,
+            // This is only a bound. The clients must first give the frozen server up, and then come back to the path.
+            Self::LateChange => return terms.long.0 * 2,
             Self::Stall | Self::Cut | Self::CutFromPeers | Self::StaleView => true,
             Self::Errors | Self::FullDisk | Self::Kill | Self::KillCaller | Self::PowerLoss => rng.ratio(1, 4),
             Self::Restart | Self::SilentKill => rng.ratio(1, 2),
@@ -97,6 +102,7 @@ impl fmt::Display for Harm {
             Self::SilentKill => "silent kill",
             Self::PowerLoss => "power loss",
             Self::StaleView => "stale view",
+            Self::LateChange => "late change",
         })
     }
 }
@@ -172,8 +178,10 @@ fn describe_step(moment: &Value) -> String {
     let state = moment["crash_state"].as_u64().map(|state| format!(" with crash state {state}"));
     let keys = keys.and_then(Value::as_object).into_iter().flat_map(|keys| keys.values().filter_map(Value::as_str));
 
+    let until = moment[Terms::UNTIL_REWRITTEN].as_str().map(|path| format!(" until {path} is rewritten"));
+
     let kind = kind.map_or("no fault", String::as_str);
-    format!("{kind} ({}){}", Vec::from_iter(keys).join(", "), state.unwrap_or_default())
+    format!("{kind} ({}){}", Vec::from_iter(keys).join(", "), state.or(until).unwrap_or_default())
 }
 
 /// The `delay` among the keys of a moment.
@@ -241,6 +249,9 @@ impl Site {
         if harm == Harm::PowerLoss {
             moment["crash_state"] = 0.into();
         }
+        if let Some(path) = &self.at_stake {
+            moment[Terms::UNTIL_REWRITTEN] = json!(path);
+        }
         if harm == Harm::StaleView {
             moment["then"]["api_lags"]["by"] = json!(Span(self.draw_lag(&mut rng)));
         }
@@ -266,6 +277,7 @@ impl Site {
     fn aim(&self, harm: Harm, length: Duration, terms: &Terms) -> Option<(&Anchor, Value)> {
         let mut ends = [&self.party].into_iter().chain(&self.peer);
         let (anchor, fault) = match (self.call, self.party.part) {
+            (Call::StoreChange, _) => self.on_store_change(harm, length, terms)?,
             (Call::Message, _) if ends.any(|end| end.part == Part::Dependency) => self.on_dependency(harm, length)?,
             (Call::Message, _) | (Call::Request, Part::Server) => self.on_connection(harm, length)?,
             (Call::ApiWrite | Call::ApiRead | Call::ApiEvent, _) => self.on_api(harm, length)?,
@@ -311,6 +323,13 @@ impl Site {
             (Harm::PowerLoss, _) => (self.after.as_ref()?, crash("power_loss", &self.party, length)?),
             _ => return None,
         })
+    }
+
+    fn on_store_change(&self, harm: Harm, length: Duration, terms: &Terms) -> Option<(&Anchor, Value)> {
+        if harm != Harm::LateChange || !terms.kinds.contains(Terms::UNTIL_REWRITTEN) {
+            return None;
+        }
+        Some((self.before.as_ref()?, json!({"freeze": {"target": self.party.name, "for": Span(length)}})))
     }
 
     /// For a message, and for a request to a server under test.

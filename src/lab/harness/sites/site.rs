@@ -55,6 +55,8 @@ pub(super) enum Call {
     ApiRead,
     /// The API server has an event for a watch of the party, and has not sent it yet.
     ApiEvent,
+    /// The party is about to change an under-store.
+    StoreChange,
 }
 
 /// One line of the trace, as a `moment` finds it.
@@ -102,6 +104,9 @@ pub struct Site {
     /// A site with one gets only this stale view.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) view: Option<View>,
+    /// Of a change of an under-store: the path that a successor is to write meanwhile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) at_stake: Option<String>,
 }
 
 /// What a pod sees after its restart.
@@ -123,7 +128,7 @@ pub(super) struct EarlierWrite {
 /// What a system allows the faults at its sites.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
-    /// The keys of the steps that may be used.
+    /// The keys of the steps that may be used, and [`Terms::UNTIL_REWRITTEN`] if a `moment` may have that key.
     pub kinds: BTreeSet<String>,
     /// A fault of this length ends before the peers react.
     pub brief: Span,
@@ -132,6 +137,9 @@ pub struct Terms {
 }
 
 impl Terms {
+    /// The key of a `moment` that ends its freeze once a path of an under-store has been written again.
+    pub const UNTIL_REWRITTEN: &'static str = "until_rewritten";
+
     /// For a system whose timeouts are unknown, and whose load lasts so long.
     pub fn of_load(kinds: BTreeSet<String>, lasting: Duration) -> Self {
         Self { kinds, brief: Span(lasting / 20), long: Span(lasting * 2 / 5) }

@@ -13,6 +13,7 @@ use super::site::{Party, Site};
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::harness::search::probe::pattern;
 use crate::trace::{Event, Kind, Tap};
+use crate::world::disk::StoreCall;
 use crate::world::engine::World;
 use crate::world::lab::Lab;
 
@@ -38,11 +39,23 @@ pub(super) struct Line {
     pub meaning: Meaning,
 }
 
+/// The start of a change on the disk of an under-store, or the end of any call there.
+pub(super) struct DirectoryCall {
+    pub at: SimTime,
+    pub host: HostId,
+    pub process: Option<ProcessId>,
+    pub turn: u64,
+    /// The kind of change. None for the end of a call.
+    pub change: Option<&'static str>,
+    pub paths: Vec<String>,
+}
+
 #[derive(Default)]
 pub(super) struct Notes {
     world: Option<Weak<dyn World>>,
     turn: u64,
     pub lines: Vec<Line>,
+    pub directory_calls: Vec<DirectoryCall>,
     /// The number of each template of a log line.
     pub templates: BTreeMap<String, usize>,
     pub processes: BTreeMap<ProcessId, String>,
@@ -64,12 +77,15 @@ impl Surveyor {
         Box::new(move |event, host| notes.borrow_mut().hear(event, host))
     }
 
-    /// Lets it hear of reads, and of the process that makes each call.
+    /// Lets it hear of reads, of the calls on the disks of under-stores, and of the process that makes each call.
     pub fn attach(&self, lab: &Lab) {
         self.0.borrow_mut().world = Some(Rc::downgrade(&lab.world));
 
         let notes = self.0.clone();
         lab.disks.tell_reads(Box::new(move |at, host, path| notes.borrow_mut().read(at, host, path)));
+
+        let notes = self.0.clone();
+        lab.disks.tell_store_calls(Box::new(move |at, host, call| notes.borrow_mut().store_call(at, host, &call)));
     }
 
     /// The calls from now on are sites.
@@ -117,6 +133,8 @@ impl Notes {
             }
             // The lines before the load show the roles.
             Kind::Log { .. } if self.load.is_none() || self.is_under_load(event.at) => self.log_line(&event.kind),
+            // Such a line comes only while a trigger waits for it.
+            Kind::Disk { what: "call", .. } => None,
             // The last message of a connection can share its segment with the end of that connection.
             Kind::Net { what: "data" | "fin", bytes: 1.., .. }
             | Kind::Disk { .. }
@@ -153,10 +171,26 @@ impl Notes {
         }
     }
 
+    fn store_call(&mut self, at: SimTime, host: HostId, call: &StoreCall<'_>) {
+        if !self.is_under_load(at) || self.directory_calls.len() >= MOST_LINES {
+            return;
+        }
+        let (change, paths) = match call {
+            StoreCall::Changing { what, paths } => (Some(*what), *paths),
+            StoreCall::Returned { path } => (None, std::slice::from_ref(path)),
+        };
+
+        let paths = paths.iter().map(|path| masked(path).into()).collect();
+        self.directory_calls.push(DirectoryCall { at, host, process: self.process(), turn: self.turn, change, paths });
+    }
+
+    fn process(&self) -> Option<ProcessId> {
+        self.world.as_ref().and_then(Weak::upgrade).and_then(|world| world.process())
+    }
+
     fn add(&mut self, at: SimTime, host: HostId, meaning: Meaning) {
         if self.lines.len() < MOST_LINES {
-            let process = self.world.as_ref().and_then(Weak::upgrade).and_then(|world| world.process());
-            self.lines.push(Line { at, host, process, turn: self.turn, meaning });
+            self.lines.push(Line { at, host, process: self.process(), turn: self.turn, meaning });
         }
     }
 }
