@@ -16,10 +16,12 @@ verdict: data_loss
 steps:
   - run: kubectl wait --for=condition=ready pod/app --timeout=120s
   - run: kubectl exec app -- sh -c 'for name in kept removed replaced; do echo old > /data/demo/$name; done'
+  - run: kubectl exec app -- mkdir /data/demo/unlisted
+  - run: kubectl exec app -- ls /data/demo
   - wait: 5s
   - snapshot_volumes: {target: masters, name: nightly}
   - run: kubectl exec app -- rm /data/demo/removed /data/demo/replaced
-  - run: kubectl exec app -- sh -c 'for name in added opened replaced; do echo newer > /data/demo/$name; done'
+  - run: kubectl exec app -- sh -c 'for name in added opened replaced unlisted/later; do echo newer > /data/demo/$name; done'
   - wait: 5s
   - restore_volumes: {target: masters, name: nightly}
   - expect: {service: available, within: 120s}
@@ -28,6 +30,10 @@ steps:
   # The master lists what the snapshot has.
   - run: kubectl exec app -- ls /data/demo
   - expect: {output: {contains: [kept, removed, replaced], lacks: [added, opened]}}
+
+  # The first listing of a directory asks the bucket.
+  - run: kubectl exec app -- ls /data/demo/unlisted
+  - expect: {output: {contains: [later]}}
 
   # It looks into the bucket for a name that it lacks, and for no other.
   - run: kubectl exec app -- cat /data/demo/opened

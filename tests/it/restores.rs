@@ -30,6 +30,7 @@ const NO_CLIENTS: &str = "{clients: 0, tail: 0s}";
 const POD_AND_RESTORE: &str = "
   - run: kubectl wait --for=condition=ready pod/app --timeout=120s
   - run: kubectl exec app -- sh -c 'for name in kept replaced old-name; do echo old > /data/$name; done'
+  - run: kubectl exec app -- ls /data
   - wait: 10s
   - snapshot_volumes: {target: masters, name: nightly}
   - run: kubectl exec app -- sh -c 'mkdir /data/new; echo newer > /data/new/added; echo newer > /data/replaced'
@@ -162,19 +163,24 @@ fn the_named_command_brings_the_forgotten_files_of_a_pod_back() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn the_named_commands_recover_the_files_of_busy_writers() {
-    // These writers have a file open for much of the time.
-    let workload =
-        "{clients: 0, programs: [writes, writes], root: /set/work, tail: 0s, think_time: {min: 10ms, max: 20ms}}";
     let restore = "
-  - wait: 1s
   - snapshot_volumes: {target: masters, name: nightly}
   - wait: 1s
   - kill: {target: masters, restart_after: 1s}
   - restore_volumes: {target: masters, name: nightly}
   - expect: {service: available, within: 30s}";
 
-    for cache in [Cache::goosefs(), Cache::jindofs("metaPolicy: ONCE")] {
-        let outcome = cache.run(workload, restore);
+    for (cache, root, list) in [
+        (Cache::goosefs(), "/set/work", "goosefs fs ls"),
+        (Cache::jindofs("metaPolicy: ONCE"), "/work", "jindo fs -ls"),
+    ] {
+        // These writers have a file open for much of the time.
+        let workload = &format!(
+            "{{clients: 0, programs: [writes, writes], root: {root}, tail: 0s, think_time: {{min: 10ms, max: 20ms}}}}"
+        );
+        // GooseFS would find the files by itself at the first listing of their directory.
+        let restore = format!("\n  - wait: 1s\n  - run: {list} -R /{restore}");
+        let outcome = cache.run(workload, &restore);
         let files = restored(&outcome, Verdict::DataLoss);
         assert!(!files.forgotten.is_empty());
 

@@ -2,7 +2,7 @@
 //!
 //! | product | a lookup | a listing | `loadMetadata` |
 //! |---|---|---|---|
-//! | Alluxio | asks the store for a name that it lacks | from the journal | also drops what the store lacks |
+//! | Alluxio | asks the store for a name that it lacks | asks the store the first time | also drops what the store lacks |
 //! | JindoFS with `metaPolicy: ONCE` | from the journal | from the journal | the same |
 //! | JindoFS with `metaPolicy: ALWAYS` | asks the store | asks the store | the same |
 //!
@@ -23,9 +23,11 @@ use crate::stack::wire::{FileInfo, FsError, FsResult, OpId};
 
 /// The client of the journal entries that drop a name. Their sequence number is the inode, which is dropped only once.
 pub(super) const DROPS: u64 = u64::MAX - 0xd409;
+/// The client of the journal entries that note the first listing of a directory. Their sequence number is its inode.
+const FIRST_LISTINGS: u64 = DROPS - 1;
 /// How long a lookup of Alluxio waits for the store, before it answers that the name does not exist.
 const LOAD_WITHIN: Duration = Duration::from_secs(1);
-/// How long JindoFS waits for the store, before it lets the client try again. A client waits longer for one attempt.
+/// How long any other request waits for the store. A client waits longer for one attempt.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
 /// What a request wants to know of a path.
@@ -93,6 +95,10 @@ impl Service {
                 (_, Question::Reload) => self.drop_outdated(term, product, path).await?,
                 (Product::Alluxio { .. }, Question::Lookup | Question::Listing) => {
                     let _stays_unknown = timeout(LOAD_WITHIN, self.load_missing(term, path)).await;
+                    if question == Question::Listing {
+                        self.loaded(term, path, true).await?;
+                        let _stays_unlisted = timeout(ANSWER_WITHIN, self.list_once(term, path)).await;
+                    }
                 }
                 (Product::JindoFs, _) if !options.jindofs_caches_metadata() => {
                     // A first listing may take long, and has a limit of its own.
@@ -105,6 +111,30 @@ impl Service {
             }
         }
         Ok(())
+    }
+
+    /// Adds the entries that a directory lacks, if no client has listed it yet. A change in it does not count as a listing.
+    ///
+    /// A restore must take the fact of that listing back, so it is journaled: as a `mkdir` that is refused, and
+    /// that the retry cache remembers.
+    async fn list_once(&self, term: &Term, dir: &str) -> FsResult<()> {
+        let entry = self.replica.read(|state, _| state.stat(dir))?;
+        let op = OpId { client: FIRST_LISTINGS, seq: entry.id.0 };
+        if !entry.dir || self.replica.read(|state, _| !state.goes_through(dir) || state.recall(op).is_some()) {
+            return Ok(());
+        }
+
+        for name in self.listed_in(dir).await?.keys() {
+            self.load_missing(term, &child(dir, name)).await?;
+        }
+
+        // The `mkdir` must not bring back a directory that a client has removed meanwhile.
+        let _turn = term.paths.lock(dir, Mode::Exclusive).await;
+        if self.replica.read(|state, _| state.stat(dir))?.id != entry.id {
+            return Ok(());
+        }
+        let change = Change::Mkdir { path: dir.into(), recursive: false };
+        self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await.map(drop)
     }
 
     /// Makes the journal say of `path` what the store says.
