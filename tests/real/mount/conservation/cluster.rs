@@ -137,6 +137,16 @@ impl Cluster {
         facts["committed"] == facts["applied"] && self.leader() == Some((leader, 0))
     }
 
+    /// Differs for each leader: its process, and its term.
+    pub fn leadership(&self) -> (Pid, String) {
+        until("a leader", || {
+            let (leader, _) = self.leader()?;
+            let metrics = self.up().get(leader, "/metrics")?;
+            let term = metrics.lines().find(|line| line.starts_with("stormglass_master_term "))?;
+            Some((self.up().member(leader).0, term.to_owned()))
+        })
+    }
+
     fn await_restart(&mut self) {
         if let Some((name, pid)) = self.killed.take() {
             until("a restart", || (self.up().member(&name).0 != pid).then_some(()));

@@ -26,8 +26,8 @@ pub enum Rule {
     Modes,
     /// A regular file of the mount can be read, unless the store is away, or has lost that file by no fault of the cache.
     Readable,
-    /// After `fs loadMetadata`, the mount shows no version that another program has removed. Only a restore leaves the mount with
-    /// versions that the store lacks.
+    /// After `fs loadMetadata`, the mount shows no version that another program has removed. Under a new leader, that also
+    /// takes `fs checkConsistency -r`. Only a restore leaves the mount with versions that the store lacks.
     Current,
     /// The cache names each file of the store that the mount lacks, and each link of the mount that the store lacks.
     NothingHidden,
@@ -197,6 +197,13 @@ impl Sequence {
     pub fn load_metadata(&mut self) {
         self.settle();
         let ran = self.fs("loadMetadata -R /");
+
+        // A new leader cannot tell a removal from a restore. It keeps what it has cached until the user drops it.
+        let leadership = Some(self.cluster().leadership());
+        let has_new_leader = std::mem::replace(&mut self.last_leadership, leadership.clone()) != leadership;
+        if has_new_leader && self.versions.all.iter().any(|version| version.is_withdrawn && !version.predates_restore) {
+            self.fs("checkConsistency -r /");
+        }
         self.settle();
         if !ran.is_ok {
             self.violate(Rule::Progress, "`fs loadMetadata` has failed");

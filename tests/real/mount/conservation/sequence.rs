@@ -7,6 +7,8 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use nix::unistd::Pid;
+
 use super::bucket::Minio;
 use super::cluster::{Cluster, Ports, environment, program};
 use super::directory::Directory;
@@ -59,6 +61,8 @@ pub struct Sequence {
     pub has_diverged: bool,
     /// Whether the mount may change by itself until the uploads have ended: after a failover, an object can win a conflict.
     pub may_change_by_itself: bool,
+    /// The leader that last compared the cache with the store.
+    pub last_leadership: Option<(Pid, String)>,
     began: Instant,
     /// From then on, the mount shows what the masters know.
     visible_at: Instant,
@@ -90,6 +94,7 @@ impl Sequence {
             is_settled: true,
             has_diverged: false,
             may_change_by_itself: false,
+            last_leadership: None,
             began: Instant::now(),
             visible_at: Instant::now(),
             next_kill: None,
@@ -115,6 +120,7 @@ impl Sequence {
                 self.cluster = Some(Cluster::configure(&self.sandbox, ports, *masters));
                 self.has_diverged = false;
                 self.start();
+                self.last_leadership = Some(self.cluster().leadership());
                 self.take_snapshot(true);
             }
             Step::User(step) => self.user_step(step),
