@@ -242,6 +242,11 @@ pub trait Files {
     fn file_status(&self, _: FileKey) -> Timed<super::fs::unix::Status> {
         unsupported()
     }
+    /// `renameat2`.
+    #[doc(hidden)]
+    fn rename_as(&self, _: HostId, _from: &str, _to: &str, _: super::fs::unix::Rename) -> Timed<()> {
+        unsupported()
+    }
     /// `link`.
     #[doc(hidden)]
     fn hard_link(&self, _: HostId, _from: &str, _to: &str) -> Timed<()> {

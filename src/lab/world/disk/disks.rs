@@ -20,6 +20,7 @@ use super::flusher::Flusher;
 use super::fs::FileSystem;
 use super::store_calls::StoreCalls;
 use crate::base::{HostId, ProcessId, Seed, SimTime};
+use crate::rt::backend::FileKind;
 use crate::rt::errno;
 
 /// ext4's mount option `commit`.
@@ -119,8 +120,12 @@ impl State {
 
     /// The disk that holds `path` on `host`, and the path within it.
     pub(super) fn resolve<'p>(&self, host: HostId, path: &'p str) -> io::Result<(DiskId, Cow<'p, str>)> {
-        if !path.starts_with('/') || path.split('/').any(|part| part == "..") {
+        if !path.starts_with('/') {
             return Err(errno::error(errno::EINVAL));
+        }
+        if path.split('/').any(|part| part == "..") {
+            let direct = self.without_parent_steps(host, path)?;
+            return self.resolve(host, &direct).map(|(disk, within)| (disk, within.into_owned().into()));
         }
         let mounts = self.mounts.get(&host).map_or(&[][..], Vec::as_slice);
         let below = |at: &str| {
@@ -132,6 +137,25 @@ impl State {
 
         let within = if mount.directory.is_empty() { rest.into() } else { format!("{}{rest}", mount.directory).into() };
         Ok((mount.disk, within))
+    }
+
+    /// As on Linux, `..` leads out of a directory only if that directory exists.
+    pub(super) fn without_parent_steps(&self, host: HostId, path: &str) -> io::Result<String> {
+        let mut direct = String::new();
+        for part in path.split('/').filter(|part| !matches!(*part, "" | ".")) {
+            if part != ".." {
+                direct.push('/');
+                direct.push_str(part);
+            } else if let Some(slash) = direct.rfind('/') {
+                let (disk, within) = self.resolve(host, &direct)?;
+                let disk = self.disks.get(disk.0 as usize).ok_or_else(|| errno::error(errno::ENODEV))?;
+                if disk.fs.metadata(&within)?.kind != FileKind::Dir {
+                    return Err(errno::error(errno::ENOTDIR));
+                }
+                direct.truncate(slash);
+            }
+        }
+        Ok(if direct.is_empty() { "/".into() } else { direct })
     }
 }
 

@@ -19,7 +19,7 @@ use super::store_calls::NEXT_TURN;
 use crate::base::{HostId, ProcessId};
 use crate::rt::backend::{DiskSpace, FileKey, FileKind, Files, Metadata, OpenFlags, Stalled, SyncKey, Timed, tell};
 use crate::rt::errno;
-use crate::rt::fs::unix::Status;
+use crate::rt::fs::unix::{Rename, Status};
 use crate::trace::Kind;
 use crate::world::store_log::Author;
 
@@ -198,6 +198,27 @@ impl Disks {
             call(disk, within)?;
             disk.note(now, within, Author::Process, Some(host));
             told(what, &which.join(" to ").into(), 0);
+            Ok(())
+        })
+    }
+
+    /// One of the kinds of rename, which all need both names on one disk.
+    fn rename_by(
+        &self,
+        host: HostId,
+        from: &str,
+        to: &str,
+        rename: fn(&mut FileSystem, &str, &str) -> io::Result<()>,
+    ) -> Timed<()> {
+        let target = self.state.borrow().resolve(host, to).map(|(id, within)| (id, within.into_owned()));
+        let source = self.state.borrow().resolve(host, from).map(|(id, _)| id);
+        self.change((host, from), ("rename", &[from, to]), |disk, within| {
+            let (id, to) = target?;
+            if id != source? {
+                return Err(errno::error(errno::EXDEV));
+            }
+            rename(&mut disk.fs, within, &to)?;
+            disk.note((self.now)(), &to, Author::Process, Some(host));
             Ok(())
         })
     }
@@ -501,17 +522,14 @@ impl Files for Disks {
     }
 
     fn rename(&self, host: HostId, from: &str, to: &str) -> Timed<()> {
-        let target = self.state.borrow().resolve(host, to).map(|(id, within)| (id, within.into_owned()));
-        let source = self.state.borrow().resolve(host, from).map(|(id, _)| id);
-        self.change((host, from), ("rename", &[from, to]), |disk, within| {
-            let (id, to) = target?;
-            if id != source? {
-                return Err(errno::error(errno::EXDEV));
-            }
-            disk.fs.rename(within, &to)?;
-            disk.note((self.now)(), &to, Author::Process, Some(host));
-            Ok(())
-        })
+        self.rename_by(host, from, to, FileSystem::rename)
+    }
+
+    fn rename_as(&self, host: HostId, from: &str, to: &str, kind: Rename) -> Timed<()> {
+        match kind {
+            Rename::NoReplace => self.rename_by(host, from, to, FileSystem::rename_to_free_name),
+            Rename::Exchange => self.rename_by(host, from, to, FileSystem::exchange),
+        }
     }
 
     fn remove_file(&self, host: HostId, path: &str) -> Timed<()> {

@@ -56,7 +56,12 @@ impl Disks {
         let disk = paths.first().and_then(|path| Some(self.state.borrow().resolve(host, path).ok()?.0));
 
         if disk.is_some_and(|disk| self.is_watched(disk)) {
-            listener((self.now)(), host, StoreCall::Changing { what, paths });
+            // A path may lead through another directory. What counts is where it ends.
+            let direct = |path: &&str| self.state.borrow().without_parent_steps(host, path).unwrap_or((*path).into());
+            let paths: Vec<String> = paths.iter().map(direct).collect();
+            let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
+
+            listener((self.now)(), host, StoreCall::Changing { what, paths: &paths });
         }
     }
 

@@ -3,6 +3,7 @@
 //! For these calls a simulated disk has no symbolic links and no times, and its files all have one owner and mode.
 #![expect(clippy::disallowed_methods, reason = "the live side of the seam")]
 
+use std::ffi::OsString;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
@@ -42,6 +43,8 @@ pub struct Status {
     pub owner: (u32, u32),
     /// Seconds and nanoseconds since the Unix epoch.
     pub modified: Option<(i64, i64)>,
+    /// The same for the last change of the inode, which no program can set.
+    pub changed: Option<(i64, i64)>,
 }
 
 impl Status {
@@ -51,7 +54,7 @@ impl Status {
             FileKind::File => (Type::File, 0o644),
             FileKind::Dir => (Type::Dir, 0o755),
         };
-        Self { kind, len, device: 0, inode, links, mode, owner: (0, 0), modified: None }
+        Self { kind, len, device: 0, inode, links, mode, owner: (0, 0), modified: None, changed: None }
     }
 
     pub(super) fn live(found: &std::fs::Metadata) -> Self {
@@ -70,6 +73,7 @@ impl Status {
             mode: found.mode() & 0o7777,
             owner: (found.uid(), found.gid()),
             modified: Some((found.mtime(), found.mtime_nsec())),
+            changed: Some((found.ctime(), found.ctime_nsec())),
         }
     }
 }
@@ -98,25 +102,97 @@ pub async fn link_status(path: &str) -> io::Result<Status> {
     on_path(path, |path| Ok(Status::live(&std::fs::symlink_metadata(path)?))).await
 }
 
-/// The entries of a directory by name, with links followed. Dangling links and names that are not UTF-8 are left out.
-pub async fn entries(dir: &str) -> io::Result<Vec<(String, Status)>> {
+/// The entries of a directory by name, with links not followed.
+pub async fn entries(dir: &str) -> io::Result<Vec<(OsString, Status)>> {
     let mut found = Vec::new();
     if simulated() {
         for (name, _) in super::read_dir(dir).await? {
-            found.extend(status(&format!("{dir}/{name}")).await.ok().map(|status| (name, status)));
+            match status(&format!("{dir}/{name}")).await {
+                Ok(status) => found.push((name.into(), status)),
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
         }
         return Ok(found);
     }
+
     on_path(dir, move |dir| {
         for entry in std::fs::read_dir(dir)? {
             let entry = entry?;
-            let status = std::fs::metadata(entry.path()).ok().map(|found| Status::live(&found));
-            found.extend(entry.file_name().into_string().ok().zip(status));
+            match entry.metadata() {
+                Ok(metadata) => found.push((entry.file_name(), Status::live(&metadata))),
+                // Another program has just removed it.
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
         }
         found.sort_by(|a, b| a.0.cmp(&b.0));
         Ok(found)
     })
     .await
+}
+
+/// The target of a symbolic link.
+pub async fn read_link(path: &str) -> io::Result<OsString> {
+    if simulated() {
+        return Err(ErrorKind::InvalidInput.into());
+    }
+    on_path(path, |path| Ok(std::fs::read_link(path)?.into_os_string())).await
+}
+
+/// Makes a symbolic link at `path`.
+pub async fn symlink(target: &str, path: &str) -> io::Result<()> {
+    if simulated() {
+        return Err(ErrorKind::Unsupported.into());
+    }
+    let target = target.to_owned();
+    on_path(path, move |path| std::os::unix::fs::symlink(target, path)).await
+}
+
+/// A rename that destroys nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rename {
+    /// It fails with `AlreadyExists` if the new name is taken.
+    NoReplace,
+    /// Both names must exist, and each gets the other's file.
+    Exchange,
+}
+
+/// `renameat2`. A file system that lacks the kind of rename, such as NFS, fails with `Unsupported`.
+pub async fn rename(from: &str, to: &str, kind: Rename) -> io::Result<()> {
+    if simulated() {
+        return timed(|f, host| f.rename_as(host, from, to, kind)).await;
+    }
+    let to = to.to_owned();
+    on_path(from, move |from| rename_live(from, &to, kind)).await
+}
+
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "renameat2 has no safe wrapper in std")]
+fn rename_live(from: &str, to: &str, kind: Rename) -> io::Result<()> {
+    let from = std::ffi::CString::new(from)?;
+    let to = std::ffi::CString::new(to)?;
+    let flags = match kind {
+        Rename::NoReplace => libc::RENAME_NOREPLACE,
+        Rename::Exchange => libc::RENAME_EXCHANGE,
+    };
+
+    // SAFETY: both paths end with NUL and outlive the call.
+    let result = unsafe {
+        libc::syscall(libc::SYS_renameat2, libc::AT_FDCWD, from.as_ptr(), libc::AT_FDCWD, to.as_ptr(), flags)
+    };
+    if result == 0 {
+        return Ok(());
+    }
+
+    // A file system answers a flag that it does not know with EINVAL.
+    let error = io::Error::last_os_error();
+    Err(if error.kind() == ErrorKind::InvalidInput { ErrorKind::Unsupported.into() } else { error })
+}
+
+#[cfg(not(target_os = "linux"))]
+fn rename_live(_from: &str, _to: &str, _kind: Rename) -> io::Result<()> {
+    Err(ErrorKind::Unsupported.into())
 }
 
 /// Fails unless this process can open the directory for listing.
@@ -155,16 +231,20 @@ pub async fn canonical(path: &str) -> io::Result<String> {
     on_path(path, move |path| text(std::fs::canonicalize(path)?)).await
 }
 
-/// Sets the mode, and the owner if this process may.
-pub async fn set_owner_and_mode(path: &str, (user, group): (u32, u32), mode: u32) -> io::Result<()> {
+/// `lchown`. A user or group that is not given stays.
+pub async fn set_owner(path: &str, user: Option<u32>, group: Option<u32>) -> io::Result<()> {
     if simulated() {
         return status(path).await.map(drop);
     }
-    on_path(path, move |path| {
-        let _only_root_may = std::os::unix::fs::chown(path, Some(user), Some(group));
-        std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))
-    })
-    .await
+    on_path(path, move |path| std::os::unix::fs::lchown(path, user, group)).await
+}
+
+/// `chmod`, which follows a link.
+pub async fn set_mode(path: &str, mode: u32) -> io::Result<()> {
+    if simulated() {
+        return status(path).await.map(drop);
+    }
+    on_path(path, move |path| std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))).await
 }
 
 /// Fails unless this process may write to `path`.
@@ -186,6 +266,13 @@ pub async fn require_writable(path: &str) -> io::Result<()> {
 pub fn user() -> u32 {
     // SAFETY: it has no arguments and cannot fail.
     if simulated() { 0 } else { unsafe { libc::geteuid() } }
+}
+
+/// The group of this process.
+#[expect(unsafe_code, reason = "getegid has no safe wrapper in std")]
+pub fn group() -> u32 {
+    // SAFETY: it has no arguments and cannot fail.
+    if simulated() { 0 } else { unsafe { libc::getegid() } }
 }
 
 /// Removes a directory with all below it, and follows no link. Not synced.

@@ -305,6 +305,41 @@ impl FileSystem {
         Ok(())
     }
 
+    /// `RENAME_NOREPLACE`.
+    pub(super) fn rename_to_free_name(&mut self, from: &str, to: &str) -> io::Result<()> {
+        self.lookup(from)?;
+        if self.lookup(to).is_ok() {
+            return Err(errno::error(errno::EEXIST));
+        }
+        self.rename(from, to)
+    }
+
+    /// `RENAME_EXCHANGE`.
+    pub(super) fn exchange(&mut self, one: &str, other: &str) -> io::Result<()> {
+        let first = self.lookup(one)?;
+        let second = self.lookup(other)?;
+        if first == second {
+            return Ok(());
+        }
+
+        let ancestors = [self.ancestors(one), self.ancestors(other)].concat();
+        if ancestors.contains(&first) || ancestors.contains(&second) {
+            return Err(errno::error(errno::EINVAL));
+        }
+
+        let mut bindings = Vec::new();
+        for (path, before, after) in [(one, first, second), (other, second, first)] {
+            let (dir, name) = self.parent(path)?;
+            bindings.push(Binding { dir, name: name.into(), before: Some(before), after: Some(after) });
+        }
+        // The first binding tells whether a change moves a directory.
+        if self.dir(second).is_ok() {
+            bindings.reverse();
+        }
+        self.change(bindings, ancestors);
+        Ok(())
+    }
+
     /// The directories on the way to a path, from the root on.
     fn ancestors(&self, path: &str) -> Vec<Inode> {
         let ends = path.trim_end_matches('/').match_indices('/').map(|(end, _)| end);
