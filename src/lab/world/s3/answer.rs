@@ -275,6 +275,9 @@ fn post(bucket: &mut Bucket, asked: Asked<'_>, name: &str, key: &str) -> Answer 
     if !bucket.parts_fit(upload, &parts) {
         return asked.error(StatusCode::BAD_REQUEST, "EntityTooSmall", "A part other than the last is below 5 MiB");
     }
+    if let Some(refusal) = unmet_condition(bucket, asked, key) {
+        return refusal;
+    }
     match bucket.end(upload, &parts, asked.epoch_s) {
         Some(object) => said(StatusCode::OK, xml::ended(name, key, object)),
         None => no_such_upload(asked),

@@ -256,7 +256,12 @@ impl Bucket {
         object.mtime_s = mtime_s;
         object.version = self.objects.get(key).map_or(1, |old| old.version + 1);
         if object.etag.contains('-') {
-            let whole = format!("\"{}\"", &payload_hash(object.etag.as_bytes())[..32]);
+            // As on S3, a copy gets the tag that its bytes would get in one request.
+            let hash = match &object.bytes {
+                FileBytes::Written(bytes) => payload_hash(bytes),
+                FileBytes::Seeded(_) => payload_hash(object.etag.as_bytes()),
+            };
+            let whole = format!("\"{}\"", &hash[..32]);
             if let Some(watch) = &mut self.watch {
                 let content = watch.number(&object.etag);
                 watch.contents.insert(whole.clone(), content);
@@ -307,7 +312,13 @@ impl Bucket {
         let mut all = BytesMut::new();
         parts.iter().filter_map(|part| known.get(part)).for_each(|bytes| all.extend_from_slice(bytes));
         let tag = payload_hash(&all);
-        Some(self.keep(&key, all.freeze(), format!("\"{}-{}\"", &tag[..32], parts.len()), mtime_s))
+        let etag = format!("\"{}-{}\"", &tag[..32], parts.len());
+        if let Some(watch) = &mut self.watch {
+            // The same bytes in one request are the same content.
+            let content = watch.number(&format!("\"{}\"", &tag[..32]));
+            watch.contents.insert(etag.clone(), content);
+        }
+        Some(self.keep(&key, all.freeze(), etag, mtime_s))
     }
 
     /// Gives an upload up.
