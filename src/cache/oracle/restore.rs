@@ -370,7 +370,7 @@ mod tests {
                 evidence.ledger.add(&Cause::fault("restore_volumes"), Effect::RolledBack(at(1)), at(3));
             }
 
-            let found = tally(Run::new(&record, &evidence)).violations;
+            let found = &tally(Run::new(&record, &evidence)).violations;
             assert_eq!(found.len(), violations, "{serves_old_journals} {is_restored}");
         }
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::base::SimTime;
 use crate::cache::deployment::cluster::Life;
+use crate::cache::runner::SLICE;
 use crate::cache::runner::{Runner, Simulated};
 use crate::cache::scenario::usage::Pace;
 use crate::cache::scenario::{Fault, Moment};
@@ -21,8 +22,8 @@ pub(in crate::cache::runner) const NOT_REWRITTEN: &str = "a freeze ended before 
 /// The first version after a takeover may be the frozen master's own work, which its successor has finished.
 const VERSIONS: usize = 2;
 /// By then the step of a client that has stored the path is over, and so its other names are in place too.
-const SETTLED: Duration = Duration::from_millis(200);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const SETTLED: Duration = SLICE.saturating_mul(10);
+const LOOK_EVERY: Duration = SLICE.saturating_mul(5);
 
 #[derive(Debug, Default)]
 pub(super) struct Sleepers {

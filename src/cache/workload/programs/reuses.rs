@@ -11,7 +11,7 @@ use crate::rt::time::sleep;
 use crate::stack::fuse::Errno;
 
 /// Long enough for an upload in the background to land.
-const UPLOAD: Duration = Duration::from_millis(150);
+const PAUSE: Duration = Duration::from_millis(150);
 
 pub struct Program;
 
@@ -49,7 +49,7 @@ impl Work for Program {
             written => written?,
         }
         if dice.ratio(1, 2) {
-            sleep(UPLOAD).await;
+            sleep(PAUSE).await;
         }
         Ok(())
     }
