@@ -191,3 +191,16 @@ fn a_stored_plan_with_a_shared_store_checks_the_other_programs_files() {
     assert_eq!(refused.status.code(), Some(2));
     assert!(text(&refused.stderr).contains("another program cannot share the store"), "{}", text(&refused.stderr));
 }
+
+#[test]
+fn a_stored_plan_freezes_the_leader_until_a_path_is_rewritten() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("plan-6.yaml").display().to_string();
+    fs::write(&path, include_str!("plan-6.yaml")).unwrap();
+
+    // A moment that never comes would make the run vacuous.
+    let ran = stormglass(&["run", &path]);
+    let report = text(&ran.stdout);
+    assert_eq!(ran.status.code(), Some(0), "{report}");
+    assert!(!report.contains("a freeze ended before its path was rewritten"), "{report}");
+}
