@@ -8,7 +8,7 @@ use crate::stack::client::{FileSystemClient, OperatorCommand, Printed, run_words
 use crate::stack::ufs::access::options_of;
 use crate::stack::ufs::writable;
 use crate::stack::wire::{MountInfo, MountOptions};
-use crate::{Error, Result, stores};
+use crate::{Error, Result, known_stores, stores};
 
 /// How long a command looks for a leader before it begins.
 const FIND_LEADER: Duration = Duration::from_secs(15);
@@ -52,10 +52,11 @@ impl Fs {
         })?;
         let config = self.source.read()?;
         config.authenticate("fs")?;
-        if let Some(mut mount) = mount_of(&words) {
-            stores::complete(&mut mount);
+        let mut new_mount = mount_of(&words);
+        if let Some(mount) = &mut new_mount {
+            stores::complete(mount);
             stores::require_outside(&mount.url, &self.source.path())?;
-            stores::probe(&mount).await?;
+            stores::probe(mount).await?;
             let secrets = mount.options.secrets.iter().map(|(name, value)| (name, value.expose()));
             let all = mount.options.options.iter().map(|(name, value)| (name, &**value)).chain(secrets);
             words.extend(all.map(|(name, value)| format!("--option={name}={value}")));
@@ -67,22 +68,29 @@ impl Fs {
         let found = client.leader(crate::rt::time::Instant::now() + FIND_LEADER).await;
         found.map_err(|error| Error::Failed(format!("{error}; asked {}", client.options().masters.join(", "))))?;
         if let Some((_, operands)) = arguments("unmount", &words)
+            && !operands.iter().any(|word| *word == "-f")
             && let [path] = operands[..]
         {
             require_stored(&client, path.trim_end_matches('/')).await?;
         }
-        Ok(run_words(&words, &client).await)
+
+        let printed = run_words(&words, &client).await;
+        if let Some(mount) = new_mount.filter(|_| printed.status == 0) {
+            known_stores::mark_mounted(&client, &mount).await?;
+        }
+        Ok(printed)
     }
 }
 
 /// Refuses an unmount that would drop the only copy of a file.
 async fn require_stored(client: &FileSystemClient, path: &str) -> Result {
-    // Until a file has been compared with its under-store, it counts as stored.
-    client.await_comparison(path).await.map_err(|error| Error::Failed(error.to_string()))?;
+    // The store may have lost files, or gone away, since they were last compared.
+    client.try_comparison(path, true).await.map_err(|error| Error::Failed(error.to_string()))?;
 
     match client.cache_only(path).await {
         Ok(Some((count, first))) => Err(Error::Refused(format!(
-            "{count} files below {path} are in the cache alone, such as {first}; `fs persist` or `fs rm` them first"
+            "{count} files below {path} may be in the cache alone, such as {first}; `fs persist` or `fs rm` them first, or \
+             drop them with `fs unmount -f`"
         ))),
         Err(error) if error.retryable() => Err(Error::Failed(error.to_string())),
         // The unmount itself reports a wrong path.
@@ -109,5 +117,9 @@ fn mount_of(words: &[String]) -> Option<MountInfo> {
     let (options, mut operands) = arguments("mount", words)?;
     let read_only = operands.extract_if(.., |word| *word == "--readonly").count() > 0;
     let [path, url] = operands[..] else { return None };
-    Some(MountInfo { path: path.clone(), url: url.clone(), read_only: read_only || !writable::is(url), options })
+    let path = match path.trim_end_matches('/') {
+        "" => "/",
+        path => path,
+    };
+    Some(MountInfo { path: path.into(), url: url.clone(), read_only: read_only || !writable::is(url), options })
 }

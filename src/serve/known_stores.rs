@@ -2,7 +2,7 @@
 //!
 //! A disk that is not mounted yet leaves an empty directory there, and uploads into that would be hidden later. So a writable store gets
 //! an empty marker file, which moves with its content. A store that cannot take one is known only by not being empty.
-//! Limit: stores are checked at the start of `up`, and not while it runs.
+//! The masters learn the marker as an option of the mount, and look for it at each access.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -14,9 +14,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::data_dir::{has_entries, write_secret};
 use crate::rt::chance;
+use crate::rt::time::Instant;
+use crate::stack::client::FileSystemClient;
 use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::ufs::writable;
-use crate::stack::wire::MountInfo;
+use crate::stack::wire::master::Admin;
+use crate::stack::wire::{MountInfo, MountOptions};
 use crate::{Error, Result};
 
 /// In the data directory.
@@ -44,6 +47,8 @@ pub struct KnownStore {
 pub struct KnownStores {
     file: PathBuf,
     stores: BTreeMap<String, KnownStore>,
+    /// Whether this process has seen the cluster's mounts before.
+    has_followed: bool,
 }
 
 /// The directory of a local store.
@@ -71,6 +76,23 @@ fn mark(store: &Path) -> io::Result<String> {
         let _not_every_file_system_syncs_directories = File::open(dir).and_then(|dir| dir.sync_all());
     }
     Ok(name)
+}
+
+/// Has the masters look for this marker in the store at `point`. An empty name stands for none.
+async fn announce(client: &FileSystemClient, point: &str, marker: &str, deadline: Instant) -> Result {
+    let mut options = MountOptions::default();
+    options.options.insert(MountOptions::STORE_MARKER.into(), marker.into());
+
+    let update = Admin::UpdateMount { path: point.into(), options };
+    client.admin(update, deadline).await.map_err(|error| Error::Failed(error.to_string()))
+}
+
+/// Gives the store of a new mount a marker, if it is a directory that can take one.
+pub async fn mark_mounted(client: &FileSystemClient, mount: &MountInfo) -> Result {
+    match directory_of(mount).filter(|_| !mount.read_only).map(mark) {
+        Some(Ok(marker)) => announce(client, &mount.path, &marker, client.deadline()).await,
+        Some(Err(_)) | None => Ok(()),
+    }
 }
 
 impl KnownStore {
@@ -113,7 +135,7 @@ impl KnownStores {
             Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
             Err(error) => return Err(Error::at(&file)(error)),
         };
-        Ok(Self { file, stores })
+        Ok(Self { file, stores, has_followed: false })
     }
 
     /// Each store with its mount point.
@@ -131,17 +153,38 @@ impl KnownStores {
         self.stores.remove(point);
     }
 
+    /// Tells the masters the markers that their `mounts` lack. Restored journals may name older ones.
+    pub async fn announce_markers(&self, client: &FileSystemClient, mounts: &[MountInfo], deadline: Instant) -> Result {
+        for mount in mounts {
+            let marker = match self.stores.get(&mount.path).map(|store| &store.sign) {
+                Some(Sign::Marker(name)) => name.as_str(),
+                Some(Sign::NotEmpty | Sign::None) => "",
+                None => continue,
+            };
+            if mount.options.options.get(MountOptions::STORE_MARKER).map_or("", String::as_str) != marker {
+                announce(client, &mount.path, marker, deadline).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// These are the cluster's mounts now. Adopts the new stores among them, and forgets those that are gone.
     pub fn follow(&mut self, mounts: &[MountInfo]) -> Result {
         let mut stores = BTreeMap::new();
         for mount in mounts {
             let Some(directory) = directory_of(mount) else { continue };
-            let store = match self.stores.get(&mount.path) {
-                Some(known) if known.directory == directory && known.sign != Sign::None => known.clone(),
+            let marker = mount.options.options.get(MountOptions::STORE_MARKER).filter(|name| !name.is_empty());
+            let store = match (self.stores.get(&mount.path), marker) {
+                (Some(known), _) if known.directory == directory && known.sign != Sign::None => known.clone(),
+                // `fs mount` has just marked it. Its disk may have left since, and a second marker would land beneath the mount point.
+                (_, Some(name)) if self.has_followed => {
+                    KnownStore { directory: directory.into(), sign: Sign::Marker(name.clone()) }
+                }
                 _ => KnownStore::adopt(directory, mount.read_only),
             };
             stores.insert(mount.path.clone(), store);
         }
+        self.has_followed = true;
 
         if stores != self.stores || !self.file.exists() {
             write_secret(&self.file, &stores)?;

@@ -12,7 +12,9 @@ use crate::private::{PrivateFiles, resolve};
 use crate::stack::ufs::access::is_key;
 use crate::stack::ufs::local::LocalStore;
 use crate::stack::ufs::location::Location;
-use crate::stack::ufs::{Dated, Stores, UfsEntry, UfsError, UfsFuture, UfsWriter, UnderStore, WebOptions, writable};
+use crate::stack::ufs::{
+    Dated, Stores, UfsEntry, UfsError, UfsFuture, UnderStore, WebOptions, WritableStore, writable,
+};
 use crate::stack::wire::{MountInfo, MountOptions, WriteType, property};
 use crate::{Error, Result};
 

@@ -8,7 +8,7 @@ use crate::config::{Address, CLIENT_FILE, Config, DATA, PORTS, SERVER_FILE, Sett
 use crate::known_stores::{KnownStores, directory_of};
 use crate::private::{self, is_beside_members, resolve};
 use crate::process::Stop;
-use crate::rt::time::{Duration, Instant, sleep};
+use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::rt::{Either, select2};
 use crate::stack::client::FileSystemClient;
 use crate::stack::master::CONFLICT_MARK;
@@ -131,6 +131,7 @@ impl Up {
             && let Ok(mounts) = client.mounts(false, Instant::now() + WATCH).await
         {
             follow_or_warn(&mut known, &mounts, say);
+            name_cache_only(&client, &self.data, say).await;
         }
         let stopped = match select2(stop.asked(), cluster.stop()).await {
             Either::Left(()) => Err(Error::Failed("stopped at once; the next start goes on with the uploads".into())),
@@ -233,6 +234,10 @@ impl Up {
         }
         let formed = async {
             self.mount_stores(client, data, &mounted, plan.mounts).await?;
+            let mounts = client.mounts(false, client.deadline()).await.map_err(failed)?;
+            known.follow(&mounts)?;
+            known.announce_markers(client, &mounts, client.deadline()).await?;
+
             while client.workers(client.deadline()).await.map_err(failed)?.len() < plan.workers.into() {
                 sleep(POLL).await;
             }
@@ -240,10 +245,9 @@ impl Up {
             let claimed = |number| data_dir::claimed_ms(&data.join(format!("worker-{number}"))).unwrap_or(u64::MAX);
             let since_ms = (1..=plan.workers).map(claimed).max().unwrap_or(u64::MAX);
             client.admin(Admin::AllWorkersPresent { since_ms }, client.deadline()).await.map_err(failed)?;
-            client.mounts(false, client.deadline()).await.map_err(failed)
+            Result::Ok(mounts)
         };
         let mounts = cluster.until(formed).await??;
-        known.follow(&mounts)?;
         cluster.has_served = true;
         mounts.iter().for_each(|mount| (cluster.say)(&format!("{} is stored in {}", mount.path, mount.url)));
         if let Some(point) = &self.mount {
@@ -300,7 +304,7 @@ impl Up {
             }
             return Err(Error::Refused(format!(
                 "{} is not the store that {} has used for {point}: {difference}. Is its disk mounted? If the store was moved \
-                 or replaced on purpose, add --store-moved. Name a new path with --store, or change it with `fs unmount` and `fs mount` then",
+                 or replaced on purpose, add --store-moved. Name a new path with --store, or change it with `fs unmount -f` and `fs mount` then",
                 store.directory.display(),
                 self.data.display()
             )));
@@ -440,6 +444,16 @@ async fn name_missing_files(client: &FileSystemClient, say: &dyn Fn(&str)) -> bo
         say(&visible_line(&line));
     }
     true
+}
+
+/// Says what the stores will lack after all uploads, so that nobody takes the data directory for a mere cache.
+async fn name_cache_only(client: &FileSystemClient, data: &Path, say: &dyn Fn(&str)) {
+    if let Ok(Ok(Some((count, first)))) = timeout(WATCH, client.cache_only("/")).await {
+        let data = data.display();
+        say(&visible_line(&format!(
+            "files and links that may be in {data} alone, and in no store: {count}, such as {first}"
+        )));
+    }
 }
 
 /// A full disk must not stop a cluster that runs.

@@ -205,7 +205,7 @@ pub enum NamespaceChange {
     Unmounted(String),
     /// The file at this path got a new inode, for another version in the under-store.
     Revalidated(String),
-    /// An imitated product has dropped the name at this path, because its under-store has something else there, or nothing.
+    /// The name at this path was dropped, because the under-store has something else there, or nothing.
     #[doc(hidden)]
     Dropped(String),
     /// Uploads note the versions that they replace from now on.

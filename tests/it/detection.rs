@@ -240,7 +240,7 @@ fn a_plan_with_an_upgrade_moves_to_the_newest_protocol_with_its_last_master() {
 
     let trace = fs::read_to_string(trace).unwrap();
     let last_restart = trace.find("step terminate master/2").unwrap();
-    assert!(trace.find("all masters speak protocol version 4") > Some(last_restart));
+    assert!(trace.find("all masters speak protocol version 5") > Some(last_restart));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Object stores against the S3 server, both inside a world.
 #![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -10,13 +10,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use stormglass::base::{Content, HostId, Secret, Seed, lock};
 use stormglass::rt::interpose;
-use stormglass::stack::ufs::{Stores, UfsError, UnderStore, WebOptions};
+use stormglass::stack::ufs::{Expendable, Stores, UfsError, UnderStore, WebOptions};
 use stormglass::stack::wire::{MountInfo, MountOptions};
 use stormglass::world::engine::Clock;
 use stormglass::world::engine::glass::Glass;
 use stormglass::world::lab::Lab;
 use stormglass::world::s3::{Bucket, S3Faults, S3Server};
 use stormglass::world::web::Ratio;
+
+use crate::stores::table::Leader;
 
 const ID: &str = "AN-ACCESS-KEY-ID";
 const KEY: &str = "a-secret-access-key";
@@ -48,7 +50,7 @@ fn bench(seed: u64) -> Bench {
 fn mount(key: &str) -> MountInfo {
     let secrets = [("fs.oss.accessKeyId", ID), ("fs.oss.accessKeySecret", key)];
     let options = MountOptions {
-        options: BTreeMap::from([("fs.oss.endpoint".to_owned(), "store".to_owned())]),
+        options: BTreeMap::from([("fs.oss.endpoint".to_owned(), "http://store".to_owned())]),
         secrets: secrets.map(|(name, value)| (name.to_owned(), Secret::new(value))).into(),
     };
     MountInfo { path: "/".into(), url: "oss://data/d".into(), read_only: false, options }
@@ -152,27 +154,21 @@ fn what_is_written_is_read_back_and_renamed_and_removed() {
     let written = Bytes::from(big);
     let sent = written.clone();
     bench.client(KEY, move |store: Stores| async move {
+        let leader = leader(&store).await;
         for (name, bytes) in [("small", sent.slice(..1000)), ("big", sent.clone()), ("none", Bytes::new())] {
             let url = format!("oss://data/d/new/{name}");
-            let mut writer = store.create(&url).await.unwrap();
-            for piece in bytes.chunks(3_000_000) {
-                writer.write(Bytes::copy_from_slice(piece)).await.unwrap();
-            }
-            assert!(matches!(store.stat(&url).await, Err(UfsError::NotFound(_))), "not before it is closed");
-            let entry = writer.close().await.unwrap();
+            let entry = leader.put(&url, bytes.clone()).await.unwrap();
             assert_eq!((entry.name.as_str(), entry.length), (name, bytes.len() as u64));
             assert_eq!(store.read(&url, &entry.fingerprint, 0, entry.length).await, Ok(bytes));
         }
-        store.rename("oss://data/d/new/big", "oss://data/d/CHANGES.md", false).await.unwrap();
+        leader.relocate("oss://data/d/new/big", "oss://data/d/CHANGES.md").await.unwrap();
         assert_eq!(store.stat("oss://data/d/CHANGES.md").await.unwrap().length, 20_000_000);
-        store.rename("oss://data/d/new/", "oss://data/d/moved/", true).await.unwrap();
         let names =
             |entries: Vec<stormglass::stack::ufs::UfsEntry>| entries.into_iter().map(|e| e.name).collect::<Vec<_>>();
-        assert_eq!(names(store.list("oss://data/d/new/").await.unwrap()), [""; 0]);
-        assert_eq!(names(store.list("oss://data/d/moved/").await.unwrap()), ["none", "small"]);
-        store.delete("oss://data/d/moved/", true).await.unwrap();
-        store.delete("oss://data/d/sub/deep", false).await.unwrap();
-        store.delete("oss://data/d/sub/deep", false).await.unwrap();
+        assert_eq!(names(store.list("oss://data/d/new/").await.unwrap()), ["none", "small"]);
+        for name in ["new/none", "new/small", "sub/deep"] {
+            leader.remove(&format!("oss://data/d/{name}")).await.unwrap();
+        }
         assert_eq!(names(store.list("oss://data/d").await.unwrap()), ["CHANGES.md", "a b+%c", "empty"]);
     });
     bench.server.with_bucket("data", |bucket| {
@@ -211,10 +207,12 @@ const ODD_NAMES: [&str; 24] = [
     "日本",
 ];
 
+async fn leader(store: &Stores) -> Leader<'_> {
+    Leader::of(store, "oss://data/d", "term").await.unwrap()
+}
+
 async fn put(store: &Stores, url: &str, text: &str) -> Result<(), UfsError> {
-    let mut writer = store.create(url).await?;
-    writer.write(Bytes::copy_from_slice(text.as_bytes())).await?;
-    writer.close().await.map(drop)
+    leader(store).await.put(url, Bytes::copy_from_slice(text.as_bytes())).await.map(drop)
 }
 
 /// Each file below `dir` holds its own name.
@@ -243,11 +241,14 @@ fn no_name_is_taken_for_another() {
             put(&store, &format!("oss://data/d/odd/{name}"), name).await.unwrap();
         }
         holds_each(&store, "oss://data/d/odd/", &names).await;
-        store.rename("oss://data/d/odd/", "oss://data/d/ o /", true).await.unwrap();
+        let leader = leader(&store).await;
+        for name in &names {
+            leader.relocate(&format!("oss://data/d/odd/{name}"), &format!("oss://data/d/ o /{name}")).await.unwrap();
+        }
         holds_each(&store, "oss://data/d/ o /", &names).await;
         // The one that looks most like its neighbours goes alone.
         names.retain(|name| name != "a ");
-        store.delete("oss://data/d/ o /a ", false).await.unwrap();
+        leader.remove("oss://data/d/ o /a ").await.unwrap();
         holds_each(&store, "oss://data/d/ o /", &names).await;
     });
 }
@@ -268,36 +269,37 @@ fn what_a_bucket_cannot_hold_is_refused_before_anything_is_overwritten() {
             let url = format!("oss://data/d/{name}");
             let refused = [
                 put(&store, &url, "lost").await,
-                store.rename("oss://data/d/empty", &url, false).await,
-                store.delete(&url, false).await,
+                leader(&store).await.relocate("oss://data/d/empty", &url).await,
+                leader(&store).await.remove(&url).await,
             ];
             assert!(refused.iter().all(|done| matches!(done, Err(UfsError::Unsupported(_)))), "{url:?}: {refused:?}");
         }
-        // Too long only below the new name: nothing of the directory moves.
-        let deep = format!("oss://data/d/{}/", "n".repeat(1020));
-        assert!(matches!(store.rename("oss://data/d/sub/", &deep, true).await, Err(UfsError::Unsupported(_))));
     });
     assert_eq!(objects(&bench), before);
 }
 
 #[test]
-fn objects_that_are_no_files_go_with_their_directory() {
+fn objects_that_are_no_files_are_named_and_outlast_their_directory() {
     let bench = bench(10);
     bench.server.with_bucket("data", |bucket| {
         for key in ["d/sub/", "d/sub//deep", "d/sub/../x", "d/sub/a\tb", "d/sub/ "] {
             bucket.seed("data", key, 7, 0);
         }
     });
-    let names = bench.client(KEY, |store: Stores| async move {
+    let (names, unusable) = bench.client(KEY, |store: Stores| async move {
         let listed = store.list("oss://data/d/sub/").await.unwrap();
-        store.rename("oss://data/d/sub/", "oss://data/d/moved/", true).await.unwrap();
-        listed.into_iter().map(|entry| entry.name).collect::<Vec<_>>()
+        let unusable = store.list_unusable("oss://data/d/sub/").await.unwrap();
+        let leader = leader(&store).await;
+        leader.store.prune(&leader.folder, "oss://data/d/sub/").await.unwrap();
+
+        let names: Vec<_> = listed.into_iter().map(|entry| entry.name).collect();
+        (names, unusable.into_iter().map(|entry| entry.name).collect::<BTreeSet<_>>())
     });
     assert_eq!(names, [" ", "deep"]);
+    assert_eq!(Vec::from_iter(unusable), ["../", "/", "a\tb"]);
     bench.server.with_bucket("data", |bucket| {
-        let moved: Vec<_> = bucket.iter().filter_map(|(key, _)| key.strip_prefix("d/moved/")).collect();
-        assert_eq!(moved, ["", " ", "../x", "/deep", "a\tb", "deep"]);
-        assert!(bucket.get("d/sub/deep").is_none() && bucket.get("d/CHANGES.md").is_some());
+        let left: Vec<_> = bucket.iter().filter_map(|(key, _)| key.strip_prefix("d/sub/")).collect();
+        assert_eq!(left, [" ", "../x", "/deep", "a\tb", "deep"]);
     });
 }
 
@@ -330,7 +332,7 @@ fn faults_are_survived_and_counted() {
 
     bench.server.set_faults(S3Faults { stale_listing: true, ..S3Faults::default() });
     let (stale, lost) = bench.client(KEY, |store: Stores| async move {
-        store.delete("oss://data/d/empty", false).await.unwrap();
+        leader(&store).await.remove("oss://data/d/empty").await.unwrap();
         let stale = store.list("oss://data/d").await.unwrap();
         (stale, store.stat("oss://data/d/empty").await)
     });
@@ -341,7 +343,7 @@ fn faults_are_survived_and_counted() {
     bench.server.with_bucket("data", |bucket| (0..16).for_each(|n| bucket.seed("data", &format!("d/old-{n}"), 1, 0)));
     bench.client(KEY, |store: Stores| async move {
         for n in 0..16 {
-            store.delete(&format!("oss://data/d/old-{n}"), false).await.unwrap();
+            leader(&store).await.remove(&format!("oss://data/d/old-{n}")).await.unwrap();
         }
     });
     assert!(bench.server.counters().lost_answers > 0);
@@ -360,20 +362,23 @@ fn a_file_that_is_replaced_is_another_version() {
 
 #[test]
 fn a_delete_spares_an_object_that_is_replaced_while_it_is_under_way() {
-    for (url, dir) in [("oss://data/d/sub/deep", false), ("oss://data/d/sub/", true)] {
-        let bench = bench(12);
-        let (server, delay) = (bench.server.clone(), Duration::from_secs(2));
+    let url = "oss://data/d/sub/deep";
+    let bench = bench(12);
+    let server = bench.server.clone();
+    let delay = Duration::from_secs(2);
+
+    bench.client(KEY, move |store: Stores| async move {
+        let version = Expendable::recognized(url, &store.stat(url).await.unwrap());
         server.set_faults(S3Faults { delay, ..S3Faults::default() });
-        bench.client(KEY, move |store: Stores| async move {
-            // After the object was asked for, and before the delete arrives.
-            let replace = async {
-                stormglass::rt::time::sleep(delay * 3 / 2).await;
-                server.with_bucket("data", |bucket| _ = bucket.put("d/sub/deep", "newer".into(), 1_618_864_999));
-            };
-            futures_util::future::join(store.delete(url, dir), replace).await.0.unwrap();
-        });
-        assert!(bench.server.with_bucket("data", |bucket| bucket.get("d/sub/deep").is_some()), "{url}");
-    }
+
+        // After the object was asked for, and before the delete arrives.
+        let replace = async {
+            stormglass::rt::time::sleep(delay * 3 / 2).await;
+            server.with_bucket("data", |bucket| _ = bucket.put("d/sub/deep", "newer".into(), 1_618_864_999));
+        };
+        futures_util::future::join(leader(&store).await.remove_version(version), replace).await.0.unwrap();
+    });
+    assert!(bench.server.with_bucket("data", |bucket| bucket.get("d/sub/deep").is_some()));
 }
 
 #[test]

@@ -245,7 +245,7 @@ impl Jindo {
 fn mount(key: &str) -> Change {
     let secrets = [("fs.oss.accessKeyId", ID), ("fs.oss.accessKeySecret", key)];
     let options = MountOptions {
-        options: BTreeMap::from([("fs.oss.endpoint".to_owned(), "oss".to_owned())]),
+        options: BTreeMap::from([("fs.oss.endpoint".to_owned(), "http://oss".to_owned())]),
         secrets: secrets.map(|(name, value)| (name.to_owned(), Secret::new(value))).into(),
     };
     Change::Mount { path: "/".into(), url: "oss://data/d".into(), read_only: true, options }

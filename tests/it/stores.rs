@@ -1,7 +1,7 @@
 //! The table of under-store behaviours against the simulated servers.
 #![expect(clippy::expect_used, reason = "a test that cannot go on panics")]
 
-mod table;
+pub mod table;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -75,7 +75,7 @@ fn none(findings: &[Finding]) {
 #[test]
 fn ten_durations_decide_a_storm() {
     // How often the harness samples; what it does itself; and the limits of written scenarios and of the prompt.
-    let others = "EVERY POLL PAUSE SLICE RETRY MOUNTED_EVERY SERVES_WITHIN \
+    let others = "EVERY POLL PAUSE SLICE OBSERVED_WITHIN RETRY MOUNTED_EVERY SERVES_WITHIN \
         RESTART_AFTER ROLLBACK_TAKES SLOW_STORE KUBECTL_WITHIN \
         WRITTEN_LIMIT FORMS_WITHIN NODES_WITHIN BOUND_WITHIN EVENTUALLY ASKED_FOR FINEST EVENTS_WITHIN \
         ROW_LAG BACK_OFF_MAX PODS_GO DATASET_CONVERGES MOUNTS_CONVERGE REGISTRATIONS_CONVERGE";

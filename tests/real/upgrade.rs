@@ -224,8 +224,8 @@ fn upgrade_in_order(order: [&'static str; 6]) {
 }
 
 #[test]
-fn the_leader_first_and_clients_last() {
-    upgrade_in_order(["leader", "leader", "leader", "worker-1", "a", "b"]);
+fn the_leader_before_the_standbys_and_clients_last() {
+    upgrade_in_order(["worker-1", "leader", "leader", "leader", "a", "b"]);
 }
 
 #[test]

@@ -176,7 +176,7 @@ pub(crate) enum ImportKind {
         entries: Vec<Imported>,
     },
     Unmount,
-    /// An imitated product has dropped this name, and all below it, because the under-store contradicted it.
+    /// The masters have dropped this name, and all below it, because the under-store contradicted it.
     Drop,
     /// A later listing has found this name in the under-store. The entries are the name and all below it.
     Discover {

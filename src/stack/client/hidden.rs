@@ -10,16 +10,19 @@ const RELEASES_WITHOUT_QUERY: [&str; 2] = ["0.1.0", "0.1.6"];
 /// The entries that one `fs loadMetadata` could not show.
 pub(super) struct HiddenEntries {
     can_ask: bool,
+    is_repair: bool,
     /// Each entry with its path.
     named: Vec<(String, HiddenEntry)>,
     count: u64,
 }
 
 impl HiddenEntries {
-    pub async fn new(client: &FileSystemClient) -> FsResult<Self> {
+    /// A repair also gives up the files of which the cache may hold the last copy.
+    pub async fn new(client: &FileSystemClient, is_repair: bool) -> FsResult<Self> {
         let release = client.report(client.deadline()).await?.version;
 
-        Ok(Self { can_ask: !RELEASES_WITHOUT_QUERY.contains(&release.as_str()), named: Vec::new(), count: 0 })
+        let can_ask = is_repair || !RELEASES_WITHOUT_QUERY.contains(&release.as_str());
+        Ok(Self { can_ask, is_repair, named: Vec::new(), count: 0 })
     }
 
     /// Lists a directory again, and notes what stays hidden in it.
@@ -28,7 +31,9 @@ impl HiddenEntries {
             return client.admin(Admin::Reload { path: directory.into() }, client.deadline()).await;
         }
 
-        let (count, entries) = match client.query(Query::Reload { path: directory.into() }).await? {
+        let path = directory.to_owned();
+        let query = if self.is_repair { Query::Repair { path } } else { Query::Reload { path } };
+        let (count, entries) = match client.query(query).await? {
             Page::Hidden { count, entries } => (count, entries),
             other => return Err(nonsense(&other)),
         };
@@ -54,10 +59,16 @@ impl HiddenEntries {
             lines.push(format!("  and {unnamed} more"));
         }
 
-        if self.named.iter().any(|(_, entry)| entry.behind != Obstacle::Name) {
+        let has = |obstacle| self.named.iter().any(|(_, entry)| entry.behind == obstacle);
+        if has(Obstacle::Directory) || has(Obstacle::UnstoredFile) {
             lines.push("To see one, move the cache's entry of that name away, and run `fs loadMetadata` again.".into());
         }
-        if self.named.iter().any(|(_, entry)| entry.behind == Obstacle::Name) {
+        if has(Obstacle::UnstoredFile) && !self.is_repair {
+            lines.push(
+                "If an unstored file's worker has lost its disk for good, run `fs checkConsistency -r DIR`.".into(),
+            );
+        }
+        if has(Obstacle::Name) {
             lines.push("To see an entry with an unusable name, rename it in the under-store.".into());
         }
         lines
@@ -70,6 +81,7 @@ fn row(path: &str, entry: &HiddenEntry) -> String {
         Obstacle::Directory => "behind a directory",
         Obstacle::UnstoredFile => "behind an unstored file",
         Obstacle::Name => "with an unusable name",
+        Obstacle::Kind => "of an unsupported type",
     };
 
     format!("  {kind:<9} {reason:<24} {path}")

@@ -63,7 +63,16 @@ impl FileSystemClient {
     /// Those that a retry can cure.
     #[doc(hidden)]
     pub async fn await_comparison(&self, path: &str) -> FsResult<MissingFiles> {
-        match self.missing_files(path, false).await {
+        self.try_comparison(path, false).await
+    }
+
+    /// As [`Self::await_comparison`]. With `compare_again`, earlier results do not count.
+    ///
+    /// # Errors
+    /// Those that a retry can cure.
+    #[doc(hidden)]
+    pub async fn try_comparison(&self, path: &str, compare_again: bool) -> FsResult<MissingFiles> {
+        match self.missing_files(path, compare_again).await {
             Err(error) if !error.retryable() => Ok(MissingFiles::default()),
             found => found,
         }
@@ -105,7 +114,9 @@ impl MissingFiles {
             if self.files.len() > most {
                 lines.push(format!("  and {} more; `fs checkConsistency /` names all", self.files.len() - most));
             }
-            lines.push("Their cached blocks are kept until you decide:".into());
+            lines.push(
+                "Their cached blocks are kept until you decide. `fs checkConsistency -r DIR` drops them all.".into(),
+            );
         }
 
         if self.files.iter().any(|file| file.lack == Lack::Removed) {

@@ -8,6 +8,7 @@ use std::io;
 use bytes::Bytes;
 
 use crate::rt::fs::File;
+use crate::stack::ufs::local::version::is_same_file;
 use crate::stack::wire::{BlockId, WorkerAddress};
 use crate::stack::worker::store::format::{CHUNK_BYTES, Origin};
 use crate::stack::worker::store::{BlockFile, block_name};
@@ -51,7 +52,7 @@ impl LocalWorkers {
             if let Ok(file) = File::open(&format!("{dir}/{}", block_name(block))).await {
                 let file = BlockFile::open(file, block).await.ok().filter(|file| file.length() == length)?;
                 let current = match file.origin() {
-                    Origin::Cached { fingerprint } => version == Some(fingerprint),
+                    Origin::Cached { fingerprint } => version.is_some_and(|version| is_same_file(fingerprint, version)),
                     Origin::Written => cached,
                 };
                 return current.then_some(DirectBlock { file, worker, cached });

@@ -249,6 +249,8 @@ impl Reader {
         for address in workers.iter().take(READ_THROUGH_TRIES) {
             match ask(data, part, address, Some(block.clone()), deadline).await {
                 Ok(found) => return Ok(found),
+                // The store has answered. A client without its keys would only get a refusal, and try again.
+                Err(FsError::NotFound(url)) if url == ufs.url => return Err(FsError::NotFound(self.path.clone())),
                 Err(error) => {
                     tracing::debug!(worker = %address, %error, "no read-through");
                     told = Some(error);
@@ -258,28 +260,18 @@ impl Reader {
         // Alluxio's client reads an under-store only through a worker.
         if imitation::is_on() {
             let no_worker = || FsError::Unavailable("no worker is available".into());
-            return Err(told.map_or_else(no_worker, |told| self.as_own_error(told, ufs)));
+            return Err(told.unwrap_or_else(no_worker));
         }
         let read = data.store.read(&ufs.url, &ufs.fingerprint, part.start + part.offset, part.length);
         let bytes = match timeout_at(deadline, read).await {
             // A client without the store's keys knows only what the worker told.
-            Ok(Err(error @ UfsError::Unsupported(_))) => {
-                return Err(told.map_or_else(|| error.into(), |told| self.as_own_error(told, ufs)));
-            }
+            Ok(Err(error @ UfsError::Unsupported(_))) => return Err(told.unwrap_or_else(|| error.into())),
             Ok(read) => read?,
             Err(_) => return Err(FsError::Unavailable(format!("{} did not answer in time", ufs.url))),
         };
         let bytes = whole(bytes, part)?;
         data.counters.under_store.fetch_add(part.length, Ordering::Relaxed);
         Ok((bytes, Source::UnderStore))
-    }
-
-    /// A worker names a missing object by its URL, and a reader by its path.
-    fn as_own_error(&self, told: FsError, ufs: &UfsRef) -> FsError {
-        match told {
-            FsError::NotFound(url) if url == ufs.url => FsError::NotFound(self.path.clone()),
-            other => other,
-        }
     }
 
     /// Whether trying again may help; looks for new locations.

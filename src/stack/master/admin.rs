@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use super::loading::Trust;
 use super::members::{NodeId, Peer};
 use super::service::Service;
 use super::state::{Command, Part};
 use super::term::Term;
 use crate::base::planted::Defect;
 use crate::stack::wire::master::Admin;
-use crate::stack::wire::{FsError, FsResult};
+use crate::stack::wire::{FsError, FsResult, MountInfo};
 
 impl Service {
     pub(super) async fn admin(&self, term: &Term, request: Admin) -> FsResult<()> {
@@ -41,7 +42,7 @@ impl Service {
                 }
                 self.group.remove(id).await
             }
-            Admin::Reload { path } => self.reload(term, &path).await,
+            Admin::Reload { path } => self.reload(term, &path, Trust::Cache).await,
             Admin::UpdateMount { path, options } => {
                 self.journal(term, Command::UpdateMount { path, options }).await?.result?;
                 // The operator may revoke the old key next, under an upload that has begun with it.
@@ -53,6 +54,10 @@ impl Service {
             Admin::MoveStore { path, url } => {
                 if !self.guard_uploads(term).await? {
                     return Err(FsError::Unavailable("not all masters are known to speak protocol version 4".into()));
+                }
+                if let Some(old) = self.replica.read(|state, _| Some(state.mount_of(&path).ok()??.1.info(&path, true)))
+                {
+                    self.require_apart(&MountInfo { url: url.clone(), ..old }).await?;
                 }
                 self.journal(term, Command::Part(Part::MoveStore { path, url })).await?.result?;
 
@@ -70,7 +75,7 @@ impl Service {
         }
     }
 
-    fn tell_store_of_mounts(&self) {
+    pub(super) fn tell_store_of_mounts(&self) {
         let mounts: Vec<_> =
             self.replica.read(|state, _| state.mounts().map(|(path, mount)| mount.info(path, true)).collect());
         self.ufs.learn(&mounts);

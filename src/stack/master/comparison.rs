@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 
 use super::persist::step;
+use super::same_content::Likeness;
 use super::service::{Service, paths};
 use super::state::State;
 use super::term::Term;
@@ -144,7 +145,7 @@ impl Service {
             let is_listed = self.replica.read(|state, _| {
                 let Some((name, known)) = state.object_of(*file) else { return false };
                 let found = listed.get(name).filter(|_| known.url.starts_with(directory));
-                found.is_some_and(|found| term.holds.is_same_version(state, known, found))
+                found.is_some_and(|found| !found.dir && found.fingerprint == known.fingerprint)
             });
             if is_listed {
                 term.holds.lift(*file);
@@ -177,6 +178,7 @@ impl Service {
             return Ok(());
         };
 
+        self.mirrors_store(term, &known.url).await?;
         let lack = match step(0, self.version(&known.url)).await? {
             Some(found) if self.is_stored_version(term, file, &known, &found).await? => {
                 term.holds.lift(file);
@@ -199,17 +201,18 @@ impl Service {
         Ok(())
     }
 
-    /// Whether `found` is the object that the journal knows of `file`, or a true copy of it.
+    /// Whether the store has all that the cache knows of `file`. The namespace then follows the object that was `found`.
     async fn is_stored_version(&self, term: &Term, file: InodeId, known: &UfsRef, found: &UfsEntry) -> FsResult<bool> {
-        if !self.replica.read(|state, _| term.holds.is_same_version(state, known, found)) {
-            return Ok(false);
+        match self.recognize(term, file, known, found).await? {
+            Likeness::Same => Ok(true),
+            // The cache has no bytes of it to lose.
+            Likeness::Uncertain if !self.replica.read(|state, _| state.was_cached(file)) => {
+                let Some(path) = self.replica.read(|state, _| state.locate(file)) else { return Ok(true) };
+                let info = self.replica.read(|state, _| state.stat(&path))?;
+                Box::pin(self.revalidate(term, &path, &info)).await.map(|()| true)
+            }
+            Likeness::Uncertain | Likeness::Different => Ok(false),
         }
-        if known.fingerprint == found.fingerprint {
-            return Ok(true);
-        }
-
-        let copy = UfsRef { url: known.url.clone(), fingerprint: found.fingerprint.clone() };
-        Box::pin(self.has_cached_content(term, file, &copy)).await
     }
 
     /// Compares a file that is under a hold at once. If the store does not answer, the hold stays.

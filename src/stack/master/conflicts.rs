@@ -2,7 +2,6 @@
 //!
 //! The later write keeps the name, and the other content is stored beside it as `NAME.conflict-TAG`. A file that was closed in this term
 //! is the later write. One from an earlier term may come from a restored journal, so the modification times decide.
-//! Limit: a directory has no conditional rename, so another program's write in the instant between check and rename is replaced.
 
 use ring::digest::{Context, SHA256};
 
@@ -13,8 +12,9 @@ use super::term::Term;
 use crate::base::planted::Defect;
 use crate::rt::chance;
 use crate::stack::ufs::bucket::KEY_BYTES_MAX;
-use crate::stack::ufs::local::is_copy;
-use crate::stack::ufs::{self, Dated, UfsError, UfsResult, writable};
+use crate::stack::ufs::local::modes::shown_mode;
+use crate::stack::ufs::local::version::{has_change_time, is_same_file, looks_alike};
+use crate::stack::ufs::{self, Dated, Expendable, Modes, Target, Temporary, UfsError, UfsResult, writable};
 use crate::stack::wire::{FileInfo, FsError, FsResult, InodeId, UfsRef};
 
 /// What stands between the name of a file and the tag of its conflict copy.
@@ -22,7 +22,8 @@ pub const CONFLICT_MARK: &str = ".conflict-";
 /// Bytes of an object that are read at once to compute its digest.
 const DIGEST_CHUNK: u64 = 4 << 20;
 /// How often one attempt looks at a target that keeps changing.
-const LOOKS_MAX: usize = 3;
+pub(super) const LOOKS_MAX: usize = 3;
+const OWNER_BITS: u16 = 0o700;
 
 /// Computes a [`Digest`].
 pub(super) struct Digester {
@@ -47,18 +48,24 @@ impl Digester {
     }
 }
 
+/// A symbolic link counts as an empty file, but has a digest of its own.
+pub(super) fn digest_of_link(target: &str) -> Digest {
+    let mut digester = Digester::new();
+    digester.add(target.as_bytes());
+    Digest { length: 0, ..digester.finish() }
+}
+
 /// A whole temporary object.
 pub(super) struct Uploaded<'a> {
     /// Whose content it is.
     pub file: InodeId,
-    pub temporary: &'a str,
+    pub temporary: &'a Temporary,
     pub digest: Digest,
 }
 
 /// Where an upload has ended.
-#[derive(PartialEq)]
 pub(super) enum Landed {
-    AtItsPlace,
+    AtItsPlace(ufs::UfsEntry),
     /// Beside a newer object, which the namespace now has in place of the file.
     Beside,
 }
@@ -66,6 +73,8 @@ pub(super) enum Landed {
 /// What an upload does about the object at its place.
 enum Resolution {
     Replace,
+    /// The cache is to replace it, but has not seen its mode.
+    ReplaceUnseenMode,
     KeepCopyAndReplace,
     GiveWay,
 }
@@ -80,26 +89,33 @@ impl Service {
         target: &str,
     ) -> FsResult<Landed> {
         for _ in 0..LOOKS_MAX {
-            let found = step(0, self.dated(target)).await?;
-            if let Some(object) = &found {
-                match self.resolve(term, uploaded, newest, target, object).await? {
-                    Resolution::Replace => {}
-                    Resolution::KeepCopyAndReplace => self.keep_copy(target, object.0.length).await?,
-                    Resolution::GiveWay => return self.give_way(term, uploaded, target, object).await,
+            let mut modes = self.replica.read(|state, _| state.modes(&state.path_of(newest)));
+
+            let mut place = Target::Free(target.into());
+            if let Some(found) = &step(0, self.dated(target)).await? {
+                let object = &found.0;
+                let resolution = self.resolve(term, uploaded, newest, target, found).await?;
+                place = Target::Over(match resolution {
+                    Resolution::Replace | Resolution::ReplaceUnseenMode => Expendable::recognized(target, object),
+                    Resolution::KeepCopyAndReplace => self.keep_copy(term, target, object).await?,
+                    Resolution::GiveWay => return self.give_way(term, uploaded, target, found, &modes).await,
+                });
+                if !matches!(resolution, Resolution::Replace) {
+                    narrow(&mut modes, object);
                 }
             }
 
-            let fingerprint = found.map(|(object, _)| object.fingerprint);
+            let replaced = place.replaced().map(|fingerprint| Replaceable::Stored(fingerprint.into()));
             let sent = Replaceable::Sent { file: uploaded.file, url: target.into(), digest: uploaded.digest };
-            let versions = fingerprint.iter().cloned().map(Replaceable::Stored).chain([sent]).collect();
-            self.note_versions(term, newest, versions).await?;
+            self.note_versions(term, newest, replaced.into_iter().chain([sent]).collect()).await?;
 
-            let replaced = async { Ok(self.ufs.replace(uploaded.temporary, target, fingerprint.as_deref()).await) };
-            match step(uploaded.digest.length, replaced).await? {
-                Ok(()) => return Ok(Landed::AtItsPlace),
+            let open = self.open_store(term, target).await?;
+            let landed = async { Ok(open.store.land(&open.folder, uploaded.temporary, &place, &modes).await) };
+            match step(uploaded.digest.length, landed).await? {
+                Ok(there) => return Ok(Landed::AtItsPlace(there)),
                 // Also if this very request was carried out and its answer was lost.
                 Err(UfsError::Changed(_)) => {}
-                Err(error) if !error.retryable() && self.clear_parents(target).await? => {}
+                Err(error) if !error.retryable() && self.clear_parents(term, target).await? => {}
                 Err(error) => return Err(error.into()),
             }
         }
@@ -136,8 +152,10 @@ impl Service {
 
         let mut versions = self.replica.read(|state, _| state.replaceable(newest, target));
         versions.push(Replaceable::Sent { file: uploaded.file, url: target.into(), digest: uploaded.digest });
-        if self.find_among(&versions, target, object).await?.is_some() {
-            return Ok(Resolution::Replace);
+        match self.find_among(&versions, target, object).await? {
+            Some(Replaceable::Stored(own)) if !self.has_seen_mode(own) => return Ok(Resolution::ReplaceUnseenMode),
+            Some(_) => return Ok(Resolution::Replace),
+            None => {}
         }
 
         let file = self.replica.read(|state, _| state.stat(&state.path_of(newest)))?;
@@ -149,8 +167,13 @@ impl Service {
         } else if may_be_outdated || !is_unrecorded {
             Resolution::KeepCopyAndReplace
         } else {
-            Resolution::Replace
+            Resolution::ReplaceUnseenMode
         })
+    }
+
+    /// Whether the namespace had the mode of the version with this fingerprint.
+    fn has_seen_mode(&self, fingerprint: &str) -> bool {
+        has_change_time(fingerprint) && self.replica.read(|state, _| state.mirrors())
     }
 
     /// The version that the object at `url` is. It is read only if its fingerprint does not tell, and its length fits an upload.
@@ -176,17 +199,24 @@ impl Service {
         Ok(versions.iter().find(|version| sent(version) == Some(digest)))
     }
 
-    /// The fingerprint of the object at the place of a pending file, if its upload would replace that object.
-    pub(super) async fn replaced_by_upload(&self, file: InodeId, url: &str) -> FsResult<Option<String>> {
-        let Some(object) = step(0, self.version(url)).await? else { return Ok(None) };
+    /// The object at the place of a pending file, if its upload would replace that object.
+    pub(super) async fn replaced_by_upload(&self, file: InodeId, url: &str) -> FsResult<Option<Expendable>> {
+        let Some(object) = step(0, self.version(url)).await?.filter(|object| !object.dir) else { return Ok(None) };
         let versions = self.replica.read(|state, _| state.replaceable(file, url));
 
-        let is_meant =
-            versions.contains(&Replaceable::Unrecorded) || self.find_among(&versions, url, &object).await?.is_some();
-        Ok(is_meant.then_some(object.fingerprint))
+        let may_be_own = self.replica.read(|state, _| {
+            state.shadows(file) || state.wanted_file(file).is_some_and(|wanted| wanted.may_be(&object))
+        });
+        let is_meant = versions.contains(&Replaceable::Unrecorded) && may_be_own
+            || self.find_among(&versions, url, &object).await?.is_some();
+        Ok(is_meant.then(|| Expendable::recognized(url, &object)))
     }
 
     pub(super) async fn digest_of(&self, url: &str, object: &ufs::UfsEntry) -> FsResult<Digest> {
+        if let Some(target) = &object.attributes.link {
+            return Ok(digest_of_link(target));
+        }
+
         let mut digester = Digester::new();
         while digester.length < object.length {
             let length = DIGEST_CHUNK.min(object.length - digester.length);
@@ -196,34 +226,82 @@ impl Service {
         Ok(digester.finish())
     }
 
-    /// Copies an object that is about to be replaced to a name of its own.
-    pub(super) async fn keep_copy(&self, url: &str, length: u64) -> FsResult<()> {
-        let copy = conflict_url(url);
-        step(length, self.ufs.copy(url, &copy, false)).await?;
+    /// Copies an object to a name of its own, so that it may be replaced.
+    pub(super) async fn keep_copy(&self, term: &Term, url: &str, object: &ufs::UfsEntry) -> FsResult<Expendable> {
+        // A deposed leader does not know what its successor has written.
+        self.confirm(term).await?;
 
-        tracing::warn!(url, copy, "conflict: the cache did not know this object, and keeps a copy of it");
+        let open = self.open_store(term, url).await?;
+        let place = Target::Free(conflict_url(url));
+        let copied = async {
+            match open.store.copy(&open.folder, url, &place).await {
+                // This very request was carried out, and its answer was lost.
+                Err(UfsError::Changed(_)) => self.ufs.stat(place.url()).await,
+                copied => copied,
+            }
+        };
+        let copy = step(object.length, copied).await?;
+
+        tracing::warn!(url, copy = place.url(), "conflict: the cache did not know this object, and keeps a copy of it");
         self.observer.count_conflict();
-        Ok(())
+
+        // A hard link has given the object another fingerprint.
+        let is_link = is_same_file(&copy.fingerprint, &object.fingerprint);
+        Ok(Expendable::copied(url, if is_link { &copy } else { object }))
     }
 
-    async fn give_way(&self, term: &Term, uploaded: &Uploaded<'_>, url: &str, found: &Dated) -> FsResult<Landed> {
-        let copy = conflict_url(url);
-        step(uploaded.digest.length, self.ufs.rename(uploaded.temporary, &copy, false)).await?;
-
-        tracing::warn!(url, copy, "conflict: the object is newer than the file, which is stored beside it");
-        self.observer.count_conflict();
-
+    async fn give_way(
+        &self,
+        term: &Term,
+        uploaded: &Uploaded<'_>,
+        url: &str,
+        found: &Dated,
+        modes: &Modes,
+    ) -> FsResult<Landed> {
+        self.land_beside(term, uploaded, url, modes).await?;
         self.supersede(term, uploaded.file, url, found).await?;
         Ok(Landed::Beside)
+    }
+
+    /// Stores an upload as a conflict copy, because the object at `url` is newer.
+    pub(super) async fn land_beside(
+        &self,
+        term: &Term,
+        uploaded: &Uploaded<'_>,
+        url: &str,
+        modes: &Modes,
+    ) -> FsResult<()> {
+        self.confirm(term).await?;
+
+        let open = self.open_store(term, url).await?;
+        let place = Target::Free(conflict_url(url));
+        let landed = async {
+            match open.store.land(&open.folder, uploaded.temporary, &place, modes).await {
+                // This very request was carried out, and its answer was lost.
+                Err(UfsError::Changed(_)) if self.version(place.url()).await?.is_some() => {
+                    open.store.discard(&open.folder, uploaded.temporary).await
+                }
+                landed => landed.map(drop),
+            }
+        };
+        step(uploaded.digest.length, landed).await?;
+
+        tracing::warn!(
+            url,
+            copy = place.url(),
+            "conflict: the object is newer than the file, which is stored beside it"
+        );
+        self.observer.count_conflict();
+        Ok(())
     }
 
     /// The object at `url` takes the place of a file that is not stored. The caller has locked the path.
     pub(super) async fn supersede(&self, term: &Term, file: InodeId, url: &str, found: &Dated) -> FsResult<()> {
         self.make_durable(url).await?;
 
-        let (ufs::UfsEntry { name, dir, length, fingerprint }, mtime_ms) = found.clone();
+        let (ufs::UfsEntry { name, dir, length, fingerprint, .. }, mtime_ms) = found.clone();
         let url = if dir { format!("{url}/") } else { url.to_owned() };
-        let object = UfsEntry { name, dir, length, ufs: UfsRef { url, fingerprint }, mtime_ms };
+        let object = UfsEntry { name, dir, length, ufs: UfsRef { url: url.clone(), fingerprint }, mtime_ms };
 
         let path = self.replica.read(|state, _| state.locate(file)).unwrap_or_default();
         tracing::info!(path, "replaced in the under-store");
@@ -231,7 +309,14 @@ impl Service {
         let part = Part::Supersede { file, object, wall_ms: wall_ms(), block_size: self.config.ufs_block_size };
         self.journal(term, Command::Part(part)).await?.result?;
         term.uploads.settled(file);
-        Ok(())
+
+        // The new inode has begun with the attributes of the file.
+        match self.replica.read(|state, _| state.stat(&path)) {
+            Ok(new) if writable::local_path(&url).is_some() => {
+                self.observe(term, new.id, &found.0.fingerprint, &found.0).await
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Syncs the name of an object that the journal is about to rely on. Its upload may have been killed between the rename and the sync.
@@ -240,7 +325,7 @@ impl Service {
     }
 
     /// Renames a file that a local store has in place of a directory above `url`. Returns whether there was one.
-    pub(super) async fn clear_parents(&self, url: &str) -> FsResult<bool> {
+    pub(super) async fn clear_parents(&self, term: &Term, url: &str) -> FsResult<bool> {
         let mut above = url;
         while let Some((parent, _)) = above.rsplit_once('/')
             && matches!(writable::local_path(parent), Some(Ok(_)))
@@ -250,7 +335,9 @@ impl Service {
                 Ok(None) => {}
                 Ok(Some(found)) if !found.dir => {
                     let copy = conflict_url(parent);
-                    step(found.length, self.ufs.rename(parent, &copy, false)).await?;
+                    let open = self.open_store(term, url).await?;
+                    step(0, open.store.rename(&open.folder, parent, &Target::Free(copy.clone()), &Modes::default()))
+                        .await?;
 
                     tracing::warn!(url = parent, copy, "conflict: a file had the name of a directory, and is renamed");
                     self.observer.count_conflict();
@@ -284,14 +371,26 @@ pub(super) fn find_stored<'v>(
     object: &ufs::UfsEntry,
 ) -> Option<&'v Replaceable> {
     versions.iter().find(|version| match version {
-        Replaceable::Stored(own) if writable::local_path(url).is_some() => is_copy(own, &object.fingerprint),
+        // A fingerprint of an earlier release has no change time, and cannot tell more.
+        Replaceable::Stored(own) if writable::local_path(url).is_some() && !has_change_time(own) => {
+            looks_alike(own, &object.fingerprint)
+        }
         Replaceable::Stored(own) => *own == object.fingerprint,
         _ => false,
     })
 }
 
+/// Takes the access away that other users do not have to the `replaced` file. Its mode may be private for a reason.
+fn narrow(modes: &mut Modes, replaced: &ufs::UfsEntry) {
+    let own = shown_mode(&modes.own, false);
+    let narrowed = own & (shown_mode(&replaced.attributes, false) | OWNER_BITS);
+    if narrowed != own && replaced.attributes.link.is_none() {
+        modes.own.mode = Some(narrowed);
+    }
+}
+
 /// A new URL beside `url`.
-pub(super) fn conflict_url(url: &str) -> String {
+pub(crate) fn conflict_url(url: &str) -> String {
     with_tag(url, chance::stream("conflict").bits() as u32)
 }
 

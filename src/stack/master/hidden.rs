@@ -32,11 +32,14 @@ impl Hidden {
         }
     }
 
-    pub fn page(&self, directory: InodeId) -> Page {
-        let by_directory = lock(&self.by_directory);
-        let all = by_directory.get(&directory).map_or(&[][..], Vec::as_slice);
+    /// `unusable` are the entries that no listing has.
+    pub fn page(&self, directory: InodeId, unusable: Vec<HiddenEntry>) -> Page {
+        let mut entries = lock(&self.by_directory).get(&directory).cloned().unwrap_or_default();
+        entries.extend(unusable);
 
-        Page::Hidden { count: all.len() as u64, entries: all.iter().take(NAMED_MAX).cloned().collect() }
+        let count = entries.len() as u64;
+        entries.truncate(NAMED_MAX);
+        Page::Hidden { count, entries }
     }
 }
 

@@ -13,15 +13,15 @@ use super::state::State;
 use crate::base::lock;
 use crate::base::planted::Defect;
 use crate::rt::chan::Notify;
-use crate::stack::ufs::local::is_copy;
-use crate::stack::ufs::{UfsEntry, writable};
+use crate::stack::ufs::UfsEntry;
+use crate::stack::ufs::local::version::identity_in;
 use crate::stack::wire::master::{Described, Lack};
-use crate::stack::wire::{BlockId, InodeId, UfsRef};
+use crate::stack::wire::{BlockId, InodeId};
 
 #[derive(Default)]
 pub(super) struct Holds {
     files: Mutex<Files>,
-    /// The fingerprints of all stored files, as of the first object that looked like a copy.
+    /// The identities of all stored files, as of the first object that looked like a copy.
     originals: OnceLock<BTreeSet<String>>,
     /// Wakes the comparison.
     pub changed: Notify,
@@ -32,11 +32,25 @@ struct Files {
     /// The files that wait for their comparison. A missing file can wait for another one.
     unchecked: BTreeSet<InodeId>,
     missing: BTreeMap<InodeId, Lack>,
+    /// The files of earlier terms that this leader has not found in their store. Only those can come from a restored journal.
+    unconfirmed: BTreeSet<InodeId>,
     /// The blocks that were found in an object, with the fingerprint of that object.
     equal: BTreeSet<(String, BlockId)>,
 }
 
 impl Holds {
+    /// Holds the stored files that earlier leaders have left.
+    pub fn new(inherited: Vec<InodeId>) -> Self {
+        let holds = Self::default();
+        lock(&holds.files).unconfirmed.extend(&inherited);
+        holds.doubt(inherited);
+        holds
+    }
+
+    pub fn is_unconfirmed(&self, file: InodeId) -> bool {
+        lock(&self.files).unconfirmed.contains(&file)
+    }
+
     /// Holds these files until they have been compared with their under-store.
     pub fn doubt(&self, files: impl IntoIterator<Item = InodeId>) {
         if !Defect::MissingObjectUnnoticed.is_planted() {
@@ -50,6 +64,7 @@ impl Holds {
         let mut files = lock(&self.files);
         files.unchecked.remove(&file);
         files.missing.remove(&file);
+        files.unconfirmed.remove(&file);
     }
 
     /// Notes what a comparison has found, unless the hold was lifted meanwhile. Returns whether that is news.
@@ -62,24 +77,14 @@ impl Holds {
         is_news
     }
 
-    /// Whether `found` is the object that the journal knows, or looks like a copy of it in a store that was moved or unpacked.
-    pub fn is_same_version(&self, state: &State, known: &UfsRef, found: &UfsEntry) -> bool {
-        if found.dir {
-            return false;
-        }
-        if known.fingerprint == found.fingerprint {
-            return true;
-        }
-        if writable::local_path(&known.url).is_none() || !is_copy(&known.fingerprint, &found.fingerprint) {
-            return false;
-        }
-
-        // Files that were uploaded together can have one time and length. One that was renamed over the other is no copy of it.
+    /// Whether the journal knows `found` as some stored file. Files that were uploaded together can have one time and length, and one
+    /// that was renamed over the other is no copy of it.
+    pub fn is_another_file(&self, state: &State, found: &UfsEntry) -> bool {
         let originals = self.originals.get_or_init(|| {
             let objects = state.written_through_below("/").into_iter().filter_map(|file| state.object_of(file));
-            objects.map(|(_, object)| object.fingerprint.clone()).collect()
+            objects.map(|(_, object)| identity_in(&object.fingerprint).to_owned()).collect()
         });
-        !originals.contains(&found.fingerprint)
+        originals.contains(identity_in(&found.fingerprint))
     }
 
     pub fn note_equal(&self, fingerprint: &str, block: BlockId) {

@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
+use super::loading::Trust;
 use super::service::{Service, paths};
 use super::state::{Intent, Reply, Unloaded};
 use super::term::Term;
@@ -22,7 +23,7 @@ pub(super) enum Job {
     /// Lists a directory and journals its entries.
     Load(Unloaded),
     /// The same for a directory that has been listed before.
-    Reload(Unloaded),
+    Reload(Unloaded, Trust),
     /// Makes a change in the under-store, then in the journal.
     Through(Box<Work>),
     /// Stores the missing file at this path again.
@@ -78,8 +79,8 @@ pub(super) async fn run(service: &Service, term: &Term) {
         running.extend(queued.into_iter().map(|(job, turn, reply)| async move {
             let answer = |done| drop(reply.send(done));
             match job {
-                Job::Load(unloaded) => answer(service.list(term, unloaded, false).await),
-                Job::Reload(unloaded) => answer(service.list(term, unloaded, true).await),
+                Job::Load(unloaded) => answer(service.list(term, unloaded, None).await),
+                Job::Reload(unloaded, trust) => answer(service.list(term, unloaded, Some(trust)).await),
                 Job::Through(work) => service.through(term, *work, answer).await,
                 Job::Rescue(path) => answer(Box::pin(service.store_again(term, &path)).await),
             }

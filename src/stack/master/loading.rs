@@ -5,6 +5,7 @@
 
 use super::hidden::{hidden_by_namespace, take_objects_behind_directories};
 use super::jobs::Job;
+use super::same_content::Likeness;
 use super::service::Service;
 use super::state::{Command, PERSISTENCE_DIR, Part, Reply, UfsEntry, UfsListing, Unloaded};
 use super::term::Term;
@@ -12,7 +13,9 @@ use crate::base::planted::{Bug, planted};
 use crate::base::sometimes;
 use crate::rt::time::{Duration, timeout};
 use crate::stack::path_locks::Mode;
-use crate::stack::ufs;
+use crate::stack::ufs::local::version::is_version;
+use crate::stack::ufs::{self, writable};
+use crate::stack::wire::master::{HiddenEntry, Obstacle};
 use crate::stack::wire::{FileInfo, FsError, FsResult, UfsRef};
 
 /// Directories on one path that are loaded for one request, at most.
@@ -21,6 +24,17 @@ const DEPTH_MAX: usize = 256;
 const LISTING_MAX: usize = 1500;
 /// How long an open waits to learn whether an object was replaced.
 const REVALIDATE_WITHIN: Duration = Duration::from_secs(1);
+/// Bytes of a link's target that count as one more entry of a listing.
+const TARGET_BYTES_PER_ENTRY: usize = 512;
+
+/// Who is right if a reload finds that the cache may hold the last copy of a file, or is waiting for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trust {
+    /// The file stays.
+    Cache,
+    /// An operator has asked for a repair, and the namespace follows the store.
+    Store,
+}
 
 impl Service {
     /// Metadata sync: revalidates a file once its mount's interval has passed. Differs: directories are listed again only by [`Self::reload`].
@@ -39,14 +53,18 @@ impl Service {
         let Some(known) = &file.ufs else { return Ok(()) };
         let replacement = || async {
             let found = timeout(REVALIDATE_WITHIN, self.ufs.stat(&known.url)).await.ok()?.ok()?;
-            (found.fingerprint != known.fingerprint).then_some(found)
+            (!is_version(&known.fingerprint, &found.fingerprint)).then_some(found)
         };
         if replacement().await.is_none() {
             return Ok(());
         }
         // A rename of our own replaces the object before it is journaled: wait for it, and ask again.
         let _turn = term.paths.lock(path, Mode::Exclusive).await;
+        let mirrors = self.mirrors_store(term, &known.url).await?;
         let Some(found) = replacement().await else { return Ok(()) };
+        if mirrors && self.recognize(term, file.id, known, &found).await? == Likeness::Same {
+            return Ok(());
+        }
         self.take_version(term, path, file, found).await
     }
 
@@ -70,8 +88,13 @@ impl Service {
         };
         tracing::info!(path, "replaced in the under-store");
         let found = ufs::UfsEntry { name: file.name.clone(), ..found };
-        let listing = self.listing(&Unloaded { dir: dir.into(), url: parent.url }, vec![(found, None)])?;
-        self.journal(term, Command::LoadUfs(listing)).await.map(drop)
+        let entry = self.listing_entry(&Unloaded { dir: dir.into(), url: parent.url }, vec![(found, None)], true)?;
+        self.journal(term, entry).await.map(drop)
+    }
+
+    /// Whether the store of `url` has modes and links, and the namespace follows them. It has to be asked before the store is.
+    pub(super) async fn mirrors_store(&self, term: &Term, url: &str) -> FsResult<bool> {
+        Ok(writable::local_path(url).is_some() && self.mirror(term).await?)
     }
 
     /// Ties the directories down to `dir` that were made through the cache to their URLs, so that a listing can be journaled for it.
@@ -88,7 +111,7 @@ impl Service {
 
             // Older masters need two entries. Between them it looks unlisted, and stays so if the leader fails.
             let _turn = term.load_lock(&own.dir).exclusive().await;
-            let entry = ufs::UfsEntry { name, dir: true, length: 0, fingerprint: String::new() };
+            let entry = ufs::UfsEntry { name, dir: true, ..ufs::UfsEntry::default() };
             self.journal(term, Command::Part(Part::Listing(self.listing(&parent, vec![(entry, None)])?))).await?;
             // It counted as listed before.
             self.journal(term, Command::LoadUfs(self.listing(&own, Vec::new())?)).await?;
@@ -125,9 +148,13 @@ impl Service {
         term.jobs.run(Job::Load(unloaded), turn).await?.result.map(drop)
     }
 
-    /// Lists a directory again: what was added or replaced from outside becomes known. What was removed stays, under a hold.
-    pub(super) async fn reload(&self, term: &Term, path: &str) -> FsResult<()> {
+    /// Lists a directory again: what was added, replaced or removed from outside becomes known.
+    pub(super) async fn reload(&self, term: &Term, path: &str, trust: Trust) -> FsResult<()> {
         let asked = self.replica.read(|_, index| index);
+        // A first listing drops nothing, and a directory that clients have made can have files before it.
+        let needs_second_listing = self
+            .replica
+            .read(|state, _| matches!(state.unloaded(path, true), Ok(Some(_))) && !state.stored_files(path).is_empty());
         self.loaded(term, path, true).await?;
         self.require_no_intent(path)?;
         // No rename or delete may come between the listing and its journal entry.
@@ -135,19 +162,22 @@ impl Service {
         self.adopt(term, path).await?;
         self.upgrade_for_attributes(term, path).await?;
         let dir = self.replica.read(|state, _| state.stat(path))?;
+        let is_settled = !needs_second_listing && self.stranded(term, path).is_empty();
         match dir.ufs {
             _ if !dir.dir => Err(FsError::NotADirectory(path.into())),
             // A listing ended while this request waited: an earlier attempt of it, or the first listing.
-            _ if term.listed_since(dir.id, asked) && self.stranded(term, path).is_empty() => Ok(()),
+            _ if term.listed_since(dir.id, asked) && is_settled => Ok(()),
             Some(UfsRef { url, .. }) => {
-                term.jobs.run(Job::Reload(Unloaded { dir: path.into(), url }), turn).await?.result.map(drop)
+                term.jobs.run(Job::Reload(Unloaded { dir: path.into(), url }, trust), turn).await?.result.map(drop)
             }
             None => Err(FsError::Invalid(format!("{path} lies on no under-store"))),
         }
     }
 
-    /// Lists a directory and journals what it holds.
-    pub(super) async fn list(&self, term: &Term, unloaded: Unloaded, again: bool) -> FsResult<Reply> {
+    /// Lists a directory and journals what it holds. A reload has a `trust`.
+    pub(super) async fn list(&self, term: &Term, unloaded: Unloaded, trust: Option<Trust>) -> FsResult<Reply> {
+        let again = trust.is_some();
+        let mirrors = self.mirrors_store(term, &unloaded.url).await?;
         let found = timeout(self.config.ufs_timeout, self.ufs.list_dated_with_hidden(&unloaded.url)).await;
         sometimes!(!matches!(found, Ok(Ok(_))), ListingFailed);
         let found = match found {
@@ -162,34 +192,93 @@ impl Service {
         if self.is_moving(&unloaded.dir) {
             return Err(FsError::Unavailable(format!("{} is being renamed", unloaded.dir)));
         }
-        if again {
-            self.recover_listed(term, &unloaded.dir, &unloaded.url, &found).await?;
+        if !mirrors {
+            let links = found.extract_if(.., |(entry, _)| entry.attributes.link.is_some());
+            hidden.extend(links.map(|(link, _)| HiddenEntry {
+                name: link.name,
+                is_dir: false,
+                behind: Obstacle::Kind,
+            }));
+        }
+        Box::pin(self.recognize_listed(term, &unloaded, &mut found)).await?;
+
+        let mut waiting = Vec::new();
+        if let Some(trust) = trust {
+            waiting = self.recover_listed(term, &unloaded, &found, trust).await?;
+            Box::pin(self.drop_vanished(term, &unloaded, &found, trust)).await?;
+            Box::pin(self.observe_directory(term, &unloaded.dir)).await?;
 
             let names = found.iter().map(|(entry, _)| entry.name.clone()).collect();
             self.doubt_unlisted(term, &unloaded.dir, &names);
         }
 
         hidden.extend(self.replica.read(|state, _| hidden_by_namespace(state, &unloaded, &found)));
+        waiting.retain(|entry| !hidden.contains(entry));
+        hidden.extend(waiting);
 
-        let mut found = found.into_iter();
-        loop {
-            let listing = self.listing(&unloaded, found.by_ref().take(LISTING_MAX).collect())?;
-            if found.len() == 0 {
-                let reply = self.journal(term, Command::LoadUfs(listing)).await?;
-                if let Ok(dir) = self.replica.read(|state, _| state.stat(&unloaded.dir)) {
-                    term.listed(dir.id, reply.index);
-                    term.hidden.note(dir.id, hidden);
-                    crate::base::lock(&term.found_dirs).remove(&dir.id);
-                }
-                return Ok(reply);
-            }
-            self.journal(term, Command::Part(Part::Listing(listing))).await?.result?;
+        let reply = self.journal_listing(term, &unloaded, found).await?;
+        if let Ok(dir) = self.replica.read(|state, _| state.stat(&unloaded.dir)) {
+            term.listed(dir.id, reply.index);
+            term.hidden.note(dir.id, hidden);
+            crate::base::lock(&term.found_dirs).remove(&dir.id);
         }
+        Ok(reply)
+    }
+
+    /// Keeps a listing of a local store from replacing the files that only have another fingerprint.
+    async fn recognize_listed(&self, term: &Term, dir: &Unloaded, listed: &mut [ufs::Dated]) -> FsResult<()> {
+        if writable::local_path(&dir.url).is_none() {
+            return Ok(());
+        }
+
+        for (entry, _) in listed {
+            let path = format!("{}/{}", dir.dir.trim_end_matches('/'), entry.name);
+            let Ok(FileInfo { id, dir: false, ufs: Some(known), .. }) = self.replica.read(|state, _| state.stat(&path))
+            else {
+                continue;
+            };
+            self.recognize(term, id, &known, entry).await?;
+
+            // Below protocol version 5, a file keeps its fingerprint of an earlier release.
+            if !self.replica.read(|state, _| state.mirrors()) && is_version(&known.fingerprint, &entry.fingerprint) {
+                entry.fingerprint = known.fingerprint;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the reply to the last of its entries.
+    async fn journal_listing(&self, term: &Term, dir: &Unloaded, found: Vec<ufs::Dated>) -> FsResult<Reply> {
+        let mut part = Vec::new();
+        let mut weight = 0;
+        for dated in found {
+            if weight >= LISTING_MAX {
+                self.journal(term, self.listing_entry(dir, std::mem::take(&mut part), false)?).await?.result?;
+                weight = 0;
+            }
+            weight += 1 + dated.0.attributes.link.as_ref().map_or(0, |target| target.len() / TARGET_BYTES_PER_ENTRY);
+            part.push(dated);
+        }
+        self.journal(term, self.listing_entry(dir, part, true)?).await
+    }
+
+    /// The journal entry for a part of a listing.
+    fn listing_entry(&self, dir: &Unloaded, found: Vec<ufs::Dated>, last: bool) -> FsResult<Command> {
+        let mirrors = writable::local_path(&dir.url).is_some() && self.replica.read(|state, _| state.mirrors());
+        let has_attributes = mirrors && self.directories_keep_attributes();
+        let attributes = if has_attributes { self.listed_attributes(&dir.dir, &found) } else { Default::default() };
+        let listing = self.listing(dir, found)?;
+
+        Ok(match (attributes.is_empty(), last) {
+            (false, _) => Command::Part(Part::AttributedListing { listing, attributes, last }),
+            (true, false) => Command::Part(Part::Listing(listing)),
+            (true, true) => Command::LoadUfs(listing),
+        })
     }
 
     pub(super) fn listing(&self, unloaded: &Unloaded, found: Vec<ufs::Dated>) -> FsResult<UfsListing> {
         let found = found.into_iter().filter(|(entry, _)| entry.name != PERSISTENCE_DIR);
-        let entries = found.map(|(ufs::UfsEntry { name, dir, length, fingerprint }, mtime_ms)| {
+        let entries = found.map(|(ufs::UfsEntry { name, dir, length, fingerprint, .. }, mtime_ms)| {
             let url = ufs::child_url(&unloaded.url, &name, dir)?;
             Ok(UfsEntry { name, dir, length, ufs: UfsRef { url, fingerprint }, mtime_ms })
         });

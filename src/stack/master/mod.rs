@@ -20,7 +20,11 @@
 //! | `conflicts` | an upload meets an object that it was not meant to replace |
 //! | `stranded` | files whose blocks are gone, and whose objects are there |
 //! | `holds`, `comparison`, `rescue` | files that count as stored, and whose objects may be gone |
-//! | `through`, `transfer`, `trees`, `unmount` | changes that an under-store must make first, or must be waited for |
+//! | `through`, `mounting` | changes that an under-store must make first, or must be waited for |
+//! | `removal`, `renames`, `transfer` | their steps: a delete, a rename in place, and a rename by copying |
+//! | `fencing` | keeps earlier leaders from changing an under-store |
+//! | `attributes`, `same_content` | the modes of a local under-store, and its files that only look changed |
+//! | `vanished` | files that another program has removed from an under-store |
 //! | `listings` | what a bucket's listing has missed |
 //! | `upgrade` | when the journal may hold entries of a newer protocol version |
 //! | `jobs` | under-store work that outlasts a request |
@@ -30,10 +34,12 @@
 //! | `report`, `screen` | operators' facts, and their screens |
 
 mod admin;
+mod attributes;
 pub mod backup;
 mod comparison;
 pub mod config;
 mod conflicts;
+mod fencing;
 mod group;
 mod hidden;
 mod holds;
@@ -44,12 +50,15 @@ mod lineage;
 mod listings;
 mod loading;
 mod members;
+mod mounting;
 pub mod offline;
 mod persist;
 mod query;
 pub mod raft;
 mod reads;
 pub mod registry;
+mod removal;
+mod renames;
 mod replica;
 mod report;
 mod same_content;
@@ -65,16 +74,16 @@ mod sweep;
 mod term;
 mod through;
 mod transfer;
-mod trees;
-mod unmount;
 mod upgrade;
 mod uploads;
+mod vanished;
 mod workers;
 mod writes;
 
 pub use config::{MasterConfig, RaftTimes};
 #[doc(hidden)]
 pub use conflicts::CONFLICT_MARK;
+pub(crate) use conflicts::conflict_url;
 #[doc(hidden)]
 pub use leases::LEASE_EXPIRED;
 pub use server::{Master, MasterError};

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-use super::conflicts::{Digester, Landed, Uploaded};
+use super::conflicts::{Digester, Landed, Uploaded, digest_of_link};
 use super::service::{Service, paths};
 use super::state::{Command, Digest, Part, Replaceable, Wanted};
 use super::term::Term;
@@ -25,7 +25,7 @@ use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::rt::{Either, select2};
 use crate::stack::path_locks::{Mode, PathGuard, within};
 use crate::stack::ufs::bucket::Scheme;
-use crate::stack::ufs::{UfsResult, UfsWriter};
+use crate::stack::ufs::{Temporary, UfsResult, UfsWriter};
 use crate::stack::wire::master::BLOCK_LOST;
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
 use crate::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
@@ -171,17 +171,18 @@ impl Service {
             return Ok(true);
         }
         let Some(wanted) = self.replica.read(|state, _| state.wanted_file(file)) else { return Ok(true) };
-        if self.put_new(term, file, &wanted).await? {
+        let temporary = &Temporary::new(&wanted.temporary)?;
+        if self.put_new(term, file, &wanted, temporary).await? {
             return Ok(true);
         }
 
-        let Some(digest) = self.upload(term, file, &wanted).await? else { return Ok(false) };
-        Box::pin(self.land(term, &Uploaded { file, temporary: &wanted.temporary, digest })).await?;
+        let Some(digest) = self.upload(term, file, &wanted, temporary).await? else { return Ok(false) };
+        Box::pin(self.land(term, &Uploaded { file, temporary, digest })).await?;
         Ok(true)
     }
 
     /// Writes a small file that replaces nothing straight to its place. Returns whether that has settled it.
-    async fn put_new(&self, term: &Term, file: InodeId, wanted: &Wanted) -> FsResult<bool> {
+    async fn put_new(&self, term: &Term, file: InodeId, wanted: &Wanted, scratch: &Temporary) -> FsResult<bool> {
         let replaces = term.uploads.may_have_landed(file) || self.replica.read(|state, _| state.shadows(file));
         if replaces
             || Scheme::of(&wanted.target).is_none()
@@ -209,8 +210,9 @@ impl Service {
         let sent = Replaceable::Sent { file, url: now.target.clone(), digest: digester.finish() };
         self.note_versions(term, file, vec![sent]).await?;
 
+        let open = self.open_store(term, &now.target).await?;
         term.uploads.lands(file);
-        let put = step(now.length, self.ufs.put_new(&now.target, bytes.into(), &wanted.temporary)).await;
+        let put = step(now.length, open.store.put_new(&open.folder, &now.target, bytes.into(), scratch)).await;
         // A name that is taken may have been taken by this very request, if it was sent twice.
         if put.as_ref().is_err_and(|error| !error.retryable()) {
             term.uploads.settled(file);
@@ -264,7 +266,7 @@ impl Service {
         // Early, so that a master that is down later does not keep intents out of the journal.
         let upgraded = self.upgrade(term).await?;
         self.guard_uploads(term).await?;
-        self.sweep(term, uploaded.temporary).await?;
+        self.sweep(term, uploaded.temporary.url()).await?;
 
         let locked = self.lock_newest(term, file).await?;
         let newest =
@@ -277,28 +279,54 @@ impl Service {
             }
             _ => {
                 drop(locked);
-                return step(0, self.ufs.delete(uploaded.temporary, false)).await;
+                return self.discard(term, uploaded.temporary).await;
             }
         };
 
         term.uploads.lands(file);
-        if self.put_in_place(term, uploaded, file, &now.target).await? == Landed::Beside {
+        let Landed::AtItsPlace(there) = self.put_in_place(term, uploaded, file, &now.target).await? else {
             return Ok(());
-        }
-        let there = step(0, self.ufs.stat(&now.target)).await?;
+        };
         if there.length != now.length {
             return Err(FsError::Io(format!("{} has {} bytes, not {}", now.target, there.length, now.length)));
         }
-        self.persisted(term, file, now, there.fingerprint).await
+
+        let has_modes = self.replica.read(|state, _| state.keeps_attributes(&state.path_of(file)));
+        self.persisted(term, file, now, there.fingerprint.clone()).await?;
+        // It may have got a narrower mode than it had.
+        if has_modes { self.observe(term, file, &there.fingerprint, &there).await } else { Ok(()) }
+    }
+
+    pub(super) async fn discard(&self, term: &Term, upload: &Temporary) -> FsResult<()> {
+        let open = self.open_store(term, upload.url()).await?;
+        step(0, open.store.discard(&open.folder, upload)).await
+    }
+
+    /// Uploads `file` if it is a symbolic link.
+    pub(super) async fn upload_link(&self, term: &Term, file: InodeId, upload: &Temporary) -> FsResult<Option<Digest>> {
+        let Some(target) = self.replica.read(|state, _| state.attributes(file).link) else { return Ok(None) };
+
+        let open = self.open_store(term, upload.url()).await?;
+        step(0, open.store.create_link(&open.folder, upload, &target)).await?;
+        term.uploads.progress();
+        Ok(Some(digest_of_link(&target)))
     }
 
     /// Writes the temporary object. Returns none if the file was not wanted to the end.
-    async fn upload(&self, term: &Term, file: InodeId, wanted: &Wanted) -> FsResult<Option<Digest>> {
-        let mut writer = if self.replica.read(|state, _| state.shadows(file)) {
-            step(0, self.ufs.create_like(&wanted.temporary, wanted.length, &wanted.target)).await?
-        } else {
-            step(0, self.ufs.create_sized(&wanted.temporary, wanted.length)).await?
-        };
+    async fn upload(
+        &self,
+        term: &Term,
+        file: InodeId,
+        wanted: &Wanted,
+        upload: &Temporary,
+    ) -> FsResult<Option<Digest>> {
+        if let Some(digest) = self.upload_link(term, file, upload).await? {
+            return Ok(Some(digest));
+        }
+
+        let open = self.open_store(term, upload.url()).await?;
+        let like = self.replica.read(|state, _| state.shadows(file)).then_some(wanted.target.as_str());
+        let mut writer = step(0, open.store.create(&open.folder, upload, wanted.length, like)).await?;
         let written = self.write(term, file, wanted, &mut *writer).await;
         if !matches!(written, Ok(Some(_)))
             && let Err(error) = step(0, writer.abort()).await

@@ -1,18 +1,19 @@
 //! Reads with POSIX attributes, and reads in pages.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::backup;
-use super::persist::step;
+use super::loading::Trust;
 use super::service::{Refusal, Service};
+use super::state::State;
 use super::term::Term;
 use crate::base::lock;
 use crate::rt::time::{Duration, Instant};
 use crate::stack::path_locks::within;
-use crate::stack::ufs::writable;
 use crate::stack::wire::master::{Described, MasterAnswer, Page, Query};
-use crate::stack::wire::{FsError, HiddenBytes, InodeId};
+use crate::stack::wire::{FsError, FsResult, HiddenBytes, InodeId};
 
 /// Entries of one page. With the longest names, URLs and link targets it still fits a frame.
 const PAGE_ENTRIES: usize = 800;
@@ -48,36 +49,25 @@ impl Service {
             Query::Missing { path, after, compare_again } => {
                 self.missing_page(term, &path, after, compare_again).await?
             }
-            Query::Reload { path } => {
-                self.reload(term, &path).await?;
-                term.hidden.page(self.replica.read(|state, _| state.stat(&path))?.id)
-            }
+            Query::Reload { path } => Box::pin(self.reload_page(term, &path, Trust::Cache)).await?,
+            Query::Repair { path } => Box::pin(self.reload_page(term, &path, Trust::Store)).await?,
             Query::CacheOnly { path } => {
                 self.confirm(term).await?;
-                // Nothing can be stored in a directory that has moved, or removed from it. An unmount is the way to its new path.
-                let missing = if self.is_directory_gone(&path).await { Vec::new() } else { term.holds.missing(None) };
-
-                self.replica.read(|state, _| {
-                    let mut files = state.unstored_files(&path)?;
-                    files.retain(|file| !state.is_wanted(*file));
-                    let missing = missing.iter().map(|(file, _)| *file);
-                    let is_below = |file: &InodeId| state.locate(*file).is_some_and(|own| within(&own, &path));
-                    files.extend(missing.filter(|file| state.was_cached(*file)).filter(is_below));
-
-                    let first = files.first().and_then(|file| state.locate(*file));
-                    Ok::<_, FsError>(Page::Files { count: files.len() as u64, first })
-                })?
+                self.replica.read(|state, _| cache_only(state, term, &path))?
             }
         };
         Ok((0, MasterAnswer::Page(page)))
     }
 
-    /// Whether `path` lies on the mount of a local directory that does not exist.
-    async fn is_directory_gone(&self, path: &str) -> bool {
-        let url = self.replica.read(|state, _| Some(state.mount_of(path).ok()??.1.url.clone()));
-        let Some(url) = url.filter(|url| writable::local_path(url).is_some()) else { return false };
+    async fn reload_page(&self, term: &Term, path: &str, trust: Trust) -> FsResult<Page> {
+        self.reload(term, path, trust).await?;
 
-        matches!(step(0, self.dated(&url)).await, Ok(None))
+        let directory = self.replica.read(|state, _| state.stat(path))?;
+        let unusable = match &directory.ufs {
+            Some(place) => self.in_time(self.ufs.list_unusable(&place.url)).await?,
+            None => Vec::new(),
+        };
+        Ok(term.hidden.page(directory.id, unusable))
     }
 
     fn uploads(&self, term: &Term) -> Page {
@@ -117,4 +107,19 @@ impl Service {
         let bytes = HiddenBytes(rest[..rest.len().min(backup::PART_BYTES)].to_vec());
         Ok(Page::Backup { id, length: file.len() as u64, bytes })
     }
+}
+
+/// The files and links at and below `top` that are not on their way to an under-store, and may be in the cache alone.
+fn cache_only(state: &State, term: &Term, top: &str) -> FsResult<Page> {
+    let mut files: BTreeSet<InodeId> = state.unstored_files(top)?.into_iter().collect();
+    files.retain(|file| !state.is_wanted(*file));
+
+    // A file that could not be compared may be missing too.
+    let missing = term.holds.missing(None).into_iter().map(|(file, _)| file);
+    let held = missing.chain(term.holds.unchecked()).filter(|file| state.was_cached(*file));
+    let is_below = |file: &InodeId| state.locate(*file).is_some_and(|own| within(&own, top));
+    files.extend(held.chain(state.links()).filter(is_below));
+
+    let first = files.first().and_then(|file| state.locate(*file));
+    Ok(Page::Files { count: files.len() as u64, first })
 }

@@ -173,7 +173,7 @@ fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
             vec![NamespaceChange::Mounted { path: path.clone(), url: url.clone(), read_only: *read_only }]
         }
         Command::Change { change: Change::Unmount { path }, .. } => vec![NamespaceChange::Unmounted(path.clone())],
-        Command::LoadUfs(listing) | Command::Part(Part::Listing(listing)) => {
+        Command::LoadUfs(listing) | Command::Part(Part::Listing(listing) | Part::AttributedListing { listing, .. }) => {
             let mut changes: Vec<_> = state.replaced_by(listing).map(NamespaceChange::Revalidated).collect();
             if state.goes_through(&listing.dir) {
                 let again = matches!(state.unloaded(&listing.dir, true), Ok(None));
@@ -189,6 +189,10 @@ fn namespace_changes(state: &State, command: &Command) -> Vec<NamespaceChange> {
             vec![NamespaceChange::Dropped(path.clone())]
         }
         Command::Part(Part::GuardUploads) => vec![NamespaceChange::UploadsGuarded],
+        Command::Part(Part::Mirror { .. }) if !state.guards_uploads() => vec![NamespaceChange::UploadsGuarded],
+        Command::Part(Part::Drop(inodes)) => {
+            inodes.iter().filter_map(|inode| state.locate(*inode)).map(NamespaceChange::Dropped).collect()
+        }
         Command::Part(Part::Supersede { file, .. }) => {
             state.locate(*file).map(NamespaceChange::Revalidated).into_iter().collect()
         }

@@ -3,14 +3,14 @@
 //! Another object at its place is a conflict, as for any upload of an earlier term: both contents are kept, and the later one keeps the
 //! name. Afterwards the namespace has the object of that name, as if a listing had found it.
 
-use super::conflicts::{Digester, conflict_url};
+use super::conflicts::{Digester, Uploaded};
 use super::jobs::Job;
 use super::persist::{CHUNK, read, step};
 use super::service::Service;
 use super::state::{Digest, Outcome, Reply};
 use super::term::Term;
 use crate::stack::path_locks::Mode;
-use crate::stack::ufs::UfsWriter;
+use crate::stack::ufs::{Target, Temporary, UfsWriter};
 use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, UfsRef};
 
 impl Service {
@@ -32,6 +32,7 @@ impl Service {
             // The sweep then removes the temporary object.
             stored.inspect_err(|_| term.uploads.give_up())?;
 
+            self.mirrors_store(term, &known.url).await?;
             let found = step(0, self.ufs.stat(&known.url)).await?;
             if found.fingerprint != known.fingerprint {
                 self.take_version(term, path, &file, found).await?;
@@ -54,48 +55,70 @@ impl Service {
     ) -> FsResult<()> {
         let temporary = self.replica.read(|state, _| state.temporary_of(path, file.id));
         let temporary = temporary.ok_or_else(|| FsError::Invalid("it has no writable under-store".into()))?;
+        let temporary = &Temporary::new(&temporary)?;
 
+        let digest = match self.upload_link(term, file.id, temporary).await? {
+            Some(digest) => digest,
+            None => self.upload_blocks(term, temporary, file.length, blocks).await?,
+        };
+        self.confirm(term).await?;
+        self.place_again(term, path, file, &known.url, &Uploaded { file: file.id, temporary, digest }).await
+    }
+
+    async fn upload_blocks(
+        &self,
+        term: &Term,
+        upload: &Temporary,
+        length: u64,
+        blocks: &[(BlockId, u64)],
+    ) -> FsResult<Digest> {
         term.past_safe_mode()?;
         if term.workers.locations(blocks.iter().map(|(block, _)| *block)).iter().any(Vec::is_empty) {
             return Err(FsError::Invalid("the workers lack some of its blocks".into()));
         }
 
-        let mut writer = step(0, self.ufs.create_sized(&temporary, file.length)).await?;
+        let open = self.open_store(term, upload.url()).await?;
+        let mut writer = step(0, open.store.create(&open.folder, upload, length, None)).await?;
         let written = copy_blocks(term, blocks, &mut *writer).await;
         if written.is_err() {
             let _swept_later = step(0, writer.abort()).await;
         }
-        let digest = written?;
-
-        self.confirm(term).await?;
-        self.place_again(file, known, &temporary, digest).await
+        written
     }
 
-    /// Moves the whole temporary object to the place of the file, or beside it.
-    async fn place_again(&self, file: &FileInfo, known: &UfsRef, temporary: &str, digest: Digest) -> FsResult<()> {
-        let url = &known.url;
-        let Some(found) = step(0, self.dated(url)).await? else {
-            self.clear_parents(url).await?;
-            return step(digest.length, self.ufs.replace(temporary, url, None)).await;
+    /// Moves the whole temporary object to `url`, the place of the file, or beside it.
+    async fn place_again(
+        &self,
+        term: &Term,
+        path: &str,
+        file: &FileInfo,
+        url: &str,
+        uploaded: &Uploaded<'_>,
+    ) -> FsResult<()> {
+        let digest = uploaded.digest;
+        let modes = self.replica.read(|state, _| state.modes(path));
+
+        let place = match step(0, self.dated(url)).await? {
+            None => {
+                self.clear_parents(term, url).await?;
+                Target::Free(url.into())
+            }
+            Some(found) => {
+                let object = &found.0;
+                let may_be_equal = !object.dir && object.length == digest.length;
+                if may_be_equal && self.digest_of(url, object).await? == digest {
+                    self.make_durable(url).await?;
+                    return self.discard(term, uploaded.temporary).await;
+                }
+                if object.dir || !self.is_older(&found, file) {
+                    return self.land_beside(term, uploaded, url, &modes).await;
+                }
+                Target::Over(self.keep_copy(term, url, object).await?)
+            }
         };
 
-        let object = &found.0;
-        let may_be_equal = !object.dir && object.length == digest.length;
-        if may_be_equal && self.digest_of(url, object).await? == digest {
-            self.make_durable(url).await?;
-            return step(0, self.ufs.delete(temporary, false)).await;
-        }
-
-        if !object.dir && self.is_older(&found, file) {
-            self.keep_copy(url, object.length).await?;
-            return step(digest.length, self.ufs.replace(temporary, url, Some(&object.fingerprint))).await;
-        }
-
-        let copy = conflict_url(url);
-        step(digest.length, self.ufs.rename(temporary, &copy, false)).await?;
-        tracing::warn!(url, copy, "conflict: the object is newer than the file, which is stored beside it");
-        self.observer.count_conflict();
-        Ok(())
+        let open = self.open_store(term, url).await?;
+        step(digest.length, open.store.land(&open.folder, uploaded.temporary, &place, &modes)).await.map(drop)
     }
 }
 

@@ -1,27 +1,99 @@
-//! Compares the cached blocks of a file with an object that only looks like a copy of it.
+//! Tells whether an object of a local store still has the content of a file, although its fingerprint has changed.
 //!
-//! A local store names a version by its inode, length and modification time, and a copy gets another inode. So only the
-//! content tells a copy from another file with the same length and time.
+//! A copy of the store, a `chmod` or a new hard link changes a fingerprint. So does another content of the same length and time. Only the
+//! bytes tell those apart, and the cache can compare only the bytes that its workers hold.
 
 use super::persist::{read, step};
 use super::service::Service;
 use super::term::Term;
+use crate::stack::ufs::local::version::{is_same_file, is_version, looks_alike};
+use crate::stack::ufs::{UfsEntry, writable};
 use crate::stack::wire::{FsResult, InodeId, UfsRef};
 
 /// The bytes of one read from a worker and from the store.
 const CHUNK: u64 = 1 << 20;
 
+/// How an object compares with the version that the journal knows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Likeness {
+    Same,
+    /// It has the same length and time, and all bytes that could be compared. Somebody may have read the others.
+    Uncertain,
+    Different,
+}
+
 impl Service {
-    /// Whether `object` has the bytes of each block of `file` that a worker holds.
-    pub(super) async fn has_cached_content(&self, term: &Term, file: InodeId, object: &UfsRef) -> FsResult<bool> {
-        if !self.replica.read(|state, _| state.was_cached(file)) {
-            return Ok(true);
+    /// Compares the object that was `found` at the place of a stored file.
+    pub(super) async fn likeness(
+        &self,
+        term: &Term,
+        file: InodeId,
+        known: &UfsRef,
+        found: &UfsEntry,
+    ) -> FsResult<Likeness> {
+        if !found.dir && is_version(&known.fingerprint, &found.fingerprint) {
+            return Ok(Likeness::Same);
+        }
+        if found.dir || writable::local_path(&known.url).is_none() {
+            return Ok(Likeness::Different);
         }
 
-        // Until safe mode ends, a cached block may lack its location.
-        term.past_safe_mode()?;
-        let Some((_, blocks)) = self.replica.read(|state, _| state.file(file)) else { return Ok(true) };
+        let is_copy = !is_same_file(&known.fingerprint, &found.fingerprint);
+        let may_be_same = self.replica.read(|state, _| {
+            looks_alike(&known.fingerprint, &found.fingerprint)
+                && state.attributes(file).link == found.attributes.link
+                && !(is_copy && term.holds.is_another_file(state, found))
+        });
+        if !may_be_same {
+            return Ok(Likeness::Different);
+        }
+
+        let object = UfsRef { url: known.url.clone(), fingerprint: found.fingerprint.clone() };
+        match Box::pin(self.compare_cached(term, file, &object)).await? {
+            // The whole store was copied or unpacked while no leader ran.
+            Likeness::Uncertain if is_copy && term.holds.is_unconfirmed(file) => Ok(Likeness::Same),
+            likeness => Ok(likeness),
+        }
+    }
+
+    /// Journals the new fingerprint of a stored file of a local store, if only that has changed.
+    pub(super) async fn reconcile(&self, term: &Term, file: InodeId) -> FsResult<()> {
+        let known = self.replica.read(|state, _| state.object_of(file).map(|(_, object)| object.clone()));
+        let Some(known) = known.filter(|known| writable::local_path(&known.url).is_some()) else { return Ok(()) };
+        if !self.mirror(term).await? {
+            return Ok(());
+        }
+
+        match step(0, self.version(&known.url)).await? {
+            Some(found) => self.recognize(term, file, &known, &found).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// As [`Self::likeness`], and journals the fingerprint of an object that is the same.
+    pub(super) async fn recognize(
+        &self,
+        term: &Term,
+        file: InodeId,
+        known: &UfsRef,
+        found: &UfsEntry,
+    ) -> FsResult<Likeness> {
+        let likeness = self.likeness(term, file, known, found).await?;
+        if likeness == Likeness::Same && known.fingerprint != found.fingerprint {
+            self.observe(term, file, &known.fingerprint, found).await?;
+        }
+        Ok(likeness)
+    }
+
+    /// Compares `object` with each block of `file` that a worker holds.
+    async fn compare_cached(&self, term: &Term, file: InodeId, object: &UfsRef) -> FsResult<Likeness> {
+        let Some((_, blocks)) = self.replica.read(|state, _| state.file(file)) else { return Ok(Likeness::Different) };
+        if self.replica.read(|state, _| state.was_cached(file)) {
+            // Until safe mode ends, a cached block may lack its location.
+            term.past_safe_mode()?;
+        }
         let places = term.workers.locations(blocks.iter().map(|(block, _)| *block));
+        let has_all_blocks = places.iter().all(|workers| !workers.is_empty());
 
         let mut channels = term.uploads.channels();
         let mut start = 0;
@@ -34,7 +106,7 @@ impl Service {
                     let stored = step(piece, self.ufs.read(&object.url, &object.fingerprint, start + offset, piece));
 
                     if cached != stored.await? {
-                        return Ok(false);
+                        return Ok(Likeness::Different);
                     }
                 }
                 term.holds.note_equal(&object.fingerprint, block);
@@ -43,6 +115,6 @@ impl Service {
         }
 
         term.uploads.keep_channels(channels);
-        Ok(true)
+        Ok(if has_all_blocks { Likeness::Same } else { Likeness::Uncertain })
     }
 }

@@ -10,11 +10,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::{OptionFuture, join, join5};
+use futures_util::future::{OptionFuture, join3, join5};
 
 use super::backup::{self, BackupError};
 use super::comparison;
 use super::config::MasterConfig;
+use super::fencing::Changes;
 use super::group::leads;
 use super::jobs;
 use super::leases;
@@ -120,12 +121,14 @@ impl Master {
             }
         };
         let own_mounts = Arc::new(OwnMounts(replica.clone()));
+        let stores = Arc::new(Mounted::new(self.ufs, own_mounts));
         let service = Arc::new(Service {
             config: self.config,
             group: group.clone(),
             replica,
             observer: self.observer.clone(),
-            ufs: Arc::new(Mounted::new(self.ufs, own_mounts)),
+            ufs: stores.clone(),
+            changes: Changes::new(stores),
             office: Mutex::new(None),
             started: (Duration::from_millis(wall_ms()), Instant::now()),
             unusable: Mutex::default(),
@@ -227,7 +230,7 @@ async fn take_office(service: Arc<Service>, term: u64) {
         let compare = Box::pin(comparison::run(&service, &term));
         let expire = Box::pin(leases::run(&service, &term));
         join5(
-            join(upgrade, expire),
+            join3(upgrade, expire, Box::pin(super::attributes::run(&service, &term))),
             jobs::run(&service, &term),
             persist::run(&service, &term),
             lineage::run(&service, &term),

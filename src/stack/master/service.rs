@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use super::backup::{self, BackupError};
 use super::config::MasterConfig;
+use super::fencing::Changes;
 use super::group::Group;
 use super::replica::Replica;
 use super::state::{Command, Reply, Standing, State};
@@ -20,7 +21,7 @@ use crate::stack::observe::Observer;
 use crate::stack::stages;
 use crate::stack::ufs::UnderStore;
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, PosixChange, is_staged};
-use crate::stack::wire::{BlockId, BlockInfo, FsError, FsResult, Mark, OpId, TierUsage, WorkerId};
+use crate::stack::wire::{Attributes, BlockId, BlockInfo, FsError, FsResult, Mark, OpId, TierUsage, WorkerId};
 
 /// How long an open waits to learn whether the under-store has a file whose blocks are gone.
 const RECOVER_WITHIN: Duration = Duration::from_secs(2);
@@ -31,7 +32,9 @@ pub(super) struct Service {
     pub(super) group: Arc<dyn Group>,
     pub(super) replica: Replica,
     pub(super) observer: Arc<Observer>,
+    /// Reads the under-stores.
     pub(super) ufs: Arc<dyn UnderStore>,
+    pub(super) changes: Changes,
     /// The term of office; none while this master does not lead.
     pub(super) office: Mutex<Option<Arc<Term>>>,
     pub(super) started: (Duration, Instant),
@@ -261,8 +264,18 @@ impl Service {
         {
             return answered(Box::pin(self.unmount(term, op, path.clone())).await?);
         }
+        if matches!(change, Change::Mount { .. }) {
+            return answered(Box::pin(self.mount(term, op, change)).await?);
+        }
         // A change that is journaled after a mount must see it, or it would bypass the under-store.
-        let _mounting = Some(term.mounting.lock().await).filter(|_| matches!(change, Change::Mount { .. }));
+        drop(term.mounting.lock().await);
+        if let Change::Posix(PosixChange::Set { path, attributes, .. }) = &change
+            && *attributes != Attributes::default()
+            && self.directories_keep_attributes()
+            && self.replica.read(|state, _| state.keeps_attributes(path))
+        {
+            return answered(Box::pin(self.set_attributes(term, (op, change.clone()), path, attributes)).await?);
+        }
         let plain = match &change {
             Change::Posix(posix) => posix.plain(),
             _ => None,
@@ -272,7 +285,13 @@ impl Service {
             term.leases.expect_one();
         }
         if self.replica.read(|state, _| paths(&plain).any(|path| state.goes_through(path))) {
-            return answered(self.change_below_mount(term, op, change, &plain).await?);
+            let is_link =
+                matches!(&change, Change::Posix(PosixChange::Make { attributes, .. }) if attributes.link.is_some());
+            let reply = self.change_below_mount(term, op, change, &plain).await?;
+            if is_link {
+                term.wanted.notify_one();
+            }
+            return answered(reply);
         }
         for path in paths(&plain) {
             if self.replica.read(|state, _| matches!(state.unloaded(path, true), Ok(Some(_)))) {
@@ -298,6 +317,9 @@ impl Service {
         self.loaded(term, path, false).await?;
         self.sync(term, path).await?;
         self.await_move(term, path).await?;
+        if let Ok((_, Attributes { link: Some(target), .. })) = self.replica.read(|state, _| state.stat_posix(path)) {
+            return Err(FsError::Invalid(format!("{path} is a symbolic link to {target}")).into());
+        }
         if let Ok((info, blocks)) = self.replica.read(|state, _| state.blocks(path))
             && term.workers.locations(blocks.iter().map(|(id, _)| *id)).iter().any(Vec::is_empty)
         {

@@ -11,6 +11,7 @@
 
 use std::collections::BTreeMap;
 
+use super::loading::Trust;
 use super::service::{Service, paths, wall_ms};
 use super::state::{Command, FsPath, PERSISTENCE_DIR, State, Unloaded};
 use super::term::Term;
@@ -162,7 +163,7 @@ impl Service {
             Ok(known) => known.ufs.is_some_and(|stored| stored.fingerprint != entry.fingerprint),
             Err(_) => true,
         };
-        if listed.values().any(is_news) { self.reload(term, dir).await } else { Ok(()) }
+        if listed.values().any(is_news) { self.reload(term, dir, Trust::Cache).await } else { Ok(()) }
     }
 
     /// The entries that the store has in a directory, by name.
@@ -193,7 +194,7 @@ impl Service {
             listed => !listed?.is_empty(),
         };
         let exists = has_entries || self.version(&as_directory).await?.is_some();
-        Ok(exists.then(|| UfsEntry { name: name.into(), dir: true, length: 0, fingerprint: String::new() }))
+        Ok(exists.then(|| UfsEntry { name: name.into(), dir: true, ..UfsEntry::default() }))
     }
 
     /// Adds the first name on the way to `path` that the namespace lacks, if the store has it. Its siblings stay unknown.

@@ -1,16 +1,17 @@
 //! Files that cannot be read from the workers, although the under-store has an object of their name. A restore leaves such files.
 //!
-//! Rule: a file gives way to another content only when no worker is expected to bring its blocks back. Unless an operator asks for that
-//! with `loadMetadata`, the object must also be newer, and every disk that could hold the blocks must have been reported.
+//! Rule: a file gives way to another content only when no worker is expected to bring its blocks back. Unless an operator asks for a
+//! repair, every disk that could hold the blocks must have been reported. Without `loadMetadata`, the object must also be newer.
 
+use super::loading::Trust;
 use super::persist::step;
 use super::service::Service;
-use super::state::{Command, Replaceable};
+use super::state::{Command, Replaceable, Unloaded};
 use super::term::Term;
 use crate::base::lock;
 use crate::stack::path_locks::Mode;
 use crate::stack::ufs::{Dated, child_url};
-use crate::stack::wire::master::is_staged;
+use crate::stack::wire::master::{HiddenEntry, Obstacle, is_staged};
 use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, InodeId};
 
 /// Why a file is looked at.
@@ -18,7 +19,7 @@ use crate::stack::wire::{BlockId, FileInfo, FsError, FsResult, InodeId};
 enum Occasion {
     /// Its upload has failed, or a client opens it.
     Use,
-    LoadMetadata,
+    Reload(Trust),
 }
 
 impl Service {
@@ -61,11 +62,20 @@ impl Service {
         files
     }
 
-    /// Gives the stranded files of `dir` the objects that its listing has found at `url`. The caller has locked the directory.
-    pub(super) async fn recover_listed(&self, term: &Term, dir: &str, url: &str, listed: &[Dated]) -> FsResult<()> {
-        for file in self.stranded(term, dir) {
+    /// Gives the stranded files of `dir` the objects that its listing has found. The caller has locked the directory.
+    ///
+    /// Returns the objects that stay hidden behind a file whose blocks may come back.
+    pub(super) async fn recover_listed(
+        &self,
+        term: &Term,
+        dir: &Unloaded,
+        listed: &[Dated],
+        trust: Trust,
+    ) -> FsResult<Vec<HiddenEntry>> {
+        let mut hidden = Vec::new();
+        for file in self.stranded(term, &dir.dir) {
             let Some(found) = listed.iter().find(|(object, _)| object.name == file.name) else { continue };
-            let url = child_url(url, &file.name, false)?;
+            let url = child_url(&dir.url, &file.name, false)?;
 
             if !file.completed {
                 if !self.is_older(found, &file) && self.guard_uploads(term).await? {
@@ -79,11 +89,12 @@ impl Service {
             if live.is_empty() && lost.is_empty() {
                 return Err(FsError::Unavailable("no worker has registered yet".into()));
             }
-            if !self.take_object(term, &file, &url, found, Occasion::LoadMetadata).await? {
+            if !self.take_object(term, &file, &url, found, Occasion::Reload(trust)).await? {
                 tracing::warn!(url, "not taken for the file: a worker that is away may have other content");
+                hidden.push(HiddenEntry { name: file.name, is_dir: found.0.dir, behind: Obstacle::UnstoredFile });
             }
         }
-        Ok(())
+        Ok(hidden)
     }
 
     /// Returns whether the file is read from the object from now on.
@@ -118,14 +129,17 @@ impl Service {
         let is_outdated =
             self.find_among(&versions, url, object).await?.is_some() || self.is_older(found, file) && !looks_same;
         let is_destroyed = missing.iter().any(|block| term.workers.is_destroyed(*block));
+        let written_ms = self.replica.read(|state, _| state.written_ms(file));
+        // A worker may run on an empty directory while its disk is away.
+        let has_all_disks = term.workers.has_all_disks_of(written_ms);
         let gives_way = match occasion {
-            Occasion::LoadMetadata if is_outdated => is_destroyed,
-            Occasion::LoadMetadata => self.is_lost(term, file, &missing),
+            Occasion::Reload(Trust::Cache) if !has_all_disks && !self.is_from_backup(file) => false,
+            Occasion::Reload(_) if is_outdated => is_destroyed,
+            Occasion::Reload(_) => self.is_lost(term, file, &missing),
             Occasion::Use => {
                 let is_newer =
                     !(is_outdated || self.is_older(found, file) || versions.contains(&Replaceable::Unrecorded));
-                let written_ms = self.replica.read(|state, _| state.written_ms(file));
-                is_newer && is_destroyed && term.workers.has_all_disks_of(written_ms)
+                is_newer && is_destroyed && has_all_disks
             }
         };
         if !gives_way {
@@ -161,16 +175,19 @@ impl Service {
         blocks().zip(places).filter(|(_, places)| places.is_empty()).map(|(block, _)| block).collect()
     }
 
+    /// A backup comes without blocks.
+    fn is_from_backup(&self, file: &FileInfo) -> bool {
+        lock(&self.restored).is_some_and(|index| file.version <= index)
+    }
+
     /// Whether it is no use to wait for one of the file's `missing` blocks.
     fn is_lost(&self, term: &Term, file: &FileInfo, missing: &[BlockId]) -> bool {
         if missing.is_empty() || term.safe_mode() {
             return false;
         }
 
-        // A backup comes without blocks.
         let (live, lost) = term.workers.summaries();
-        let is_from_backup = lock(&self.restored).is_some_and(|index| file.version <= index);
-        if is_from_backup && !live.is_empty() && lost.is_empty() {
+        if self.is_from_backup(file) && !live.is_empty() && lost.is_empty() {
             return true;
         }
         missing.iter().any(|block| term.workers.is_gone(*block) || term.workers.is_destroyed(*block))

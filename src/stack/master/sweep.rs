@@ -5,7 +5,7 @@ use super::service::Service;
 use super::term::Term;
 use crate::base::planted::Defect;
 use crate::rt::time::{Duration, sleep};
-use crate::stack::ufs::UfsError;
+use crate::stack::ufs::Temporary;
 use crate::stack::wire::{FsResult, InodeId};
 
 /// Between two attempts while a store does not answer.
@@ -29,16 +29,18 @@ impl Service {
         let cluster = name.split_inclusive('-').next().unwrap_or(name);
         let Some(round) = term.uploads.needs_sweep(dir) else { return Ok(()) };
         let sweep = async {
-            for object in self.ufs.list(dir).await? {
+            let open = self.open_store(term, dir).await?;
+            for object in step(0, self.ufs.list(dir)).await? {
                 let file = object.name.strip_prefix(cluster).map(|rest| rest.trim_end_matches(".part"));
                 let file = file.and_then(|file| u64::from_str_radix(file, 16).ok());
                 if file.is_some_and(|file| !term.uploads.is_running(InodeId(file))) {
-                    self.ufs.delete(&format!("{dir}{}", object.name), false).await?;
+                    let upload = Temporary::new(&format!("{dir}{}", object.name))?;
+                    step(0, open.store.discard(&open.folder, &upload)).await?;
                 }
             }
-            Ok::<_, UfsError>(())
+            FsResult::Ok(())
         };
-        match step(0, sweep).await {
+        match sweep.await {
             Err(error) if error.retryable() => return Err(error),
             Err(error) => tracing::warn!(%error, "temporary objects of earlier uploads may stay"),
             Ok(()) => {}

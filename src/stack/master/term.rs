@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::config::MasterConfig;
+use super::fencing::Folders;
 use super::group::Group;
 use super::hidden::Hidden;
 use super::holds::Holds;
@@ -51,6 +52,7 @@ pub(super) struct Term {
     pub(super) paths: PathLocks,
     pub(super) jobs: Jobs,
     pub(super) uploads: Arc<Uploads>,
+    pub(super) folders: Folders,
     pub(super) holds: Holds,
     pub(super) hidden: Hidden,
     pub(super) leases: Leases,
@@ -64,6 +66,8 @@ pub(super) struct Term {
     pub(super) backup: Mutex<Option<(u64, Arc<Vec<u8>>)>>,
     /// Held while a mount or an unmount is being journaled.
     pub(super) mounting: chan::Mutex<()>,
+    /// Held while the masters move to protocol version 5.
+    pub(super) migrating: chan::Mutex<()>,
     /// Another file may be wanted in an under-store.
     pub(super) wanted: Notify,
     /// Wanted files that somebody waits for: they are tried without their back-off.
@@ -103,8 +107,7 @@ impl Term {
         let (paths, uploads) =
             (PathLocks::default(), Arc::new(Uploads::new(replica.read(|state, _| state.wanted().collect()))));
         let jobs = Jobs::new(replica.read(|state, _| state.intents().cloned().collect()), &paths);
-        let holds = Holds::default();
-        holds.doubt(replica.read(|state, _| state.written_through_below("/")));
+        let holds = Holds::new(replica.read(|state, _| state.written_through_below("/")));
         let workers = Arc::new(Workers::new(config.registry, replica, uploads.clone(), observer.clone()));
         let safe_until = Instant::now() + config.safe_mode;
         let serving = (!recovered_alone).then_some(number);
@@ -144,6 +147,7 @@ impl Term {
             paths,
             jobs,
             uploads,
+            folders: Folders::default(),
             holds,
             hidden: Hidden::default(),
             leases: Leases::default(),
@@ -152,6 +156,7 @@ impl Term {
             listed: Mutex::default(),
             backup: Mutex::default(),
             mounting: chan::Mutex::new(()),
+            migrating: chan::Mutex::new(()),
             wanted: Notify::new(),
             urgent: Mutex::default(),
             synced: Mutex::default(),

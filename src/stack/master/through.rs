@@ -6,6 +6,7 @@
 
 use super::jobs::Job;
 use super::listings::same_as;
+use super::renames::Move;
 use super::service::{Service, paths, wall_ms};
 use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage, Wanted};
 use super::term::Term;
@@ -13,9 +14,8 @@ use super::transfer::{Copies, would_replace};
 use crate::base::planted::Defect;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::stack::path_locks::{Mode, PathGuard, within};
-use crate::stack::ufs::local::is_not_empty;
-use crate::stack::ufs::{UfsError, UfsResult, writable};
-use crate::stack::wire::master::{Change, MasterRequest, is_staged};
+use crate::stack::ufs::{Modes, UfsResult, writable};
+use crate::stack::wire::master::{Change, MasterRequest, PosixChange, is_staged};
 use crate::stack::wire::{FsError, FsResult, OpId};
 
 /// Between attempts at a change that the under-store did not answer.
@@ -71,9 +71,7 @@ impl Service {
                 if error.retryable() { error.into() } else { FsError::ReadOnly(path.into()) }
             })?;
         }
-        if let Some(url) = self.replica.read(|state, _| state.directory_to_store(plain)) {
-            self.in_time(self.ufs.make_dir(&url)).await?;
-        }
+        Box::pin(self.store_new_name(term, &change, plain)).await?;
         if let Change::Rename { to, .. } = plain
             && self.exists(to)
         {
@@ -81,6 +79,7 @@ impl Service {
             self.guard_uploads(term).await?;
         }
         self.note_landings(term, plain).await?;
+        timeout_at(by, Box::pin(self.reconcile_files(term, plain))).await.map_err(late)??;
         timeout_at(by, Box::pin(self.load_above(term, plain))).await.map_err(late)??;
         if let Ok(Some(effect)) = self.replica.read(|state, _| state.effect(plain)) {
             let journaled = self.upgrade(term).await?;
@@ -106,6 +105,42 @@ impl Service {
         }
         // A change that will be refused is refused by the journal, which remembers it.
         self.journal(term, Command::Change { op, wall_ms: wall_ms(), change }).await
+    }
+
+    /// Makes a new directory in the under-store, if its mount asks for that. A new link is uploaded later, as a file is.
+    async fn store_new_name(&self, term: &Term, change: &Change, plain: &Change) -> FsResult<()> {
+        let Some(path) = paths(plain).next() else { return Ok(()) };
+        let own = match change {
+            Change::Posix(PosixChange::Make { attributes, .. }) => attributes.clone(),
+            _ => Default::default(),
+        };
+        if own.link.is_some() && self.replica.read(|state, _| state.keeps_attributes(path)) {
+            self.mirror(term).await?;
+        }
+
+        let Some(url) = self.replica.read(|state, _| state.directory_to_store(plain)) else { return Ok(()) };
+        let modes = Modes { own, ..self.replica.read(|state, _| state.modes(path)) };
+        let open = self.open_store(term, &url).await?;
+        self.in_time(open.store.make_dir(&open.folder, &url, &modes)).await
+    }
+
+    /// Before a stored file of a local store is removed, renamed or replaced, while its blocks can still be compared with its object.
+    ///
+    /// This also keeps a change from becoming an intent while its store is away.
+    async fn reconcile_files(&self, term: &Term, change: &Change) -> FsResult<()> {
+        if !matches!(change, Change::Delete { .. } | Change::Rename { .. }) {
+            return Ok(());
+        }
+
+        for path in paths(change) {
+            let Ok(inode) = self.replica.read(|state, _| state.stat(path)) else { continue };
+            match self.replica.read(|state, _| state.local_object(inode.id)) {
+                Some(place) if inode.dir => drop(self.in_time(self.version(&place.url)).await?),
+                Some(_) => self.reconcile(term, inode.id).await?,
+                None => {}
+            }
+        }
+        Ok(())
     }
 
     /// Finishes the first listing of each directory above a change that touches the under-store, and of those that a recursive delete
@@ -216,7 +251,7 @@ impl Service {
         })
     }
 
-    fn exists(&self, path: &str) -> bool {
+    pub(super) fn exists(&self, path: &str) -> bool {
         self.replica.read(|state, _| state.stat(path).is_ok())
     }
 
@@ -279,63 +314,45 @@ impl Service {
             }
             (None, Ok(Some(_))) => return Err(FsError::Busy(paths(&change).collect::<Vec<_>>().join(", "))),
         }
-        let known = self.replica.read(|state, _| state.stored_files(source));
-        match &effect {
-            Effect::Delete { url, dir: true } if work.resumed => {
-                let known = [known, self.objects_of_pending(source).await?].concat();
-                let expected = self.expected_below(term, source, url);
-                self.in_time(self.remove_known(url, &known, &expected)).await?;
-            }
-            Effect::Delete { url, dir: true } => self.in_time(Box::pin(self.remove_shown(term, source, url))).await?,
-            Effect::Delete { url, dir: false } => {
-                let version = known.first().filter(|(_, file)| work.resumed && file.url == *url);
-                // An older version of a pending file cannot be told from another program's object. Only a client may delete it.
-                let unknown = work.resumed && version.is_none() && !url.ends_with('/');
-                if unknown && self.in_time(self.version(url)).await?.is_some() {
-                    return Err(FsError::Busy(source.into()));
-                }
-                self.in_time(self.delete(url, version.map(|(_, file)| &*file.fingerprint))).await?;
-            }
-            Effect::Rename { from, dir: false, .. }
-                if known.is_empty() && Defect::RotationDeletesObject.is_planted() =>
-            {
-                self.in_time(self.delete(from, None)).await?;
-            }
-            Effect::Rename { from, to, dir } if stage == Stage::InPlace => {
-                let target = paths(&change).last().unwrap_or_default();
-                let replaced = self.replica.read(|state, _| state.stored_files(target));
-                let done = work.resumed && self.in_time(self.has_moved((from, to, *dir), &known, &replaced)).await?;
-                if !done && !*dir {
-                    Box::pin(self.keep_unknown_file((from, to), target)).await?;
-                }
-
-                let renamed = async {
-                    if done { self.settle(from, to).await } else { self.rename((from, to, *dir), &known).await }
-                };
-                match self.in_time(async { Ok(renamed.await) }).await? {
-                    Err(UfsError::Unsupported(_)) => return Err(FsError::CrossMount(source.into())),
-                    // The target has files that the masters have not listed.
-                    Err(error) if *dir && is_not_empty(&error) => return Err(FsError::NotEmpty(target.into())),
-                    renamed => renamed?,
-                }
-            }
-            Effect::Rename { from, to, dir } => {
-                let target = paths(&change).last().unwrap_or_default();
-                if work.copies.sources.is_none() {
-                    if !*dir {
-                        Box::pin(self.keep_unknown_file((from, to), target)).await?;
-                    } else if work.resumed {
-                        self.keep_unknown_targets((from, to)).await?;
-                    }
-                }
-                let expected = self.expected_below(term, source, from);
-                self.copy(term, (from, to, *dir), known, &expected, &mut work.copies.sources).await?;
-                self.note_copied_versions(term, (from, to), source).await?;
-            }
-        }
+        Box::pin(self.carry_out(term, work)).await?;
         // Not in the queue, where it would be given up with its request: it is done in the under-store.
         let command = Command::Through { op, wall_ms: wall_ms(), change };
         crate::stack::stages::journaling(command.stage(), self.group.propose(command)).await
+    }
+
+    /// Makes the change in the under-store.
+    async fn carry_out(&self, term: &Term, work: &mut Work) -> FsResult<()> {
+        let Intent { change, effect, stage, .. } = &work.intent;
+        let source = paths(change).next().unwrap_or_default();
+        let target = paths(change).last().unwrap_or_default();
+
+        match effect {
+            Effect::Delete { url, dir: false } if url.ends_with('/') => {
+                let open = self.open_store(term, url).await?;
+                self.in_time(open.store.remove_directories(&open.folder, std::slice::from_ref(url))).await
+            }
+            Effect::Delete { url, dir } => {
+                self.remove_shown(term, source, url, work.resumed).await?;
+                if *dir {
+                    self.warn_if_left(url).await;
+                }
+                Ok(())
+            }
+            Effect::Rename { from, dir: false, .. }
+                if Defect::RotationDeletesObject.is_planted()
+                    && self.replica.read(|state, _| state.stored_files(source).is_empty()) =>
+            {
+                self.remove_shown(term, source, from, false).await
+            }
+            Effect::Rename { from, to, dir } => {
+                let moving = Move { source, target, from, to, is_dir: *dir, is_resumed: work.resumed };
+                if *stage == Stage::InPlace {
+                    return self.rename_in_place(term, moving).await;
+                }
+                self.copy(term, moving, &mut work.copies).await?;
+                self.note_copied_versions(term, (from, to), source).await
+            }
+        }
     }
 
     /// After a rename by copying, removes the old names. After one that has failed, removes the copies.
@@ -352,15 +369,15 @@ impl Service {
             return Ok(());
         }
         self.confirm(term).await?;
+        let moving = Move { source: old, target: new, from, to, is_dir: *dir, is_resumed: work.resumed };
         if done.as_ref().is_ok_and(|reply| reply.result.is_ok()) {
             // A later leader has not seen the sources, and finds their names in the journal.
             let sources = work.copies.sources.as_ref();
             let expected = sources.map_or_else(|| self.expected_below(term, new, to), same_as);
-            self.in_time(self.remove_copied((from, to, *dir), &expected, sources)).await
+            Box::pin(self.remove_copied(term, moving, &expected, sources)).await
         } else if *dir && self.exists(old) && (work.resumed || work.copies.foreign.is_some()) {
             let expected = self.expected_below(term, old, from);
-            self.in_time(self.remove_copies((from, to), &expected, work.copies.foreign.as_ref(), self.exists(new)))
-                .await
+            Box::pin(self.remove_copies(term, moving, &expected, &work.copies)).await
         } else {
             Ok(())
         }
@@ -369,14 +386,6 @@ impl Service {
     pub(super) async fn in_time<T>(&self, work: impl Future<Output = UfsResult<T>>) -> FsResult<T> {
         let late = |_| FsError::Unavailable("the under-store does not answer".into());
         Ok(timeout(self.config.ufs_timeout, work).await.map_err(late)??)
-    }
-
-    /// With a `version`, an object that has been replaced since stays.
-    pub(super) async fn delete(&self, url: &str, version: Option<&str>) -> UfsResult<()> {
-        match version {
-            Some(version) => self.ufs.delete_version(url, version).await,
-            None => self.ufs.delete(url, false).await,
-        }
     }
 }
 

@@ -27,7 +27,11 @@ impl Service {
     /// An empty journal has nothing that an older release would need. At its first rename a master may be down, and could not tell its version.
     pub(super) async fn upgrade_new_group(&self, term: &Term) {
         let has_peers = self.config.members.len() > 1 && self.config.shared.is_none();
-        while has_peers && !self.guard_uploads(term).await.unwrap_or(false) {
+        while has_peers && !self.mirror(term).await.unwrap_or(false) {
+            // Masters of an older release get the newest version that they know.
+            if self.guard_uploads(term).await.unwrap_or(false) {
+                return;
+            }
             sleep(ASK_AGAIN).await;
         }
     }
@@ -62,6 +66,30 @@ impl Service {
 
         self.journal(term, Command::Part(Part::GuardUploads)).await?;
         tracing::info!("all masters speak protocol version 4");
+        Ok(true)
+    }
+
+    /// Whether the namespace follows the modes, links and removals of its under-stores, which needs version 5.
+    pub(super) async fn mirror(&self, term: &Term) -> FsResult<bool> {
+        let mirrors = || self.replica.read(|state, _| state.mirrors());
+        if mirrors() {
+            return Ok(true);
+        }
+        if !self.upgrade(term).await? || !self.all_speak(term, 5).await {
+            return Ok(false);
+        }
+
+        let _alone = term.migrating.lock().await;
+        if !mirrors() {
+            let stores_links = self.directories_keep_attributes();
+            if stores_links {
+                Box::pin(self.store_all_attributes(term)).await?;
+            }
+            self.journal(term, Command::Part(Part::Mirror { stores_links })).await?;
+            tracing::info!("all masters speak protocol version 5");
+            // The links that the masters have kept alone wait for their upload now.
+            term.wanted.notify_one();
+        }
         Ok(true)
     }
 

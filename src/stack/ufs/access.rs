@@ -1,7 +1,7 @@
 //! How an object store is reached, from the options of its mount.
 //!
 //! The options are those that users of JindoFS, GooseFS and Alluxio write. Keys may stand among the secret options, where
-//! they belong, or among the plain ones. A host without a scheme is spoken to in HTTPS if it is a public cloud's, else in plain HTTP.
+//! they belong, or among the plain ones. A host without a scheme is spoken to in HTTPS, except on loopback.
 //! The clouds get the bucket's name in the host name, and other servers in the path, unless an option says otherwise.
 
 use super::bucket::Scheme;
@@ -141,10 +141,10 @@ impl Access {
         let endpoint = endpoint.ok_or_else(|| missing(names.endpoint))?;
         let endpoint = if endpoint.contains("://") {
             endpoint
-        } else if is_cloud(&endpoint) {
-            format!("https://{endpoint}")
-        } else {
+        } else if is_loopback(&endpoint) {
             format!("http://{endpoint}")
+        } else {
+            format!("https://{endpoint}")
         };
         Ok(Self {
             endpoint: endpoint.trim_end_matches('/').to_owned(),
@@ -179,6 +179,14 @@ impl Dialect {
             PATH_STYLE.iter().find_map(|name| mount.options.get(*name)).map_or(by_default, |value| value == "false");
         Self { token, virtual_host: in_host.then(|| bucket.to_owned()) }
     }
+}
+
+/// Whether an endpoint without a scheme is on this machine, where nobody else can read a request.
+fn is_loopback(endpoint: &str) -> bool {
+    let Ok(authority) = endpoint.trim_end_matches('/').parse::<http::uri::Authority>() else { return false };
+    let host = authority.host().trim_matches(['[', ']']);
+
+    host.eq_ignore_ascii_case("localhost") || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 fn is_cloud(endpoint: &str) -> bool {
@@ -226,7 +234,11 @@ mod tests {
                 "https://cos.ap-beijing.myqcloud.com",
                 "ap-beijing",
             ),
-            (Scheme::S3, vec![("alluxio.underfs.s3.endpoint", "minio:9000")], &s3, "http://minio:9000", REGION),
+            (Scheme::S3, vec![("alluxio.underfs.s3.endpoint", "minio:9000")], &s3, "https://minio:9000", REGION),
+            (Scheme::S3, vec![("fs.s3.endpoint", "localhost:9000")], &s3, "http://localhost:9000", REGION),
+            (Scheme::S3, vec![("fs.s3.endpoint", "127.0.0.2/")], &s3, "http://127.0.0.2", REGION),
+            (Scheme::S3, vec![("fs.s3.endpoint", "[::1]:9000")], &s3, "http://[::1]:9000", REGION),
+            (Scheme::S3, vec![("fs.s3.endpoint", "127.0.0.1.example")], &s3, "https://127.0.0.1.example", REGION),
             (Scheme::S3, vec![], &s3, "https://s3.us-east-1.amazonaws.com", REGION),
         ] {
             let got = Access::of(scheme, &mount(&options, secrets)).unwrap();

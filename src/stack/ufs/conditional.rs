@@ -28,24 +28,16 @@ pub(super) struct Conditions {
     pub guard_puts: OnceLock<bool>,
 }
 
-/// What a copy may replace.
-#[derive(Clone, Copy)]
-pub(super) enum Over<'a> {
-    Any,
-    /// The object with this fingerprint, or none.
-    Only(Option<&'a str>),
-}
-
 impl Bucket {
     /// `request` is told whether to name its condition.
-    async fn conditionally<F: Future<Output = UfsResult<()>>>(&self, request: impl Fn(bool) -> F) -> UfsResult<()> {
+    async fn conditionally<T, F: Future<Output = UfsResult<T>>>(&self, request: impl Fn(bool) -> F) -> UfsResult<T> {
         if !self.conditions.refused.load(Ordering::Relaxed) {
             match request(true).await {
                 Err(UfsError::Malformed { reason, .. }) if REFUSALS.iter().any(|code| reason.contains(code)) => {}
                 answer => return answer,
             }
         }
-        request(false).await.inspect(|()| self.conditions.refused.store(true, Ordering::Relaxed))
+        request(false).await.inspect(|_| self.conditions.refused.store(true, Ordering::Relaxed))
     }
 
     /// Removes the object if it still has this fingerprint.
@@ -62,26 +54,37 @@ impl Bucket {
         }
     }
 
-    /// Copies an object of about `length` bytes over what `to` holds now. [`UfsError::Changed`] if `over` does not allow that.
-    pub async fn copy(&self, url: &str, (from, length): (&str, u64), to: &BucketUrl, over: Over<'_>) -> UfsResult<()> {
-        let there = &match self.stat(to).await {
+    /// [`UfsError::Changed`] unless `place` holds this version, or without one nothing.
+    pub async fn require_version(&self, place: &BucketUrl, version: Option<&str>) -> UfsResult<()> {
+        let there = match self.stat(place).await {
             Err(UfsError::NotFound(_)) => None,
             found => Some(found?.0.fingerprint),
         };
-        if matches!(over, Over::Only(expected) if expected != there.as_deref()) {
-            return Err(UfsError::Changed(to.to_string()));
-        }
+        if version == there.as_deref() { Ok(()) } else { Err(UfsError::Changed(place.to_string())) }
+    }
+
+    /// Copies an object of about `length` bytes over the version `replaced`, or to a free key. Returns the copy's entity tag without
+    /// its quotes, if the store tells it. [`UfsError::Changed`] if `to` holds anything else.
+    pub async fn copy(
+        &self,
+        url: &str,
+        (from, length): (&str, u64),
+        to: &BucketUrl,
+        replaced: Option<&str>,
+    ) -> UfsResult<Option<String>> {
+        self.require_version(to, replaced).await?;
 
         let copy = |conditional: bool| async move {
             let options = CopyOptions {
-                if_not_exists: conditional && there.is_none(),
-                if_match: there.as_deref().and_then(if_match).filter(|_| conditional),
+                if_not_exists: conditional && replaced.is_none(),
+                if_match: replaced.and_then(if_match).filter(|_| conditional),
                 // Without it opendal names the source's version, which a late request would find behind its delete marker.
                 source_content_length_hint: (length <= COPY_AT_ONCE).then_some(length),
                 ..Default::default()
             };
             let copied = self.operator(self.fence(None)).copy_options(&sealed(from), &sealed(&to.key), options).await;
-            copied.map(drop).map_err(|error| self.failed(url, error))
+            let copy = copied.map_err(|error| self.failed(url, error))?;
+            Ok(copy.etag().map(|etag| strong(etag).trim_matches('"').to_owned()).filter(|etag| !etag.is_empty()))
         };
         self.conditionally(copy).await.map_err(|error| match error {
             UfsError::Changed(url) => UfsError::Unavailable { url, reason: "the target changed during a copy".into() },
@@ -95,7 +98,8 @@ impl Bucket {
         let put = self.operator(self.fence(None)).write_options(&sealed(&place.key), bytes, options).await;
         let made = put.map_err(|error| self.failed(&place.to_string(), error))?;
         let Some(etag) = made.etag() else { return self.stat(place).await };
-        let entry = UfsEntry { name: place.name().into(), dir: false, length, fingerprint: strong(etag).into() };
+        let entry =
+            UfsEntry { name: place.name().into(), length, fingerprint: strong(etag).into(), ..UfsEntry::default() };
         Ok((entry, made.version().map(str::to_owned)))
     }
 }

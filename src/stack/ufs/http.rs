@@ -51,7 +51,9 @@ pub enum HttpError {
     #[error("redirected {0}")]
     Redirect(String),
     /// The server does not speak TLS, or its certificate is not trusted.
-    #[error("TLS with {0}; for a private certificate authority, set SSL_CERT_FILE")]
+    #[error(
+        "TLS with {0}; for a private certificate authority, set SSL_CERT_FILE; for a server without TLS, write http://"
+    )]
     Tls(String),
     /// The request cannot be written.
     #[error("cannot ask for it: {0}")]

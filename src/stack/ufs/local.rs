@@ -1,30 +1,49 @@
 //! A directory as an under-store: `file:///path`. Every master and worker must see the same one.
 //!
-//! Only what lies below a mount is touched. A change is synced before it returns. Symbolic links are followed for reading only, and
-//! names that are not UTF-8 are left out.
+//! Only what lies below a mount is touched. A change is synced before it returns. Symbolic links are listed as links.
+//!
+//! | file | what |
+//! |---|---|
+//! | `version` | fingerprints |
+//! | `changes` | the calls of [`WritableStore`] |
+//! | `folder` | the fence against deposed leaders, and how a file is destroyed behind it |
+//! | `writer`, `placing`, `removal` | uploads; renames and copies; deletes |
+//! | `modes` | modes and owners |
+//! | `names` | lookups and syncs |
 
+mod changes;
+mod folder;
+pub(crate) mod modes;
 mod names;
+mod placing;
 mod removal;
+pub mod version;
+mod writer;
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
-use self::names::{aside, copy, find, is, is_temporary, make_dirs, parent, rename, require_storable, settle};
-use self::removal::Removal;
+use self::modes::attributes_of;
+use self::names::{is, parent, require_storable, settle};
+use self::version::{fingerprint, is_version};
 use super::writable::local_path;
-use super::{Dated, NamedTree, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
+use super::{Dated, UfsEntry, UfsError, UfsFuture, UfsResult, UnderStore, WritableStore};
 use crate::base::lock;
-use crate::base::planted::Defect;
 use crate::rt::errno;
+use crate::rt::fs::File;
 use crate::rt::fs::unix::{self, Status, Type};
-use crate::rt::fs::{self, File, OpenOptions};
+use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::path_locks::within;
-use crate::stack::reserve;
-use crate::stack::wire::MountInfo;
+use crate::stack::wire::master::{HiddenEntry, Obstacle};
+use crate::stack::wire::{MountInfo, MountOptions};
+
+const STORE_AWAY: &str = "the store's directory is missing, or lacks its marker; is its disk mounted?";
+const FOLDER_GONE: &str = "the folder of this leader's term has been taken away";
 
 /// What a [`Guard`] finds.
 pub type Finding<T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send>>;
@@ -47,23 +66,24 @@ pub trait Guard: Send + Sync + std::panic::RefUnwindSafe {
 /// The directories of all mounts that it was told.
 #[derive(Default)]
 pub struct LocalStore {
-    roots: Mutex<Vec<String>>,
+    roots: Mutex<Vec<Root>>,
     guard: Option<Arc<dyn Guard>>,
+    /// The versions that this process has removed while they had further hard links. That has changed the fingerprint of those links.
+    unlinked: Mutex<BTreeSet<String>>,
+}
+
+/// The directory of one mount.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Root {
+    path: String,
+    /// The file in its directory of uploads that tells it from the empty mount point of its disk.
+    marker: Option<String>,
 }
 
 /// A path that may be changed, and the directory of its mount.
 struct Place {
     path: String,
     root: String,
-}
-
-/// Whether the error of a listing means that `dir` is no directory any more. The target of a link may only be away.
-async fn has_vanished(dir: &str, error: &io::Error) -> bool {
-    match error.kind() {
-        ErrorKind::NotADirectory => true,
-        ErrorKind::NotFound => !is(unix::link_status(dir).await, Type::Link),
-        _ => false,
-    }
 }
 
 fn failed(url: &str, error: &io::Error) -> UfsError {
@@ -92,43 +112,65 @@ fn changed<T>(url: &str, done: io::Result<T>) -> UfsResult<T> {
     })
 }
 
-/// Names one version of a file. A hard link has the same one.
-pub fn fingerprint(found: &Status) -> String {
-    let (seconds, nanoseconds) = found.modified.unwrap_or_default();
-    format!("{:x}-{seconds:x}.{nanoseconds:x}-{:x}", found.inode, found.len)
-}
-
-/// Whether `found` names the version `known`, or a copy that has kept its modification time. `cp -a` keeps all of that time, and plain
-/// `tar` only the seconds.
-pub(crate) fn is_copy(known: &str, found: &str) -> bool {
-    let (Some(original), Some(copy)) = (Stamp::of(known), Stamp::of(found)) else { return known == found };
-
-    let has_time = (original.seconds, original.nanoseconds) != ("0", "0");
-    let has_same_time = copy.seconds == original.seconds && [original.nanoseconds, "0"].contains(&copy.nanoseconds);
-    known == found || has_time && has_same_time && copy.length == original.length
-}
-
-/// The parts of a [`fingerprint`] that a copy can keep.
-struct Stamp<'a> {
-    seconds: &'a str,
-    nanoseconds: &'a str,
-    length: &'a str,
-}
-
-impl<'a> Stamp<'a> {
-    fn of(fingerprint: &'a str) -> Option<Self> {
-        let (_inode, rest) = fingerprint.split_once('-')?;
-        let (time, length) = rest.split_once('-')?;
-        let (seconds, nanoseconds) = time.split_once('.')?;
-        Some(Self { seconds, nanoseconds, length })
+/// The entry at `path`, which has the status `found`. A symbolic link counts as an empty file.
+async fn describe(path: &str, found: &Status) -> io::Result<Dated> {
+    let mut attributes = attributes_of(found);
+    if found.kind == Type::Link {
+        attributes.link = Some(unix::read_link(path).await?.into_string().map_err(|_| ErrorKind::InvalidData)?);
     }
+
+    let dir = found.kind == Type::Dir;
+    let entry = UfsEntry {
+        name: path.rsplit('/').next().unwrap_or(path).to_owned(),
+        dir,
+        length: if found.kind == Type::File { found.len } else { 0 },
+        fingerprint: if dir { String::new() } else { fingerprint(found) },
+        attributes,
+    };
+    let ms = |(seconds, nanoseconds): (i64, i64)| seconds.saturating_mul(1000).saturating_add(nanoseconds / 1_000_000);
+    Ok((entry, found.modified.and_then(|at| u64::try_from(ms(at)).ok())))
 }
 
-fn entry(path: &str, found: &Status) -> Dated {
-    let (name, dir) = (path.rsplit('/').next().unwrap_or(path).to_owned(), found.kind == Type::Dir);
-    let (length, fingerprint) = if dir { (0, String::new()) } else { (found.len, fingerprint(found)) };
-    let ms = |(seconds, nanoseconds): (i64, i64)| seconds.saturating_mul(1000).saturating_add(nanoseconds / 1_000_000);
-    (UfsEntry { name, dir, length, fingerprint }, found.modified.and_then(|at| u64::try_from(ms(at)).ok()))
+/// The path without links. Clients make links and name what a worker reads, so none may lead a read out of the store at `root`.
+async fn within_store(path: &str, root: &str) -> io::Result<String> {
+    let real = unix::canonical(path).await?;
+    if within(&real, root) || within(&real, &unix::canonical(root).await?) {
+        return Ok(real);
+    }
+    Err(io::Error::new(ErrorKind::PermissionDenied, "a link leads out of the store"))
+}
+
+/// The entries of a directory.
+#[derive(Default)]
+struct Listing {
+    shown: Vec<Dated>,
+    unusable: Vec<HiddenEntry>,
+}
+
+impl Listing {
+    async fn add(&mut self, dir: &str, name: OsString, found: &Status) -> io::Result<()> {
+        let behind = match name.to_str() {
+            None => Obstacle::Name,
+            Some(_) if found.kind == Type::Other => Obstacle::Kind,
+            Some(name) => match describe(&format!("{dir}/{name}"), found).await {
+                Ok(entry) => {
+                    self.shown.push(entry);
+                    return Ok(());
+                }
+                // Another program has just removed or replaced the link.
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => return Ok(()),
+                Err(error) if error.kind() == ErrorKind::InvalidData => Obstacle::Kind,
+                Err(error) => return Err(error),
+            },
+        };
+
+        let name = match name.into_string() {
+            Ok(name) => name,
+            Err(name) => name.as_encoded_bytes().escape_ascii().to_string(),
+        };
+        self.unusable.push(HiddenEntry { name, is_dir: found.kind == Type::Dir, behind });
+        Ok(())
+    }
 }
 
 impl LocalStore {
@@ -137,10 +179,35 @@ impl LocalStore {
         Self { guard: Some(guard), ..Self::default() }
     }
 
-    /// The directories of the mounts that hold `url`, the outermost first.
-    fn roots(&self, url: &str) -> Vec<String> {
+    /// The directory of the innermost mount that holds `url`.
+    fn root(&self, url: &str) -> UfsResult<Root> {
         let path = local_path(url).and_then(Result::ok);
-        lock(&self.roots).iter().filter(|root| path.is_some_and(|path| within(path, root))).cloned().collect()
+        let root = lock(&self.roots).iter().rfind(|root| path.is_some_and(|path| within(path, &root.path))).cloned();
+
+        root.ok_or_else(|| UfsError::Refused { url: url.into(), reason: "it lies below no mount".into() })
+    }
+
+    /// Fails while the store of `url` is away. What lies at its path then is no answer, and must not be changed.
+    async fn require_present(&self, url: &str) -> UfsResult<()> {
+        let Root { path, marker } = self.root(url)?;
+        let is_present = match marker {
+            Some(marker) => unix::status(&format!("{path}/{PERSISTENCE_DIR}/{marker}")).await.is_ok(),
+            None => is(unix::status(&path).await, Type::Dir),
+        };
+
+        if is_present { Ok(()) } else { Err(UfsError::Unavailable { url: url.into(), reason: STORE_AWAY.into() }) }
+    }
+
+    /// Reads from the store. It may go away or come back at any moment, so it has to be there both before and after.
+    async fn look<T>(&self, url: &str, look: impl Future<Output = io::Result<T>>) -> UfsResult<T> {
+        self.require_present(url).await?;
+        let found = look.await;
+        self.require_present(url).await?;
+
+        found.map_err(|error| match error.kind() {
+            ErrorKind::NotADirectory => UfsError::NotFound(url.into()),
+            _ => failed(url, &error),
+        })
     }
 
     async fn path<'u>(&self, url: &'u str) -> UfsResult<&'u str> {
@@ -157,52 +224,45 @@ impl LocalStore {
         guard.check_below(dir).await
     }
 
-    /// Refuses a place in a directory that is, or lies in, a symbolic link: the change would be made somewhere else. So would one in a
-    /// store that has been moved away, which would be made again.
+    /// Refuses a place in a directory that is, or lies in, a symbolic link: the change would be made somewhere else.
     async fn own(&self, url: &str, dir: bool) -> UfsResult<Place> {
-        let (path, roots) = (self.path(url).await?, self.roots(url));
-        let refused = |reason: &str| UfsError::Refused { url: url.into(), reason: reason.into() };
-        let innermost = roots.last().ok_or_else(|| refused("it lies below no mount"))?;
-        if !is(unix::status(innermost).await, Type::Dir) {
-            return Err(refused("the store's directory is missing"));
-        }
+        let path = self.path(url).await?;
+        let root = self.root(url)?.path;
+
         let mut above = if dir { path } else { parent(path) };
-        while above.len() > innermost.len() {
+        while above.len() > root.len() {
             if is(unix::link_status(above).await, Type::Link) {
-                return Err(refused("a linked directory is read-only"));
+                return Err(UfsError::Refused { url: url.into(), reason: "a linked directory is read-only".into() });
             }
             above = parent(above);
         }
-        Ok(Place { path: path.into(), root: innermost.clone() })
+        Ok(Place { path: path.into(), root })
     }
 
-    async fn transfer(&self, from: &str, to: &str, dir: bool) -> UfsResult<(Place, Place)> {
-        let places = (self.own(from, dir).await?, self.own(to, dir).await?);
-        changed(from, self.check_below(&places.0.path).await)?;
-        changed(from, self.check_below(&places.1.path).await)?;
-        Ok(places)
-    }
-
-    async fn entries(&self, url: &str, dir: &str) -> io::Result<Vec<Dated>> {
-        let mut entries = match unix::entries(dir).await {
-            // As in a bucket, a directory is empty once another program has removed it or put a file in its place. A
-            // directory whose store is away is not empty.
-            Err(error) if has_vanished(dir, &error).await => {
-                for root in self.roots(url) {
-                    if unix::status(&root).await?.kind != Type::Dir {
-                        return Err(error);
-                    }
+    async fn entries(&self, url: &str) -> UfsResult<Listing> {
+        let dir = self.path(url).await?;
+        let listed = async {
+            let mut listing = Listing::default();
+            let entries = match unix::entries(dir).await {
+                // As in a bucket, a directory is empty once another program has removed it or put a file in its place.
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                    return Ok(listing);
                 }
-                return Ok(Vec::new());
+                entries => entries?,
+            };
+            let private = match &self.guard {
+                Some(guard) => guard.hidden(dir).await?,
+                None => BTreeSet::new(),
+            };
+
+            for (name, found) in entries {
+                if name.to_str().is_none_or(|name| !private.contains(name)) {
+                    listing.add(dir, name, &found).await?;
+                }
             }
-            entries => entries?,
+            Ok(listing)
         };
-        if let Some(guard) = &self.guard {
-            let hidden = guard.hidden(dir).await?;
-            entries.retain(|(name, _)| !hidden.contains(name));
-        }
-        entries.retain(|(_, found)| matches!(found.kind, Type::File | Type::Dir));
-        Ok(entries.iter().map(|(name, found)| entry(name, found)).collect())
+        self.look(url, listed).await
     }
 }
 
@@ -212,7 +272,11 @@ impl UnderStore for LocalStore {
     }
 
     fn list_dated<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Vec<Dated>> {
-        Box::pin(async move { self.entries(url, self.path(url).await?).await.map_err(|error| failed(url, &error)) })
+        Box::pin(async move { Ok(self.entries(url).await?.shown) })
+    }
+
+    fn list_unusable<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Vec<HiddenEntry>> {
+        Box::pin(async move { Ok(self.entries(url).await?.unusable) })
     }
 
     fn probe<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
@@ -228,21 +292,31 @@ impl UnderStore for LocalStore {
     fn stat_dated<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Dated> {
         Box::pin(async move {
             let path = self.path(url).await?;
-            unix::status(path).await.map(|found| entry(path, &found)).map_err(|error| match error.kind() {
-                ErrorKind::NotADirectory => UfsError::NotFound(url.into()),
-                _ => failed(url, &error),
-            })
+            // The top of a store may be a link.
+            let is_top = self.root(url)?.path == path;
+            let found = async {
+                let found = if is_top { unix::status(path).await? } else { unix::link_status(path).await? };
+                describe(path, &found).await
+            };
+            self.look(url, found).await
         })
     }
 
     fn read<'a>(&'a self, url: &'a str, expected: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes> {
         Box::pin(async move {
             let path = self.path(url).await?;
+            let root = self.root(url)?.path;
             let read = async {
-                let file = File::open(path).await?;
+                let real = within_store(path, &root).await?;
+                let file = File::open(&real).await?;
+                // A directory on the way may have become a link just before the file was opened.
+                if within_store(&real, &root).await? != real {
+                    return Err(ErrorKind::StaleNetworkFileHandle.into());
+                }
+
                 let read = file.read_to_vec(offset, length as usize).await;
                 // After the read, for a file may be written in place.
-                if fingerprint(&file.status().await?) == expected {
+                if is_version(expected, &fingerprint(&file.status().await?)) {
                     read.map(Bytes::from)
                 } else {
                     Err(ErrorKind::StaleNetworkFileHandle.into())
@@ -252,21 +326,13 @@ impl UnderStore for LocalStore {
         })
     }
 
-    fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(async move {
-            let place = self.own(url, false).await?;
-            changed(url, make_dirs(parent(&place.path)).await)?;
-            // A temporary name is nobody's to read, and the next try writes over what this one leaves.
-            let aside = if is_temporary(&place.path) { format!("{}.part", place.path) } else { aside(&place.path) };
-            let _left_by_a_deposed_leader = fs::remove_file(&aside).await;
-            let file = changed(url, OpenOptions::new().write(true).create_new(true).open(&aside).await)?;
-            Ok(Box::new(Writer { url: url.into(), place, aside, file, length: 0 }) as Box<dyn UfsWriter>)
-        })
-    }
-
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move {
             let Place { path, root } = self.own(url, false).await?;
+            if self.require_present(url).await.is_err() {
+                return Err(UfsError::Refused { url: url.into(), reason: STORE_AWAY.into() });
+            }
+
             let is_dir = url.ends_with('/');
             changed(url, require_storable(&path, &root, is_dir).await)?;
             match &self.guard {
@@ -276,120 +342,35 @@ impl UnderStore for LocalStore {
         })
     }
 
-    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(async move {
-            let Place { path, root } = self.own(url, true).await?;
-            changed(url, make_dirs(&path).await)?;
-            changed(url, settle(&path, &root).await)
-        })
-    }
-
-    fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        let removal = if dir {
-            Removal::Tree
-        } else if url.ends_with('/') {
-            Removal::EmptyDirectory
-        } else {
-            Removal::File
-        };
-        Box::pin(self.remove(url, removal))
-    }
-
-    fn delete_tree<'a>(&'a self, top: &'a str, tree: &'a NamedTree) -> UfsFuture<'a, ()> {
-        Box::pin(self.remove_named(top, tree))
-    }
-
-    fn prune<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(self.remove(dir, Removal::EmptyTree))
-    }
-
-    fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(async move {
-            let (source, target) = self.transfer(from, to, dir).await?;
-            changed(from, rename(&source, &target, dir).await)
-        })
-    }
-
-    fn copy<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(async move {
-            let (source, target) = self.transfer(from, to, dir).await?;
-            let copied = async {
-                // A link to a file is listed as that file, so it is copied as that.
-                let source = match find(&source.path, dir).await {
-                    // A directory may exist in the cache alone.
-                    Err(error) if dir && error.kind() == ErrorKind::NotFound => return Ok(()),
-                    Err(error) => return Err(error),
-                    Ok(_) => unix::canonical(&source.path).await?,
-                };
-                make_dirs(parent(&target.path)).await?;
-                copy(&source, &target.path).await?;
-                settle(&target.path, &target.root).await
-            };
-            changed(from, copied.await)
-        })
-    }
-
     fn settle<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move {
             let Place { path, root } = self.own(url, false).await?;
-            changed(url, settle(&path, &root).await)
+            changed(url, settle(&path, &root).await)?;
+            self.require_present(url).await
         })
+    }
+
+    fn writable(&self, _: &str) -> Option<&dyn WritableStore> {
+        Some(self)
+    }
+
+    /// Only a store of real servers has a guard. The simulated disks give the cache no modes and no links.
+    fn keeps_attributes(&self, _: &str) -> bool {
+        self.guard.is_some()
     }
 
     fn knows(&self, url: &str) -> bool {
-        !self.roots(url).is_empty()
+        self.root(url).is_ok()
     }
 
     fn learn(&self, mounts: &[MountInfo]) -> bool {
-        let mut roots: Vec<String> =
-            mounts.iter().filter_map(|mount| Some(local_path(&mount.url)?.ok()?.into())).collect();
+        let root_of = |mount: &MountInfo| {
+            let marker = mount.options.options.get(MountOptions::STORE_MARKER).filter(|name| !name.is_empty());
+            Some(Root { path: local_path(&mount.url)?.ok()?.into(), marker: marker.cloned() })
+        };
+        let mut roots: Vec<Root> = mounts.iter().filter_map(root_of).collect();
         roots.sort();
+
         std::mem::replace(&mut *lock(&self.roots), roots.clone()) != roots
-    }
-}
-
-struct Writer {
-    url: String,
-    place: Place,
-    aside: String,
-    file: File,
-    length: u64,
-}
-
-impl Writer {
-    async fn finish(&self) -> io::Result<UfsEntry> {
-        let Place { path, root } = &self.place;
-        if !Defect::StoredFileUnsynced.is_planted() {
-            self.file.sync_all().await?;
-        }
-        let written = self.file.status().await?;
-        // Another leader may have begun its own under this name.
-        if unix::status(&self.aside).await?.inode != written.inode {
-            return Err(ErrorKind::StaleNetworkFileHandle.into());
-        }
-        fs::rename(&self.aside, path).await?;
-        if !is_temporary(path) {
-            settle(path, root).await?;
-        }
-        Ok(entry(path, &written).0)
-    }
-}
-
-impl UfsWriter for Writer {
-    fn write(&mut self, bytes: Bytes) -> UfsFuture<'_, ()> {
-        Box::pin(async move {
-            changed(&self.url, reserve::admit(&self.aside, bytes.len() as u64).await)?;
-            changed(&self.url, self.file.write_all_at(self.length, &bytes).await)?;
-            self.length += bytes.len() as u64;
-            Ok(())
-        })
-    }
-
-    fn close(&mut self) -> UfsFuture<'_, UfsEntry> {
-        Box::pin(async move { changed(&self.url, self.finish().await) })
-    }
-
-    fn abort(&mut self) -> UfsFuture<'_, ()> {
-        Box::pin(async move { changed(&self.url, fs::remove_file(&self.aside).await) })
     }
 }

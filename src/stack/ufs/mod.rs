@@ -2,6 +2,8 @@
 //!
 //! | file | what it is |
 //! |---|---|
+//! | `gate.rs` | what a call must name before it may change a store |
+//! | `overlap.rs` | whether two mounts reach the same files |
 //! | `location.rs` | URLs of web servers |
 //! | `bucket.rs` | URLs of object stores |
 //! | `access.rs` | how an object store is reached, from a mount's options |
@@ -16,7 +18,9 @@
 //! | `retry.rs` | tries again, with back-off and a budget |
 //! | `web.rs` | the `http://` and `https://` under-store |
 //! | `object.rs` | the `oss://`, `cosn://` and `s3://` under-stores |
+//! | `object_changes.rs` | the calls that change them |
 //! | `conditional.rs` | changes of objects that hold for one version only |
+//! | `contested.rs` | objects that a late request could take for an earlier version |
 //! | `local.rs` | the `file://` under-store |
 //! | `hdfs/` | the `hdfs://` and `webhdfs://` under-stores |
 //! | `stores.rs` | all of them, by the URL's scheme |
@@ -27,7 +31,9 @@
 pub mod access;
 pub mod bucket;
 mod conditional;
+mod contested;
 pub mod fence;
+mod gate;
 pub mod hdfs;
 pub mod http;
 pub mod index;
@@ -36,6 +42,8 @@ pub mod local;
 pub mod location;
 pub mod mounted;
 pub mod object;
+mod object_changes;
+pub(crate) mod overlap;
 #[doc(hidden)]
 pub mod redact;
 pub mod retry;
@@ -50,9 +58,10 @@ use std::future::Future;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
 
-use super::wire::{FsError, MountInfo};
+use super::wire::master::HiddenEntry;
+use super::wire::{Attributes, FsError, MountInfo, UfsRef};
+pub use gate::{Expendable, Modes, Removal, Target, Temporary, TermFolder};
 pub use mounted::{MountSource, Mounted};
 pub use object::ObjectStore;
 pub use stores::{Stores, child_url};
@@ -94,6 +103,13 @@ pub trait UnderStore: Send + Sync {
         self.list_dated(dir)
     }
 
+    /// The entries of a directory that no listing has, because the cache has no name or no kind of inode for them.
+    #[doc(hidden)]
+    fn list_unusable<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<HiddenEntry>> {
+        let _ = dir;
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     /// Whether the directory can be listed, without listing all of it.
     fn probe<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(async move { self.list(dir).await.map(drop) })
@@ -114,55 +130,11 @@ pub trait UnderStore: Send + Sync {
     /// [`UfsError::Changed`] if the file is of another version by now.
     fn read<'a>(&'a self, url: &'a str, fingerprint: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes>;
 
-    /// Begins to make a file, or to replace one. Nobody sees anything of it before its writer is closed.
-    fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(async move { Err(UfsError::read_only(url)) })
-    }
-
-    /// As [`Self::create`], for a file whose length is known.
-    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        let _ = length;
-        self.create(url)
-    }
-
-    /// As [`Self::create_sized`], with the content type and user metadata of the file at `like`, if there is one.
-    #[doc(hidden)]
-    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        let _ = like;
-        self.create_sized(url, length)
-    }
-
     /// Refuses a place at which it can be told beforehand that no file could be stored.
     #[doc(hidden)]
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         let _ = url;
         Box::pin(async { Ok(()) })
-    }
-
-    /// Makes a file in one request, which cannot replace another one however late it arrives. None if the name is taken, or the store has
-    /// no such request. To find that out it may make and remove a file at `scratch`.
-    #[doc(hidden)]
-    fn put_new<'a>(&'a self, url: &'a str, bytes: Bytes, scratch: &'a str) -> UfsFuture<'a, Option<UfsEntry>> {
-        let _ = (url, bytes, scratch);
-        Box::pin(async { Ok(None) })
-    }
-
-    /// Removes a file unless it is of another version than `fingerprint`.
-    #[doc(hidden)]
-    fn delete_version<'a>(&'a self, url: &'a str, fingerprint: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(async move {
-            match self.stat(url).await {
-                Ok(found) if found.fingerprint == fingerprint => self.delete(url, false).await,
-                Ok(_) | Err(UfsError::NotFound(_)) => self.settle(url).await,
-                Err(error) => Err(error),
-            }
-        })
-    }
-
-    /// Removes what is left of a directory without files.
-    #[doc(hidden)]
-    fn prune<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
-        self.delete(dir, true)
     }
 
     /// Makes a change of this name durable that an earlier call may have left unsynced.
@@ -172,60 +144,17 @@ pub trait UnderStore: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
-    /// Makes an empty directory. One that is there is made already.
-    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(async move { self.create(url).await?.close().await.map(drop) })
+    /// The calls that change the store of `url`, unless that store only gives.
+    fn writable(&self, url: &str) -> Option<&dyn WritableStore> {
+        let _ = url;
+        None
     }
 
-    /// Removes a file, or with `dir` a directory and all below. One that is not there is removed already.
-    ///
-    /// Without `dir`, a URL that ends with a slash names an empty directory. An entry of the other kind stays.
-    fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        let _ = dir;
-        Box::pin(async move { Err(UfsError::read_only(url)) })
-    }
-
-    /// Removes the named entries at and below the directory `top`. A directory that has other entries stays.
+    /// Whether the store of `url` has modes, owners and symbolic links.
     #[doc(hidden)]
-    fn delete_tree<'a>(&'a self, top: &'a str, tree: &'a NamedTree) -> UfsFuture<'a, ()> {
-        let _ = top;
-        Box::pin(async move {
-            // In a bucket, a directory's marker does not depend on the entries below it.
-            for (urls, is_whole) in [(&tree.files, false), (&tree.whole_directories, true), (&tree.directories, false)]
-            {
-                for batch in urls.chunks(REQUESTS_AT_ONCE) {
-                    try_join_all(batch.iter().map(|url| self.delete(url, is_whole))).await?;
-                }
-            }
-            Ok(())
-        })
-    }
-
-    /// Renames a file, replacing what has the name, or with `dir` a directory and all below.
-    fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        let _ = (to, dir);
-        Box::pin(async move { Err(UfsError::read_only(from)) })
-    }
-
-    /// Renames a file over the version `expected`, or without one to a free name. [`UfsError::Changed`] if `to` holds anything else.
-    #[doc(hidden)]
-    fn replace<'a>(&'a self, from: &'a str, to: &'a str, expected: Option<&'a str>) -> UfsFuture<'a, ()> {
-        Box::pin(async move {
-            let there = match self.stat(to).await {
-                Err(UfsError::NotFound(_)) => None,
-                found => Some(found?.fingerprint),
-            };
-            if there.as_deref() != expected {
-                return Err(UfsError::Changed(to.into()));
-            }
-            self.rename(from, to, false).await
-        })
-    }
-
-    /// Copies a file, replacing what has the name, or with `dir` a directory and all below.
-    fn copy<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        let _ = (to, dir);
-        Box::pin(async move { Err(UfsError::read_only(from)) })
+    fn keeps_attributes(&self, url: &str) -> bool {
+        let _ = url;
+        false
     }
 
     /// Whether it can be asked about `url`: it needs no mount's options for that, or was told them.
@@ -247,15 +176,109 @@ pub trait UnderStore: Send + Sync {
     }
 }
 
-/// The URLs that a recursive delete has named.
-#[doc(hidden)]
-#[derive(Debug, Default)]
-pub struct NamedTree {
-    pub(crate) files: Vec<String>,
-    /// They go if nothing is left in them. Parents come before their children.
-    pub(crate) directories: Vec<String>,
-    /// They go with all that they have.
-    pub(crate) whole_directories: Vec<String>,
+/// The changes of an under-store. See [`Expendable`] for what they may destroy, and [`TermFolder`] for who may make them.
+pub trait WritableStore: Send + Sync {
+    /// Makes the folder, if this kind of store has any. Returns the names of the other folders.
+    fn open_folder<'a>(&'a self, folder: &'a TermFolder) -> UfsFuture<'a, Vec<String>> {
+        let _ = folder;
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Removes the folder `name` of an earlier leader. No change of that leader succeeds afterwards.
+    fn take_away<'a>(&'a self, folder: &'a TermFolder, name: &'a str) -> UfsFuture<'a, ()> {
+        let _ = (folder, name);
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Begins an upload of `length` bytes. It gets the content type and user metadata of the object at `like`, if there is one.
+    fn create<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        upload: &'a Temporary,
+        length: u64,
+        like: Option<&'a str>,
+    ) -> UfsFuture<'a, Box<dyn UfsWriter>>;
+
+    /// Uploads a symbolic link.
+    fn create_link<'a>(&'a self, folder: &'a TermFolder, upload: &'a Temporary, target: &'a str) -> UfsFuture<'a, ()> {
+        let _ = (upload, target);
+        Box::pin(async move { Err(UfsError::lacks(folder, "symbolic links")) })
+    }
+
+    /// Removes an upload. One that is not there is removed already.
+    fn discard<'a>(&'a self, folder: &'a TermFolder, upload: &'a Temporary) -> UfsFuture<'a, ()>;
+
+    /// Moves a whole upload to its place, and returns it as it is there.
+    fn land<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        upload: &'a Temporary,
+        to: &'a Target,
+        modes: &'a Modes,
+    ) -> UfsFuture<'a, UfsEntry>;
+
+    /// Makes a file in one request, which cannot replace another one however late it arrives. None if the name is taken, or the store has
+    /// no such request. To find that out it may make and remove a file at `scratch`.
+    fn put_new<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        url: &'a str,
+        bytes: Bytes,
+        scratch: &'a Temporary,
+    ) -> UfsFuture<'a, Option<UfsEntry>> {
+        let _ = (folder, url, bytes, scratch);
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Copies a file, and returns the copy.
+    fn copy<'a>(&'a self, folder: &'a TermFolder, from: &'a str, to: &'a Target) -> UfsFuture<'a, UfsEntry>;
+
+    /// Renames a file, and returns it as it is afterwards.
+    fn rename<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        from: &'a str,
+        to: &'a Target,
+        modes: &'a Modes,
+    ) -> UfsFuture<'a, UfsEntry> {
+        let _ = (from, to, modes);
+        Box::pin(async move { Err(UfsError::lacks(folder, "renames")) })
+    }
+
+    /// Renames a directory with all below it. It replaces at most an empty directory.
+    fn rename_directory<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        from: &'a str,
+        to: &'a str,
+        modes: &'a Modes,
+    ) -> UfsFuture<'a, ()> {
+        let _ = (from, to, modes);
+        Box::pin(async move { Err(UfsError::lacks(folder, "renames")) })
+    }
+
+    /// Removes these versions of files. Returns what has become of each.
+    fn remove<'a>(&'a self, folder: &'a TermFolder, versions: &'a [Expendable]) -> UfsFuture<'a, Vec<Removal>>;
+
+    /// Makes an empty directory. One that is there is made already.
+    fn make_dir<'a>(&'a self, folder: &'a TermFolder, url: &'a str, modes: &'a Modes) -> UfsFuture<'a, ()>;
+
+    /// Removes directories, in this order, and no entry of them. A directory that has entries stays.
+    fn remove_directories<'a>(&'a self, folder: &'a TermFolder, urls: &'a [String]) -> UfsFuture<'a, ()>;
+
+    /// The same for a directory and all directories below it.
+    fn prune<'a>(&'a self, folder: &'a TermFolder, url: &'a str) -> UfsFuture<'a, ()>;
+
+    /// Sets the mode and owner of one version of a file, or without a fingerprint of a directory. Returns it as it is afterwards.
+    fn set_attributes<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        object: &'a UfsRef,
+        wanted: &'a Attributes,
+    ) -> UfsFuture<'a, UfsEntry> {
+        let _ = (object, wanted);
+        Box::pin(async move { Err(UfsError::lacks(folder, "modes")) })
+    }
 }
 
 /// A file being written to an under-store; dropped before it was closed, it never was.
@@ -273,7 +296,7 @@ pub trait UfsWriter: Send {
 }
 
 /// One file or directory of an under-store.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UfsEntry {
     /// Last part of its path, decoded.
     pub name: String,
@@ -283,6 +306,8 @@ pub struct UfsEntry {
     pub length: u64,
     /// Names one version of the content; empty for a directory.
     pub fingerprint: String,
+    /// Its mode, its owner, and the target of a link. Only a directory as an under-store has any.
+    pub attributes: Attributes,
 }
 
 /// Why an under-store call failed.
@@ -327,6 +352,10 @@ impl UfsError {
     /// Of an under-store that only gives.
     fn read_only(url: &str) -> Self {
         Self::Unsupported(format!("{url} lies on an under-store that cannot be written"))
+    }
+
+    fn lacks(folder: &TermFolder, what: &str) -> Self {
+        Self::Unsupported(format!("{} has no {what}", folder.store()))
     }
 
     /// Whether the same call may succeed a little later.

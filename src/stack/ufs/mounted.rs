@@ -8,10 +8,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 
-use super::{Dated, NamedTree, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
+use super::{
+    Dated, Expendable, Modes, Removal, Target, Temporary, TermFolder, UfsEntry, UfsError, UfsFuture, UfsResult,
+    UfsWriter, UnderStore, WritableStore,
+};
 use crate::base::planted::Defect;
 use crate::stack::master::state::PERSISTENCE_DIR;
-use crate::stack::wire::MountInfo;
+use crate::stack::wire::master::HiddenEntry;
+use crate::stack::wire::{Attributes, MountInfo, UfsRef};
 
 /// Attempts at one call while the mounts keep changing.
 const TRIES: usize = 4;
@@ -40,6 +44,22 @@ impl Mounted {
     async fn refresh(&self) -> UfsResult<u64> {
         self.learn(&self.source.mounts().await?);
         Ok(self.changes.load(Ordering::Relaxed))
+    }
+
+    fn changes_of(&self, folder: &TermFolder) -> UfsResult<&dyn WritableStore> {
+        self.store.writable(folder.store()).ok_or_else(|| UfsError::read_only(folder.store()))
+    }
+
+    /// Makes a change as [`Self::call`] does.
+    fn change<'a, T: Send + 'a>(
+        &'a self,
+        (folder, url): (&'a TermFolder, &'a str),
+        change: impl Fn(&'a dyn WritableStore) -> UfsFuture<'a, T> + Send + Sync + 'a,
+    ) -> UfsFuture<'a, T> {
+        Box::pin(async move {
+            let store = self.changes_of(folder)?;
+            self.call(url, || change(store)).await
+        })
     }
 
     /// A writer's failures do not pass through here.
@@ -98,40 +118,20 @@ impl UnderStore for Mounted {
         Box::pin(self.call(dir, move || self.store.probe(dir)))
     }
 
-    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(self.begin(move || self.store.create_sized(url, length)))
-    }
-
-    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(self.begin(move || self.store.create_like(url, length, like)))
+    fn list_unusable<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, Vec<HiddenEntry>> {
+        Box::pin(self.call(dir, move || self.store.list_unusable(dir)))
     }
 
     fn admit<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(self.call(url, move || self.store.admit(url)))
     }
 
-    fn put_new<'a>(&'a self, url: &'a str, bytes: Bytes, scratch: &'a str) -> UfsFuture<'a, Option<UfsEntry>> {
-        Box::pin(self.begin(move || self.store.put_new(url, bytes, scratch)))
-    }
-
-    fn delete_version<'a>(&'a self, url: &'a str, fingerprint: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(url, move || self.store.delete_version(url, fingerprint)))
-    }
-
-    fn delete_tree<'a>(&'a self, top: &'a str, tree: &'a NamedTree) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(top, move || self.store.delete_tree(top, tree)))
-    }
-
-    fn prune<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(dir, move || self.store.prune(dir)))
+    fn keeps_attributes(&self, url: &str) -> bool {
+        self.store.keeps_attributes(url)
     }
 
     fn settle<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(self.call(url, move || self.store.settle(url)))
-    }
-
-    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(url, move || self.store.make_dir(url)))
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {
@@ -145,24 +145,107 @@ impl UnderStore for Mounted {
     fn read<'a>(&'a self, url: &'a str, fingerprint: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes> {
         Box::pin(self.call(url, move || self.store.read(url, fingerprint, offset, length)))
     }
+}
 
-    fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(self.begin(move || self.store.create(url)))
+impl WritableStore for Mounted {
+    fn open_folder<'a>(&'a self, folder: &'a TermFolder) -> UfsFuture<'a, Vec<String>> {
+        self.change((folder, folder.store()), move |store| store.open_folder(folder))
     }
 
-    fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(url, move || self.store.delete(url, dir)))
+    fn take_away<'a>(&'a self, folder: &'a TermFolder, name: &'a str) -> UfsFuture<'a, ()> {
+        self.change((folder, folder.store()), move |store| store.take_away(folder, name))
     }
 
-    fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(to, move || self.store.rename(from, to, dir)))
+    fn create<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        upload: &'a Temporary,
+        length: u64,
+        like: Option<&'a str>,
+    ) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+        Box::pin(async move {
+            let store = self.changes_of(folder)?;
+            self.begin(|| store.create(folder, upload, length, like)).await
+        })
     }
 
-    fn replace<'a>(&'a self, from: &'a str, to: &'a str, expected: Option<&'a str>) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(to, move || self.store.replace(from, to, expected)))
+    fn create_link<'a>(&'a self, folder: &'a TermFolder, upload: &'a Temporary, target: &'a str) -> UfsFuture<'a, ()> {
+        self.change((folder, upload.url()), move |store| store.create_link(folder, upload, target))
     }
 
-    fn copy<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.call(to, move || self.store.copy(from, to, dir)))
+    fn discard<'a>(&'a self, folder: &'a TermFolder, upload: &'a Temporary) -> UfsFuture<'a, ()> {
+        self.change((folder, upload.url()), move |store| store.discard(folder, upload))
+    }
+
+    fn land<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        upload: &'a Temporary,
+        to: &'a Target,
+        modes: &'a Modes,
+    ) -> UfsFuture<'a, UfsEntry> {
+        self.change((folder, to.url()), move |store| store.land(folder, upload, to, modes))
+    }
+
+    fn put_new<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        url: &'a str,
+        bytes: Bytes,
+        scratch: &'a Temporary,
+    ) -> UfsFuture<'a, Option<UfsEntry>> {
+        Box::pin(async move {
+            let store = self.changes_of(folder)?;
+            self.begin(|| store.put_new(folder, url, bytes, scratch)).await
+        })
+    }
+
+    fn copy<'a>(&'a self, folder: &'a TermFolder, from: &'a str, to: &'a Target) -> UfsFuture<'a, UfsEntry> {
+        self.change((folder, to.url()), move |store| store.copy(folder, from, to))
+    }
+
+    fn rename<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        from: &'a str,
+        to: &'a Target,
+        modes: &'a Modes,
+    ) -> UfsFuture<'a, UfsEntry> {
+        self.change((folder, to.url()), move |store| store.rename(folder, from, to, modes))
+    }
+
+    fn rename_directory<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        from: &'a str,
+        to: &'a str,
+        modes: &'a Modes,
+    ) -> UfsFuture<'a, ()> {
+        self.change((folder, to), move |store| store.rename_directory(folder, from, to, modes))
+    }
+
+    fn remove<'a>(&'a self, folder: &'a TermFolder, versions: &'a [Expendable]) -> UfsFuture<'a, Vec<Removal>> {
+        self.change((folder, folder.store()), move |store| store.remove(folder, versions))
+    }
+
+    fn make_dir<'a>(&'a self, folder: &'a TermFolder, url: &'a str, modes: &'a Modes) -> UfsFuture<'a, ()> {
+        self.change((folder, url), move |store| store.make_dir(folder, url, modes))
+    }
+
+    fn remove_directories<'a>(&'a self, folder: &'a TermFolder, urls: &'a [String]) -> UfsFuture<'a, ()> {
+        self.change((folder, folder.store()), move |store| store.remove_directories(folder, urls))
+    }
+
+    fn prune<'a>(&'a self, folder: &'a TermFolder, url: &'a str) -> UfsFuture<'a, ()> {
+        self.change((folder, url), move |store| store.prune(folder, url))
+    }
+
+    fn set_attributes<'a>(
+        &'a self,
+        folder: &'a TermFolder,
+        object: &'a UfsRef,
+        wanted: &'a Attributes,
+    ) -> UfsFuture<'a, UfsEntry> {
+        self.change((folder, &object.url), move |store| store.set_attributes(folder, object, wanted))
     }
 }

@@ -1,15 +1,12 @@
 //! Object stores, `oss://`, `cosn://` and `s3://`: opendal's S3 service over our HTTP client.
 //!
 //! Requests are signed here (`sign.rs`), so opendal never sees a key. A directory is the prefix of the keys below it: one
-//! that has none is empty, not missing. A file appears whole when its writer is closed; a renaming is a copy and a removal,
-//! and both names exist between the two. An object whose key is no path (`a//b`, `a/../b`) is no file and is not listed; it
-//! goes where its directory goes.
+//! that has none is empty, not missing. An object whose key is no path (`a//b`, `a/../b`) is no file: it is not listed, and stays.
 //! Differs: OSS and COS are spoken to in Amazon's protocol, which both offer beside their own.
 
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
-use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::Method;
 use opendal::options::{DeleteOptions, ListOptions, ReadOptions, StatOptions};
@@ -17,33 +14,28 @@ use opendal::services::S3;
 use opendal::{Executor, HttpTransporter, OperationContext, Operator};
 
 use super::access::{Access, Dialect};
-use super::bucket::{BucketUrl, KEY_BYTES_MAX, is_part};
-use super::conditional::{Conditions, Over};
-use super::fence::{Expected, Fence, fingerprint, if_match, sealed};
+use super::bucket::{BucketUrl, is_part};
+use super::conditional::Conditions;
+use super::fence::{Expected, Fence, if_match, sealed};
 use super::http::{Call, HttpClient};
 use super::location::Location;
 use super::retry::Retry;
 use super::sign::LaterKeys;
-use super::upload::Upload;
 use super::web::{Tasks, WebOptions, dated, failed};
-use super::{Dated, REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsFuture, UfsResult, UfsWriter, UnderStore};
+use super::{Dated, REQUESTS_AT_ONCE, UfsEntry, UfsError, UfsFuture, UfsResult, UnderStore, WritableStore};
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, timeout};
-use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::MountInfo;
+use crate::stack::wire::master::{HiddenEntry, Obstacle};
 
-/// A copy gets a second more for so many bytes.
-const SLOWEST_COPY: u64 = 4 << 20;
-/// Versions of one temporary object that are removed for good; each failed try to persist a file leaves one.
-const VERSIONS_MAX: usize = 16;
 /// How long a listing waits to learn whether its bucket has versioning.
 const ASK_VERSIONING: Duration = Duration::from_secs(5);
 
 /// All object stores of the mounts it was told.
 pub struct ObjectStore {
     client: Arc<HttpClient>,
-    retry: Arc<Retry>,
+    pub(super) retry: Arc<Retry>,
     mounts: Mutex<Vec<Known>>,
 }
 
@@ -102,7 +94,7 @@ impl ObjectStore {
     }
 
     /// The bucket of the innermost mount that holds `url`.
-    fn bucket(&self, url: &BucketUrl) -> UfsResult<Bucket> {
+    pub(super) fn bucket(&self, url: &BucketUrl) -> UfsResult<Bucket> {
         let mounts = lock(&self.mounts);
         let holding = mounts.iter().filter(|known| known.holds(url));
         match holding.max_by_key(|known| known.place.key.len()) {
@@ -112,7 +104,12 @@ impl ObjectStore {
     }
 
     /// Every key below a directory, its own mark included, or only its entries. Each page has its own time and retries.
-    async fn pages(&self, bucket: &Bucket, dir: &BucketUrl, recursive: bool) -> UfsResult<Vec<opendal::Entry>> {
+    pub(super) async fn pages(
+        &self,
+        bucket: &Bucket,
+        dir: &BucketUrl,
+        recursive: bool,
+    ) -> UfsResult<Vec<opendal::Entry>> {
         let options = ListOptions { recursive, limit: page_limit(), ..ListOptions::default() };
         let operator = bucket.operator(bucket.fence(None).repeating(self.retry.clone()));
         let listed = operator.list_options(&sealed(&dir.key), options).await;
@@ -177,131 +174,6 @@ impl ObjectStore {
             *bucket.versioned.get_or_init(|| String::from_utf8_lossy(answer.body()).contains("<Status>"))
         }))
     }
-
-    /// The object at `url`, or none.
-    async fn find(&self, bucket: &Bucket, place: &BucketUrl) -> UfsResult<Option<UfsEntry>> {
-        match self.retry.run(&place.to_string(), || bucket.stat(place)).await {
-            Err(UfsError::NotFound(_)) => Ok(None),
-            found => found.map(|(entry, _)| Some(entry)),
-        }
-    }
-
-    /// Removes one object, with a `version` only that one. It is asked for first, because a store may ignore the condition.
-    async fn remove(&self, url: &str, version: Option<&str>) -> UfsResult<()> {
-        let place: BucketUrl = url.parse()?;
-        let bucket = &self.bucket(&place)?;
-        if place.key.ends_with('/') {
-            return self.retry.run(url, || bucket.delete(url, &place.key, None)).await;
-        }
-        match self.find(bucket, &place).await?.filter(|found| version.is_none_or(|own| own == found.fingerprint)) {
-            Some(found) => self.retry.run(url, || bucket.delete_if(url, &place.key, &found.fingerprint)).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Removes the keys below a directory; without `files`, only its markers and the keys that are no paths.
-    async fn remove_below(&self, url: &str, files: bool) -> UfsResult<()> {
-        let dir = url.parse::<BucketUrl>()?.into_dir();
-        let bucket = &self.bucket(&dir)?;
-        let mut entries = self.pages(bucket, &dir, true).await?;
-        let is_file = |key: &str| key.strip_prefix(&dir.key).is_some_and(|rest| rest.split('/').all(is_part));
-        entries.retain(|entry| files || !is_file(entry.path()));
-        let delete = |entry: opendal::Entry| async move {
-            let version = fingerprint(entry.metadata());
-            self.retry.run(url, || bucket.delete_if(url, entry.path(), &version)).await
-        };
-        stream::iter(entries).map(delete).buffered(REQUESTS_AT_ONCE).try_collect().await
-    }
-
-    /// Whether a second conditional PUT to `scratch` is refused.
-    async fn guards_puts(&self, bucket: &Bucket, scratch: &str) -> UfsResult<bool> {
-        if let Some(known) = bucket.conditions.guard_puts.get() {
-            return Ok(*known);
-        }
-        let (place, mut guarded, mut made) = (scratch.parse::<BucketUrl>()?, false, None);
-        for _ in 0..2 {
-            match bucket.put_new(&place, Bytes::new()).await {
-                Ok((_, version)) => made = Some(version),
-                Err(UfsError::Changed(_)) => guarded = true,
-                Err(UfsError::Malformed { .. } | UfsError::Unsupported(_)) => break,
-                Err(error) => return Err(error),
-            }
-        }
-        match made {
-            Some(Some(version)) => self.purge(bucket, &place, version).await?,
-            _ => self.remove(scratch, None).await?,
-        }
-        Ok(*bucket.conditions.guard_puts.get_or_init(|| guarded))
-    }
-
-    /// Copies all, and with `remove` takes each away from where it was.
-    async fn relocate(&self, from: &str, to: &str, dir: bool, remove: bool, over: Over<'_>) -> UfsResult<()> {
-        let (source, target): (BucketUrl, BucketUrl) = (from.parse()?, to.parse()?);
-        if (source.scheme, &source.bucket) != (target.scheme, &target.bucket) {
-            return Err(UfsError::Unsupported(format!("{from} and {to} lie in two buckets")));
-        }
-        let bucket = &self.bucket(&target)?;
-        let mut version = None;
-        let moves = if dir {
-            let (source, target) = (source.clone().into_dir(), target.into_dir());
-            let moved = |entry: opendal::Entry| {
-                let rest = entry.path().strip_prefix(&source.key)?;
-                Some((entry.path().to_owned(), format!("{}{rest}", target.key), entry.metadata().content_length()))
-            };
-            self.pages(bucket, &source, true).await?.into_iter().filter_map(moved).collect()
-        } else {
-            let entry;
-            (entry, version) = self.retry.run(from, || bucket.stat(&source)).await?;
-            vec![(source.key.clone(), target.key, entry.length)]
-        };
-        // Before the first is moved: half a directory is in neither place.
-        if let Some((_, target, _)) = moves.iter().find(|(_, target, _)| target.len() > KEY_BYTES_MAX) {
-            return Err(UfsError::Unsupported(format!(
-                "a key of {} bytes is longer than {KEY_BYTES_MAX}",
-                target.len()
-            )));
-        }
-        let version = version.filter(|_| remove && source.key.contains(PERSISTENCE_DIR));
-        let (remove, place) = (remove && version.is_none(), &source);
-        let one = |(source, target, length): (String, String, u64)| async move {
-            let (more, target) =
-                (Duration::from_secs(length / SLOWEST_COPY), BucketUrl { key: target, ..place.clone() });
-            // A copy is two requests.
-            self.retry
-                .run_longer(from, more + self.retry.per_try(), || bucket.copy(from, (&source, length), &target, over))
-                .await?;
-            if remove { self.retry.run(from, || bucket.delete(from, &source, None)).await } else { Ok(()) }
-        };
-        // The copies under way are awaited after a failure, or they could appear after the rename has been undone.
-        let (mut moves, mut running, mut outcome) = (moves.into_iter(), FuturesUnordered::new(), Ok(()));
-        running.extend(moves.by_ref().take(REQUESTS_AT_ONCE).map(one));
-        while let Some(done) = running.next().await {
-            outcome = outcome.and(done);
-            running.extend(moves.next().filter(|_| outcome.is_ok()).map(one));
-        }
-        outcome?;
-        match version {
-            Some(version) => self.purge(bucket, place, version).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Removes a temporary object with its versions: behind a delete marker a bucket would keep every file twice.
-    async fn purge(&self, bucket: &Bucket, place: &BucketUrl, mut version: String) -> UfsResult<()> {
-        let url = place.to_string();
-        for _ in 0..VERSIONS_MAX {
-            match self.retry.run(&url, || bucket.delete(&url, &place.key, Some(&version))).await {
-                // The account may not delete versions.
-                Err(UfsError::Refused { .. }) => break,
-                deleted => deleted?,
-            }
-            match self.retry.run(&url, || bucket.stat(place)).await {
-                Err(UfsError::NotFound(_)) => return Ok(()),
-                older => version = older?.1.unwrap_or_else(|| "null".into()),
-            }
-        }
-        self.retry.run(&url, || bucket.delete(&url, &place.key, None)).await
-    }
 }
 
 impl UnderStore for ObjectStore {
@@ -349,69 +221,21 @@ impl UnderStore for ObjectStore {
         })
     }
 
-    fn create<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        self.create_sized(url, 0)
-    }
-
-    fn create_sized<'a>(&'a self, url: &'a str, length: u64) -> UfsFuture<'a, Box<dyn UfsWriter>> {
+    fn list_unusable<'a>(&'a self, url: &'a str) -> UfsFuture<'a, Vec<HiddenEntry>> {
         Box::pin(async move {
-            let place: BucketUrl = url.parse()?;
-            Ok(Box::new(Upload::begin(self.bucket(&place)?, place, length, None).await?) as Box<dyn UfsWriter>)
-        })
-    }
-
-    fn create_like<'a>(&'a self, url: &'a str, length: u64, like: &'a str) -> UfsFuture<'a, Box<dyn UfsWriter>> {
-        Box::pin(async move {
-            let (place, old): (BucketUrl, BucketUrl) = (url.parse()?, like.parse()?);
-            let bucket = self.bucket(&place)?;
-            let headers = match self.retry.run(like, || bucket.head(&old)).await {
-                Err(UfsError::NotFound(_)) => None,
-                found => Some(found?),
+            let dir = url.parse::<BucketUrl>()?.into_dir();
+            let unusable = |entry: opendal::Entry| {
+                let rest = entry.path().strip_prefix(&dir.key).filter(|rest| !rest.is_empty())?;
+                let name = rest.strip_suffix('/').unwrap_or(rest);
+                let hidden = HiddenEntry { name: rest.into(), is_dir: name != rest, behind: Obstacle::Name };
+                (!is_part(name)).then_some(hidden)
             };
-            Ok(Box::new(Upload::begin(bucket, place, length, headers).await?) as Box<dyn UfsWriter>)
+            Ok(self.pages(&self.bucket(&dir)?, &dir, false).await?.into_iter().filter_map(unusable).collect())
         })
     }
 
-    fn make_dir<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(self.retry.run(url, move || async move { self.create(url).await?.close().await.map(drop) }))
-    }
-
-    fn delete<'a>(&'a self, url: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        if dir { Box::pin(self.remove_below(url, true)) } else { Box::pin(self.remove(url, None)) }
-    }
-
-    fn delete_version<'a>(&'a self, url: &'a str, fingerprint: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(self.remove(url, Some(fingerprint)))
-    }
-
-    fn prune<'a>(&'a self, dir: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(self.remove_below(dir, false))
-    }
-
-    fn put_new<'a>(&'a self, url: &'a str, bytes: Bytes, scratch: &'a str) -> UfsFuture<'a, Option<UfsEntry>> {
-        Box::pin(async move {
-            let place: BucketUrl = url.parse()?;
-            let bucket = self.bucket(&place)?;
-            if !self.guards_puts(&bucket, scratch).await? {
-                return Ok(None);
-            }
-            match bucket.put_new(&place, bytes).await {
-                Err(UfsError::Changed(_)) => Ok(None),
-                put => put.map(|(entry, _)| Some(entry)),
-            }
-        })
-    }
-
-    fn rename<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.relocate(from, to, dir, true, Over::Any))
-    }
-
-    fn replace<'a>(&'a self, from: &'a str, to: &'a str, expected: Option<&'a str>) -> UfsFuture<'a, ()> {
-        Box::pin(self.relocate(from, to, false, true, Over::Only(expected)))
-    }
-
-    fn copy<'a>(&'a self, from: &'a str, to: &'a str, dir: bool) -> UfsFuture<'a, ()> {
-        Box::pin(self.relocate(from, to, dir, false, Over::Any))
+    fn writable(&self, _: &str) -> Option<&dyn WritableStore> {
+        Some(self)
     }
 
     fn knows(&self, url: &str) -> bool {
@@ -493,7 +317,7 @@ impl Bucket {
         Ok((dated(place.name(), &metadata).0, metadata.version().map(str::to_owned)))
     }
 
-    async fn head(&self, place: &BucketUrl) -> UfsResult<opendal::Metadata> {
+    pub async fn head(&self, place: &BucketUrl) -> UfsResult<opendal::Metadata> {
         let found = self.operator(self.fence(None)).stat_options(&sealed(&place.key), StatOptions::default()).await;
         found.map_err(|error| self.failed(&place.to_string(), error))
     }
@@ -514,7 +338,7 @@ impl Bucket {
         Ok(bytes)
     }
 
-    async fn delete(&self, url: &str, key: &str, version: Option<&str>) -> UfsResult<()> {
+    pub async fn delete(&self, url: &str, key: &str, version: Option<&str>) -> UfsResult<()> {
         let options = DeleteOptions { version: version.map(str::to_owned), ..DeleteOptions::default() };
         self.operator(self.fence(None))
             .delete_options(&sealed(key), options)

@@ -8,7 +8,7 @@ use super::local::LocalStore;
 use super::location::Location;
 use super::object::ObjectStore;
 use super::web::{WebOptions, WebStore};
-use super::{Dated, UfsEntry, UfsFuture, UfsResult, UfsWriter, UnderStore, writable};
+use super::{Dated, UfsEntry, UfsFuture, UfsResult, UnderStore, WritableStore, writable};
 use crate::stack::wire::MountInfo;
 
 /// Web servers, object stores and HDFS.
@@ -71,20 +71,17 @@ macro_rules! forward_to_store {
             probe(url) -> ();
             stat(url) -> UfsEntry;
             stat_dated(url) -> Dated;
-            create(url) -> Box<dyn UfsWriter>;
-            create_sized(url, length: u64) -> Box<dyn UfsWriter>;
-            create_like(url, length: u64, like: &'a str) -> Box<dyn UfsWriter>;
-            put_new(url, bytes: Bytes, scratch: &'a str) -> Option<UfsEntry>;
+            list_unusable(url) -> Vec<$crate::stack::wire::master::HiddenEntry>;
             admit(url) -> ();
-            make_dir(url) -> ();
-            delete(url, dir: bool) -> ();
-            delete_version(url, fingerprint: &'a str) -> ();
-            delete_tree(url, tree: &'a $crate::stack::ufs::NamedTree) -> ();
-            prune(url) -> ();
             settle(url) -> ();
-            rename(url, to: &'a str, dir: bool) -> ();
-            replace(url, to: &'a str, expected: Option<&'a str>) -> ();
-            copy(url, to: &'a str, dir: bool) -> ();
+        }
+
+        fn writable(&self, url: &str) -> Option<&dyn WritableStore> {
+            self.$of(url).writable(url)
+        }
+
+        fn keeps_attributes(&self, url: &str) -> bool {
+            self.$of(url).keeps_attributes(url)
         }
     };
     ($of:ident: $($name:ident($url:ident $(, $more:ident: $kind:ty)*) -> $out:ty;)+) => {

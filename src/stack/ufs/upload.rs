@@ -18,7 +18,7 @@ const PART_BYTES: u64 = 8 << 20;
 const PARTS_MAX: u64 = 10_000;
 const OBJECT_BYTES_MAX: u64 = 5 << 40;
 
-fn part_bytes(length: u64) -> u64 {
+pub(super) fn part_bytes(length: u64) -> u64 {
     PART_BYTES.max(length.div_ceil(PARTS_MAX))
 }
 

@@ -100,7 +100,7 @@ impl WebStore {
 
     async fn entry(&self, url: &str, dir: &Location, link: index::Link) -> UfsResult<Option<Dated>> {
         if link.dir {
-            return Ok(Some((UfsEntry { name: link.name, dir: true, length: 0, fingerprint: String::new() }, None)));
+            return Ok(Some((UfsEntry { name: link.name, dir: true, ..UfsEntry::default() }, None)));
         }
         let location = dir.child(&link.name, false);
         match self.retry.run(url, || self.stat_once(&location)).await {
@@ -155,7 +155,7 @@ pub(super) fn dated(name: &str, metadata: &opendal::Metadata) -> Dated {
     let (length, fingerprint) =
         if dir { (0, String::new()) } else { (metadata.content_length(), fingerprint(metadata)) };
     let mtime_ms = metadata.last_modified().and_then(|at| u64::try_from(at.into_inner().as_millisecond()).ok());
-    (UfsEntry { name: name.to_owned(), dir, length, fingerprint }, mtime_ms)
+    (UfsEntry { name: name.to_owned(), dir, length, fingerprint, ..UfsEntry::default() }, mtime_ms)
 }
 
 /// opendal's name of a file: it puts the first slash before it.

@@ -77,6 +77,9 @@ pub enum Query {
     /// As [`Admin::Reload`], and answered with what the directory does not show. Since release 0.1.7.
     #[doc(hidden)]
     Reload { path: String },
+    /// As [`Self::Reload`], and the cache gives up what may be the last copy of a file. Since protocol version 5.
+    #[doc(hidden)]
+    Repair { path: String },
 }
 
 impl MasterRequest {
@@ -84,6 +87,7 @@ impl MasterRequest {
     pub(crate) fn version(&self) -> u16 {
         match self {
             Self::Change { change: Change::Posix(PosixChange::Share { .. }), .. } => 3,
+            Self::Query(Query::Repair { .. }) => 5,
             Self::Query(Query::Locate { .. } | Query::Uploads | Query::CacheOnly { .. }) => 2,
             _ => 1,
         }
@@ -133,8 +137,10 @@ pub enum Obstacle {
     Directory,
     /// A file or a symbolic link that is not stored has its name.
     UnstoredFile,
-    /// Its name or its path is too long, or the name has a NUL.
+    /// Its name or its path is too long, or the name is not UTF-8, has a NUL, or is no part of a path.
     Name,
+    /// It is a socket, a pipe, a device, or a link that the masters cannot keep.
+    Kind,
 }
 
 /// A file that the journal counts as stored, and that its under-store lacks.
@@ -215,7 +221,7 @@ pub enum Change {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum PosixChange {
-    /// As [`Change::Create`]; without a block size, as [`Change::Mkdir`]. A symbolic link is a file that stays incomplete.
+    /// As [`Change::Create`]; without a block size, as [`Change::Mkdir`]. A symbolic link is an empty file.
     Make { path: String, block_size: Option<u64>, attributes: Attributes },
     /// Sets the mode, owner and time that are given. The inode keeps its version.
     Set { path: String, attributes: Attributes, mtime_ms: Option<u64> },

@@ -163,6 +163,9 @@ impl MountOptions {
     /// With `true`, `mkdir` also makes the directory in the under-store.
     pub const STORE_DIRECTORIES: &str = "alluxio.underfs.object.store.breadcrumbs.enabled";
 
+    /// Names a file in the directory of uploads. Without that file, a local under-store counts as away.
+    pub const STORE_MARKER: &str = "stormglass.store.marker";
+
     /// The write type of files below; the default if the options name none.
     pub fn write_type(&self) -> WriteType {
         let named = Self::WRITE_TYPE.iter().find_map(|name| self.options.get(*name));

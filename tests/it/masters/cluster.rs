@@ -30,7 +30,7 @@ impl UnderStore for Shelf {
             sleep(Duration::from_millis(20)).await;
             let entry = |name: &str, dir, length| {
                 let fingerprint = if dir { String::new() } else { format!("v1-{length}") };
-                UfsEntry { name: name.into(), dir, length, fingerprint }
+                UfsEntry { name: name.into(), dir, length, fingerprint, ..UfsEntry::default() }
             };
             match dir {
                 "http://shelf/top/" => Ok(vec![entry("inner", true, 0), entry("a.gz", false, 1000)]),

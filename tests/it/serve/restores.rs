@@ -120,7 +120,8 @@ fn a_twin_is_no_copy_and_a_directory_that_has_moved_can_be_unmounted() {
     assert!(run(dir, "fs checkConsistency /target").contains("replaced"));
     fails(dir, "fs free /target", 255, "the under-store lacks it");
 
-    run(dir, "fs unmount /extra");
+    fails(dir, "fs unmount /extra", 2, "may be in the cache alone, such as /extra/file");
+    run(dir, "fs unmount -f /extra");
     run(dir, &format!("fs mount /extra file://{}", dir.join("new").display()));
     assert_eq!(run(dir, "fs cat /extra/file"), "3\n");
     up.stop();

@@ -96,7 +96,7 @@ fn alluxios_and_goosefs_commands_do_what_they_say() {
                 "alluxio fs mount",
                 0,
                 "oss://data/d on / (oss, capacity=-1B, used=-1B, not read-only, not shared, \
-                 properties={alluxio.user.file.writetype.default=ASYNC_THROUGH, fs.oss.endpoint=oss, \
+                 properties={alluxio.user.file.writetype.default=ASYNC_THROUGH, fs.oss.endpoint=http://oss, \
                  fs.oss.accessKeyId=******, fs.oss.accessKeySecret=******})",
             ),
         ],

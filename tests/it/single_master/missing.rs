@@ -108,12 +108,37 @@ fn a_running_worker_evicts_nothing_between_a_backup_restore_and_the_comparison()
 }
 
 #[test]
-fn a_listing_finds_an_object_that_another_program_has_removed() {
+fn a_listing_drops_a_file_that_another_program_has_removed() {
     let jindo = with_stored_file();
     jindo.remove_object("d/weights");
+    assert!(jindo.type_in("checkConsistency /").1.contains("removed cached /weights"));
 
-    assert!(jindo.type_in("loadMetadata /").1.contains("removed cached /weights"));
-    assert_eq!(jindo.crowd(), Err(Errno::ENOSPC));
+    assert!(jindo.type_in("loadMetadata /").1.starts_with("Dropped the cached version of /weights;"));
+    assert_eq!(jindo.length_read("/weights", LENGTH), Err(Errno::ENOENT));
+    assert_eq!(jindo.crowd(), Ok(()));
+}
+
+#[test]
+fn only_a_repair_drops_a_file_that_a_restore_has_brought_back() {
+    let before = with_stored_file();
+    let jindo = restored(&before);
+    assert!(jindo.type_in("loadMetadata -R /").1.contains("removed cached /weights"));
+
+    let (status, screen) = jindo.type_in("checkConsistency -r /");
+    assert!(status == 0 && screen.ends_with("/ is consistent with the under storage system."), "{screen}");
+    assert_eq!(jindo.length_read("/weights", LENGTH), Err(Errno::ENOENT));
+}
+
+#[test]
+fn removing_a_file_spares_the_version_that_the_store_has_got_since() {
+    let jindo = with_stored_file();
+    jindo.store.with_bucket("data", |bucket| {
+        bucket.put("d/weights", THEIRS.into(), LATER);
+    });
+
+    assert_eq!(jindo.type_in("rm /weights").0, 0);
+    assert_eq!(jindo.type_in("loadMetadata /").0, 0);
+    assert_eq!(jindo.length_read("/weights", LENGTH), Ok(THEIRS.len()));
 }
 
 #[test]

@@ -195,7 +195,7 @@ impl Bench {
 fn run_command(bench: &Bench, rng: &mut Stream, length: u64) -> (String, Files, bool) {
     let view = bench.view();
     let mut named = bench.stored();
-    let is_shown_file = |path: &str| view.get(path).is_some_and(Option::is_some);
+    let is_shown = |path: &str, length: u64| view.get(path) == Some(&Some(length));
 
     let directories = view.iter().filter(|(_, length)| length.is_none()).map(|(path, _)| path.as_str());
     let parents: Vec<&str> = directories.chain([""]).collect();
@@ -212,15 +212,15 @@ fn run_command(bench: &Bench, rng: &mut Stream, length: u64) -> (String, Files, 
             (format!("write {name}"), bench.write(name, length).is_ok())
         }
         4 => {
-            named.retain(|path, _| path == shown && is_shown_file(path));
+            named.retain(|path, length| path == shown && is_shown(path, *length));
             (format!("rm or rmdir {shown}"), bench.delete(shown, false).is_ok())
         }
         5 => {
-            named.retain(|path, _| is_within(path, shown) && is_shown_file(path));
+            named.retain(|path, length| is_within(path, shown) && is_shown(path, *length));
             (format!("rm -R {shown}"), bench.delete(shown, true).is_ok())
         }
         _ => {
-            named.retain(|path, length| path == name && name != shown && view.get(name) == Some(&Some(*length)));
+            named.retain(|path, length| path == name && name != shown && is_shown(name, *length));
             (format!("mv {shown} {name}"), bench.rename(shown, name).is_ok())
         }
     };
@@ -316,12 +316,15 @@ fn a_restored_directory_goes_or_moves_without_the_file_in_its_place() {
 #[test]
 fn a_hidden_file_is_named_and_the_advice_shows_it() {
     for kind in [Kind::Bucket, Kind::Local] {
-        let bench = Bench::new(2, kind, "CACHE_THROUGH");
+        let mut bench = Bench::new(2, kind, "CACHE_THROUGH");
         bench.mkdir("/result").unwrap();
         bench.write("/result/part", 3).unwrap();
         bench.load_metadata();
+        let restore = bench.snapshot();
         bench.remove_outside("/result");
         bench.write_outside("/result", 7);
+        // The directory then holds what may be the last copy of a file.
+        restore(&mut bench);
 
         let screen = bench.load_metadata();
         assert!(screen.contains("file behind a directory /result\n"), "{kind:?}: {screen}");
@@ -329,6 +332,37 @@ fn a_hidden_file_is_named_and_the_advice_shows_it() {
         bench.rename("/result", "/old").unwrap();
         assert!(!bench.load_metadata().contains("does not show"), "{kind:?}");
         assert_eq!(bench.view().get("/result"), Some(&Some(7)), "{kind:?}");
+    }
+}
+
+#[test]
+fn a_table_that_is_rewritten_shows_only_its_new_parts() {
+    for kind in [Kind::Bucket, Kind::Local] {
+        let bench = Bench::new(8, kind, "CACHE_THROUGH");
+        bench.write_outside("/table/day=1/part-1", 3);
+        bench.write_outside("/table/part-1", 4);
+        bench.load_metadata();
+
+        bench.remove_outside("/table");
+        bench.write_outside("/table/part-2", 5);
+        assert_eq!(bench.jindo.type_in("loadMetadata /table").0, 0);
+        assert_eq!(bench.view(), View::from([("/table".into(), None), ("/table/part-2".into(), Some(5))]), "{kind:?}");
+    }
+}
+
+#[test]
+fn a_store_is_not_mounted_a_second_time() {
+    for (kind, url) in [(Kind::Bucket, "oss://data/own"), (Kind::Local, "file:///srv/store")] {
+        let bench = Bench::new(9, kind, "CACHE_THROUGH");
+        let Change::Mount { options, .. } = writable("CACHE_THROUGH") else { unreachable!("a mount") };
+        let mount = |url: String| {
+            bench.change(Change::Mount { path: "/again".into(), url, read_only: true, options: options.clone() })
+        };
+
+        for overlapping in [url.into(), format!("{url}/inner/"), url.rsplit_once('/').unwrap().0.into()] {
+            assert!(matches!(mount(overlapping), Err(FsError::Invalid(why)) if why.contains("overlaps")), "{kind:?}");
+        }
+        assert_eq!(mount(format!("{url}-beside")), Ok(()));
     }
 }
 

@@ -120,6 +120,9 @@ fn a_leader_that_does_not_know_its_workers_waits_for_them_and_for_an_operator() 
     assert_eq!(waited.observer.sizes().unpersisted, 1, "waiting alone drops no file");
 
     waited.admin(Admin::Reload { path: "/".into() });
+    assert_eq!(waited.observer.sizes().unpersisted, 1, "a worker that is away may have the file");
+
+    waited.type_in("checkConsistency -r /");
     assert_eq!(waited.read_report().unwrap(), THEIRS);
     assert_eq!(waited.observer.sizes().unpersisted, 0);
 }

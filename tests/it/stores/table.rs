@@ -5,8 +5,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use stormglass::base::{Content, Secret};
 use stormglass::rt::time::{Duration, sleep};
-use stormglass::stack::ufs::{Stores, UfsEntry, UfsError, UfsResult, UnderStore};
+use stormglass::stack::ufs::{Expendable, Modes, Removal, Stores, Target, UfsError, UfsResult, UnderStore};
 use stormglass::stack::wire::{MountInfo, MountOptions};
+
+pub use self::changes::Leader;
+
+#[path = "changes.rs"]
+mod changes;
 
 /// The files of the web server, below `/pub/`. It may not read the last one.
 pub const WEB_FILES: [(&str, u64); 6] =
@@ -38,12 +43,6 @@ fn bytes(seed: &str, length: usize) -> Bytes {
     Content::of(seed, 1).bytes(0, length).into()
 }
 
-async fn put(store: &dyn UnderStore, url: &str, content: Bytes) -> UfsResult<UfsEntry> {
-    let mut writer = store.create(url).await?;
-    writer.write(content).await?;
-    writer.close().await
-}
-
 async fn get(store: &dyn UnderStore, url: &str) -> UfsResult<Bytes> {
     let found = store.stat(url).await?;
     store.read(url, &found.fingerprint, 0, found.length).await
@@ -60,55 +59,95 @@ async fn is_gone(store: &dyn UnderStore, root: &str, name: &str) -> UfsResult<bo
 /// A writable store whose directory `root` is empty.
 pub async fn writable(store: &dyn UnderStore, root: &str) -> Failed {
     let (mut table, at) = (Failed::default(), |name: &str| format!("{root}/{name}"));
+    let leader = match Leader::of(store, root, "term").await {
+        Ok(leader) => leader,
+        Err(error) => return Failed(vec![error.to_string()]),
+    };
+    let put = |url: String, content: Bytes| {
+        let leader = &leader;
+        async move { leader.put(&url, content).await }
+    };
+
     let odd_names = async {
         let odd = [" lead", "a b+%c", "q?versionId=1", "trail ", "x:y&z=#", "é"];
         for name in odd {
-            put(store, &at(&format!("odd/{name}")), bytes(name, 10)).await?;
+            put(at(&format!("odd/{name}")), bytes(name, 10)).await?;
+            leader.relocate(&at(&format!("odd/{name}")), &at(&format!("moved/{name}"))).await?;
         }
-        store.rename(&at("odd/"), &at("moved/"), true).await?;
         let mut whole = names(store, &at("moved")).await? == odd;
         for name in odd {
             whole &= get(store, &at(&format!("moved/{name}"))).await? == bytes(name, 10);
         }
         Ok(whole && is_gone(store, root, "odd").await?)
     };
-    table.row("odd names survive the rename of their directory", odd_names).await;
+    table.row("odd names survive a move", odd_names).await;
     let rename = async {
-        put(store, &at("from"), bytes("new", 100)).await?;
-        put(store, &at("to"), bytes("old", 50)).await?;
-        store.rename(&at("from"), &at("to"), false).await?;
+        put(at("from"), bytes("new", 100)).await?;
+        put(at("to"), bytes("old", 50)).await?;
+        leader.relocate(&at("from"), &at("to")).await?;
         let gone = matches!(store.stat(&at("from")).await, Err(UfsError::NotFound(_)));
         Ok(gone && get(store, &at("to")).await? == bytes("new", 100))
     };
-    table.row("a rename replaces its target", rename).await;
-    let empty = async { Ok(put(store, &at("empty"), Bytes::new()).await?.length == 0) };
+    table.row("a move replaces its target", rename).await;
+    let unseen = async {
+        let old = Expendable::recognized(&at("unseen"), &put(at("unseen"), bytes("old", 9)).await?);
+        let new = put(at("unseen"), bytes("new", 9)).await?;
+
+        let mut refused = leader.remove_version(old.clone()).await? == Removal::Spared(new);
+        for place in [Target::Over(old), Target::Free(at("unseen"))] {
+            let upload = leader.upload(bytes("other", 9)).await?;
+            let landed = leader.store.land(&leader.folder, &upload, &place, &Modes::default()).await;
+            refused &= matches!(landed, Err(UfsError::Changed(_)));
+            leader.store.discard(&leader.folder, &upload).await?;
+        }
+        Ok(refused && get(store, &at("unseen")).await? == bytes("new", 9))
+    };
+    table.row("a version that a call has not named stays", unseen).await;
+    for length in [0, 30] {
+        let contested = async {
+            let url = at(&format!("contested {length}"));
+            let old = Expendable::recognized(&url, &put(url.clone(), bytes("same", length)).await?);
+            leader.folder.contest(&old);
+            leader.remove_version(old.clone()).await?;
+
+            let new = put(url.clone(), bytes("same", length)).await?;
+            let is_spared = leader.remove_version(old).await? == Removal::Spared(new);
+            Ok(is_spared && get(store, &url).await? == bytes("same", length))
+        };
+        table.row("a late delete spares a newer file with the same bytes", contested).await;
+    }
+    let empty = async { Ok(put(at("empty"), Bytes::new()).await?.length == 0) };
     table.row("an empty file is stored", empty).await;
     let listed = async {
-        let written = put(store, &at("one/file"), bytes("one", 7)).await?;
+        let written = put(at("one/file"), bytes("one", 7)).await?;
         Ok(store.list(&at("one")).await? == [written])
     };
     table.row("a listing gives the fingerprint that the write gave", listed).await;
     let replaced = async {
-        let first = put(store, &at("twice"), bytes("first", 20)).await?;
-        put(store, &at("twice"), bytes("second", 20)).await?;
+        let first = put(at("twice"), bytes("first", 20)).await?;
+        put(at("twice"), bytes("second", 20)).await?;
         Ok(matches!(store.read(&at("twice"), &first.fingerprint, 0, 20).await, Err(UfsError::Changed(_))))
     };
     table.row("a replaced file is not read as the old one", replaced).await;
     let parts = async {
         let content = bytes("parts", (16 << 20) + 17);
-        put(store, &at("parts"), content.clone()).await?;
-        store.copy(&at("parts"), &at("copy"), false).await?;
+        put(at("parts"), content.clone()).await?;
+        leader.copy(&at("parts"), &at("copy")).await?;
         let (copy, offset) = (store.stat(&at("copy")).await?, (16 << 20) - 9);
         Ok(store.read(&at("copy"), &copy.fingerprint, offset, 26).await? == content.slice(offset as usize..))
     };
     table.row("a file of three parts is copied", parts).await;
     let delete = async {
-        put(store, &at("tree/a/b"), bytes("b", 1)).await?;
-        store.delete(&at("tree/"), true).await?;
-        store.delete(&at("never"), false).await?;
-        is_gone(store, root, "tree").await
+        put(at("tree/a/b"), bytes("b", 1)).await?;
+        leader.store.make_dir(&leader.folder, &at("tree/empty/"), &Modes::default()).await?;
+        leader.store.prune(&leader.folder, &at("tree/")).await?;
+        let is_kept = get(store, &at("tree/a/b")).await? == bytes("b", 1);
+
+        let last = Expendable::recognized(&at("tree/a/b"), &store.stat(&at("tree/a/b")).await?);
+        let removals = [leader.remove_version(last.clone()).await?, leader.remove_version(last).await?];
+        Ok(is_kept && removals == [Removal::Gone, Removal::Gone] && is_gone(store, root, "tree").await?)
     };
-    table.row("a tree and a missing file are deleted", delete).await;
+    table.row("a directory goes only with its last file, and a missing file is deleted already", delete).await;
     table
 }
 

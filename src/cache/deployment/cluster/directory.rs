@@ -13,7 +13,7 @@ use crate::base::{self, HostId, SimTime, Stream, lock};
 use crate::cache::oracle::history::Content;
 use crate::cache::scenario::UnderStore;
 use crate::rt::fs::unix::{Status, Type};
-use crate::stack::ufs::local::fingerprint;
+use crate::stack::ufs::local::version::fingerprint;
 use crate::world::disk::{DiskConfig, DiskId, Disks};
 use crate::world::lab::Lab;
 use crate::world::store_log::StoreChange;

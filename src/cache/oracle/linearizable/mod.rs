@@ -128,12 +128,16 @@ fn place_of(import: &Import, seq: u64) -> Operation {
 fn are_of_one_listing(first: &Operation, second: &Operation, imports: &[&Import]) -> bool {
     let revalidation = |op: &Operation| {
         let import = imports.get(op.op.seq as usize)?;
-        (op.client == IMPORT && matches!(import.kind, ImportKind::Revalidate { .. } | ImportKind::Discover { .. }))
-            .then_some(*import)
+        (op.client == IMPORT
+            && matches!(import.kind, ImportKind::Revalidate { .. } | ImportKind::Discover { .. } | ImportKind::Drop))
+        .then_some(*import)
     };
     let (Some(first), Some(second)) = (revalidation(first), revalidation(second)) else { return false };
 
-    first.index == second.index && first.path != second.path && split(&first.path).0 == split(&second.path).0
+    // One entry drops a whole tree.
+    let are_drops = matches!((&first.kind, &second.kind), (ImportKind::Drop, ImportKind::Drop));
+    let are_siblings = split(&first.path).0 == split(&second.path).0;
+    first.index == second.index && first.path != second.path && (are_siblings || are_drops)
 }
 
 /// A whole tree as one listing for each directory.

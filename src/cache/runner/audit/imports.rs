@@ -77,10 +77,14 @@ impl Runner<'_, Simulated<'_>> {
                 self.system.auditor.mounts.remove(&path);
                 (path, ImportKind::Unmount)
             }
-            NamespaceChange::Dropped(path) => (path, ImportKind::Drop),
-            NamespaceChange::Revalidated(path) | NamespaceChange::Listed { dir: path, .. } if is_shared(&path) => {
+            NamespaceChange::Revalidated(path)
+            | NamespaceChange::Dropped(path)
+            | NamespaceChange::Listed { dir: path, .. }
+                if is_shared(&path) =>
+            {
                 return;
             }
+            NamespaceChange::Dropped(path) => (path, ImportKind::Drop),
             NamespaceChange::Revalidated(path) => {
                 let Some((point, url)) = self.system.auditor.mounts.iter().rfind(|(point, _)| within(&path, point))
                 else {

@@ -7,10 +7,11 @@ use super::session::Session;
 use crate::base::ByteSize;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::client::hidden::HiddenEntries;
+use crate::stack::client::missing::MissingFiles;
 use crate::stack::fuse::{Errno, Fuse, FuseOptions};
 use crate::stack::path_locks::within;
 use crate::stack::ufs::Stores;
-use crate::stack::wire::master::{Admin, Lack};
+use crate::stack::wire::master::Admin;
 use crate::stack::wire::{FsError, FsResult};
 
 /// Bytes asked for at once.
@@ -52,7 +53,7 @@ pub(super) async fn load(at: &mut Session) -> FsResult<()> {
     }
     if at.args.has("-meta") {
         if dir {
-            let mut hidden = HiddenEntries::new(&at.client).await?;
+            let mut hidden = HiddenEntries::new(&at.client, false).await?;
             reload_tree(at, &mut hidden).await?;
         }
         if !at.args.has("-data") {
@@ -89,7 +90,7 @@ pub(super) async fn load(at: &mut Session) -> FsResult<()> {
 pub(super) async fn load_metadata(at: &mut Session) -> FsResult<()> {
     let before = at.client.await_comparison(&at.path()).await?;
 
-    let mut hidden = HiddenEntries::new(&at.client).await?;
+    let mut hidden = HiddenEntries::new(&at.client, false).await?;
     if at.args.has("-R") {
         reload_tree(at, &mut hidden).await?;
     } else {
@@ -97,18 +98,25 @@ pub(super) async fn load_metadata(at: &mut Session) -> FsResult<()> {
     }
 
     let after = at.client.await_comparison(&at.path()).await?;
-    for file in before.no_longer_missing(&after) {
-        let path = &file.path;
-        // A bucket has no object under the name of a directory, so the file counted as removed there.
-        if file.lack == Lack::Replaced || at.describe(path).await.is_ok_and(|now| now.info.dir) {
-            at.line(&format!("Dropped the cached version of {path}; the under-store has another one."));
-        }
-    }
-
+    name_dropped(at, &before, &after).await;
     for line in after.lines(usize::MAX).into_iter().chain(hidden.lines()) {
         at.line(&line);
     }
     Ok(())
+}
+
+/// Names the cached files that the store lacked `before` a reload, and that are gone `after` it.
+async fn name_dropped(at: &mut Session, before: &MissingFiles, after: &MissingFiles) {
+    for file in before.no_longer_missing(after) {
+        let path = &file.path;
+        match at.describe(path).await {
+            Ok(now) if now.info.id != file.file => {
+                at.line(&format!("Dropped the cached version of {path}; the under-store has another one."));
+            }
+            Ok(_) => {}
+            Err(_) => at.line(&format!("Dropped the cached version of {path}; the under-store has none.")),
+        }
+    }
 }
 
 /// Lists every directory at and below the command's path again that its under-store may have.
@@ -134,12 +142,25 @@ async fn reload_tree(at: &Session, hidden: &mut HiddenEntries) -> FsResult<()> {
 }
 
 /// `fs checkConsistency`: compares the stored files of writable mounts with their under-store.
-/// Differs: the screen is our own, and there is no `-r`. The operator decides about each file.
+/// With `-r` it then lists their directories again, and drops every version that the store lacks. Differs: the screen is our own.
 pub(super) async fn check_consistency(at: &mut Session) -> FsResult<()> {
     let path = at.path();
-    let missing = at.client.missing_files(&path, true).await?;
+    let mut missing = at.client.missing_files(&path, true).await?;
 
-    let lines = missing.lines(usize::MAX);
+    let mut hidden_lines = Vec::new();
+    if at.args.has("-r") {
+        if !at.describe(&path).await?.info.dir {
+            return Err(FsError::Invalid(format!("-r repairs a directory; for the file {path}, use `fs rm`")));
+        }
+        let mut hidden = HiddenEntries::new(&at.client, true).await?;
+        reload_tree(at, &mut hidden).await?;
+        hidden_lines = hidden.lines();
+
+        let before = std::mem::replace(&mut missing, at.client.missing_files(&path, false).await?);
+        name_dropped(at, &before, &missing).await;
+    }
+
+    let lines = [missing.lines(usize::MAX), hidden_lines].concat();
     if lines.is_empty() {
         at.line(&format!("{path} is consistent with the under storage system."));
     }

@@ -64,7 +64,7 @@ macro_rules! row {
 /// Of `alluxio` and `goosefs`.
 const ALLUXIO: &[Row] = &[
     row!("fs cat", "<path>", data::cat),
-    row!("fs checkConsistency", "<path>", data::check_consistency),
+    row!("fs checkConsistency", "[-r] <path>", data::check_consistency),
     row!("fs count", "[-h] <path>", look::count),
     row!("fs du", "[-h] [-s] <path>", look::du),
     row!("fs free", "<path>", data::free),
@@ -79,7 +79,7 @@ const ALLUXIO: &[Row] = &[
     row!("fs rm", "[-R] [--alluxioOnly] <path>", change::rm),
     row!("fs stat", "[-f <format>] <path>", look::stat),
     row!("fs touch", "<path>", change::touch),
-    row!("fs unmount", "<path>", change::unmount),
+    row!("fs unmount", "[-f] <path>", change::unmount),
     row!("fs updateMount", "[--option <key=val>] <path>", change::update_mount),
     row!("fsadmin backup", "[--local] [<directory>]", admin::backup),
     row!("fsadmin journal checkpoint", "", admin::checkpoint),

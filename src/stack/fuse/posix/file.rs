@@ -112,10 +112,12 @@ impl Posix {
             if changes && std::mem::take(&mut lock(&self.table).get(node)?.size_dropped) {
                 return Err(self.stale());
             }
-            if content.spool.is_none() {
+            let is_published = content.due == Due::Never && !Defect::SpoolNotRevalidated.is_planted();
+            if flags & libc::O_TRUNC != 0 && (content.spool.is_none() || is_published && self.known(node)?.linked) {
+                self.require_current(node).await?;
+            } else if content.spool.is_none() {
                 content.source = Some(self.source(node).await?);
-            } else if content.due == Due::Never && self.known(node)?.linked && !Defect::SpoolNotRevalidated.is_planted()
-            {
+            } else if is_published && self.known(node)?.linked {
                 // A reader keeps the spool of a published file, which another mount may have replaced since.
                 self.source(node).await?;
             }
@@ -133,6 +135,21 @@ impl Posix {
             lock(&self.table).close(node);
             self.stale_if_gone(errno)
         })
+    }
+
+    /// Fails if the node's name is another file's by now.
+    ///
+    /// To ask for the blocks would make the cache take over a newer object, which the user would then overwrite without having seen it.
+    async fn require_current(&self, node: NodeId) -> Result<(), Errno> {
+        let (path, _guard) = self.path(node, None).await?;
+        let found = self.client().stat_posix(&path).await;
+
+        let is_current = match found {
+            Ok((info, _)) => lock(&self.table).get(node)?.is(info.id),
+            Err(FsError::NotFound(_) | FsError::NotADirectory(_)) => false,
+            Err(error) => return Err(error.into()),
+        };
+        if is_current { Ok(()) } else { Err(self.stale()) }
     }
 
     /// Whether changes of the file were lost since the last call. The kernel must then drop the pages that it has.
@@ -283,7 +300,8 @@ impl Posix {
         if size > SIZE_MAX {
             return Err(Errno(errno::EFBIG));
         }
-        match self.open(node, libc::O_WRONLY).await {
+        let flags = if size == 0 { libc::O_WRONLY | libc::O_TRUNC } else { libc::O_WRONLY };
+        match self.open(node, flags).await {
             // Another mount has renamed a file that is open here.
             Err(Errno::ESTALE) if self.file(node).is_ok() && self.own_path(node).await?.is_some() => {
                 lock(&self.table).open(node)?;

@@ -198,7 +198,7 @@ impl Posix {
         Ok(self.make((parent, name), Kind::Dir, self.attributes(parent, Kind::Dir, mode, owner)?).await?.0)
     }
 
-    /// Makes a symbolic link. It is kept by the masters alone.
+    /// Makes a symbolic link.
     pub async fn symlink(&self, parent: NodeId, name: &str, target: &str, owner: Owner) -> Result<Stat, Errno> {
         let attributes =
             Attributes { link: Some(target.into()), ..self.attributes(parent, Kind::Link, Kind::Link.mode(), owner)? };

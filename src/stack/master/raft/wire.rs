@@ -17,7 +17,7 @@ pub struct RaftProtocol;
 impl Protocol for RaftProtocol {
     const NAME: &'static str = "raft";
     const VERSION: u16 = 1;
-    const NEWEST: u16 = 4;
+    const NEWEST: u16 = 5;
     const SERVERS_ONLY: bool = true;
     type Request = RaftRequest;
     type Response = RaftReply;

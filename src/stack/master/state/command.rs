@@ -3,13 +3,14 @@
 //! A command carries everything that applying it needs, the proposing leader's wall clock included: masters that apply
 //! the same commands in the same order hold the same state.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Intent, Replaceable};
+use super::{Intent, Observation, Replaceable};
 use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, PosixChange};
-use crate::stack::wire::{BlockId, FileInfo, FsResult, HiddenBytes, InodeId, MountOptions, OpId, UfsRef};
+use crate::stack::wire::{Attributes, BlockId, FileInfo, FsResult, HiddenBytes, InodeId, MountOptions, OpId, UfsRef};
 
 /// One entry of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,6 +137,24 @@ pub enum Part {
     },
     /// The directory at this path, made through the cache, stands for its place in the under-store from now on. It stays listed.
     Adopt(String),
+    /// All masters speak protocol version 5. This kind of entry and those after it need that.
+    Mirror {
+        /// Whether the masters' local under-stores can hold symbolic links.
+        stores_links: bool,
+    },
+    /// As [`Self::Listing`], with the modes, owners and link targets of a local under-store.
+    AttributedListing {
+        /// Some entries of a directory.
+        listing: UfsListing,
+        /// By the name of their entry.
+        attributes: BTreeMap<String, Attributes>,
+        /// Whether the directory counts as listed with them.
+        last: bool,
+    },
+    /// A directory or a stored file has other attributes or another fingerprint in its under-store, and the same content.
+    Observed(Observation),
+    /// The under-store no longer has these files and directories. Children come before their parents.
+    Drop(Vec<InodeId>),
 }
 
 impl Command {
@@ -145,6 +164,7 @@ impl Command {
             Self::Part(Part::Listing(_) | Part::Copies(_) | Part::Backup { .. }) => 1,
             Self::Part(Part::Upgrade | Part::Begin(_) | Part::End(_) | Part::Shadow(_)) => 2,
             Self::Change { change: Change::Posix(PosixChange::Share { .. }), .. } => 3,
+            Self::Part(Part::Mirror { .. } | Part::AttributedListing { .. } | Part::Observed(_) | Part::Drop(_)) => 5,
             Self::Part(_) => 4,
             _ => 1,
         }
@@ -157,6 +177,7 @@ impl Command {
             Self::Change { .. } => return None,
             Self::CommitBlock { .. } => "block",
             Self::LoadUfs(_) | Self::Part(Part::Listing(_) | Part::Adopt(_)) => "listing",
+            Self::Part(Part::AttributedListing { .. } | Part::Observed(_) | Part::Drop(_)) => "listing",
             Self::Part(Part::Begin(_)) => "intent",
             Self::Part(Part::Copies(_)) => "copies",
             Self::Through { .. } => "through",
@@ -167,7 +188,7 @@ impl Command {
             Self::Office { .. } | Self::Renumber { .. } => "term",
             Self::Restore { .. } | Self::Part(Part::Backup { .. }) => "restore",
             Self::UpdateMount { .. } | Self::Part(Part::MoveStore { .. }) => "mount",
-            Self::Part(Part::Upgrade | Part::GuardUploads) => "upgrade",
+            Self::Part(Part::Upgrade | Part::GuardUploads | Part::Mirror { .. }) => "upgrade",
         })
     }
 
@@ -266,7 +287,12 @@ impl fmt::Display for Command {
             Self::Office { name } => write!(f, "Office {name:x}"),
             Self::Renumber { name } => write!(f, "Renumber {name:x}"),
             Self::Want { file } => write!(f, "Want {}", file.0),
-            Self::Part(Part::Listing(listing)) => write!(f, "{} entries of {}", listing.entries.len(), listing.dir),
+            Self::Part(Part::Listing(listing) | Part::AttributedListing { listing, .. }) => {
+                write!(f, "{} entries of {}", listing.entries.len(), listing.dir)
+            }
+            Self::Part(Part::Mirror { .. }) => write!(f, "Mirror"),
+            Self::Part(Part::Observed(observation)) => write!(f, "Observed {}", observation.inode.0),
+            Self::Part(Part::Drop(inodes)) => write!(f, "Drop {} inodes", inodes.len()),
             Self::Part(Part::Copies(copies)) => write!(f, "{} copies", copies.len()),
             Self::Part(Part::Backup { offset, bytes, .. }) => write!(f, "Restore {bytes:?} at {offset}"),
             Self::Part(Part::Upgrade) => write!(f, "Upgrade"),

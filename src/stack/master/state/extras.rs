@@ -96,7 +96,11 @@ impl State {
         let path = FsPath::parse(path)?;
         if let Some(plain) = change.plain() {
             self.change(at, &plain, freed)?;
-            self.extras.edit(self.tree.walk(path)?.id, |extra| extra.attributes = attributes.clone());
+            let made = self.tree.walk(path)?.id;
+            self.extras.edit(made, |extra| extra.attributes = attributes.clone());
+            if attributes.link.is_some() {
+                self.store_link(made);
+            }
         } else {
             let id = self.tree.walk(path)?.id;
             self.writable(path)?;

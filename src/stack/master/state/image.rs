@@ -34,8 +34,10 @@ const WITH_EXTRAS: u16 = 4;
 const WITH_INTENTS: u16 = 5;
 /// Intents are optional, and shared blocks follow.
 const WITH_SHARES: u16 = 6;
-/// Then whether a block was ever shared, and the objects that uploads may replace. A state is written in the oldest version that holds it.
-const VERSION: u16 = 7;
+/// Then whether a block was ever shared, and the objects that uploads may replace.
+const WITH_REPLACES: u16 = 7;
+/// Then whether links are uploaded, once all masters speak protocol version 5. A state is written in the oldest version that holds it.
+const VERSION: u16 = 8;
 
 /// Why bytes are not a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -123,7 +125,12 @@ impl State {
         let heads: Vec<(InodeId, &Head)> = self.shares.iter().collect();
         let written = if self.replaces.begun {
             let later = (&self.upgraded, heads, self.shares.begun, self.replaces.image());
-            postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), image, lineages, extras, &self.restoring, later))
+            let body = (image, lineages, extras, &self.restoring, later);
+            if self.mirrors {
+                postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), body, self.stores_links))
+            } else {
+                postcard::to_stdvec(&(MAGIC, WITH_REPLACES.to_le_bytes(), body))
+            }
         } else if self.shares.begun {
             let later = (&self.upgraded, heads);
             postcard::to_stdvec(&(MAGIC, WITH_SHARES.to_le_bytes(), image, lineages, extras, &self.restoring, later))
@@ -185,11 +192,15 @@ impl State {
             (upgraded, rest) = (Some(found), more);
         }
         let mut replaces = Replaces::default();
-        if version == VERSION {
+        if version >= WITH_REPLACES {
             let ((has_shared, noted), more) = postcard::take_from_bytes(rest).map_err(|e| malformed(&e.to_string()))?;
             shares.begun = has_shared;
             replaces = Replaces::of(noted);
             rest = more;
+        }
+        let mut stores_links = false;
+        if version >= VERSION {
+            (stores_links, rest) = postcard::take_from_bytes(rest).map_err(|e| malformed(&e.to_string()))?;
         }
         if !rest.is_empty() {
             return Err(malformed("bytes follow its end"));
@@ -223,6 +234,8 @@ impl State {
             replaces,
             restoring,
             upgraded,
+            mirrors: version == VERSION,
+            stores_links,
             applied: image.applied,
         };
         state.check()?;

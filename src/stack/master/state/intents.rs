@@ -53,7 +53,9 @@ impl State {
 
     /// The oldest protocol version with which a master can read this state and its journal.
     pub(crate) fn protocol_version(&self) -> u16 {
-        if self.guards_uploads() {
+        if self.mirrors() {
+            5
+        } else if self.guards_uploads() {
             4
         } else if self.shares_blocks() {
             3

@@ -16,6 +16,7 @@ mod intents;
 mod invariants;
 mod lineage;
 mod load;
+mod mirror;
 mod mounts;
 mod offices;
 mod path;
@@ -37,12 +38,15 @@ pub use image::DecodeError;
 #[doc(hidden)]
 pub use intents::Intent;
 pub(crate) use intents::Stage;
+#[doc(hidden)]
+pub use mirror::Observation;
 pub use mounts::Mount;
 pub use offices::Standing;
 pub use path::{FsPath, NAME_MAX, PATH_MAX};
 #[doc(hidden)]
 pub use replaces::{Digest, Replaceable};
 pub use retry::{RETRY_CACHE_SIZE, Recorded};
+pub(crate) use shown::ShownFile;
 pub use through::{Effect, PERSISTENCE_DIR, Wanted};
 
 use blocks::BlockMap;
@@ -75,6 +79,10 @@ pub struct State {
     /// The parts of a backup that have been journaled so far.
     restoring: Vec<u8>,
     upgraded: Option<Upgraded>,
+    /// Whether all masters speak protocol version 5.
+    mirrors: bool,
+    /// Whether a symbolic link on a local mount is uploaded.
+    stores_links: bool,
     applied: u64,
 }
 
@@ -112,6 +120,8 @@ impl State {
             replaces: Replaces::default(),
             restoring: Vec::new(),
             upgraded: None,
+            mirrors: false,
+            stores_links: false,
             applied: 0,
         }
     }
@@ -167,6 +177,12 @@ impl State {
                 self.supersede(Stamp { index, wall_ms: *wall_ms }, *file, object, *block_size, &mut freed)
             }
             Command::Part(Part::MoveStore { path, url }) => self.move_store(path, url),
+            Command::Part(Part::Mirror { stores_links }) => Ok(self.begin_mirroring(*stores_links)),
+            Command::Part(Part::AttributedListing { listing, attributes, last }) => {
+                self.load(index, listing, *last, &mut freed).inspect(|_| self.load_attributes(listing, attributes))
+            }
+            Command::Part(Part::Observed(observation)) => self.observe(observation),
+            Command::Part(Part::Drop(inodes)) => Ok(self.drop_inodes(index, inodes, &mut freed)),
             Command::Persisted { file, url, fingerprint } => self.persist(*file, url, fingerprint, &mut freed),
             Command::Office { name } => {
                 self.offices.take(index, *name);
@@ -330,6 +346,8 @@ impl State {
             .wrapping_add(self.shares.hash())
             .wrapping_add(self.replaces.hash())
             .wrapping_add(self.restoring.len() as u128)
+            .wrapping_add(u128::from(self.mirrors) << 64)
+            .wrapping_add(u128::from(self.stores_links) << 65)
             .wrapping_add(self.upgraded.as_ref().map_or(0, Upgraded::hash))
     }
 

@@ -63,8 +63,9 @@ impl State {
         if !self.is_fresh() {
             return Err(FsError::Invalid("a backup can be taken over by masters without metadata only".into()));
         }
-        let Self { mut tree, mounts, blocks, wanted, lineages, extras, shares, replaces, .. } =
-            Self::decode(image).map_err(|error| FsError::Invalid(error.to_string()))?;
+        let Self {
+            mut tree, mounts, blocks, wanted, lineages, extras, shares, replaces, mirrors, stores_links, ..
+        } = Self::decode(image).map_err(|error| FsError::Invalid(error.to_string()))?;
         tree.stamp_all(index);
         (self.tree, self.mounts, self.blocks, self.shares) = (tree, mounts, blocks, shares);
         (self.wanted, self.lineages, self.extras, self.restoring) = (wanted, lineages, extras, Vec::new());
@@ -73,6 +74,8 @@ impl State {
         if std::mem::replace(&mut self.replaces, replaces).begun {
             self.guard_uploads();
         }
+        self.mirrors |= mirrors;
+        self.stores_links |= stores_links;
         Ok(Outcome::Done)
     }
 }

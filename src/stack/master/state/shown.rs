@@ -1,31 +1,48 @@
-//! What the namespace shows of a directory tree in an under-store. A recursive delete has named that, and nothing else.
-
-use std::collections::BTreeSet;
+//! What the namespace shows of a directory tree in an under-store. A delete has named that, and nothing else.
 
 use super::State;
 use super::path::FsPath;
 use super::tree::{Inode, Kind};
-use crate::stack::ufs::NamedTree;
-use crate::stack::wire::InodeId;
+use crate::stack::wire::{InodeId, UfsRef};
+
+/// The entries at and below one path that the under-store may have.
+#[derive(Debug, Default)]
+pub(crate) struct ShownTree {
+    pub files: Vec<ShownFile>,
+    /// The URLs of the directories that nobody has listed, and that show no entry yet.
+    pub unlisted: Vec<String>,
+    /// The URLs of the other directories. Children come before their parents.
+    pub directories: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct ShownFile {
+    pub id: InodeId,
+    pub url: String,
+    /// None for a pending file, whose place may have an older version or an upload.
+    pub object: Option<UfsRef>,
+}
 
 impl State {
-    /// The tree at `top`. The uploads of the `landed` files have reached the store without a journal entry.
-    pub(crate) fn shown_tree(&self, top: &str, landed: &BTreeSet<InodeId>) -> NamedTree {
-        let mut tree = NamedTree::default();
+    /// The tree at `top`. The upload of a file `may_have_landed` without a journal entry.
+    pub(crate) fn shown_tree(&self, top: &str, may_have_landed: impl Fn(InodeId) -> bool) -> ShownTree {
+        let mut tree = ShownTree::default();
 
         for inode in self.at_and_below(top) {
-            let urls = match &inode.kind {
-                // It would show whatever the store has in it.
-                Kind::Dir { children, loaded: false } if children.is_empty() => &mut tree.whole_directories,
-                Kind::Dir { .. } => &mut tree.directories,
-                Kind::File { .. } if inode.ufs.is_some() || self.shadows(inode.id) || landed.contains(&inode.id) => {
-                    &mut tree.files
+            let id = inode.id;
+            let Some(url) = self.target(id) else { continue };
+
+            match &inode.kind {
+                Kind::Dir { children, loaded: false } if children.is_empty() => tree.unlisted.push(url),
+                Kind::Dir { .. } => tree.directories.push(url),
+                Kind::File { .. } if inode.ufs.is_some() || self.shadows(id) || may_have_landed(id) => {
+                    tree.files.push(ShownFile { id, url, object: inode.ufs.as_deref().cloned() });
                 }
-                // A link, or a file that was never stored, can only hide another program's object.
-                Kind::File { .. } => continue,
-            };
-            urls.extend(self.target(inode.id));
+                // A file that was never stored can only hide another program's object.
+                Kind::File { .. } => {}
+            }
         }
+        tree.directories.reverse();
         tree
     }
 
@@ -40,7 +57,7 @@ impl State {
     }
 
     /// Parents come before their children.
-    fn at_and_below(&self, top: &str) -> Vec<&Inode> {
+    pub(super) fn at_and_below(&self, top: &str) -> Vec<&Inode> {
         let top = FsPath::parse(top).and_then(|path| self.tree.walk(path));
         let mut open: Vec<&Inode> = top.into_iter().collect();
         let mut found = Vec::new();

@@ -41,6 +41,16 @@ impl State {
         self.through(FsPath::parse(&path).ok()?).map(|(point, _)| point)
     }
 
+    /// The URL of the innermost writable under-store that holds `url`.
+    pub(crate) fn writable_store_of(&self, url: &str) -> Option<&str> {
+        let stores = self.mounts().filter(|(_, mount)| !mount.read_only).map(|(_, mount)| mount.url.as_str());
+        let holds = |store: &&str| {
+            url.strip_prefix(store.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+
+        stores.filter(holds).max_by_key(|store| store.len())
+    }
+
     /// Whether a worker has ever committed a block of the file.
     pub(crate) fn was_cached(&self, file: InodeId) -> bool {
         self.blocks.of(file, 0).next().is_some() || !self.shares.head(file).is_empty()

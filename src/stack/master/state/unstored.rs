@@ -47,7 +47,7 @@ impl State {
         self.extras.shadows(file)
     }
 
-    /// Whether an incomplete file is a symbolic link.
+    /// Whether a file is a symbolic link.
     pub(crate) fn is_link(&self, file: InodeId) -> bool {
         self.extras.attributes(file).link.is_some()
     }

@@ -48,7 +48,7 @@ fn fingerprint(file: &HdfsFile) -> String {
 
 fn entry(file: HdfsFile, name: String) -> UfsEntry {
     let (fingerprint, dir) = (fingerprint(&file), file.is_dir());
-    UfsEntry { name, dir, length: if dir { 0 } else { file.length }, fingerprint }
+    UfsEntry { name, dir, length: if dir { 0 } else { file.length }, fingerprint, ..UfsEntry::default() }
 }
 
 fn failed(url: &str, error: HdfsError) -> UfsError {

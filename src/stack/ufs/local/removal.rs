@@ -1,101 +1,101 @@
 //! Removes the entries of a local under-store.
 //!
-//! As in a bucket, a file and a directory are different entries: removing one of them never removes the other. What another
-//! program has put into a directory stays, unless the whole tree is to go.
+//! As in a bucket, a file and a directory are different entries: removing one of them never removes the other. A directory goes only
+//! if it is empty.
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 
-use super::names::{is_listed_as_directory, parent, settle, sync_dir};
-use super::{LocalStore, Place, changed};
+use super::folder::Folder;
+use super::names::{parent, settle, sync_dir};
+use super::version::{fingerprint, identity, identity_in, is_version};
+use super::{LocalStore, describe};
+use crate::base::lock;
 use crate::base::planted::Defect;
-use crate::rt::fs::unix::{self, Type};
+use crate::rt::fs::unix::{self, Status, Type};
 use crate::rt::fs::{self, FileKind};
-use crate::stack::ufs::{NamedTree, UfsResult};
+use crate::stack::ufs::Removal;
 
-/// What a delete has named.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Removal {
-    File,
-    /// A link to a directory counts as one, since removing that link destroys no file.
-    EmptyDirectory,
-    /// A directory and its subdirectories, as far as they have no other entries.
-    EmptyTree,
-    Tree,
-}
+/// How many versions with further hard links are remembered.
+const UNLINKED_MAX: usize = 100_000;
 
 impl LocalStore {
-    pub(super) async fn remove(&self, url: &str, removal: Removal) -> UfsResult<()> {
-        let Place { path, root } = self.own(url, matches!(removal, Removal::Tree | Removal::EmptyTree)).await?;
+    /// Removes the file at `path` if it is this version. Not synced.
+    pub(super) async fn remove_version(&self, folder: &Folder, path: &str, version: &str) -> io::Result<Removal> {
+        let Some(found) = file_at(path).await? else { return Ok(Removal::Gone) };
 
-        let removed = async {
-            if self.unlink(&path, removal).await? {
-                settle(&path, &root).await?;
+        let is_sibling = identity(&found) == identity_in(version) && lock(&self.unlinked).contains(version);
+        if is_sibling || is_version(version, &fingerprint(&found)) {
+            if found.links > 1 {
+                self.note_unlinked(version);
             }
-            Ok(())
-        };
-        changed(url, removed.await)
-    }
-
-    /// Syncs each directory once, after all removals.
-    pub(super) async fn remove_named(&self, top: &str, tree: &NamedTree) -> UfsResult<()> {
-        let Place { path: top_path, root } = self.own(top, false).await?;
-        changed(top, self.check_below(&top_path).await)?;
-
-        // The first round takes the links to directories away, because nothing may be changed below such a link.
-        let directories = tree.directories.iter().chain(&tree.whole_directories);
-        let steps = directories
-            .map(|url| (url, Removal::EmptyDirectory))
-            .chain(tree.files.iter().map(|url| (url, Removal::File)))
-            .chain(tree.whole_directories.iter().map(|url| (url, Removal::Tree)))
-            .chain(tree.directories.iter().rev().map(|url| (url, Removal::EmptyDirectory)));
-        let steps: Vec<(&String, Removal)> = steps.collect();
-
-        let mut changed_directories = BTreeSet::new();
-        for (url, removal) in steps {
-            let Place { path, .. } = self.own(url, removal == Removal::Tree).await?;
-            if changed(url, self.unlink(&path, removal).await)? && path != top_path {
-                changed_directories.insert(parent(&path).to_owned());
+            if folder.remove(path, &identity(&found)).await? {
+                return Ok(Removal::Gone);
             }
         }
 
-        for directory in changed_directories {
-            changed(top, sync_dir(&directory).await)?;
-        }
-        changed(top, settle(&top_path, &root).await)
+        let Some(other) = file_at(path).await? else { return Ok(Removal::Gone) };
+        Ok(Removal::Spared(describe(path, &other).await?.0))
     }
 
-    /// Returns whether the name is free now. That needs a sync even if it was free before: an earlier attempt may have crashed.
-    async fn unlink(&self, path: &str, removal: Removal) -> io::Result<bool> {
-        let removed = async {
-            let found = unix::link_status(path).await?;
-            let is_directory = is_listed_as_directory(path, &found).await;
-            if is_directory == (removal == Removal::File) && (is_directory || !Defect::RmdirRemovesFile.is_planted()) {
-                return Ok(false);
-            }
+    fn note_unlinked(&self, version: &str) {
+        let mut unlinked = lock(&self.unlinked);
+        if unlinked.len() >= UNLINKED_MAX {
+            unlinked.clear();
+        }
+        unlinked.insert(version.into());
+    }
+}
 
-            match (found.kind, removal) {
-                (Type::Dir, Removal::Tree) => {
-                    self.check_below(path).await?;
-                    unix::remove_dir_all(path).await?;
-                }
-                (Type::Dir, Removal::EmptyTree) => remove_empty_tree(path).await?,
-                (Type::Dir, _) => fs::remove_dir(path).await?,
-                _ => fs::remove_file(path).await?,
-            }
-            Ok::<_, io::Error>(true)
-        };
+async fn file_at(path: &str) -> io::Result<Option<Status>> {
+    match unix::link_status(path).await {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
+        found => Ok(Some(found?).filter(|found| found.kind != Type::Dir)),
+    }
+}
 
-        removed.await.or_else(|error| match error.kind() {
-            ErrorKind::NotFound => Ok(true),
-            ErrorKind::DirectoryNotEmpty | ErrorKind::NotADirectory => Ok(false),
+impl Folder {
+    /// Removes a directory if it is empty, or with `is_tree` if it holds nothing but directories. Not synced.
+    pub async fn remove_directory(&self, path: &str, is_tree: bool) -> io::Result<()> {
+        let path = self.via(path);
+        let removed = if is_tree { remove_empty_tree(&path).await } else { fs::remove_dir(&path).await };
+
+        removed.or_else(|error| match error.kind() {
+            ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty | ErrorKind::NotADirectory => Ok(()),
             _ => Err(error),
-        })
+        })?;
+        if Defect::RmdirRemovesFile.is_planted() {
+            let _usually_gone = fs::remove_file(&path).await;
+        }
+        Ok(())
+    }
+
+    /// Makes the absence of these names durable, with one sync of each directory. A name that was free before needs that too, since
+    /// an earlier attempt may have crashed.
+    pub async fn settle_all(&self, paths: &[String]) -> io::Result<()> {
+        if let [only] = paths {
+            return settle(only, &self.root).await;
+        }
+
+        let mut directories = BTreeSet::new();
+        for path in paths {
+            let mut path = path.as_str();
+            while path.len() > self.root.len() && directories.insert(parent(path)) {
+                path = parent(path);
+            }
+        }
+        for directory in directories.into_iter().rev() {
+            sync_dir(directory).await?;
+        }
+        Ok(())
     }
 }
 
 /// Fails with `DirectoryNotEmpty` at the first entry that is no directory.
 async fn remove_empty_tree(top: &str) -> io::Result<()> {
+    if unix::link_status(top).await?.kind != Type::Dir {
+        return Err(ErrorKind::NotADirectory.into());
+    }
     let entries = match fs::read_dir(top).await {
         // It has a name that is not UTF-8.
         Err(error) if error.kind() == ErrorKind::InvalidData => return Err(ErrorKind::DirectoryNotEmpty.into()),

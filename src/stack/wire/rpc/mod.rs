@@ -93,7 +93,7 @@ pub struct MasterProtocol;
 impl Protocol for MasterProtocol {
     const NAME: &'static str = "master";
     const VERSION: u16 = 1;
-    const NEWEST: u16 = 4;
+    const NEWEST: u16 = 5;
     type Request = MasterRequest;
     type Response = MasterReply;
 

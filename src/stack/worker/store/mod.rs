@@ -37,6 +37,7 @@ use crate::base::{always, lock, reachable};
 use crate::rt::chan::{self, Notify, watch};
 use crate::rt::fs::{self, File};
 use crate::rt::time::{Duration, timeout};
+use crate::stack::ufs::local::version::is_same_file;
 use crate::stack::wire::{BlockId, TierUsage};
 
 /// How often leaving files are looked for when nobody asks, and removals that failed are tried again.
@@ -179,7 +180,8 @@ impl Store {
             return Found::Absent;
         };
         let stale = match (&meta.origin, version) {
-            (Origin::Cached { fingerprint }, Some(version)) => fingerprint != version,
+            // The leader keeps a file's blocks if only its change time differs, as after a rename.
+            (Origin::Cached { fingerprint }, Some(version)) => !is_same_file(fingerprint, version),
             _ => false,
         };
         let (why, lost) = if stale {

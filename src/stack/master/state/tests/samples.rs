@@ -1,4 +1,4 @@
-//! Stored samples of the states `SGst` 4 to 6, and of the journal entries that came with them.
+//! Stored samples of the states `SGst` 4 to 8, and of the journal entries that came with them.
 
 use super::*;
 use crate::stack::wire::master::PosixChange;
@@ -190,4 +190,52 @@ fn a_stored_adopt_entry_ties_a_directory_that_stays_listed() {
         assert_eq!(bench.state.stat("/m/d").unwrap().ufs.unwrap().url, "s3://b/d/");
         assert_eq!(bench.state.unloaded("/m/d", true), Ok(None));
     }
+}
+
+/// A directory as a store, with a link that the masters kept alone, a private file whose fingerprint changes, and a removed file.
+fn mirroring_entries() -> Vec<Command> {
+    let change = |seq, change| Command::Change { op: OpId { client: 5, seq }, wall_ms: 5000, change };
+    let entry = |name: &str| {
+        let ufs = UfsRef { url: format!("file:///srv/{name}"), fingerprint: s("1-2.3-4-5.6") };
+        UfsEntry { name: s(name), dir: false, length: 4, ufs, mtime_ms: Some(5) }
+    };
+    let entries = vec![entry("private"), entry("removed")];
+    let listing = UfsListing { dir: s("/m"), url: s("file:///srv"), wall_ms: 5000, block_size: 10, entries };
+    let with_mode = |mode| Attributes { mode: Some(mode), ..Attributes::default() };
+    let options = MountOptions::default();
+
+    vec![
+        change(1, Change::Mount { path: s("/m"), url: s("file:///srv"), read_only: false, options }),
+        change(2, Change::Posix(PosixChange::Make { path: s("/m/l"), block_size: Some(10), attributes: link() })),
+        Command::Part(Part::Mirror { stores_links: true }),
+        Command::Part(Part::AttributedListing {
+            listing,
+            attributes: [(s("private"), with_mode(0o640))].into(),
+            last: true,
+        }),
+        Command::Part(Part::Observed(Observation {
+            inode: InodeId(3),
+            known: s("1-2.3-4-5.6"),
+            fingerprint: s("1-2.3-4-7.8"),
+            attributes: with_mode(0o600),
+        })),
+        Command::Part(Part::Drop(vec![InodeId(4)])),
+    ]
+}
+
+#[test]
+fn stored_modes_and_links_open_whole() {
+    let mut bench = Bench::new();
+    for entry in &mirroring_entries() {
+        assert!(bench.command(entry).result.is_ok(), "{entry}");
+    }
+
+    let stored = State::decode(include_bytes!("version-8.state")).unwrap();
+    assert_eq!(postcard::from_bytes::<Vec<Command>>(include_bytes!("mirroring.entries")).unwrap(), mirroring_entries());
+    assert_eq!((stored.state_hash(), stored.protocol_version()), (bench.state.state_hash(), 5));
+    assert_eq!(bench.names("/m"), ["l", "private"]);
+
+    let (private, attributes) = stored.stat_posix("/m/private").unwrap();
+    assert_eq!((private.ufs.unwrap().fingerprint.as_str(), attributes.mode), ("1-2.3-4-7.8", Some(0o600)));
+    assert!(stored.is_wanted(stored.stat("/m/l").unwrap().id));
 }
