@@ -3,6 +3,7 @@
 //! Written data are durable only after a sync of the file; a new, renamed or removed name only after [`sync_dir`] of its
 //! directory. Live calls run on tokio's blocking threads.
 
+mod acl;
 mod file;
 mod live;
 #[doc(hidden)]

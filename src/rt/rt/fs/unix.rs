@@ -6,8 +6,9 @@
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::Path;
 
-use super::{FileKind, live, timed};
+use super::{FileKind, acl, live, timed};
 use crate::rt::backend::simulated;
 
 /// The type of an inode.
@@ -39,6 +40,8 @@ pub struct Status {
     pub links: u64,
     /// Permission bits.
     pub mode: u32,
+    /// Those of them that its access control list withholds from some user. The status of an open file has none.
+    pub withheld: u32,
     /// User and group.
     pub owner: (u32, u32),
     /// Seconds and nanoseconds since the Unix epoch.
@@ -54,7 +57,7 @@ impl Status {
             FileKind::File => (Type::File, 0o644),
             FileKind::Dir => (Type::Dir, 0o755),
         };
-        Self { kind, len, device: 0, inode, links, mode, owner: (0, 0), modified: None, changed: None }
+        Self { kind, len, device: 0, inode, links, mode, withheld: 0, owner: (0, 0), modified: None, changed: None }
     }
 
     pub(super) fn live(found: &std::fs::Metadata) -> Self {
@@ -71,10 +74,19 @@ impl Status {
             inode: found.ino(),
             links: found.nlink(),
             mode: found.mode() & 0o7777,
+            withheld: 0,
             owner: (found.uid(), found.gid()),
             modified: Some((found.mtime(), found.mtime_nsec())),
             changed: Some((found.ctime(), found.ctime_nsec())),
         }
+    }
+
+    fn live_at(path: &Path, found: &std::fs::Metadata) -> Self {
+        let mut status = Self::live(found);
+        if status.kind != Type::Link {
+            status.withheld = acl::withheld(path, status.mode);
+        }
+        status
     }
 }
 
@@ -91,7 +103,7 @@ pub async fn status(path: &str) -> io::Result<Status> {
     if simulated() {
         return timed(|f, host| f.path_status(host, path)).await;
     }
-    on_path(path, |path| Ok(Status::live(&std::fs::metadata(path)?))).await
+    on_path(path, |path| Ok(Status::live_at(path.as_ref(), &std::fs::metadata(path)?))).await
 }
 
 /// `lstat`.
@@ -99,7 +111,7 @@ pub async fn link_status(path: &str) -> io::Result<Status> {
     if simulated() {
         return status(path).await;
     }
-    on_path(path, |path| Ok(Status::live(&std::fs::symlink_metadata(path)?))).await
+    on_path(path, |path| Ok(Status::live_at(path.as_ref(), &std::fs::symlink_metadata(path)?))).await
 }
 
 /// The entries of a directory by name, with links not followed.
@@ -120,7 +132,7 @@ pub async fn entries(dir: &str) -> io::Result<Vec<(OsString, Status)>> {
         for entry in std::fs::read_dir(dir)? {
             let entry = entry?;
             match entry.metadata() {
-                Ok(metadata) => found.push((entry.file_name(), Status::live(&metadata))),
+                Ok(metadata) => found.push((entry.file_name(), Status::live_at(&entry.path(), &metadata))),
                 // Another program has just removed it.
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
@@ -245,6 +257,24 @@ pub async fn set_mode(path: &str, mode: u32) -> io::Result<()> {
         return status(path).await.map(drop);
     }
     on_path(path, move |path| std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))).await
+}
+
+/// Gives the regular file at `path` the access control list that a new file in `dir` gets, or none. That may change its mode.
+pub async fn inherit_acl(path: &str, dir: &str) -> io::Result<()> {
+    if simulated() {
+        return Ok(());
+    }
+    let dir = dir.to_owned();
+    on_path(path, move |path| acl::inherit(path.as_ref(), dir.as_ref())).await
+}
+
+/// The text of `/proc/self/mountinfo`. It is empty in a simulation, and where Linux does not provide it.
+pub async fn mount_table() -> String {
+    if simulated() {
+        return String::new();
+    }
+    let table = on_path("/proc/self/mountinfo", |path| std::fs::read(path)).await;
+    String::from_utf8_lossy(&table.unwrap_or_default()).into_owned()
 }
 
 /// Fails unless this process may write to `path`.
