@@ -115,6 +115,9 @@ impl Posix {
             let is_published = content.due == Due::Never && !Defect::SpoolNotRevalidated.is_planted();
             if flags & libc::O_TRUNC != 0 && (content.spool.is_none() || is_published && self.known(node)?.linked) {
                 self.require_current(node).await?;
+            } else if content.spool.is_none() && flags & (libc::O_ACCMODE | libc::O_APPEND) == libc::O_WRONLY {
+                // Such a program sees none of the content, and may only empty the file or set its time.
+                self.require_current(node).await?;
             } else if content.spool.is_none() {
                 content.source = Some(self.source(node).await?);
             } else if is_published && self.known(node)?.linked {
