@@ -33,6 +33,10 @@ impl Guard for PrivateFiles {
         blocking(path, check)
     }
 
+    fn check_entry(&self, path: &str) -> Finding<()> {
+        blocking(path, check_entry)
+    }
+
     fn check_below(&self, dir: &str) -> Finding<()> {
         blocking(dir, check_below)
     }
@@ -146,12 +150,17 @@ pub fn check(path: &Path) -> io::Result<()> {
     if in_data || real.starts_with("/proc") || is_key(&real) { Err(refusal()) } else { Ok(()) }
 }
 
+/// Judges a symbolic link by its directory. Its target is no secret, and may lead into the cache's own mount, which waits for this call.
+fn check_entry(path: &Path) -> io::Result<()> {
+    check(path.parent().filter(|_| path.is_symlink()).unwrap_or(path))
+}
+
 /// Whether a listing omits this entry. Only `.json` files are opened: a key under another name is listed, but cannot be read.
 fn is_hidden(entry: &fs::DirEntry) -> bool {
     let path = entry.path();
     match entry.file_type() {
         Ok(kind) if kind.is_dir() => is_data(&path),
-        Ok(kind) if kind.is_symlink() => check(&path).is_err(),
+        Ok(kind) if kind.is_symlink() => false,
         _ => path.extension().is_some_and(|extension| extension == "json") && is_key(&path),
     }
 }
@@ -160,7 +169,7 @@ fn is_hidden(entry: &fs::DirEntry) -> bool {
 fn check_below(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         let kind = entry.file_type()?;
-        if !kind.is_symlink() && is_hidden(&entry) {
+        if is_hidden(&entry) {
             return Err(refusal());
         }
         if kind.is_dir() {

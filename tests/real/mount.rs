@@ -4,6 +4,7 @@ mod appends;
 pub mod conservation;
 mod deaths;
 mod model;
+mod outside;
 
 use std::fs::{self, File};
 use std::io::Write;

@@ -13,7 +13,7 @@ use crate::stack::path_locks::Mode;
 use crate::stack::ufs::local::modes::{shown_mode, to_show};
 use crate::stack::ufs::local::version::is_version;
 use crate::stack::ufs::{Dated, UfsEntry, UfsError, writable};
-use crate::stack::wire::master::Change;
+use crate::stack::wire::master::{Change, is_staged};
 use crate::stack::wire::{Attributes, FsError, FsResult, InodeId, OpId, UfsRef};
 
 /// How long a request waits for its path. A client waits longer for one attempt.
@@ -21,6 +21,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// Between two attempts to read the top of a store.
 const RETRY: Duration = Duration::from_secs(2);
 const READ_BITS: u16 = 0o444;
+/// The access of the group and of all other users.
+const SHARED_BITS: u16 = 0o077;
 
 /// Takes over the mode and owner of each local store's top directory, which no listing of a parent brings.
 pub(super) async fn run(service: &Service, term: &Term) {
@@ -75,8 +77,20 @@ impl Service {
         // A pending file gets its attributes when it lands.
         let Some(object) = self.replica.read(|state, _| state.local_object(inode)) else { return Ok(()) };
 
-        match self.update_object(term, &object, |found| updated(&found.attributes, wanted)).await? {
-            Ok(Some(now)) if !now.dir => self.observe(term, inode, &object.fingerprint, &now).await,
+        let unseen = self.unseen_version(&object).await?;
+        let update = |found: &UfsEntry| {
+            let mut next = updated(&found.attributes, wanted);
+            // The user has not seen the mode of another version, so that one only loses access.
+            if unseen.is_some() {
+                next.mode = next.mode.map(|mode| mode & (shown_mode(&found.attributes, false) | !SHARED_BITS));
+            }
+            next
+        };
+
+        let present = unseen.as_ref().map_or(&object.fingerprint, |found| &found.fingerprint);
+        let present = UfsRef { url: object.url.clone(), fingerprint: present.clone() };
+        match self.update_object(term, &present, update).await? {
+            Ok(Some(now)) if !now.dir && unseen.is_none() => self.observe(term, inode, &object.fingerprint, &now).await,
             Ok(_) => Ok(()),
             Err(error) if error.retryable() => Err(error.into()),
             Err(error) => {
@@ -84,6 +98,38 @@ impl Service {
                 Err(FsError::ReadOnly(path.into()))
             }
         }
+    }
+
+    /// The regular file that the store has in place of a stored file, if the cache does not show it.
+    async fn unseen_version(&self, object: &UfsRef) -> FsResult<Option<UfsEntry>> {
+        if object.fingerprint.is_empty() || !self.directories_keep_attributes() {
+            return Ok(None);
+        }
+
+        let found = step(0, self.version(&object.url)).await?;
+        let file = found.filter(|found| !found.dir && found.attributes.link.is_none());
+        Ok(file.filter(|file| !is_version(&object.fingerprint, &file.fingerprint)))
+    }
+
+    /// Before a rename over a file that another program has made more private: the source loses that access too, since programs such as
+    /// `sed -i` have copied the mode that the cache showed. Returns whether there was such access. The caller has locked both paths.
+    pub(super) async fn withhold_as_replaced(&self, term: &Term, from: &str, to: &str) -> FsResult<bool> {
+        let entries = self.replica.read(|state, _| state.stat_posix(from).ok().zip(state.stat_posix(to).ok()));
+        let Some(((source, own), (target, shown))) = entries else { return Ok(false) };
+        // The next version of a file takes the mode of that file by itself.
+        if is_staged(from) || source.dir || own.link.is_some() || shown.link.is_some() {
+            return Ok(false);
+        }
+
+        let Some(object) = self.replica.read(|state, _| state.local_object(target.id)) else { return Ok(false) };
+        let Some(found) = self.unseen_version(&object).await? else { return Ok(false) };
+        let withdrawn = shown_mode(&shown, false) & !shown_mode(&found.attributes, false) & SHARED_BITS;
+        if withdrawn == 0 {
+            return Ok(false);
+        }
+
+        let narrowed = Attributes { mode: Some(shown_mode(&own, false) & !withdrawn), ..Attributes::default() };
+        self.store_attributes(term, source.id, from, &narrowed).await.map(|()| true)
     }
 
     /// Changes the attributes of a directory, or of one version of a file. None if the store lacks that, or has them already.

@@ -58,6 +58,7 @@ pub(super) async fn run(service: &Service, term: &Term) {
     let mut has_warned = false;
     let mut refused_at: Option<Instant> = None;
     let mut is_asked = true;
+    let mut has_compared_all = false;
     while !term.is_refused() {
         if is_asked || refused_at.is_none_or(|at| at.elapsed() >= AFTER_REFUSAL) {
             let failure = service.compare_unchecked(term).await.err();
@@ -67,6 +68,11 @@ pub(super) async fn run(service: &Service, term: &Term) {
                 tracing::warn!(%error, "files stay cached until they can be compared with their under-store");
                 has_warned = true;
             }
+        }
+
+        if !has_compared_all && !term.holds.has_unchecked() {
+            service.accept_copied_stores().await;
+            has_compared_all = true;
         }
 
         service.replica.read(|state, _| term.holds.forget_removed(state));

@@ -6,9 +6,9 @@
 use super::persist::{read, step};
 use super::service::Service;
 use super::term::Term;
-use crate::stack::ufs::local::version::{is_same_file, is_version, looks_alike};
+use crate::stack::ufs::local::version::{has_change_time, is_same_file, is_version, looks_alike};
 use crate::stack::ufs::{UfsEntry, writable};
-use crate::stack::wire::{FsResult, InodeId, UfsRef};
+use crate::stack::wire::{FsResult, InodeId, MountOptions, UfsRef};
 
 /// The bytes of one read from a worker and from the store.
 const CHUNK: u64 = 1 << 20;
@@ -38,6 +38,10 @@ impl Service {
             return Ok(Likeness::Different);
         }
 
+        if self.ufs.is_own_change(&known.url, &known.fingerprint, &found.fingerprint) {
+            return Ok(Likeness::Same);
+        }
+
         let is_copy = !is_same_file(&known.fingerprint, &found.fingerprint);
         let may_be_same = self.replica.read(|state, _| {
             looks_alike(&known.fingerprint, &found.fingerprint)
@@ -49,10 +53,28 @@ impl Service {
         }
 
         let object = UfsRef { url: known.url.clone(), fingerprint: found.fingerprint.clone() };
-        match Box::pin(self.compare_cached(term, file, &object)).await? {
-            // The whole store was copied or unpacked while no leader ran.
-            Likeness::Uncertain if is_copy && term.holds.is_unconfirmed(file) => Ok(Likeness::Same),
-            likeness => Ok(likeness),
+        let likeness = Box::pin(self.compare_cached(term, file, &object)).await?;
+        if likeness != Likeness::Uncertain || !is_copy || !term.holds.is_unconfirmed(file) {
+            return Ok(likeness);
+        }
+
+        // The whole store may have been copied while no leader ran. The journal of an earlier release names no marker that would tell.
+        let is_store_copied = !has_change_time(&known.fingerprint) || step(0, self.ufs.is_new_copy(&known.url)).await?;
+        Ok(if is_store_copied { Likeness::Same } else { Likeness::Uncertain })
+    }
+
+    /// Ends the time in which a file of a copied store passes for its original by its length and time.
+    pub(super) async fn accept_copied_stores(&self) {
+        let marked: Vec<String> = self.replica.read(|state, _| {
+            let mounts = state.mounts().map(|(_, mount)| mount);
+            let marked = mounts.filter(|mount| mount.options.options.contains_key(MountOptions::STORE_MARKER));
+            marked.map(|mount| mount.url.clone()).collect()
+        });
+
+        for url in marked {
+            if let Err(error) = step(0, self.ufs.accept_copy(&url)).await {
+                tracing::warn!(%error, "the store still counts as a new copy");
+            }
         }
     }
 

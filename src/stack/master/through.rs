@@ -14,6 +14,7 @@ use super::transfer::{Copies, would_replace};
 use crate::base::planted::Defect;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::stack::path_locks::{Mode, PathGuard, within};
+use crate::stack::ufs::local::is_away;
 use crate::stack::ufs::{Modes, UfsResult, writable};
 use crate::stack::wire::master::{Change, MasterRequest, PosixChange, is_staged};
 use crate::stack::wire::{FsError, FsResult, OpId};
@@ -64,12 +65,18 @@ impl Service {
         if let Some(reply) = self.replica.read(|state, _| state.recall(op)) {
             return Ok(reply);
         }
+        let mut is_store_away = false;
         if let Some((path, url)) = self.replica.read(|state, _| state.local_place(plain)) {
-            self.ufs.admit(&url).await.map_err(|error| {
-                tracing::warn!(path, %error, "the under-store cannot take it");
-                // An error of the device passes, and the client tries again.
-                if error.retryable() { error.into() } else { FsError::ReadOnly(path.into()) }
-            })?;
+            match self.ufs.admit(&url).await {
+                Ok(()) => {}
+                // Most programs ignore an error of `close`, so the new version waits in the cache.
+                Err(error) if is_away(&error) && paths(plain).any(is_staged) => is_store_away = true,
+                Err(error) => {
+                    tracing::warn!(path, %error, "the under-store cannot take it");
+                    // An error of the device passes, and the client tries again.
+                    return Err(if error.retryable() { error.into() } else { FsError::ReadOnly(path.into()) });
+                }
+            }
         }
         Box::pin(self.store_new_name(term, &change, plain)).await?;
         if let Change::Rename { to, .. } = plain
@@ -79,7 +86,9 @@ impl Service {
             self.guard_uploads(term).await?;
         }
         self.note_landings(term, plain).await?;
-        timeout_at(by, Box::pin(self.reconcile_files(term, plain))).await.map_err(late)??;
+        if !is_store_away {
+            timeout_at(by, Box::pin(self.reconcile_files(term, plain))).await.map_err(late)??;
+        }
         timeout_at(by, Box::pin(self.load_above(term, plain))).await.map_err(late)??;
         if let Ok(Some(effect)) = self.replica.read(|state, _| state.effect(plain)) {
             let journaled = self.upgrade(term).await?;
@@ -133,6 +142,14 @@ impl Service {
         }
 
         for path in paths(change) {
+            if let Change::Rename { from, to } = change
+                && path == to
+                && self.withhold_as_replaced(term, from, to).await?
+            {
+                // The file stays a version that the cache has not shown, so an upload over it is narrowed too.
+                continue;
+            }
+
             let Ok(inode) = self.replica.read(|state, _| state.stat(path)) else { continue };
             match self.replica.read(|state, _| state.local_object(inode.id)) {
                 Some(place) if inode.dir => drop(self.in_time(self.version(&place.url)).await?),

@@ -9,14 +9,18 @@
 //! | `folder` | the fence against deposed leaders, and how a file is destroyed behind it |
 //! | `writer`, `placing`, `removal` | uploads; renames and copies; deletes |
 //! | `modes` | modes and owners |
+//! | `marker` | whether the store is there, and whether it is a copy |
+//! | `siblings` | files with several hard links |
 //! | `names` | lookups and syncs |
 
 mod changes;
 mod folder;
+mod marker;
 pub(crate) mod modes;
 mod names;
 mod placing;
 mod removal;
+mod siblings;
 pub mod version;
 mod writer;
 
@@ -30,6 +34,7 @@ use bytes::Bytes;
 
 use self::modes::attributes_of;
 use self::names::{is, parent, require_storable, settle};
+use self::siblings::Siblings;
 use self::version::{fingerprint, is_version};
 use super::writable::local_path;
 use super::{Dated, UfsEntry, UfsError, UfsFuture, UfsResult, UnderStore, WritableStore};
@@ -37,7 +42,6 @@ use crate::base::lock;
 use crate::rt::errno;
 use crate::rt::fs::File;
 use crate::rt::fs::unix::{self, Status, Type};
-use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::path_locks::within;
 use crate::stack::wire::master::{HiddenEntry, Obstacle};
 use crate::stack::wire::{MountInfo, MountOptions};
@@ -52,6 +56,10 @@ pub type Finding<T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send>>;
 pub trait Guard: Send + Sync + std::panic::RefUnwindSafe {
     /// Refuses such a path.
     fn check(&self, path: &str) -> Finding<()>;
+    /// The same for a call that does not follow a symbolic link at the end of the path.
+    fn check_entry(&self, path: &str) -> Finding<()> {
+        self.check(path)
+    }
     /// Refuses a directory with such a path below it.
     fn check_below(&self, dir: &str) -> Finding<()>;
     /// Refuses an existing file that its attributes, or a mount on it, keep from being replaced.
@@ -68,8 +76,7 @@ pub trait Guard: Send + Sync + std::panic::RefUnwindSafe {
 pub struct LocalStore {
     roots: Mutex<Vec<Root>>,
     guard: Option<Arc<dyn Guard>>,
-    /// The versions that this process has removed while they had further hard links. That has changed the fingerprint of those links.
-    unlinked: Mutex<BTreeSet<String>>,
+    siblings: Siblings,
 }
 
 /// The directory of one mount.
@@ -102,6 +109,11 @@ pub(crate) fn is_not_empty(error: &UfsError) -> bool {
 
     // POSIX allows either number.
     [errno::ENOTEMPTY, errno::EEXIST].into_iter().any(|number| *reason == errno::error(number).to_string())
+}
+
+/// Whether a new name was refused only because its store is away.
+pub(crate) fn is_away(error: &UfsError) -> bool {
+    matches!(error, UfsError::Refused { reason, .. } if reason == STORE_AWAY)
 }
 
 /// After an error of the device, or a failed sync, a change may have been made. It has to be repeated until that is known.
@@ -189,12 +201,7 @@ impl LocalStore {
 
     /// Fails while the store of `url` is away. What lies at its path then is no answer, and must not be changed.
     async fn require_present(&self, url: &str) -> UfsResult<()> {
-        let Root { path, marker } = self.root(url)?;
-        let is_present = match marker {
-            Some(marker) => unix::status(&format!("{path}/{PERSISTENCE_DIR}/{marker}")).await.is_ok(),
-            None => is(unix::status(&path).await, Type::Dir),
-        };
-
+        let is_present = self.root(url)?.is_present().await;
         if is_present { Ok(()) } else { Err(UfsError::Unavailable { url: url.into(), reason: STORE_AWAY.into() }) }
     }
 
@@ -210,13 +217,28 @@ impl LocalStore {
         })
     }
 
+    /// The path of an entry, for a call that follows no link at its end. Only the top of a store is always followed.
     async fn path<'u>(&self, url: &'u str) -> UfsResult<&'u str> {
-        let outside = || UfsError::Refused { url: url.into(), reason: "it lies below no mount".into() };
-        let path = Some(local_path(url).ok_or_else(outside)??).filter(|_| self.knows(url)).ok_or_else(outside)?;
+        let path = self.unguarded_path(url)?;
+        if let Some(guard) = &self.guard {
+            let checked = if self.root(url)?.path == path { guard.check(path) } else { guard.check_entry(path) };
+            checked.await.map_err(|error| failed(url, &error))?;
+        }
+        Ok(path)
+    }
+
+    /// The path of a URL that is read or listed, which follows a link.
+    async fn followed_path<'u>(&self, url: &'u str) -> UfsResult<&'u str> {
+        let path = self.unguarded_path(url)?;
         if let Some(guard) = &self.guard {
             guard.check(path).await.map_err(|error| failed(url, &error))?;
         }
         Ok(path)
+    }
+
+    fn unguarded_path<'u>(&self, url: &'u str) -> UfsResult<&'u str> {
+        let outside = || UfsError::Refused { url: url.into(), reason: "it lies below no mount".into() };
+        Some(local_path(url).ok_or_else(outside)??).filter(|_| self.knows(url)).ok_or_else(outside)
     }
 
     async fn check_below(&self, dir: &str) -> io::Result<()> {
@@ -240,7 +262,7 @@ impl LocalStore {
     }
 
     async fn entries(&self, url: &str) -> UfsResult<Listing> {
-        let dir = self.path(url).await?;
+        let dir = self.followed_path(url).await?;
         let listed = async {
             let mut listing = Listing::default();
             let entries = match unix::entries(dir).await {
@@ -280,9 +302,9 @@ impl UnderStore for LocalStore {
     }
 
     fn probe<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
-        Box::pin(
-            async move { unix::require_listable(self.path(url).await?).await.map_err(|error| failed(url, &error)) },
-        )
+        Box::pin(async move {
+            unix::require_listable(self.followed_path(url).await?).await.map_err(|error| failed(url, &error))
+        })
     }
 
     fn stat<'a>(&'a self, url: &'a str) -> UfsFuture<'a, UfsEntry> {
@@ -304,7 +326,7 @@ impl UnderStore for LocalStore {
 
     fn read<'a>(&'a self, url: &'a str, expected: &'a str, offset: u64, length: u64) -> UfsFuture<'a, Bytes> {
         Box::pin(async move {
-            let path = self.path(url).await?;
+            let path = self.followed_path(url).await?;
             let root = self.root(url)?.path;
             let read = async {
                 let real = within_store(path, &root).await?;
@@ -322,7 +344,12 @@ impl UnderStore for LocalStore {
                     Err(ErrorKind::StaleNetworkFileHandle.into())
                 }
             };
-            changed(url, read.await)
+
+            let read = read.await;
+            if read.is_err() {
+                self.require_present(url).await?;
+            }
+            changed(url, read)
         })
     }
 
@@ -357,6 +384,18 @@ impl UnderStore for LocalStore {
     /// Only a store of real servers has a guard. The simulated disks give the cache no modes and no links.
     fn keeps_attributes(&self, _: &str) -> bool {
         self.guard.is_some()
+    }
+
+    fn is_own_change(&self, _: &str, known: &str, found: &str) -> bool {
+        self.siblings.leads_to(known, found)
+    }
+
+    fn is_new_copy<'a>(&'a self, url: &'a str) -> UfsFuture<'a, bool> {
+        Box::pin(async move { Ok(self.root(url)?.is_new_copy().await) })
+    }
+
+    fn accept_copy<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(async move { changed(url, self.root(url)?.accept_copy().await) })
     }
 
     fn knows(&self, url: &str) -> bool {

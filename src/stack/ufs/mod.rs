@@ -157,6 +157,27 @@ pub trait UnderStore: Send + Sync {
         false
     }
 
+    /// Whether the calls of this process alone have given the object at `url` the fingerprint `found` in place of `known`.
+    #[doc(hidden)]
+    fn is_own_change(&self, url: &str, known: &str, found: &str) -> bool {
+        let _ = (url, known, found);
+        false
+    }
+
+    /// Whether the whole store of `url` has been copied or unpacked since the last [`Self::accept_copy`].
+    #[doc(hidden)]
+    fn is_new_copy<'a>(&'a self, url: &'a str) -> UfsFuture<'a, bool> {
+        let _ = url;
+        Box::pin(async { Ok(false) })
+    }
+
+    /// A leader has compared all its files with the store of `url`.
+    #[doc(hidden)]
+    fn accept_copy<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        let _ = url;
+        Box::pin(async { Ok(()) })
+    }
+
     /// Whether it can be asked about `url`: it needs no mount's options for that, or was told them.
     fn knows(&self, url: &str) -> bool {
         let _ = url;

@@ -130,6 +130,18 @@ impl UnderStore for Mounted {
         self.store.keeps_attributes(url)
     }
 
+    fn is_own_change(&self, url: &str, known: &str, found: &str) -> bool {
+        self.store.is_own_change(url, known, found)
+    }
+
+    fn is_new_copy<'a>(&'a self, url: &'a str) -> UfsFuture<'a, bool> {
+        Box::pin(self.call(url, move || self.store.is_new_copy(url)))
+    }
+
+    fn accept_copy<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
+        Box::pin(self.call(url, move || self.store.accept_copy(url)))
+    }
+
     fn settle<'a>(&'a self, url: &'a str) -> UfsFuture<'a, ()> {
         Box::pin(self.call(url, move || self.store.settle(url)))
     }

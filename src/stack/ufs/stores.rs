@@ -74,6 +74,8 @@ macro_rules! forward_to_store {
             list_unusable(url) -> Vec<$crate::stack::wire::master::HiddenEntry>;
             admit(url) -> ();
             settle(url) -> ();
+            is_new_copy(url) -> bool;
+            accept_copy(url) -> ();
         }
 
         fn writable(&self, url: &str) -> Option<&dyn WritableStore> {
@@ -82,6 +84,10 @@ macro_rules! forward_to_store {
 
         fn keeps_attributes(&self, url: &str) -> bool {
             self.$of(url).keeps_attributes(url)
+        }
+
+        fn is_own_change(&self, url: &str, known: &str, found: &str) -> bool {
+            self.$of(url).is_own_change(url, known, found)
         }
     };
     ($of:ident: $($name:ident($url:ident $(, $more:ident: $kind:ty)*) -> $out:ty;)+) => {

@@ -175,7 +175,7 @@ impl WritableStore for LocalStore {
 
             let place = Destination { path: &path, replaced: to.replaced() };
             let landed = async { entry(&path, folder.land(&from, place, modes).await).await };
-            fenced((term_folder, &folder), to.url(), landed).await
+            fenced((term_folder, &folder), to.url(), self.minding_siblings(&[&path], landed)).await
         })
     }
 
@@ -187,7 +187,7 @@ impl WritableStore for LocalStore {
 
             let place = Destination { path: &path, replaced: to.replaced() };
             let copied = async { entry(&path, folder.copy(&source, place).await).await };
-            fenced((term_folder, &folder), from, copied).await
+            fenced((term_folder, &folder), from, self.minding_siblings(&[&source, &path], copied)).await
         })
     }
 
@@ -205,7 +205,7 @@ impl WritableStore for LocalStore {
 
             let place = Destination { path: &path, replaced: to.replaced() };
             let renamed = async { entry(&path, folder.rename(&source, place, modes).await).await };
-            fenced((term_folder, &folder), from, renamed).await
+            fenced((term_folder, &folder), from, self.minding_siblings(&[&source, &path], renamed)).await
         })
     }
 
@@ -300,7 +300,7 @@ impl WritableStore for LocalStore {
             // The top of a store may be a link.
             let path = if path == folder.root { format!("{path}/.") } else { path };
             let set = async { entry(&path, folder.set_attributes(&path, version, wanted).await).await };
-            fenced((term_folder, &folder), &object.url, set).await
+            fenced((term_folder, &folder), &object.url, self.minding_siblings(&[&path], set)).await
         })
     }
 }

@@ -30,7 +30,7 @@ fn stored_mode(attributes: &Attributes, is_dir: bool) -> u16 {
 
 /// The mode and owner of an entry, as far as they differ from what a mount shows by default.
 pub(super) fn attributes_of(found: &Status) -> Attributes {
-    let mode = found.mode as u16;
+    let mode = (found.mode & !found.withheld) as u16;
     let default_mode = shown_mode(&Attributes::default(), found.kind == Type::Dir);
     let (user, group) = found.owner;
 

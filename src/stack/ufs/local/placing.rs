@@ -51,6 +51,10 @@ impl Folder {
         fs::rename(&self.via(upload), &slot).await?;
 
         let landed = async {
+            // It has the access control list of the directory of uploads so far.
+            if written.kind == Type::File {
+                unix::inherit_acl(&slot, parent(to.path)).await?;
+            }
             apply_to_new(&slot, &modes.own).await?;
             self.move_into_place(&slot, &written, to).await
         };

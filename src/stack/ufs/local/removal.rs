@@ -8,42 +8,28 @@ use std::io::{self, ErrorKind};
 
 use super::folder::Folder;
 use super::names::{parent, settle, sync_dir};
-use super::version::{fingerprint, identity, identity_in, is_version};
+use super::version::{fingerprint, identity, is_version};
 use super::{LocalStore, describe};
-use crate::base::lock;
 use crate::base::planted::Defect;
 use crate::rt::fs::unix::{self, Status, Type};
 use crate::rt::fs::{self, FileKind};
 use crate::stack::ufs::Removal;
-
-/// How many versions with further hard links are remembered.
-const UNLINKED_MAX: usize = 100_000;
 
 impl LocalStore {
     /// Removes the file at `path` if it is this version. Not synced.
     pub(super) async fn remove_version(&self, folder: &Folder, path: &str, version: &str) -> io::Result<Removal> {
         let Some(found) = file_at(path).await? else { return Ok(Removal::Gone) };
 
-        let is_sibling = identity(&found) == identity_in(version) && lock(&self.unlinked).contains(version);
-        if is_sibling || is_version(version, &fingerprint(&found)) {
-            if found.links > 1 {
-                self.note_unlinked(version);
-            }
-            if folder.remove(path, &identity(&found)).await? {
+        let present = fingerprint(&found);
+        if is_version(version, &present) || self.siblings.leads_to(version, &present) {
+            let names: &[&str] = if found.links > 1 { &[path] } else { &[] };
+            if self.minding_siblings(names, folder.remove(path, &identity(&found))).await? {
                 return Ok(Removal::Gone);
             }
         }
 
         let Some(other) = file_at(path).await? else { return Ok(Removal::Gone) };
         Ok(Removal::Spared(describe(path, &other).await?.0))
-    }
-
-    fn note_unlinked(&self, version: &str) {
-        let mut unlinked = lock(&self.unlinked);
-        if unlinked.len() >= UNLINKED_MAX {
-            unlinked.clear();
-        }
-        unlinked.insert(version.into());
     }
 }
 
