@@ -6,12 +6,13 @@ use crate::cache::oracle::Reason;
 use crate::cache::oracle::deadlines::{RESPONSE, REST, SHORT};
 use crate::cache::oracle::fault_ledger::Effect;
 use crate::cache::oracle::model::within;
+use crate::cache::oracle::shared_store::is_shared;
 use crate::cache::runner::Simulated;
 use crate::cache::runner::stuck::Wait;
 use crate::cache::runner::{End, Runner};
 use crate::cache::workload::scan::WHOLE_MAX;
 use crate::kube::store::Store;
-use crate::stack::wire::{BlockId, UfsRef};
+use crate::stack::wire::{BlockId, InodeId, UfsRef};
 use crate::stack::worker::store::format::Header;
 
 /// Trace events that a member at rest may cause in one heartbeat interval.
@@ -62,6 +63,11 @@ impl Runner<'_, Simulated<'_>> {
         let partly_read = tree.entries.iter().filter(|(_, seen)| seen.length > WHOLE_MAX);
         partly_read.for_each(|_| self.system.auditor.skip("S7", Reason::TooLarge));
         self.final_tree = Some(tree);
+
+        // The scan leaves the shared directory out, and its last load there may have dropped files.
+        if self.system.workload.shared_store().is_some() {
+            self.audit();
+        }
         Ok(None)
     }
 
@@ -131,10 +137,30 @@ impl Runner<'_, Simulated<'_>> {
         })
     }
 
+    /// The files that the last audit has found in the directory that another program changes too.
+    fn files_in_shared_directory(&self) -> Vec<InodeId> {
+        let Some(state) = &self.system.auditor.undone.latest else { return Vec::new() };
+        let mut files = Vec::new();
+        let mut dirs = vec!["/".to_owned()];
+
+        while let Some(dir) = dirs.pop() {
+            for entry in state.list(&dir).unwrap_or_default() {
+                let path = format!("{}/{}", dir.trim_end_matches('/'), entry.name);
+                if entry.dir {
+                    dirs.push(path);
+                } else if is_shared(&path) {
+                    files.push(entry.id);
+                }
+            }
+        }
+        files
+    }
+
     /// A block of no file, or more bytes than the quota, on a running worker.
     pub(in crate::cache::runner) fn wasted_space(&self) -> Option<Wait> {
         let tree = self.final_tree.as_ref()?;
-        let files: BTreeSet<_> = tree.entries.iter().map(|(_, seen)| seen.id).collect();
+        let mut files: BTreeSet<_> = tree.entries.iter().map(|(_, seen)| seen.id).collect();
+        files.extend(self.files_in_shared_directory());
         let levels = &self.scenario.runtime.tieredstore().levels;
         let quota: u64 = levels.iter().flat_map(|level| level.dirs()).map(|(_, quota)| quota).sum();
         let (mut used, mut orphan) = (BTreeMap::<&str, u64>::new(), Vec::new());
