@@ -39,6 +39,8 @@ const POD_AND_RESTORE: &str = "
   - restore_volumes: {target: masters, name: nightly}
   - wait: 60s";
 const POD_SEES_EVERYTHING: &str = "
+  - run: kubectl exec app -- ls -l /data/replaced
+  - expect: {output: {contains: [' 6 ']}}
   - run: kubectl exec app -- ls /data
   - expect: {output: {contains: [kept, new-name], lacks: [old-name]}}
   - run: kubectl exec app -- cat /data/new/added /data/replaced
@@ -148,8 +150,7 @@ fn the_named_command_brings_the_forgotten_files_of_a_pod_back() {
         let outcome = cache.run(NO_CLIENTS, POD_AND_RESTORE);
         let files = restored(&outcome, Verdict::DataLoss);
 
-        // The final scan opens the replaced file, and so finds its new version.
-        assert_eq!(files.forgotten, ["/new-name", "/new/added"]);
+        assert_eq!(files.forgotten, ["/new-name", "/new/added", "/replaced"]);
         assert_eq!(files.revived, ["/old-name"]);
         assert_eq!(files.gone, [""; 0]);
         assert!(has_note(&outcome, "our model"), "{:?}", outcome.notes);

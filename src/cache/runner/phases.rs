@@ -335,9 +335,10 @@ impl Runner<'_, Simulated<'_>> {
         if self.scenario.is_storm() {
             self.recover(&[Check::Delivered])?;
         }
-        for check in [Check::Persisted, Check::Scan, Check::Space] {
-            self.recover(&[check])?;
-        }
+        self.recover(&[Check::Persisted])?;
+        self.note_unscanned_state();
+        self.recover(&[Check::Scan])?;
+        self.recover(&[Check::Space])?;
         self.outlast_timers()?;
         self.recover(&self.last_checks())?;
 

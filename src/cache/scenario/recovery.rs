@@ -14,6 +14,8 @@ const AS_ALLUXIO: &str =
     "no source says what this release does with an old journal; our model serves it, as Alluxio 2.9 does";
 const OLD_LENGTH: &str = "real Alluxio reads a file that was replaced after the snapshot with its old length, until its \
     metadata is loaded again; our model reads the new version";
+const SPARES_NEWER: &str = "in our model a delete or an upload spares an object that the cache does not show; no source \
+    says that the real product does";
 
 impl Scenario {
     /// Whether every mount that takes writes shows its store as it is, whatever the journal says.
@@ -44,10 +46,10 @@ impl Scenario {
         match (self.imitated(), self.profile()) {
             (None, _) if is_refused => vec![OWN_REFUSAL],
             (None, _) => Vec::new(),
-            (_, Some(Profile::Alluxio29)) => vec![OLD_LENGTH],
-            (_, Some(Profile::Alluxio27 | Profile::GooseFs)) => vec![AS_ALLUXIO, OLD_LENGTH],
+            (_, Some(Profile::Alluxio29)) => vec![OLD_LENGTH, SPARES_NEWER],
+            (_, Some(Profile::Alluxio27 | Profile::GooseFs)) => vec![AS_ALLUXIO, OLD_LENGTH, SPARES_NEWER],
             (_, None) if self.shows_its_stores() => vec![JINDOFS_SERVES, JINDOFS_SHOWS_THE_BUCKET],
-            (_, None) => vec![JINDOFS_SERVES],
+            (_, None) => vec![JINDOFS_SERVES, SPARES_NEWER],
         }
     }
 }

@@ -22,6 +22,8 @@ type Objects = BTreeMap<String, StoredObject>;
 pub(super) struct Undone {
     /// The state at the last audit of this incarnation.
     pub latest: Option<State>,
+    /// The state before the final scan, whose reads make the cache take the newer objects of its files.
+    unscanned: Option<State>,
     /// The last state of the incarnation before it.
     former: Option<State>,
     /// None until a restore has replaced a state.
@@ -116,6 +118,15 @@ impl Runner<'_, Simulated<'_>> {
         self.system.auditor.undone.differences = Some(differences);
     }
 
+    /// Call before the final scan.
+    pub(in crate::cache::runner) fn note_unscanned_state(&mut self) {
+        let undone = &mut self.system.auditor.undone;
+        // A cache that shows its stores takes a newer object at any lookup.
+        if undone.differences.is_some() && !self.scenario.shows_its_stores() {
+            undone.unscanned = undone.latest.clone();
+        }
+    }
+
     /// Call after the last audit.
     pub(super) fn restored_files(&self) -> Option<RestoredFiles> {
         let undone = &self.system.auditor.undone;
@@ -126,7 +137,10 @@ impl Runner<'_, Simulated<'_>> {
         let mut gone_directories = Vec::new();
         for (path, Lacking { entry, was_stored }) in &differences.lacking {
             let is_stored = self.is_stored(path, entry, &objects);
-            let is_shown = shows(last, path, entry, is_stored, &objects);
+            let lists_older_version = undone.unscanned.as_ref().is_some_and(|state| {
+                is_stored && state.stat(path).is_ok() && !shows(state, path, entry, is_stored, &objects)
+            });
+            let is_shown = shows(last, path, entry, is_stored, &objects) && !lists_older_version;
 
             if entry.dir {
                 if !is_shown && !is_stored && !was_stored {
