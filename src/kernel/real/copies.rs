@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Write};
+use std::mem::ManuallyDrop;
 use std::os::fd::AsRawFd;
 use std::os::unix::process::ExitStatusExt;
 use std::sync::mpsc::{Sender, channel};
@@ -35,7 +36,8 @@ pub fn serve_copies(
     branch: impl Fn() -> io::Result<()>,
 ) -> File {
     let outputs = Outputs::default();
-    let reaper = start_reaper(outputs.clone());
+    // A copy must not close this channel: the reaper may have held its lock at the fork.
+    let reaper = ManuallyDrop::new(start_reaper(outputs.clone()));
 
     // If nobody reads a reply, the requests end too.
     let mut reply = |line: &str| _ = writeln!(replies, "{line}");
