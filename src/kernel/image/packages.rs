@@ -159,6 +159,12 @@ fn add_files(tree: &mut Tree, package: &str) -> io::Result<()> {
 
     for path in listed.lines().filter(|path| !LEFT_OUT.iter().any(|prefix| path.starts_with(prefix))) {
         paths::add_alone(tree, Path::new(path))?;
+        // ldconfig points a library's link at the newest version beside it, which may be of no package.
+        if path.contains(".so.")
+            && let Ok(library) = fs::canonicalize(path)
+        {
+            paths::add_alone(tree, &library)?;
+        }
         if path.ends_with(".py") {
             caches.insert(Path::new(path).with_file_name("__pycache__"));
         }
