@@ -60,7 +60,7 @@ impl<'a> Store<'a> {
     /// The cache removes or replaces its own object `old`, and keeps no copy. A restore must not have made it forget that object.
     pub(super) fn judge_restored(&mut self, change: &StoreChange, old: Object<'_>) {
         let (path, at) = (change.path.as_str(), change.at);
-        let Some(restore) = self.last_restore(at).filter(|restore| old.since <= restore.at) else {
+        let Some(restore) = self.restore_in_effect(at).filter(|restore| old.since <= restore.at) else {
             return self.tally.check(None);
         };
         // Without it, no write is known to be later than the restored file.

@@ -6,7 +6,7 @@ use crate::base::{HostId, SimTime};
 use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::oracle::evidence::{Import, ImportKind};
 use crate::cache::oracle::model::within;
-use crate::cache::oracle::observation::Role;
+use crate::cache::oracle::observation::{MasterObservation, Role};
 use crate::cache::oracle::{Operation, Violation};
 use crate::world::store_log::{Origin, StoreChange};
 
@@ -17,7 +17,7 @@ impl Store<'_> {
     /// Whether the cache cannot be showing this version at `at`. [`Self::judge_restored`] has its own objects at the paths of
     /// restored files.
     pub(super) fn is_unseen(&self, object: Object<'_>, at: SimTime) -> bool {
-        let restore = self.last_restore(at).filter(|restore| object.since <= restore.at);
+        let restore = self.restore_in_effect(at).filter(|restore| object.since <= restore.at);
         let since = restore.map_or(object.since, |restore| restore.at);
 
         let is_unknown = match restore {
@@ -25,6 +25,23 @@ impl Store<'_> {
             None => object.came_unseen,
         };
         is_unknown && !self.is_sighted(object.path, since, at)
+    }
+
+    /// The last restore whose state can have caused a change at `at`. Until a master leads with that state, the store gets only
+    /// what was sent before the restore.
+    pub(super) fn restore_in_effect(&self, at: SimTime) -> Option<&Import> {
+        let last_leader = self.masters_seen_by(at).iter().rfind(|seen| seen.role == Role::Leader);
+        let has_led_since = |restore: &Import| last_leader.is_none_or(|leader| leader.at > restore.at);
+
+        self.run.imports().rfind(|import| {
+            matches!(import.kind, ImportKind::Restore { .. }) && import.at <= at && has_led_since(import)
+        })
+    }
+
+    /// The observations of the masters that can tell of a change at `at`.
+    fn masters_seen_by(&self, at: SimTime) -> &[MasterObservation] {
+        let masters = &self.run.record.masters;
+        &masters[..masters.partition_point(|seen| seen.at <= at + OBSERVED_WITHIN)]
     }
 
     fn is_forgotten(&self, object: Object<'_>, restore: &Import, at: SimTime) -> bool {
@@ -77,9 +94,7 @@ impl Store<'_> {
 
     /// The master on this host that has led last by `at`, and when it began to lead.
     fn last_leadership(&self, host: HostId, at: SimTime) -> Option<(&str, SimTime)> {
-        let masters = &self.run.record.masters;
-        let earlier = &masters[..masters.partition_point(|seen| seen.at <= at + OBSERVED_WITHIN)];
-        let mut leading = earlier.iter().filter(|seen| seen.host == host && seen.role == Role::Leader);
+        let mut leading = self.masters_seen_by(at).iter().filter(|seen| seen.host == host && seen.role == Role::Leader);
 
         let last = leading.clone().next_back()?;
         let first = leading

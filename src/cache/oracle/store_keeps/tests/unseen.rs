@@ -73,6 +73,19 @@ fn a_delete_after_a_restore_spares_what_the_restore_has_forgotten() {
 }
 
 #[test]
+fn a_delete_that_was_sent_before_a_restore_is_judged_by_the_state_that_sent_it() {
+    let restored = || restored_after_a_later_version(&[]).elected(0, 1, 1);
+    let unlinked = |case: Case| case.deleted(200, "/m/f").removed(210, "/m/f");
+
+    expect([
+        (unlinked(restored()), ""),
+        (unlinked(restored().elected(1_000, 1, 2)), ""),
+        (unlinked(restored().elected(150, 1, 2)), "NewerObjectOverwritten"),
+        (restored().removed(210, "/m/f"), "ObjectDropped"),
+    ]);
+}
+
+#[test]
 fn a_deposed_master_destroys_nothing_that_its_successor_has_stored() {
     let taken_over = |files| store(files).elected(0, 1, 1).put(10, "/m/f", 1).by(1).elected(1_000, 2, 2);
     let rewritten = |files| taken_over(files).put(2_000, "/m/f", 2).by(2);
