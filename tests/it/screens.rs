@@ -135,7 +135,7 @@ fn the_timeline_marks_a_snapshot_and_a_restore_as_instants() {
 
     assert!(marked(&run, "snapshot taken") < marked(&run, "volume restored") && uses_fuse);
     let faults = Vec::from_iter(run["faults"].as_array().unwrap().iter().map(|fault| &fault["text"]));
-    assert_eq!(faults, ["power_loss nodes for 5s"]);
+    assert_eq!(faults, ["kill masters"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]

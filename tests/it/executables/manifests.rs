@@ -155,7 +155,7 @@ fn one_list_of_steps_runs_on_manifests_and_on_the_cache() {
             .replace("  - manifests/jindo/applications.yaml\n", ""),
         steps("masters", "node-a")
     ));
-    for name in ["secret", "pvc", "dataset-read-write"] {
+    for name in ["secret", "pvc", "dataset-that-caches-metadata"] {
         let path = format!("manifests/jindo/{name}.yaml");
         place = place.with(&path, &std::fs::read_to_string(format!("scenarios/{path}")).unwrap());
     }
