@@ -1,7 +1,7 @@
 # The program in an image: `docker build --tag stormglass .`. docs/how-to/install.md says how to use it.
 
 # Both stages are Debian 12, because the program needs the C library that it was built with, or a newer one.
-FROM rust:1.95.0-slim-bookworm AS build
+FROM rust:1.100.1-slim-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --release --bin stormglass

@@ -11,9 +11,9 @@ use std::task::{Context, Waker};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use fuser::{
-    BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
-    LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig, LockOwner,
+    Mode, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen,
+    ReplyStatfs, ReplyWrite, Request, SecurityContext, TimeOrNow, WriteFlags,
 };
 use tokio::runtime::Handle;
 
@@ -98,8 +98,8 @@ fn owner(owner: fuser::Owner) -> Owner {
 }
 
 /// The kernel has applied the umask.
-fn permissions(mode: u32) -> u16 {
-    (mode & 0o7777) as u16
+fn permissions(mode: Mode) -> u16 {
+    mode.bits()
 }
 
 fn file_type(kind: Kind) -> FileType {
@@ -163,6 +163,8 @@ impl Filesystem for Kernel {
         // Each is an optimisation that an older kernel may lack. Without the first, `O_TRUNC` comes as a `setattr`.
         let _ = config.add_capabilities(InitFlags::FUSE_ATOMIC_O_TRUNC);
         let _ = config.add_capabilities(InitFlags::FUSE_PARALLEL_DIROPS);
+        // The parts of one large direct write must arrive in their order.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
         let _ = config.set_max_write(WRITE_BYTES);
         let _ = config.set_time_granularity(Duration::from_millis(1));
         Ok(())
@@ -192,21 +194,12 @@ impl Filesystem for Kernel {
         &self,
         request: &Request,
         node: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        _: Option<TimeOrNow>,
-        mtime: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        changes: fuser::SetAttr,
         handle: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
         _: bool,
         reply: ReplyAttr,
     ) {
+        let fuser::SetAttr { mode, uid, gid, size, mtime, .. } = changes;
         let set = SetAttr { mode: mode.map(permissions), uid, gid, size, mtime_ms: mtime.map(millis) };
         // No `close` follows a truncation by name.
         let (node, by_name) = (NodeId(node.0), size.is_some() && handle.is_none());
@@ -230,13 +223,15 @@ impl Filesystem for Kernel {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        kind: FileType,
+        mode: Mode,
+        _: Mode,
         _: u32,
         by: fuser::Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let name = if mode & libc::S_IFMT == libc::S_IFREG { text(name) } else { Err(Errno(libc::EPERM)) };
+        let name = if kind == FileType::RegularFile { text(name) } else { Err(Errno(libc::EPERM)) };
         let made = async move |posix: &Posix| {
             let stat = posix.create(NodeId(parent.0), &name?, permissions(mode), owner(by)).await?;
             posix.release(stat.node).await.map(|()| stat)
@@ -255,9 +250,10 @@ impl Filesystem for Kernel {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        mode: Mode,
+        _: Mode,
         by: fuser::Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let (name, mode) = (text(name), permissions(mode));
@@ -289,6 +285,7 @@ impl Filesystem for Kernel {
         name: &OsStr,
         target: &Path,
         by: fuser::Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let (name, target) = (text(name), text(target.as_os_str()));
@@ -327,11 +324,12 @@ impl Filesystem for Kernel {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        flags: i32,
+        mode: Mode,
+        _: Mode,
+        flags: OpenFlags,
         _: bool,
         by: fuser::Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let name = text(name);
@@ -339,7 +337,7 @@ impl Filesystem for Kernel {
             async move |posix: &Posix| match posix.create(NodeId(parent.0), &name?, permissions(mode), owner(by)).await
             {
                 // Another mount was faster. The kernel looks again, checks permissions and opens that file.
-                Err(Errno::EEXIST) if flags & libc::O_EXCL == 0 => Err(Errno::ESTALE),
+                Err(Errno::EEXIST) if flags.0 & libc::O_EXCL == 0 => Err(Errno::ESTALE),
                 created => created,
             };
         answer!(

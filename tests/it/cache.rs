@@ -1,5 +1,4 @@
 //! The whole cache in a world: masters, workers, a mirror and fuse clients under load, while things break.
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -1,7 +1,5 @@
 //! The command line from outside: exit codes, what goes to which stream, and that a pipe sees no colours.
 
-#![expect(clippy::expect_used, reason = "a test stops at the first surprise")]
-
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 

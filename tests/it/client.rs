@@ -1,5 +1,4 @@
 //! The client's calls against masters that are puppets: leader discovery, retries, operation ids, budgets.
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
 use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};

@@ -1,7 +1,6 @@
 //! Hunts with a corpus, from outside.
 
 #![expect(clippy::disallowed_methods, reason = "a test looks at what the program wrote")]
-#![expect(clippy::expect_used, reason = "a test that cannot go on panics")]
 
 use std::fs;
 use std::time::Duration;

@@ -19,6 +19,15 @@ steps:
   - wait: 25s
   - run: goosefs fsadmin journal quorum remove -domain MASTER -address demo-master-4:26002";
 
+/// Raft finishes a removal by itself, so an early answer shows only while the masters are slow to commit.
+const REMOVE_SLOWLY: &str = "workload: {clients: 1}
+steps:
+  - run: goosefs fsadmin journal quorum elect -address demo-master-0:26002
+  - kill: master/4
+  - wait: 25s
+  - degrade: {from: masters, to: masters, latency: {const: 700ms}, for: 10s}
+  - run: goosefs fsadmin journal quorum remove -domain MASTER -address demo-master-4:26002";
+
 /// A bug, a part of its signature, and the rest of the plan.
 const CASES: [(&str, &str, &str); 8] = [
     ("slow-election", "no-leader", "workload: {clients: 1}\nsteps: [{wait: 5s}, {partition: {from: leader}}]"),
@@ -31,7 +40,7 @@ steps:
   - partition: {from: master/4}
   - partition: {from: master/0, to: [master/2, master/3]}",
     ),
-    ("remove-unconfirmed", "quorum-remove-succeeded-without", REPLACE),
+    ("remove-unconfirmed", "quorum-remove-succeeded-without", REMOVE_SLOWLY),
     ("learner-not-promoted", "waits-for-admission-to-the-quorum", REPLACE),
     (
         "close-before-upload",

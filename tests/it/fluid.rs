@@ -1,5 +1,4 @@
 //! Fluid's controllers against the API server, in a world where every set comes up by itself and masters answer from a table.
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
 mod in_use;
 mod installed;

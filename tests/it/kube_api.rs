@@ -1,5 +1,4 @@
 //! The API server, its client and informers, on machines of their own in a world.
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
 #[path = "kube_api/failures.rs"]
 mod failures;

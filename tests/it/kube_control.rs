@@ -1,5 +1,4 @@
 //! The controller manager in a world: an API server, the manager, stand-ins for scheduler and kubelets, a machine each.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 #[path = "kube_control/fakes.rs"]
 pub mod fakes;

@@ -1,6 +1,5 @@
 //! Scheduler, volume binder, disk driver and attach/detach controller as programs on their own machines, with kubelets that
 //! do no more than they must.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 use std::net::SocketAddr;
 use std::sync::Arc;

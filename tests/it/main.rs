@@ -1,8 +1,7 @@
 //! The integration tests: one binary, a module a subject.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 #![cfg_attr(
     not(feature = "all-tests"),
-    allow(dead_code, clippy::expect_used, reason = "the slow tests are plain functions without that feature")
+    allow(dead_code, reason = "the slow tests are plain functions without that feature")
 )]
 
 mod application_pods;

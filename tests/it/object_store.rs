@@ -1,5 +1,4 @@
 //! Object stores against the S3 server, both inside a world.
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;

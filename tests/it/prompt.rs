@@ -1,6 +1,5 @@
 //! The prompt on a terminal: what is typed goes through a pseudo-terminal, as from a person.
 
-#![expect(clippy::expect_used, reason = "a test stops at the first surprise")]
 #![expect(clippy::disallowed_types, reason = "a pseudo-terminal is a file")]
 
 use std::fs::File;

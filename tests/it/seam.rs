@@ -51,7 +51,8 @@ fn the_seam_passes_openrafts_suite_in_a_world() {
             S::test_watch_subscribe().await;
             S::test_watch_send_if_different().await;
             S::test_watch_send_if_greater().await;
-            S::test_oneshot_drop_tx().await;
+            // This case holds a task's context, which may not leave its thread.
+            send_wrapper::SendWrapper::new(S::test_oneshot_drop_tx()).await;
             S::test_oneshot().await;
             S::test_oneshot_send_from_another_task().await;
             S::test_oneshot_send_to_dropped_rx().await;

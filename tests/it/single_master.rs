@@ -1,5 +1,4 @@
 //! One master, one worker, a fuse client and an object store: as JindoFS runs with its metadata on a volume.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 mod commands;
 mod descriptors;

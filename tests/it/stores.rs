@@ -1,5 +1,4 @@
 //! The table of under-store behaviours against the simulated servers.
-#![expect(clippy::expect_used, reason = "a test that cannot go on panics")]
 
 pub mod table;
 

@@ -1,5 +1,4 @@
 //! The web under-store against the mirror, both inside a world.
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
 use std::future::Future;
 use std::net::SocketAddr;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, VoteRequest, VoteResponse};
 use openraft::{BasicNode, Config, RaftNetworkFactory, RaftNetworkV2, SnapshotPolicy};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,7 @@ openraft::declare_raft_types!(
 );
 
 type Raft = openraft::Raft<Types, Machine>;
+type LogId = openraft::alias::LogIdOf<Types>;
 type Vote = openraft::alias::VoteOf<Types>;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,6 +37,31 @@ enum Request {
     Vote(VoteRequest<Types>),
     Write(String),
     Read,
+}
+
+/// Why a follower has refused entries. openraft leaves the form on the wire to the application.
+#[derive(Debug, Serialize, Deserialize)]
+enum Refusal {
+    Conflict(LogId),
+    HigherVote(Vote),
+}
+
+impl From<AppendError<Types>> for Refusal {
+    fn from(error: AppendError<Types>) -> Self {
+        match error {
+            AppendError::Conflict { log_id, .. } => Self::Conflict(log_id),
+            AppendError::HigherVote(vote) => Self::HigherVote(vote),
+        }
+    }
+}
+
+impl From<Refusal> for AppendError<Types> {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Conflict(log_id) => Self::Conflict { log_id, hint: None },
+            Refusal::HigherVote(vote) => Self::HigherVote(vote),
+        }
+    }
 }
 
 /// Runs member `id` of a group, which keeps its log in `/data`. `careful` is for tests: without it nothing is kept.
@@ -69,7 +95,9 @@ async fn answer(raft: Raft, machine: Machine, mut stream: TcpStream) -> io::Resu
     let mut line = String::new();
     BufReader::new(&mut stream).read_line(&mut line).await?;
     let reply = match serde_json::from_str(&line)? {
-        Request::Append(request) => json(raft.append_entries(request).await),
+        Request::Append(request) => {
+            json(raft.append_entries(request).await.map(|appended| appended.map_err(Refusal::from)))
+        }
         Request::Vote(request) => json(raft.vote(request).await),
         Request::Write(line) => json(raft.client_write(line).await.map(|written| written.data)),
         Request::Read => json(raft.ensure_linearizable(openraft::ReadPolicy::ReadIndex).await.map(|_| machine.lines())),
@@ -133,8 +161,9 @@ impl RaftNetworkV2<Types> for Link {
         &mut self,
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        self.ask(Request::Append(request), &option).await
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let appended: Result<Option<LogId>, Refusal> = self.ask(Request::Append(request), &option).await?;
+        Ok(appended.map_err(AppendError::from))
     }
 
     async fn vote(

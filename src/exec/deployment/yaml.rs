@@ -194,12 +194,12 @@ impl<'t> Builder<'t> {
         format!("{}:{}: {why}", self.file.path.display(), self.line)
     }
 
-    fn next(&mut self) -> Result<Event<'t>, String> {
+    fn next(&mut self) -> Result<Option<Event<'t>>, String> {
         match self.events.next() {
-            None => Ok(Event::StreamEnd),
+            None => Ok(None),
             Some(Ok((event, span))) => {
                 self.line = span.start.line();
-                Ok(event)
+                Ok(Some(event))
             }
             Some(Err(error)) => {
                 self.line = error.marker().line();
@@ -220,8 +220,10 @@ impl<'t> Builder<'t> {
         }
         let event = loop {
             match self.next()? {
-                Event::SequenceEnd | Event::MappingEnd | Event::StreamEnd => return Ok(None),
-                event if event.is_node() => break event,
+                None | Some(Event::SequenceEnd { .. } | Event::MappingEnd { .. } | Event::StreamEnd { .. }) => {
+                    return Ok(None);
+                }
+                Some(event) if event.is_node() => break event,
                 _ => {}
             }
         };
@@ -232,17 +234,17 @@ impl<'t> Builder<'t> {
         let mut node = Node { content: Content::Null, tag, file: self.file.clone(), line: self.line };
 
         match &event {
-            Event::Scalar(text, style, ..) => {
-                let is_plain = *style == ScalarStyle::Plain && node.tag.as_deref() != Some("str");
+            Event::Scalar { value: text, style, .. } => {
+                let is_plain = matches!(style, ScalarStyle::Plain { .. }) && node.tag.as_deref() != Some("str");
                 if !is_plain || !["", "~", "null", "Null", "NULL"].contains(&&**text) {
                     node.content = Content::Text { text: text.to_string(), is_plain };
                 }
             }
-            Event::SequenceStart(..) => {
+            Event::SequenceStart { .. } => {
                 node.content =
                     Content::List(std::iter::from_fn(|| self.node(depth + 1).transpose()).collect::<Result<_, _>>()?);
             }
-            Event::MappingStart(..) => node.content = Content::Map(self.mapping(depth + 1)?),
+            Event::MappingStart { .. } => node.content = Content::Map(self.mapping(depth + 1)?),
             _ => {
                 let anchored = event.alias_id().and_then(|id| self.anchors.get(&id)).cloned();
                 let (node, size) = anchored.ok_or_else(|| self.error("an alias stands within its own anchor"))?;

@@ -218,7 +218,7 @@ impl Play<'_> {
     /// None after a step's command, which the calm runs lack.
     fn calm_runs(&self) -> Option<&CalmRuns> {
         let Calm::Known(calm) = &self.calm else { return None };
-        Some(&calm.runs).filter(|_| !self.stage.has_run_commands.get())
+        (!self.stage.has_run_commands.get()).then_some(&calm.runs)
     }
 
     fn report_objects(&self, finding: Finding) {

@@ -78,7 +78,10 @@ impl Play<'_> {
 
         while let (earlier, [step, ..]) = changes.progress() {
             let is_present = || changes.progress().0.len() == earlier.len();
-            let trouble = || Some(format!("{}: {}", step.name, changes.obstacle()?)).filter(|_| is_present());
+            let trouble = || {
+                let obstacle = changes.obstacle()?;
+                is_present().then(|| format!("{}: {obstacle}", step.name))
+            };
             let mut wait = self.begin_wait();
 
             while is_present() {

@@ -60,10 +60,24 @@ macro_rules! wrappers {
 }
 
 wrappers! {
-    read = SYS_read, write = SYS_write, writev = SYS_writev, recv = SYS_recvfrom, send = SYS_sendto, epoll_wait = SYS_epoll_wait,
+    writev = SYS_writev, recv = SYS_recvfrom, send = SYS_sendto, epoll_wait = SYS_epoll_wait,
     pread64 = SYS_pread64, pwrite64 = SYS_pwrite64,
     // glibc asks the vDSO for these.
     gettimeofday = SYS_gettimeofday, time = SYS_time,
+}
+
+// The standard library calls these two, so the compiler demands their true signatures.
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn read(descriptor: c_int, buffer: *mut c_void, length: usize) -> isize {
+    // SAFETY: the arguments are the caller's.
+    unsafe { syscall(libc::SYS_read, descriptor as usize, buffer as usize, length, 0, 0, 0) as isize }
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn write(descriptor: c_int, buffer: *const c_void, length: usize) -> isize {
+    // SAFETY: the arguments are the caller's.
+    unsafe { syscall(libc::SYS_write, descriptor as usize, buffer as usize, length, 0, 0, 0) as isize }
 }
 
 /// glibc's holds the locks of the world's heap during the call.

@@ -189,7 +189,7 @@ impl Layer {
 
             // A mapping of the last file must not show the list.
             let start = layer.size()?.next_multiple_of(4096);
-            let list = postcard::to_stdvec(&layer.members).map_err(io::Error::other)?;
+            let list = postcard::to_vec(&layer.members).map_err(io::Error::other)?;
             let trailer = [start, crc32c::crc32c(&list).into()].map(u64::to_le_bytes).concat();
             draft.file.write_all_at(&[list, trailer].concat(), start)?;
 

@@ -123,7 +123,7 @@ impl SharedImage {
                 owner: entry.owner,
                 extended: entry.extended.as_deref().cloned().unwrap_or_default(),
             };
-            members = postcard::to_extend(&(member, entry.hard_links), members).map_err(io::Error::other)?;
+            postcard::to_extend(&(member, entry.hard_links), &mut members).map_err(io::Error::other)?;
             member_count += 1;
         }
 
@@ -135,7 +135,7 @@ impl SharedImage {
             digest: image.digest().into(),
         };
         let mut description = memory_file()?;
-        description.write_all(&postcard::to_stdvec(&described).map_err(io::Error::other)?)?;
+        description.write_all(&postcard::to_vec(&described).map_err(io::Error::other)?)?;
         description.write_all(&members)?;
         Ok(Self { description, _packs: packs })
     }

@@ -33,7 +33,9 @@ pub fn section(file: &Opened, name: &str) -> Option<Section> {
 /// The function that has this address, and the offset of the address in it.
 pub fn function_at(file: &Opened, address: u64) -> Option<(String, u64)> {
     [(".symtab", ".strtab"), (".dynsym", ".dynstr")].into_iter().find_map(|(symbols, names)| {
-        let (name, offset) = section(file, symbols)?.bytes.chunks_exact(SYMBOL).find_map(|symbol| {
+        let table = section(file, symbols)?;
+        let (entries, _) = table.bytes.as_chunks::<SYMBOL>();
+        let (name, offset) = entries.iter().find_map(|symbol| {
             let offset = address.checked_sub(number(symbol, 8, 8)?)?;
             (symbol[4] & 0xf == FUNCTION && offset < number(symbol, 16, 8)?).then_some((number(symbol, 0, 4)?, offset))
         })?;

@@ -68,7 +68,7 @@ async fn lead_datasets(
         drop(scope.spawn("databackup", operation::run::<DataBackup>(of_backups, second, operations)));
         dataset::run(client.clone(), datasets).await
     };
-    Ok(election.lead(work).await?)
+    election.lead(work).await.map_err(Ended::from)
 }
 
 /// `alluxioruntime-controller` and its like. `identity` is the pod's name.
@@ -82,7 +82,7 @@ pub async fn runtime<K: RuntimeKind>(
     config: RuntimeConfig,
 ) -> Result<Infallible, Ended> {
     let election = Election::new(&client, NAMESPACE, &runtime_lease::<K>(), identity, ElectionConfig::default());
-    Ok(election.lead(|| runtime::run::<K>(client, probe, config)).await??)
+    election.lead(|| runtime::run::<K>(client, probe, config)).await?.map_err(Ended::from)
 }
 
 /// [`runtime()`] for the kind of a flavor, compiled in this package.

@@ -72,7 +72,7 @@ mod tests {
             secret.scrub("no such key: hunter2, hunter2!"),
         ];
         assert!(shown.iter().all(|text| text.contains(Secret::MASK) && !text.contains("hunter2")), "{shown:?}");
-        let bytes = postcard::to_stdvec(&secret).unwrap();
+        let bytes = postcard::to_vec(&secret).unwrap();
         assert_eq!(postcard::from_bytes::<Secret>(&bytes).unwrap().expose(), "hunter2");
         assert_eq!(serde_json::from_str::<Secret>("\"hunter2\"").unwrap(), secret);
         assert_eq!(Secret::default().scrub("as it is"), "as it is");

@@ -46,7 +46,7 @@ pub fn from_value<'de, T: Deserialize<'de>>(value: &'de Value) -> serde_json::Re
     types::fill(std::marker::PhantomData, |seed| feed_value(value, seed))
 }
 
-/// As `serde_saphyr::from_str_with_options`.
+/// As `serde_saphyr::from_str_with_options`, but a number or a boolean may stand in quotes, as templates write them.
 ///
 /// # Errors
 /// The text is not one YAML document, or no `T`.
@@ -68,9 +68,10 @@ fn feed_value<'de>(value: &'de Value, seed: &mut Seed<'_, 'de>) -> serde_json::R
 
 fn feed_yaml<'de>(
     text: &'de str,
-    options: serde_saphyr::Options,
+    mut options: serde_saphyr::Options,
     seed: &mut Seed<'_, 'de>,
 ) -> Result<(), serde_saphyr::Error> {
+    options.coerce_quoted_scalars = true;
     serde_saphyr::with_deserializer_from_str_with_options(text, options, |parser| formats::feed(parser, seed))
 }
 

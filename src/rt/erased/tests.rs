@@ -82,7 +82,7 @@ fn compare(json: &str, yaml: &str) {
         assert_eq!(outcome(super::from_value(&value)), outcome(Sample::deserialize(&value)), "{json}");
     }
 
-    let options = || serde_saphyr::options! { with_snippet: false };
+    let options = || serde_saphyr::options! { with_snippet: false, coerce_quoted_scalars: true };
     let direct = serde_saphyr::from_str_with_options(yaml, options());
     assert_eq!(outcome(super::from_yaml(yaml, options())), outcome(direct), "{yaml}");
 }

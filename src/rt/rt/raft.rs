@@ -6,7 +6,7 @@
 use std::convert::Infallible;
 use std::future::{Future, poll_fn};
 use std::io;
-use std::ops::{Add, AddAssign, Sub, SubAssign};
+use std::ops::{Add, AddAssign, RangeInclusive, Sub, SubAssign};
 use std::pin::pin;
 use std::task::Poll;
 
@@ -83,6 +83,14 @@ impl Sub for Instant {
 impl api::Instant for Instant {
     fn now() -> Self {
         Self(time::Instant::now())
+    }
+
+    fn checked_add(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_add(duration).map(Self)
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_sub(duration).map(Self)
     }
 }
 
@@ -210,6 +218,10 @@ impl api::Mpsc for Mpsc {
     fn channel<T: Send>(buffer: usize) -> (MpscSender<T>, mpsc::Receiver<T>) {
         let (tx, rx) = mpsc::channel(buffer);
         (MpscSender(tx), rx)
+    }
+
+    fn buffer_size_range() -> RangeInclusive<usize> {
+        1..=usize::MAX
     }
 }
 

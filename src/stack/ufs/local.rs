@@ -238,7 +238,8 @@ impl LocalStore {
 
     fn unguarded_path<'u>(&self, url: &'u str) -> UfsResult<&'u str> {
         let outside = || UfsError::Refused { url: url.into(), reason: "it lies below no mount".into() };
-        Some(local_path(url).ok_or_else(outside)??).filter(|_| self.knows(url)).ok_or_else(outside)
+        let path = local_path(url).ok_or_else(outside)??;
+        if self.knows(url) { Ok(path) } else { Err(outside()) }
     }
 
     async fn check_below(&self, dir: &str) -> io::Result<()> {

@@ -110,7 +110,7 @@ mod tests {
             WorkerRequest::Commit { block, length: 1 },
             WorkerRequest::Discard { block },
         ] {
-            assert_eq!(postcard::to_stdvec(&request), postcard::to_stdvec(&WorkerCall::from(request.clone())));
+            assert_eq!(postcard::to_vec(&request), postcard::to_vec(&WorkerCall::from(request.clone())));
         }
     }
 }

@@ -8,7 +8,7 @@ fn a_mistyped_key_gets_the_closest_one_and_any_other_gets_the_list() {
     assert_has(&told, &["unknown field `chekcs` at line 6", "did you mean `checks`?"]);
     assert!(!told.contains("one of"), "{told}");
 
-    assert_has(&Place::of_client("true", "colour: red").exits(2, "run s.yaml"), &["expected one of name, "]);
+    assert_has(&Place::of_client("true", "colour: red").exits(2, "run s.yaml"), &["expected one of `name`, "]);
 }
 
 #[test]

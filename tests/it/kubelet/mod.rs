@@ -1,5 +1,4 @@
 //! Kubelets on simulated nodes against the API server: pods run, fail, restart, end and outlive their kubelet.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod double;
 

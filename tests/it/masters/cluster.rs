@@ -1,5 +1,4 @@
 //! Three masters on three hosts of a world, and a client with patience.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};

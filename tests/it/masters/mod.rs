@@ -302,7 +302,8 @@ fn a_full_disk_stops_its_member_and_no_other() {
         let acked = c.write("d", 200);
         c.run_till(Duration::from_secs(60), "all writes", |_| lock(&acked).len() == 200);
         assert!(c.lab.disks.hits(fault) > 0 && !c.lab.world.running(c.processes[full].unwrap()));
-        assert!(lock(&c.ends)[0].starts_with(&format!("{full}: Err(Raft(")), "{:?}", lock(&c.ends));
+        let end = lock(&c.ends)[0].clone();
+        assert!(end.starts_with(&format!("{full}: Err(")) && end.contains("No space left on device"), "{end}");
         c.lab.disks.clear(fault);
         c.start(full);
         c.wait_till_equal(SOON);

@@ -36,8 +36,8 @@ pub fn orphans(sources: &[Source]) -> Vec<Finding> {
     sources.iter().filter(alone).map(|source| finding(&source.path, 1, what.into())).collect()
 }
 
-/// Comments that mark a dependency as listed only to enable its features or to pin its version.
-const FOR_OTHERS: [&str; 2] = ["# for its features", "# for its version"];
+/// The comment that marks a dependency as listed only to enable its features.
+const FOR_OTHERS: &str = "# for its features";
 
 /// Dependencies that no code of their package names.
 pub fn dependencies(path: &str, manifest: &str, packages: &[&str], sources: &[Source]) -> Vec<Finding> {
@@ -55,7 +55,7 @@ pub fn dependencies(path: &str, manifest: &str, packages: &[&str], sources: &[So
         else {
             continue;
         };
-        if FOR_OTHERS.iter().any(|comment| line.ends_with(comment)) {
+        if line.ends_with(FOR_OTHERS) {
             continue;
         }
         let name = name.trim_end_matches(".workspace");

@@ -133,7 +133,7 @@ impl CacheTruth {
             cell("cachedPercentage", state("cachedPercentage"), None),
         ];
         let share = if flavor == Flavor::Jindo { Share::AtMostWhole } else { Share::Unbounded };
-        let share = Some(share).filter(|_| shown.cache_states.contains_key("cachedPercentage"));
+        let share = shown.cache_states.contains_key("cachedPercentage").then_some(share);
         RowSeen { share, ..row(at, format!("dataset {name}"), cells) }
     }
 

@@ -227,7 +227,7 @@ impl Runner<'_, Upstream<'_>> {
             outcome.coverage.within_tolerance = false;
             let (losses, files) = self.with_fates(losses);
             outcome.coverage.losses.splice(0..0, losses);
-            outcome.coverage.restore = Some(files).filter(|_| !self.system.losses.restored_times().is_empty());
+            outcome.coverage.restore = (!self.system.losses.restored_times().is_empty()).then_some(files);
             if outcome.verdict.good() {
                 outcome.verdict = Verdict::DataLoss;
             }

@@ -112,7 +112,10 @@ impl Store {
         let folder = self.folder.join(signature);
         let known = match self.steps.get(signature) {
             Some(known) => Some(*known),
-            None if folder.exists() => Some(kept_steps(&folder)?).filter(|_| !self.replaces),
+            None if folder.exists() => {
+                let kept = kept_steps(&folder)?;
+                (!self.replaces).then_some(kept)
+            }
             None => None,
         };
         add(&folder, known, &Kept { variant: variant.into(), steps, run: Some(run.clone()) }, write)?;

@@ -14,7 +14,7 @@ pub fn make_dir(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
 }
 
-/// `target/stormglass`, found from the test's binary, which is in `target/PROFILE/deps`.
+/// `target/stormglass`, found from the test's binary, which lies below `target`.
 pub fn tests_folder() -> PathBuf {
     let binary = std::env::current_exe().unwrap_or_default();
     let target = binary.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());

@@ -258,7 +258,7 @@ mod tests {
         let run = |choice: Choice| {
             let hash = choice.input.digest().0 as u64;
             (0..hash % 50).for_each(|_| std::thread::yield_now());
-            guide.report(&choice, Some(feedback([hash % 150])).filter(|_| !hash.is_multiple_of(7)));
+            guide.report(&choice, (!hash.is_multiple_of(7)).then(|| feedback([hash % 150])));
             choice
         };
         let choices = seeds.map(|seed| guide.choose(seed as usize % 2, Seed(seed)));

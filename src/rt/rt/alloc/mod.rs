@@ -9,12 +9,11 @@ mod recent;
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 
-use libmimalloc_sys::{self as mi, mi_option_t};
+use libmimalloc_sys::{
+    mi_free, mi_malloc_aligned, mi_option_purge_delay, mi_option_set, mi_realloc_aligned, mi_zalloc_aligned,
+};
 
 use self::recent::Class;
-
-/// `mi_option_purge_delay` of mimalloc.h, which the binding leaves out.
-const PURGE_DELAY: mi_option_t = 15;
 
 thread_local! {
     static WORKS: Cell<bool> = const { Cell::new(false) };
@@ -33,7 +32,7 @@ pub(super) fn works() -> bool {
 /// costs more than it saves. Without effect where another allocator is installed.
 pub(super) fn keep_freed() {
     // SAFETY: sets a number, which mimalloc reads atomically.
-    unsafe { mi::mi_option_set(PURGE_DELAY, -1) };
+    unsafe { mi_option_set(mi_option_purge_delay, -1) };
     recent::enable();
 }
 
@@ -52,7 +51,7 @@ fn at_work<T>(work: impl FnOnce() -> T) -> T {
 fn allocate(layout: Layout, class: Option<Class>) -> *mut u8 {
     let size = class.map_or(layout.size(), Class::size);
     // SAFETY: asks for nothing but memory.
-    at_work(|| unsafe { mi::mi_malloc_aligned(size, layout.align().max(recent::ALIGN)) }).cast()
+    at_work(|| unsafe { mi_malloc_aligned(size, layout.align().max(recent::ALIGN)) }).cast()
 }
 
 /// Gives a block back to mimalloc.
@@ -62,7 +61,7 @@ fn allocate(layout: Layout, class: Option<Class>) -> *mut u8 {
 #[inline(never)]
 unsafe fn free(block: *mut u8) {
     // SAFETY: as the caller promises.
-    at_work(|| unsafe { mi::mi_free(block.cast()) });
+    at_work(|| unsafe { mi_free(block.cast()) });
 }
 
 // SAFETY: each block is mimalloc's. A layout always has the same class, whose blocks are large and aligned enough for it.
@@ -89,7 +88,7 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         if Class::of(layout).is_none() {
             // SAFETY: asks for nothing but memory. Fresh pages stay untouched, which sparse files rely on.
-            return at_work(|| unsafe { mi::mi_zalloc_aligned(layout.size(), layout.align()) }).cast();
+            return at_work(|| unsafe { mi_zalloc_aligned(layout.size(), layout.align()) }).cast();
         }
 
         // SAFETY: the layout is the caller's, and the block has its size.
@@ -107,7 +106,7 @@ unsafe impl GlobalAlloc for Allocator {
         unsafe {
             let resized = Layout::from_size_align_unchecked(size, layout.align());
             match (Class::of(layout), Class::of(resized)) {
-                (None, None) => at_work(|| mi::mi_realloc_aligned(block.cast(), size, layout.align())).cast(),
+                (None, None) => at_work(|| mi_realloc_aligned(block.cast(), size, layout.align())).cast(),
                 (before, after) if before == after => block,
                 _ => {
                     let moved = self.alloc(resized);

@@ -63,7 +63,10 @@ unsafe extern "C" fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_in
 macro_rules! opens {
     ($($name:ident($($dir:ident)?);)*) => {$(
         #[unsafe(no_mangle)]
-        unsafe extern "C" fn $name($($dir: c_int,)? path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
+        unsafe extern "C" fn $name($($dir: c_int,)? path: *const c_char, flags: c_int, mut rest: ...) -> c_int {
+            let creates = flags & libc::O_CREAT != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE;
+            // SAFETY: a caller that may create a file passes its mode.
+            let mode = if creates { unsafe { rest.next_arg::<c_uint>() } } else { 0 };
             // SAFETY: the arguments are the caller's.
             unsafe { openat([$($dir,)? AT_FDCWD][0], path, flags, mode) }
         }

@@ -36,7 +36,8 @@ fn withheld_by(list: &[u8], mode: u32) -> u32 {
     let mut for_group = mask;
     let mut for_others = mode & 0o7;
 
-    for entry in list.get(HEADER_BYTES..).unwrap_or_default().chunks_exact(ENTRY_BYTES) {
+    let (entries, _) = list.get(HEADER_BYTES..).unwrap_or_default().as_chunks::<ENTRY_BYTES>();
+    for entry in entries {
         let tag = u16::from_le_bytes([entry[0], entry[1]]);
         let granted = u32::from(entry[2]) & mask;
         if matches!(tag, NAMED_USER | OWNING_GROUP) {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, LinearizableReadError, RaftError};
+use openraft::raft::WriteOption;
 use openraft::raft::WriteResult;
 use openraft::storage::RaftLogStorage;
 use openraft::{LinearizerOption, RaftMetrics, ServerState};
@@ -181,7 +182,8 @@ impl Group for RaftGroup {
             let (commands, waiting): (Vec<_>, Vec<_>) = commands.into_iter().unzip();
             // Those who wait keep an office that is over. What it let in is not for the next one to write.
             let begun = if leads(self, term) {
-                let replies = self.raft.client_write_many(commands.into_iter().map(Into::into)).await;
+                let proposals = commands.into_iter().map(Into::into);
+                let replies = self.raft.client_write_many(proposals, WriteOption::default()).await;
                 replies.map_err(|fatal| FsError::Unavailable(fatal.to_string()))
             } else {
                 Err(FsError::NotLeader { hint: None })
@@ -306,8 +308,8 @@ async fn watch_joining(joining: JoinHandle<io::Result<()>>, raft: Raft) {
     }
 }
 
-fn stopped(fatal: Fatal<TypeConfig>) -> MasterError {
-    MasterError::Raft(fatal.to_string())
+fn stopped(error: impl ToString) -> MasterError {
+    MasterError::Raft(error.to_string())
 }
 
 async fn hand_over(raft: &Raft) {

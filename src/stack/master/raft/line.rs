@@ -148,9 +148,9 @@ mod tests {
     #[test]
     fn a_request_without_a_receiver_has_the_bytes_of_version_1() {
         let request = || RaftRequest::SnapshotChunk { offset: 7, data: vec![1, 2, 3] };
-        let old = postcard::to_stdvec(&request()).unwrap();
+        let old = postcard::to_vec(&request()).unwrap();
         for to in [None, Some(0), Some(300)] {
-            let bytes = postcard::to_stdvec(&Addressed { request: request(), to }).unwrap();
+            let bytes = postcard::to_vec(&Addressed { request: request(), to }).unwrap();
             assert_eq!((bytes.starts_with(&old), bytes == old), (true, to.is_none()));
             let (read, rest) = postcard::take_from_bytes::<Addressed>(&bytes).unwrap();
             assert_eq!((read.to, rest), (to, &[][..]));

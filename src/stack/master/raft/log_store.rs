@@ -288,7 +288,7 @@ impl State {
         let id = entry.log_id();
         let mut scratch = std::mem::take(&mut self.queue.scratch);
         scratch.clear();
-        let scratch = postcard::to_extend(&entry, scratch).map_err(io::Error::other)?;
+        postcard::to_extend(&entry, &mut scratch).map_err(io::Error::other)?;
         if id.index != self.next && self.next != 0 {
             return Err(JournalError::Gap { next: self.next, got: id.index }.into());
         }
@@ -332,7 +332,7 @@ impl State {
     fn put(&mut self, slot: Slot, value: &impl Serialize) -> io::Result<()> {
         let mut scratch = std::mem::take(&mut self.queue.scratch);
         scratch.clear();
-        let scratch = postcard::to_extend(value, scratch).map_err(io::Error::other)?;
+        postcard::to_extend(value, &mut scratch).map_err(io::Error::other)?;
         self.queue.batch.put(slot, &scratch);
         self.queue.scratch = scratch;
         Ok(())

@@ -144,7 +144,7 @@ impl Shared {
 
     async fn save(&self, snapshot: &Snapshot) -> io::Result<()> {
         let id = snapshot.meta.last_log_id.as_ref().map(entry_id).unwrap_or_default();
-        let tag = postcard::to_stdvec(&snapshot.meta).map_err(io::Error::other)?;
+        let tag = postcard::to_vec(&snapshot.meta).map_err(io::Error::other)?;
         let meta = journal::SnapshotMeta { index: id.index, epoch: id.term };
         self.store.save(meta, &tag, &snapshot.snapshot).await?;
         self.observer.update(|facts| facts.snapshot = snapshot.meta.last_log_id.as_ref().map(entry_id));

@@ -15,15 +15,15 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::{RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 
 use super::appends::commits_along;
 use super::line::Line;
 use super::types::{LogId, Snapshot, TypeConfig, Vote};
-use super::wire::{RaftReply, RaftRequest};
+use super::wire::{AppendReply, RaftReply, RaftRequest, last_entry};
 use super::{NodeId, Peer};
 use crate::base::lock;
 use crate::base::thresholds::Threshold;
@@ -171,7 +171,7 @@ impl Connection {
 }
 
 type Reply = SnapshotResponse<TypeConfig>;
-type Appended = Result<StreamAppendResult<TypeConfig>, Failure>;
+type Appended = Result<AppendResult<TypeConfig>, Failure>;
 
 fn chunk<'a>(data: &'a Bytes, at: u64, option: &RPCOption) -> &'a [u8] {
     let size = option.snapshot_chunk_size().unwrap_or(CHUNK_MAX).clamp(1, CHUNK_MAX);
@@ -187,7 +187,7 @@ fn halve(request: &mut RaftRequest, last: &mut Option<LogId>) -> bool {
         return false;
     }
     append.entries.truncate(append.entries.len() / 2);
-    *last = append.entries.last().map(openraft::entry::RaftEntry::log_id);
+    *last = last_entry(append);
     true
 }
 
@@ -198,24 +198,24 @@ fn strange(reply: &RaftReply) -> Failure {
 impl RaftNetworkV2<TypeConfig> for Connection {
     type SnapshotData = Bytes;
 
-    async fn append_entries(
-        &mut self,
-        rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Failure> {
-        let (mut request, mut cut) = (self.line.address(RaftRequest::Append(rpc)), None);
+    async fn append_entries(&mut self, rpc: AppendEntriesRequest<TypeConfig>, option: RPCOption) -> Appended {
+        let previous = rpc.prev_log_id;
+        let mut last = last_entry(&rpc);
+        let mut request = self.line.address(RaftRequest::Append(rpc));
         let reply = loop {
             match self.line.send(&mut request, option.soft_ttl()).await {
                 // Too long for a frame: the first half, and openraft sends the rest.
-                Err(RpcError::TooLarge) if halve(&mut request.request, &mut cut) => {}
+                Err(RpcError::TooLarge) if halve(&mut request.request, &mut last) => {}
                 answered => break self.answered(answered, RPCTypes::AppendEntries, option.soft_ttl())?,
             }
         };
-        match (reply, cut) {
-            (RaftReply::Append(AppendEntriesResponse::Success), Some(last)) => {
-                Ok(AppendEntriesResponse::PartialSuccess(Some(last)))
+        match (reply, previous) {
+            (RaftReply::Append(AppendReply::Accepted), _) => Ok(Ok(last)),
+            (RaftReply::Append(AppendReply::AcceptedUpTo(accepted)), _) => Ok(Ok(accepted)),
+            (RaftReply::Append(AppendReply::Conflict), Some(log_id)) => {
+                Ok(Err(AppendError::Conflict { log_id, hint: None }))
             }
-            (RaftReply::Append(response), _) => Ok(response),
+            (RaftReply::Append(AppendReply::HigherVote(vote)), _) => Ok(Err(AppendError::HigherVote(vote))),
             (other, _) => Err(strange(&other)),
         }
     }
@@ -238,7 +238,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Failure> {
-        match self.ask(RaftRequest::Vote(rpc), RPCTypes::Vote, option.soft_ttl()).await? {
+        match self.ask(RaftRequest::Vote(rpc.into()), RPCTypes::Vote, option.soft_ttl()).await? {
             RaftReply::Vote(response) => Ok(response),
             other => Err(strange(&other)),
         }
@@ -249,7 +249,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Failure> {
-        match self.ask(RaftRequest::PreVote(rpc), RPCTypes::Vote, option.soft_ttl()).await? {
+        match self.ask(RaftRequest::PreVote(rpc.into()), RPCTypes::Vote, option.soft_ttl()).await? {
             RaftReply::Vote(response) => Ok(response),
             other => Err(strange(&other)),
         }

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest};
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest};
 
 use super::joining::{self, Plan};
 use super::line::{ANOTHER_MEMBER, Addressed, Addressing, Line};
 use super::membership;
 use super::types::{LogId, Membership, Raft, Snapshot, SnapshotMeta, TypeConfig, Vote};
 use super::versions::Versions;
-use super::wire::{MemberStatus, RaftReply, RaftRequest};
+use super::wire::{AppendReply, MemberStatus, RaftReply, RaftRequest, last_entry};
 use super::{NodeId, Peer};
 use crate::base::lock;
 use crate::rt::chan::Notify;
@@ -263,7 +263,7 @@ impl Peers {
             let voted = self.raft.metrics().borrow().current_term > 0;
             if unformed && (silent || voted && quiet > self.silence / 2) {
                 self.finish_forming().await;
-            } else if silent || members.learner_ids().any(|learner| learner == self.id) {
+            } else if silent || members.non_write_voter_ids().any(|learner| learner == self.id) {
                 self.ask_others().await;
             }
         }
@@ -312,14 +312,19 @@ impl Peers {
         (own.vote, own.last)
     }
 
+    /// The vote that Raft has last published.
+    fn vote(&self) -> Vote {
+        self.raft.metrics().borrow().vote
+    }
+
     async fn answer(&self, request: RaftRequest) -> RaftReply {
         match request {
             RaftRequest::Append(append) => self.append(append).await,
-            RaftRequest::Vote(vote) if self.may_vote_for(vote.vote.leader_id.voted_for) => {
-                reply(self.raft.vote(vote).await, RaftReply::Vote)
+            RaftRequest::Vote(candidacy) if self.may_vote_for(candidacy.vote.leader_id.voted_for) => {
+                reply(self.raft.vote(candidacy.request(self.vote())).await, RaftReply::Vote)
             }
-            RaftRequest::PreVote(vote) if self.may_vote_for(vote.vote.leader_id.voted_for) => {
-                reply(self.raft.pre_vote(vote).await, RaftReply::Vote)
+            RaftRequest::PreVote(candidacy) if self.may_vote_for(candidacy.vote.leader_id.voted_for) => {
+                reply(self.raft.pre_vote(candidacy.request(self.vote())).await, RaftReply::Vote)
             }
             RaftRequest::Vote(_) | RaftRequest::PreVote(_) => not_now("has not joined yet"),
             RaftRequest::SnapshotBegin { vote, meta, length, crc } => self.snapshot_begin(vote, meta, length, crc),
@@ -388,10 +393,12 @@ impl Peers {
         match self.admit(&append.vote) {
             Ok(()) => {
                 *lock(&self.led) = Instant::now();
-                reply(self.raft.append_entries(append).await, RaftReply::Append)
+                let last = last_entry(&append);
+                let appended = self.raft.append_entries(append).await;
+                reply(appended, |result| RaftReply::Append(AppendReply::new(result, last)))
             }
             Err(Refused::NotYet) => not_now("has not joined yet"),
-            Err(Refused::Outdated(newer)) => RaftReply::Append(AppendEntriesResponse::HigherVote(newer)),
+            Err(Refused::Outdated(newer)) => RaftReply::Append(AppendReply::HigherVote(newer)),
         }
     }
 

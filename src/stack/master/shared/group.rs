@@ -1,5 +1,6 @@
 //! A master of a shared journal: stands by, takes over when ZooKeeper chooses it, and leads until the journal says otherwise.
 
+use std::io;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -256,7 +257,7 @@ impl SharedGroup {
         let begins = self.replica.applied().map_or(0, |id| id.index) + 1;
         let mut batch = Batch::new();
         for (index, (command, _)) in (begins..).zip(&group) {
-            let payload = postcard::to_stdvec(command).map_err(|_| JournalError::TooLarge(0))?;
+            let payload = postcard::to_vec(command).map_err(|_| JournalError::TooLarge(0))?;
             batch.append(index, term, &payload);
         }
         let frame = Bytes::from(encode_frame(reader.frame, &batch)?);
@@ -283,7 +284,7 @@ impl SharedGroup {
 }
 
 /// Puts a checkpoint before a log.
-async fn save(folder: Arc<Folder>, (before, mark): (u64, Mark), image: Result<Vec<u8>, postcard::Error>) {
+async fn save(folder: Arc<Folder>, (before, mark): (u64, Mark), image: io::Result<Vec<u8>>) {
     let Ok(image) = image else { return };
     match folder.save(before, image.into(), &mark).await {
         Ok(()) => reachable!(SharedCheckpoint),

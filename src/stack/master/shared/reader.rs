@@ -1,5 +1,7 @@
 //! Follows the journal: applies what is whole, from where it was.
 
+use std::io;
+
 use super::folder::{Contents, Folder, Mark};
 use crate::base::reachable;
 use crate::base::thresholds::Threshold;
@@ -146,8 +148,9 @@ impl Reader {
 }
 
 /// The state now, as a checkpoint.
-pub(super) fn checkpoint(replica: &Replica) -> Result<Vec<u8>, postcard::Error> {
+pub(super) fn checkpoint(replica: &Replica) -> io::Result<Vec<u8>> {
     let id = replica.applied().unwrap_or_default();
     let image = replica.read(|state, _| state.encode());
-    Ok(encode_snapshot(&postcard::to_stdvec(&(id.term, id.index))?, &image))
+    let position = postcard::to_vec(&(id.term, id.index)).map_err(io::Error::other)?;
+    Ok(encode_snapshot(&position, &image))
 }

@@ -50,13 +50,10 @@ fn fold(a: u64, b: u64) -> u64 {
 
 impl Hasher for Lanes {
     fn write(&mut self, bytes: &[u8]) {
-        let mut words = bytes.chunks_exact(8);
-        for word in &mut words {
-            let mut buf = [0; 8];
-            buf.copy_from_slice(word);
-            self.write_u64(u64::from_le_bytes(buf));
+        let (words, rest) = bytes.as_chunks::<8>();
+        for word in words {
+            self.write_u64(u64::from_le_bytes(*word));
         }
-        let rest = words.remainder();
         let mut buf = [0; 8];
         buf[..rest.len()].copy_from_slice(rest);
         self.write_u64(u64::from_le_bytes(buf) ^ (bytes.len() as u64) << 56);

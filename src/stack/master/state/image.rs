@@ -127,15 +127,15 @@ impl State {
             let later = (&self.upgraded, heads, self.shares.begun, self.replaces.image());
             let body = (image, lineages, extras, &self.restoring, later);
             if self.mirrors {
-                postcard::to_stdvec(&(MAGIC, VERSION.to_le_bytes(), body, self.stores_links))
+                postcard::to_vec(&(MAGIC, VERSION.to_le_bytes(), body, self.stores_links))
             } else {
-                postcard::to_stdvec(&(MAGIC, WITH_REPLACES.to_le_bytes(), body))
+                postcard::to_vec(&(MAGIC, WITH_REPLACES.to_le_bytes(), body))
             }
         } else if self.shares.begun {
             let later = (&self.upgraded, heads);
-            postcard::to_stdvec(&(MAGIC, WITH_SHARES.to_le_bytes(), image, lineages, extras, &self.restoring, later))
+            postcard::to_vec(&(MAGIC, WITH_SHARES.to_le_bytes(), image, lineages, extras, &self.restoring, later))
         } else if let Some(upgraded) = &self.upgraded {
-            postcard::to_stdvec(&(
+            postcard::to_vec(&(
                 MAGIC,
                 WITH_INTENTS.to_le_bytes(),
                 image,
@@ -145,11 +145,11 @@ impl State {
                 upgraded,
             ))
         } else if !extras.is_empty() || !self.restoring.is_empty() {
-            postcard::to_stdvec(&(MAGIC, WITH_EXTRAS.to_le_bytes(), image, lineages, extras, &self.restoring))
+            postcard::to_vec(&(MAGIC, WITH_EXTRAS.to_le_bytes(), image, lineages, extras, &self.restoring))
         } else if !lineages.is_empty() {
-            postcard::to_stdvec(&(MAGIC, WITH_LINEAGES.to_le_bytes(), image, lineages))
+            postcard::to_vec(&(MAGIC, WITH_LINEAGES.to_le_bytes(), image, lineages))
         } else {
-            postcard::to_stdvec(&(MAGIC, PLAIN.to_le_bytes(), image))
+            postcard::to_vec(&(MAGIC, PLAIN.to_le_bytes(), image))
         };
         match written {
             Ok(bytes) => bytes,
@@ -285,7 +285,9 @@ mod tests {
         let bytes = State::new(1).encode();
         let mut image: Image<'_> = postcard::from_bytes(&bytes[6..]).unwrap();
         forge(&mut image);
-        State::decode(&postcard::to_extend(&image, bytes[..6].to_vec()).unwrap())
+        let mut changed = bytes[..6].to_vec();
+        postcard::to_extend(&image, &mut changed).unwrap();
+        State::decode(&changed)
     }
 
     fn inode(id: u64, parent: u64, name: &str) -> InodeImage<'_> {

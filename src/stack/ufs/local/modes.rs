@@ -35,9 +35,9 @@ pub(super) fn attributes_of(found: &Status) -> Attributes {
     let (user, group) = found.owner;
 
     Attributes {
-        mode: Some(mode).filter(|_| mode != default_mode && found.kind != Type::Link),
-        uid: Some(user).filter(|_| user != unix::user()),
-        gid: Some(group).filter(|_| group != unix::group()),
+        mode: (mode != default_mode && found.kind != Type::Link).then_some(mode),
+        uid: (user != unix::user()).then_some(user),
+        gid: (group != unix::group()).then_some(group),
         link: None,
     }
 }

@@ -4,10 +4,12 @@
 //! client sends `(id, milliseconds it will wait, request)` and the server `(id, outcome, response)`, in any order. A frame
 //! must be used up to its last byte. Pure: bytes in, values out, no I/O.
 
+use std::convert::Infallible;
 use std::ops::Range;
 
 use bytes::{BufMut, BytesMut};
 use postcard::ser_flavors::Flavor;
+use postcard::{BufferFull, DeserializerError, SerializerError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio_util::codec::{Decoder as _, LengthDelimitedCodec};
@@ -83,14 +85,16 @@ struct Tail<'a> {
 
 impl Flavor for Tail<'_> {
     type Output = ();
+    type PushError = BufferFull;
+    type FinalizeError = Infallible;
 
-    fn try_extend(&mut self, data: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, data: &[u8]) -> Result<(), BufferFull> {
         // Most numbers take one byte, and a copy of unknown length is a call.
         if let [byte] = data {
             return self.try_push(*byte);
         }
         if self.out.len() + data.len() > self.limit {
-            return Err(postcard::Error::SerializeBufferFull);
+            return Err(BufferFull);
         }
         if data.len() >= LARGE_PAYLOAD {
             self.out.reserve(data.len() + AFTER_PAYLOAD);
@@ -99,15 +103,15 @@ impl Flavor for Tail<'_> {
         Ok(())
     }
 
-    fn try_push(&mut self, data: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, data: u8) -> Result<(), BufferFull> {
         if self.out.len() >= self.limit {
-            return Err(postcard::Error::SerializeBufferFull);
+            return Err(BufferFull);
         }
         self.out.put_u8(data);
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }
@@ -120,7 +124,7 @@ fn append(out: &mut BytesMut, value: &impl Serialize) -> Result<(), FrameError> 
     if let Err(error) = postcard::serialize_with_flavor(value, Tail { out, limit }) {
         out.truncate(start);
         return Err(match error {
-            postcard::Error::SerializeBufferFull => FrameError::TooLarge,
+            SerializerError::PushError(BufferFull) => FrameError::TooLarge,
             other => FrameError::Undecodable { what: "serialisable value", reason: other.to_string() },
         });
     }
@@ -188,7 +192,7 @@ pub(super) fn append_reply<P: Protocol>(out: &mut BytesMut, id: u64, response: &
 
 /// Id and response; `None` if the server found it too long to send.
 pub(super) fn take_reply<P: Protocol>(frame: &[u8]) -> Result<(u64, Option<P::Response>), FrameError> {
-    let undecodable = |e: postcard::Error| FrameError::Undecodable { what: "reply", reason: e.to_string() };
+    let undecodable = |e: DeserializerError<_, _>| FrameError::Undecodable { what: "reply", reason: e.to_string() };
     let ((id, outcome), rest): ((u64, u8), &[u8]) = postcard::take_from_bytes(frame).map_err(undecodable)?;
     match outcome {
         OUTCOME_RESPONSE => take("reply", rest).map(|response| (id, Some(response))),

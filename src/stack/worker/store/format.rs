@@ -59,7 +59,7 @@ pub enum Corrupt {
 impl Header {
     /// [`HEADER_BYTES`] bytes; none if the fingerprint is too long for them.
     pub fn encode(&self) -> Option<Vec<u8>> {
-        let payload = postcard::to_stdvec(self).ok()?;
+        let payload = postcard::to_vec(self).ok()?;
         let mut out = Vec::with_capacity(HEADER_BYTES);
         out.extend_from_slice(&MAGIC);
         out.extend_from_slice(&(payload.len() as u32).to_le_bytes());

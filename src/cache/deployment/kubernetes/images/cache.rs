@@ -296,7 +296,7 @@ async fn startup_probe(master: ClientOptions, mounts: &[Change]) -> Infallible {
             mounted &= client.change(mount.clone(), due + PROBE_TIMEOUT).await.answer().is_ok();
         }
         if mounted {
-            return std::future::pending().await;
+            std::future::pending::<()>().await;
         }
         due += PROBE_PERIOD;
     }

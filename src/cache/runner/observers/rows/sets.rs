@@ -110,7 +110,7 @@ impl Stored {
         };
         // What is taken for ready changes with time alone.
         let known = |set: Option<SetTruth>| set.is_none_or(|set| set.ready == set.taken_for_ready);
-        self.last = Some((turns, sets)).filter(|_| known(sets.masters) && known(sets.workers));
+        self.last = (known(sets.masters) && known(sets.workers)).then_some((turns, sets));
         sets
     }
 
