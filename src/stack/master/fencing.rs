@@ -9,11 +9,15 @@ use std::sync::{Arc, Mutex};
 
 use super::persist::step;
 use super::service::Service;
+use super::state::{CONTESTED_MAX, Command, Part};
 use super::term::Term;
 use crate::base::lock;
 use crate::rt::{chan, chance};
 use crate::stack::ufs::{Expendable, Mounted, TermFolder, WritableStore, writable};
-use crate::stack::wire::{FsError, FsResult};
+use crate::stack::wire::{FsError, FsResult, UfsRef};
+
+/// How many contested objects go into one journal entry. A key has up to 1,024 bytes.
+const CONTESTED_PER_ENTRY: usize = 200;
 
 /// The calls that change under-stores. Only [`Service::open_store`] gives them out.
 pub(super) struct Changes(Arc<Mounted>);
@@ -28,15 +32,6 @@ impl Changes {
 pub(super) struct OpenStore<'a> {
     pub store: &'a dyn WritableStore,
     pub folder: TermFolder,
-}
-
-impl OpenStore<'_> {
-    /// An earlier leader began to destroy these versions.
-    pub fn contest(&self, versions: &[Expendable]) {
-        for version in versions {
-            self.folder.contest(version);
-        }
-    }
 }
 
 /// The folders of one term, by the URL of their store. A store that hangs holds up only its own lock.
@@ -60,12 +55,36 @@ impl Service {
         Ok(OpenStore { store: &*self.changes.0, folder })
     }
 
+    /// An earlier leader began to destroy these versions. Only a bucket cannot refuse its late requests by their sender.
+    pub(super) async fn contest(&self, term: &Term, open: &OpenStore<'_>, versions: &[Expendable]) -> FsResult<()> {
+        if versions.is_empty() || writable::local_path(open.folder.store()).is_some() {
+            return Ok(());
+        }
+        for version in versions {
+            open.folder.contest(version);
+        }
+
+        if self.mirror(term).await? {
+            let remembered = &versions[..versions.len().min(CONTESTED_MAX)];
+            for part in remembered.chunks(CONTESTED_PER_ENTRY) {
+                let objects = part
+                    .iter()
+                    .map(|version| UfsRef { url: version.url().into(), fingerprint: version.fingerprint().into() });
+                self.journal(term, Command::Part(Part::Contest(objects.collect()))).await?;
+            }
+        }
+        Ok(())
+    }
+
     async fn claim(&self, term: &Term, root: &str) -> FsResult<TermFolder> {
         // Another cluster may write to the same store. A name is never used twice, or a fenced change could get through after all.
         let cluster = self.replica.read(|state, _| state.cluster().unwrap_or_default());
         let prefix = format!("{cluster:x}-term-");
         let folder = TermFolder::new(root, &format!("{prefix}{:016x}", chance::stream("folder").bits()));
         if writable::local_path(root).is_none() {
+            for object in self.replica.read(|state, _| state.contested()) {
+                folder.contest(&Expendable::shown(&object));
+            }
             return Ok(folder);
         }
 

@@ -95,7 +95,7 @@ impl Service {
         let (files, versions): (Vec<&ShownFile>, Vec<Expendable>) =
             files.iter().zip(shown).filter_map(|(file, version)| Some((file, version?))).unzip();
         if is_resumed {
-            open.contest(&versions);
+            Box::pin(self.contest(term, open, &versions)).await?;
         }
         let removals = self.remove_as_leader(term, open, &versions).await?;
 

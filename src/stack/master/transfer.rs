@@ -160,7 +160,7 @@ impl Service {
             self.confirm(term).await?;
             let open = self.open_store(term, &to).await?;
             if let (true, Target::Over(version)) = (moving.is_resumed, &place) {
-                open.folder.contest(version);
+                Box::pin(self.contest(term, &open, std::slice::from_ref(version))).await?;
             }
             match self.in_time(async { Ok(open.store.copy(&open.folder, &from, &place).await) }).await? {
                 Ok(copy) => return Ok(Some(copy)),
@@ -325,7 +325,7 @@ impl Service {
 
         let open = self.open_store(term, top).await?;
         if moving.is_resumed {
-            open.contest(&versions);
+            Box::pin(self.contest(term, &open, &versions)).await?;
         }
         self.remove_as_leader(term, &open, &versions).await?;
 

@@ -155,6 +155,8 @@ pub enum Part {
     Observed(Observation),
     /// The under-store no longer has these files and directories. Children come before their parents.
     Drop(Vec<InodeId>),
+    /// An earlier leader began to destroy these objects, and its requests may still arrive.
+    Contest(Vec<UfsRef>),
 }
 
 impl Command {
@@ -165,6 +167,7 @@ impl Command {
             Self::Part(Part::Upgrade | Part::Begin(_) | Part::End(_) | Part::Shadow(_)) => 2,
             Self::Change { change: Change::Posix(PosixChange::Share { .. }), .. } => 3,
             Self::Part(Part::Mirror { .. } | Part::AttributedListing { .. } | Part::Observed(_) | Part::Drop(_)) => 5,
+            Self::Part(Part::Contest(_)) => 5,
             Self::Part(_) => 4,
             _ => 1,
         }
@@ -180,6 +183,7 @@ impl Command {
             Self::Part(Part::AttributedListing { .. } | Part::Observed(_) | Part::Drop(_)) => "listing",
             Self::Part(Part::Begin(_)) => "intent",
             Self::Part(Part::Copies(_)) => "copies",
+            Self::Part(Part::Contest(_)) => "contest",
             Self::Through { .. } => "through",
             Self::Part(Part::End(_)) => "end",
             Self::Want { .. } | Self::Part(Part::Shadow(_) | Part::MayReplace { .. }) => "upload",
@@ -293,6 +297,7 @@ impl fmt::Display for Command {
             Self::Part(Part::Mirror { .. }) => write!(f, "Mirror"),
             Self::Part(Part::Observed(observation)) => write!(f, "Observed {}", observation.inode.0),
             Self::Part(Part::Drop(inodes)) => write!(f, "Drop {} inodes", inodes.len()),
+            Self::Part(Part::Contest(versions)) => write!(f, "Contest {} objects", versions.len()),
             Self::Part(Part::Copies(copies)) => write!(f, "{} copies", copies.len()),
             Self::Part(Part::Backup { offset, bytes, .. }) => write!(f, "Restore {bytes:?} at {offset}"),
             Self::Part(Part::Upgrade) => write!(f, "Upgrade"),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::blocks::BlockMap;
+use super::contested::Contested;
 use super::extras::{Extra, Extras};
 use super::lineage::Lineages;
 use super::mounts::{Mount, MountTable};
@@ -36,8 +37,10 @@ const WITH_INTENTS: u16 = 5;
 const WITH_SHARES: u16 = 6;
 /// Then whether a block was ever shared, and the objects that uploads may replace.
 const WITH_REPLACES: u16 = 7;
-/// Then whether links are uploaded, once all masters speak protocol version 5. A state is written in the oldest version that holds it.
-const VERSION: u16 = 8;
+/// Then whether links are uploaded, once all masters speak protocol version 5.
+const WITH_LINKS: u16 = 8;
+/// Then the contested objects. A state is written in the oldest version that holds it.
+const VERSION: u16 = 9;
 
 /// Why bytes are not a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -126,8 +129,10 @@ impl State {
         let written = if self.replaces.begun {
             let later = (&self.upgraded, heads, self.shares.begun, self.replaces.image());
             let body = (image, lineages, extras, &self.restoring, later);
-            if self.mirrors {
-                postcard::to_vec(&(MAGIC, VERSION.to_le_bytes(), body, self.stores_links))
+            if !self.contested.is_empty() {
+                postcard::to_vec(&(MAGIC, VERSION.to_le_bytes(), body, self.stores_links, self.contested.versions()))
+            } else if self.mirrors {
+                postcard::to_vec(&(MAGIC, WITH_LINKS.to_le_bytes(), body, self.stores_links))
             } else {
                 postcard::to_vec(&(MAGIC, WITH_REPLACES.to_le_bytes(), body))
             }
@@ -135,15 +140,7 @@ impl State {
             let later = (&self.upgraded, heads);
             postcard::to_vec(&(MAGIC, WITH_SHARES.to_le_bytes(), image, lineages, extras, &self.restoring, later))
         } else if let Some(upgraded) = &self.upgraded {
-            postcard::to_vec(&(
-                MAGIC,
-                WITH_INTENTS.to_le_bytes(),
-                image,
-                lineages,
-                extras,
-                &self.restoring,
-                upgraded,
-            ))
+            postcard::to_vec(&(MAGIC, WITH_INTENTS.to_le_bytes(), image, lineages, extras, &self.restoring, upgraded))
         } else if !extras.is_empty() || !self.restoring.is_empty() {
             postcard::to_vec(&(MAGIC, WITH_EXTRAS.to_le_bytes(), image, lineages, extras, &self.restoring))
         } else if !lineages.is_empty() {
@@ -199,8 +196,15 @@ impl State {
             rest = more;
         }
         let mut stores_links = false;
-        if version >= VERSION {
+        if version >= WITH_LINKS {
             (stores_links, rest) = postcard::take_from_bytes(rest).map_err(|e| malformed(&e.to_string()))?;
+        }
+        let mut contested = Contested::default();
+        if version >= VERSION {
+            let (versions, more) =
+                postcard::take_from_bytes::<Vec<UfsRef>>(rest).map_err(|e| malformed(&e.to_string()))?;
+            versions.into_iter().for_each(|version| contested.insert(version));
+            rest = more;
         }
         if !rest.is_empty() {
             return Err(malformed("bytes follow its end"));
@@ -232,9 +236,10 @@ impl State {
             extras,
             shares,
             replaces,
+            contested,
             restoring,
             upgraded,
-            mirrors: version == VERSION,
+            mirrors: version >= WITH_LINKS,
             stores_links,
             applied: image.applied,
         };

@@ -8,6 +8,7 @@ mod blocks;
 mod change;
 mod check;
 mod command;
+mod contested;
 mod describe;
 mod extras;
 mod hash;
@@ -50,6 +51,8 @@ pub(crate) use shown::ShownFile;
 pub use through::{Effect, PERSISTENCE_DIR, Wanted};
 
 use blocks::BlockMap;
+pub(crate) use contested::CONTESTED_MAX;
+use contested::Contested;
 use extras::Extras;
 use intents::Upgraded;
 use lineage::Lineages;
@@ -76,6 +79,7 @@ pub struct State {
     extras: Extras,
     shares: Shares,
     replaces: Replaces,
+    contested: Contested,
     /// The parts of a backup that have been journaled so far.
     restoring: Vec<u8>,
     upgraded: Option<Upgraded>,
@@ -118,6 +122,7 @@ impl State {
             extras: Extras::default(),
             shares: Shares::default(),
             replaces: Replaces::default(),
+            contested: Contested::default(),
             restoring: Vec::new(),
             upgraded: None,
             mirrors: false,
@@ -183,6 +188,7 @@ impl State {
             }
             Command::Part(Part::Observed(observation)) => self.observe(observation),
             Command::Part(Part::Drop(inodes)) => Ok(self.drop_inodes(index, inodes, &mut freed)),
+            Command::Part(Part::Contest(versions)) => Ok(self.contest(versions)),
             Command::Persisted { file, url, fingerprint } => self.persist(*file, url, fingerprint, &mut freed),
             Command::Office { name } => {
                 self.offices.take(index, *name);
@@ -345,6 +351,7 @@ impl State {
             .wrapping_add(self.extras.hash())
             .wrapping_add(self.shares.hash())
             .wrapping_add(self.replaces.hash())
+            .wrapping_add(self.contested.hash())
             .wrapping_add(self.restoring.len() as u128)
             .wrapping_add(u128::from(self.mirrors) << 64)
             .wrapping_add(u128::from(self.stores_links) << 65)

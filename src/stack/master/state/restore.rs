@@ -64,7 +64,18 @@ impl State {
             return Err(FsError::Invalid("a backup can be taken over by masters without metadata only".into()));
         }
         let Self {
-            mut tree, mounts, blocks, wanted, lineages, extras, shares, replaces, mirrors, stores_links, ..
+            mut tree,
+            mounts,
+            blocks,
+            wanted,
+            lineages,
+            extras,
+            shares,
+            replaces,
+            contested,
+            mirrors,
+            stores_links,
+            ..
         } = Self::decode(image).map_err(|error| FsError::Invalid(error.to_string()))?;
         tree.stamp_all(index);
         (self.tree, self.mounts, self.blocks, self.shares) = (tree, mounts, blocks, shares);
@@ -74,6 +85,7 @@ impl State {
         if std::mem::replace(&mut self.replaces, replaces).begun {
             self.guard_uploads();
         }
+        self.contested = contested;
         self.mirrors |= mirrors;
         self.stores_links |= stores_links;
         Ok(Outcome::Done)

@@ -234,8 +234,8 @@ fn foreign_bytes_are_no_snapshot() {
     assert_eq!(State::decode(b"").unwrap_err(), DecodeError::Foreign);
     assert_eq!(State::decode(b"SGst").unwrap_err(), DecodeError::Foreign);
     let mut newer = bytes.clone();
-    newer[4] = 9;
-    assert_eq!(State::decode(&newer).unwrap_err(), DecodeError::Version(9));
+    newer[4] = 10;
+    assert_eq!(State::decode(&newer).unwrap_err(), DecodeError::Version(10));
     let mut longer = bytes;
     longer.push(0);
     assert!(matches!(State::decode(&longer), Err(DecodeError::Malformed(_))));

@@ -1,4 +1,4 @@
-//! Stored samples of the states `SGst` 4 to 8, and of the journal entries that came with them.
+//! Stored samples of the states `SGst` 4 to 9, and of the journal entries that came with them.
 
 use super::*;
 use crate::stack::wire::master::PosixChange;
@@ -238,4 +238,19 @@ fn stored_modes_and_links_open_whole() {
     let (private, attributes) = stored.stat_posix("/m/private").unwrap();
     assert_eq!((private.ufs.unwrap().fingerprint.as_str(), attributes.mode), ("1-2.3-4-7.8", Some(0o600)));
     assert!(stored.is_wanted(stored.stat("/m/l").unwrap().id));
+}
+
+#[test]
+fn stored_contested_objects_open_whole() {
+    let contested = vec![UfsRef { url: s("s3://b/_SUCCESS"), fingerprint: s("etag") }];
+    let entry: Command = postcard::from_bytes(include_bytes!("contest.entry")).unwrap();
+    assert_eq!(entry, Command::Part(Part::Contest(contested.clone())));
+
+    let mut bench = Bench::new();
+    for entry in mirroring_entries().iter().chain([&entry]) {
+        assert!(bench.command(entry).result.is_ok(), "{entry}");
+    }
+
+    let stored = State::decode(include_bytes!("version-9.state")).unwrap();
+    assert_eq!((stored.state_hash(), stored.contested()), (bench.state.state_hash(), contested));
 }
