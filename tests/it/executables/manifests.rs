@@ -159,7 +159,7 @@ fn one_list_of_steps_runs_on_manifests_and_on_the_cache() {
         let path = format!("manifests/jindo/{name}.yaml");
         place = place.with(&path, &std::fs::read_to_string(format!("scenarios/{path}")).unwrap());
     }
-    assert_has(&place.exits(20, "run s.yaml --quiet"), &["lost to `restore_volumes masters`"]);
+    assert_has(&place.exits(0, "run s.yaml --quiet"), &["lost to `restore_volumes masters`"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]
