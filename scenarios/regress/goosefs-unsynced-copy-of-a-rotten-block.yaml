@@ -34,7 +34,7 @@ under_stores:
 
 workload: {clients: 1, paths: 1000, programs: [rewrites], root: /storm-output/work, think_time: {min: 50ms, max: 400ms}}
 
-seed: 2076802517
+seed: 6
 verdict: by_budget
 steps:
   - moment:
