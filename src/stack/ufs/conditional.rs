@@ -63,12 +63,12 @@ impl Bucket {
         if version == there.as_deref() { Ok(()) } else { Err(UfsError::Changed(place.to_string())) }
     }
 
-    /// Copies an object of about `length` bytes over the version `replaced`, or to a free key. Returns the copy's entity tag without
+    /// Copies the version `original` over the version `replaced`, or to a free key. Returns the copy's entity tag without
     /// its quotes, if the store tells it. [`UfsError::Changed`] if `to` holds anything else.
     pub async fn copy(
         &self,
         url: &str,
-        (from, length): (&str, u64),
+        (from, original): (&str, &UfsEntry),
         to: &BucketUrl,
         replaced: Option<&str>,
     ) -> UfsResult<Option<String>> {
@@ -79,15 +79,18 @@ impl Bucket {
                 if_not_exists: conditional && replaced.is_none(),
                 if_match: replaced.and_then(if_match).filter(|_| conditional),
                 // Without it opendal names the source's version, which a late request would find behind its delete marker.
-                source_content_length_hint: (length <= COPY_AT_ONCE).then_some(length),
+                source_content_length_hint: (original.length <= COPY_AT_ONCE).then_some(original.length),
                 ..Default::default()
             };
-            let copied = self.operator(self.fence(None)).copy_options(&sealed(from), &sealed(&to.key), options).await;
+            let fence = self.fence(None).copying(conditional.then_some(&original.fingerprint));
+            let copied = self.operator(fence).copy_options(&sealed(from), &sealed(&to.key), options).await;
             let copy = copied.map_err(|error| self.failed(url, error))?;
             Ok(copy.etag().map(|etag| strong(etag).trim_matches('"').to_owned()).filter(|etag| !etag.is_empty()))
         };
         self.conditionally(copy).await.map_err(|error| match error {
-            UfsError::Changed(url) => UfsError::Unavailable { url, reason: "the target changed during a copy".into() },
+            UfsError::Changed(url) => {
+                UfsError::Unavailable { url, reason: "the source or the target changed during a copy".into() }
+            }
             error => error,
         })
     }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http::header::CONTENT_LENGTH;
 use http::response::Parts;
-use http::{Method, Request, Response, StatusCode};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 use opendal::raw::{parse_content_range, parse_into_metadata};
 use opendal::{Buffer, Error, ErrorKind, HttpBody, HttpTransport, Metadata};
 
@@ -44,6 +44,8 @@ pub struct Expected {
 
 /// Where a copy's source is named.
 const COPY_SOURCE: &str = "x-amz-copy-source";
+/// The entity tag that the source must have.
+const COPY_SOURCE_IF_MATCH: &str = "x-amz-copy-source-if-match";
 
 /// A path or key as opendal may have it: letters, digits and `%` only.
 pub fn sealed(name: &str) -> String {
@@ -78,12 +80,22 @@ pub struct Fence {
     dialect: Arc<Dialect>,
     /// Repeats single requests.
     retry: Option<Arc<Retry>>,
+    /// The entity tag of the object to copy.
+    source_tag: Option<HeaderValue>,
 }
 
 impl Fence {
     /// Lets answers through that fit `expected`; all of them if there is none (a HEAD).
     pub fn new(client: Arc<HttpClient>, expected: Option<Expected>) -> Self {
-        Self { client, expected, access: None, later_keys: None, dialect: Arc::default(), retry: None }
+        Self {
+            client,
+            expected,
+            access: None,
+            later_keys: None,
+            dialect: Arc::default(),
+            retry: None,
+            source_tag: None,
+        }
     }
 
     /// Signs requests.
@@ -98,6 +110,12 @@ impl Fence {
     /// Gives each request its own time and retries, as a listing of many pages needs.
     pub(super) fn repeating(self, retry: Arc<Retry>) -> Self {
         Self { retry: Some(retry), ..self }
+    }
+
+    /// Lets a copy take only the version with this fingerprint. opendal has no option for that.
+    pub(super) fn copying(self, fingerprint: Option<&str>) -> Self {
+        let source_tag = fingerprint.and_then(if_match).and_then(|tag| tag.parse().ok());
+        Self { source_tag, ..self }
     }
 
     /// Sends a request whose path begins with the bucket, if it is for one.
@@ -191,6 +209,9 @@ impl HttpTransport for Fence {
             let (name, version) = text.split_at(text.find("?versionId=").unwrap_or(text.len()));
             let name = opened_value(name)? + version;
             *source = name.parse().map_err(|e| Error::new(ErrorKind::Unexpected, format!("{e}")))?;
+            if let Some(tag) = &self.source_tag {
+                headers.insert(COPY_SOURCE_IF_MATCH, tag.clone());
+            }
         }
         let head = request.method == Method::HEAD;
         let call = Call { method: request.method, location, query, headers, body: body.to_bytes(), once: false };

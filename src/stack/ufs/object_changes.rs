@@ -70,7 +70,7 @@ impl ObjectStore {
         } else {
             // A copy is two requests.
             let more = Duration::from_secs(original.length / SLOWEST_COPY) + self.retry.per_try();
-            let copy_once = || bucket.copy(from, (&source.key, original.length), &target, to.replaced());
+            let copy_once = || bucket.copy(from, (&source.key, &original), &target, to.replaced());
             self.retry.run_longer(from, more, copy_once).await?
         };
 
