@@ -45,8 +45,12 @@ impl Service {
         self.remove_files(term, &open, &tree.files, is_resumed).await?;
 
         for directory in &tree.unlisted {
-            if !is_resumed {
-                self.remove_listed(term, &open, directory).await?;
+            // A directory that nobody has listed would show whatever the store has in it now.
+            let versions = self.listed_versions(directory).await?;
+            if is_resumed {
+                Box::pin(self.contest(term, &open, &versions)).await?;
+            } else {
+                self.remove_as_leader(term, &open, &versions).await?;
             }
             self.in_time(open.store.prune(&open.folder, directory)).await?;
         }
@@ -74,12 +78,12 @@ impl Service {
         Ok(())
     }
 
-    /// A directory that nobody has listed would show whatever the store has in it now.
-    async fn remove_listed(&self, term: &Term, open: &OpenStore<'_>, directory: &str) -> FsResult<()> {
+    /// The versions of all objects below a directory.
+    async fn listed_versions(&self, directory: &str) -> FsResult<Vec<Expendable>> {
         let listed = self.in_time(self.versions(directory, true)).await?;
         let versions = listed.iter().map(|(rest, found)| Expendable::recognized(&format!("{directory}{rest}"), found));
 
-        self.remove_as_leader(term, open, &versions.collect::<Vec<_>>()).await.map(drop)
+        Ok(versions.collect())
     }
 
     async fn remove_files(
@@ -108,6 +112,9 @@ impl Service {
                 }
                 _ => tracing::warn!(url = file.url, "stays in the under-store: the cache has not shown this version"),
             }
+        }
+        if is_resumed {
+            Box::pin(self.contest(term, open, &lookalikes)).await?;
         }
         self.remove_as_leader(term, open, &lookalikes).await.map(drop)
     }

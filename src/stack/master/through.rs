@@ -92,6 +92,8 @@ impl Service {
         timeout_at(by, Box::pin(self.load_above(term, plain))).await.map_err(late)??;
         if let Ok(Some(effect)) = self.replica.read(|state, _| state.effect(plain)) {
             let journaled = self.upgrade(term).await?;
+            // A successor needs version 5 to contest this work, and cannot agree on it while this master is frozen.
+            Box::pin(self.mirror(term)).await?;
             let stage = match &effect {
                 // Without an intent, nobody would know after a failover that the files have moved.
                 Effect::Rename { from, .. } if !journaled || writable::local_path(from).is_none() => Stage::Copying,

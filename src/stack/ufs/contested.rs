@@ -2,7 +2,7 @@
 //!
 //! An entity tag follows from the bytes alone. So the condition of a deposed leader's delete would also hold for a newer file with the
 //! same bytes, such as a new `_SUCCESS`. An object that is uploaded in parts gets another tag, even if it has only one part.
-//! Limit: there are only these two tags, so only the last contested version of a URL is avoided.
+//! Limit: a file of up to 5 MiB can have only these two tags, so only the last contested version of a URL is avoided.
 
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};

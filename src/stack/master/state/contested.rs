@@ -26,10 +26,11 @@ impl Contested {
     pub fn insert(&mut self, version: UfsRef) {
         let UfsRef { url, fingerprint } = version;
         self.hash.add(&(&url, &fingerprint));
-        match self.fingerprints.insert(url.clone(), fingerprint) {
-            Some(earlier) => self.hash.remove(&(&url, &earlier)),
-            None => self.urls.push_back(url),
+        if let Some(earlier) = self.fingerprints.insert(url.clone(), fingerprint) {
+            self.hash.remove(&(&url, &earlier));
+            self.urls.retain(|other| *other != url);
         }
+        self.urls.push_back(url);
 
         if self.urls.len() > CONTESTED_MAX
             && let Some(oldest) = self.urls.pop_front()
@@ -78,8 +79,8 @@ mod tests {
         let mut overfull = Contested::default();
         let mut full = Contested::default();
 
-        overfull.insert(version(0, "old"));
         overfull.insert(version(1, "old"));
+        overfull.insert(version(0, "old"));
         for number in 1..=CONTESTED_MAX {
             overfull.insert(version(number, "new"));
             full.insert(version(number, "new"));
