@@ -84,7 +84,10 @@ struct Store<'a> {
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
-    let removes = |op: &&Operation| matches!(op.call, Call::Delete { .. } | Call::Rename { .. }) && may_hold(op);
+    let removes = |op: &&Operation| {
+        matches!(op.call, Call::Delete { .. } | Call::Rename { .. })
+            && (may_hold(op) || has_outlived_a_cluster(run, op))
+    };
     let of = |log| {
         let removals = run.record.history.iter().filter(removes).collect();
         let mut store = Store {
@@ -106,6 +109,11 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
 
 pub(super) fn may_hold(op: &Operation) -> bool {
     op.acked_change() || op.answer().is_none()
+}
+
+/// Whether a new cluster has answered a later attempt. Its refusal does not tell what the first attempt did in the store.
+fn has_outlived_a_cluster(run: Run<'_>, op: &Operation) -> bool {
+    op.attempts > 1 && run.lives.iter().any(|begun| op.invoked <= *begun && Some(*begun) <= op.returned())
 }
 
 /// An upload before its rename, or a local copy before it gets its name.

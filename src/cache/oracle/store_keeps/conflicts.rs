@@ -80,8 +80,14 @@ impl<'a> Store<'a> {
 
         // Only a write that had ended can be told from a late upload of an earlier version.
         let first_seen = self.first_seen.get(&old.content).copied().unwrap_or(old.since);
+        // Nobody uploads a write that an earlier restore has undone.
+        let earlier_restore = self.restore_in_effect(first_seen);
+        let undone =
+            Vec::from_iter(earlier_restore.into_iter().flat_map(|earlier| written_since(self.run, earlier, path)));
         let wrote_it = |op: &Operation| {
-            op.acked_change() && op.invoked <= first_seen && op.returned().is_some_and(|ended| ended <= old.since)
+            let has_ended = op.returned().is_some_and(|ended| ended <= old.since);
+            let is_undone = undone.iter().any(|other| std::ptr::eq(*other, op));
+            op.acked_change() && op.invoked <= first_seen && has_ended && !is_undone
         };
         if !later_closes.iter().any(|op| wrote_it(op)) {
             return self.tally.skip(Reason::NoReference);
@@ -174,6 +180,9 @@ impl<'a> Store<'a> {
 
     /// Whether the cache has noticed the object since the restore.
     fn is_known_again(&self, path: &str, restore: &Import, at: SimTime) -> bool {
+        if self.run.evidence.is_sighted(path, restore.at, at) {
+            return true;
+        }
         // An import is noted at the end of its slice of time, so it can follow the upload.
         self.run.imports().any(|import| {
             let is_in_time = (restore.at..=at + SHORT).contains(&import.at);

@@ -3,6 +3,7 @@
 use super::*;
 use crate::cache::oracle::observation::Role;
 use crate::cache::oracle::testing::master;
+use crate::cache::oracle::{Answer, Refusal};
 
 impl Case {
     fn deleted(self, ms: u64, path: &str) -> Self {
@@ -67,6 +68,8 @@ fn a_delete_after_a_restore_spares_what_the_restore_has_forgotten() {
     expect([
         (unlinked(restored_after_a_later_version(&[])), "NewerObjectOverwritten"),
         (unlinked(restored_after_a_later_version(&[]).with(noticed)), ""),
+        (unlinked(restored_after_a_later_version(&[]).sighted(150, "/m/f")), ""),
+        (unlinked(restored_after_a_later_version(&[]).sighted(90, "/m/f")), "NewerObjectOverwritten"),
         (tree_removed(forgotten()), "ObjectDropped"),
         (tree_removed(forgotten().sighted(150, "/m/d/f")), "NoReference"),
     ]);
@@ -82,6 +85,38 @@ fn a_delete_that_was_sent_before_a_restore_is_judged_by_the_state_that_sent_it()
         (unlinked(restored().elected(1_000, 1, 2)), ""),
         (unlinked(restored().elected(150, 1, 2)), "NewerObjectOverwritten"),
         (restored().removed(210, "/m/f"), "ObjectDropped"),
+    ]);
+}
+
+#[test]
+fn a_delete_that_a_new_cluster_refuses_may_have_reached_the_store_before() {
+    let refused = |attempts| {
+        let answer = Answer::Refused(Refusal::NotFound);
+        let case = store(&[]).put(10, "/m/f", 1).removed(210, "/m/f");
+        case.asked(|asked| _ = asked.delete("/m/f").span(200, 900).attempts(attempts).acked_with(1, answer))
+    };
+    let begun_at = |ms| move |case: &mut Case| case.lives.push(at(ms));
+
+    expect([
+        (refused(2).with(begun_at(500)), "NoReference"),
+        (refused(2), "ObjectDropped"),
+        (refused(1).with(begun_at(500)), "ObjectDropped NoReference"),
+        (refused(2).with(begun_at(1_000)), "ObjectDropped NoReference"),
+    ]);
+}
+
+#[test]
+fn a_write_that_an_earlier_restore_has_undone_is_not_in_a_later_upload() {
+    let restored_again = |case: Case| {
+        let first = Imported { path: "/m/f".into(), dir: false, length: 5, completed: true, id: Some(InodeId(1)) };
+        case.import(300, ImportKind::Restore { mounts: vec![("/m".into(), false)], entries: vec![first] })
+    };
+    let restored = || restored_after_a_later_version(&["/m/f"]).put(150, COPY, 2).put(160, "/m/f", 3);
+    let rewritten = restored().asked(|asked| _ = asked.complete("/m/f", 3, 5).span(140, 145).acked(2));
+
+    expect([
+        (restored_again(restored()).put(310, "/m/f", 4), "OlderState NoReference"),
+        (restored_again(rewritten).put(310, "/m/f", 4), "NewerObjectOverwritten OlderState"),
     ]);
 }
 
