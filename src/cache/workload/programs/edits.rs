@@ -59,6 +59,11 @@ impl<'a> Kernel<'a> {
         Ok(node)
     }
 
+    /// The kernel follows a link, such as one that a restore has brought back. No link of this program has a target.
+    fn follow(&self, node: NodeId) -> Result<NodeId, Errno> {
+        if self.posix.readlink(node).is_ok() { Err(Errno::ENOENT) } else { Ok(node) }
+    }
+
     /// `open` with `O_CREAT`.
     async fn open(&mut self, name: &str, flags: i32) -> Result<NodeId, Errno> {
         match self.lookup(name).await {
@@ -73,11 +78,11 @@ impl<'a> Kernel<'a> {
 
     /// After `ESTALE` the kernel looks the name up once more.
     async fn open_found(&mut self, name: &str, mut node: NodeId, flags: i32) -> Result<NodeId, Errno> {
-        match self.posix.open(node, flags).await {
+        match self.posix.open(self.follow(node)?, flags).await {
             Err(Errno::ESTALE) => node = self.lookup(name).await?,
             opened => return opened.map(|()| node),
         }
-        self.posix.open(node, flags).await.map(|()| node)
+        self.posix.open(self.follow(node)?, flags).await.map(|()| node)
     }
 
     /// `ls -l` of the names whose state is certain, three times: the later rounds are answered from a page of the directory.
@@ -250,7 +255,10 @@ async fn edit(
             let new = State::File { bytes, mode: new_mode.unwrap_or(mode) };
             may_become(std::slice::from_ref(&new));
             let node = kernel.lookup(name).await?;
-            posix.setattr(node, SetAttr { size, mode: new_mode, ..SetAttr::default() }).await.map(|_| new)
+            posix
+                .setattr(kernel.follow(node)?, SetAttr { size, mode: new_mode, ..SetAttr::default() })
+                .await
+                .map(|_| new)
         }
         // `mv name other`; as log rotation does it, right after an append.
         command @ (5 | 6) => {
