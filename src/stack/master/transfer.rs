@@ -104,6 +104,8 @@ impl Service {
         if is_local
             && let (Some((parent, _)), Some((own, above))) =
                 (moving.to.trim_end_matches('/').rsplit_once('/'), above.split_first())
+            // What the store lacks gets no directory there either.
+            && self.in_time(self.version(moving.from)).await?.is_some()
         {
             let modes = Modes { own: own.clone(), above: above.to_vec() };
             self.in_time(open.store.make_dir(&open.folder, parent, &modes)).await?;
