@@ -36,7 +36,8 @@ pub(super) async fn remove(raft: &Raft, id: NodeId) -> FsResult<()> {
         return if members.get_node(&id).is_some() {
             change(raft, ChangeMembers::RemoveNodes(ids)).await
         } else {
-            Ok(())
+            // An earlier attempt may only have appended the removal.
+            require_committed(raft)
         };
     }
     if voters.len() <= 2 {
@@ -49,6 +50,16 @@ pub(super) async fn remove(raft: &Raft, id: NodeId) -> FsResult<()> {
     removal.await?;
     tracing::info!(id, "removed a master from the quorum");
     Ok(())
+}
+
+fn require_committed(raft: &Raft) -> FsResult<()> {
+    let metrics = raft.metrics();
+    let metrics = metrics.borrow();
+    if metrics.committed_membership_config.log_id() == metrics.membership_config.log_id() {
+        Ok(())
+    } else {
+        Err(FsError::Unavailable("a change of the quorum is not committed yet".into()))
+    }
 }
 
 /// The leader's work between requests: finishes a change, and adds the masters that asked.
