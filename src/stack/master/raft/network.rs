@@ -40,6 +40,10 @@ const STALLS_MAX: u32 = 8;
 /// entries to a slower disk for ever.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The shortest deadline for a voter to sync its vote. openraft would give it less than the shortest election timeout, and a slower
+/// disk would then lose every election, also those that last long enough.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The pause between the probes of a connection that waits for the answer to a part of a snapshot.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -238,7 +242,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Failure> {
-        match self.ask(RaftRequest::Vote(rpc.into()), RPCTypes::Vote, option.soft_ttl()).await? {
+        match self.ask(RaftRequest::Vote(rpc.into()), RPCTypes::Vote, option.soft_ttl().max(VOTE_TIMEOUT)).await? {
             RaftReply::Vote(response) => Ok(response),
             other => Err(strange(&other)),
         }
@@ -249,7 +253,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Failure> {
-        match self.ask(RaftRequest::PreVote(rpc.into()), RPCTypes::Vote, option.soft_ttl()).await? {
+        match self.ask(RaftRequest::PreVote(rpc.into()), RPCTypes::Vote, option.soft_ttl().max(VOTE_TIMEOUT)).await? {
             RaftReply::Vote(response) => Ok(response),
             other => Err(strange(&other)),
         }
