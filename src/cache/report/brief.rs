@@ -29,7 +29,7 @@ const LISTED: usize = 3;
 /// A restore needs more of them for its losses.
 const LOSSES_LISTED: usize = 6;
 /// So many files are named in one entry.
-const FILES_NAMED: usize = 2;
+const FILES_NAMED: usize = 1;
 /// An entry is cut off after so many rows.
 const ENTRY_ROWS: usize = 2;
 

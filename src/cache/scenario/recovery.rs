@@ -14,8 +14,7 @@ const AS_ALLUXIO: &str =
     "no source says what this release does with an old journal; our model serves it, as Alluxio 2.9 does";
 const OLD_LENGTH: &str = "real Alluxio reads a file that was replaced after the snapshot with its old length, until its \
     metadata is loaded again; our model reads the new version";
-const SPARES_NEWER: &str = "in our model a delete or an upload spares an object that the cache does not show; no source \
-    says that the real product does";
+const SPARES_NEWER: &str = "no source says whether a real delete or upload spares an unseen object; our model's does";
 
 impl Scenario {
     /// Whether every mount that takes writes shows its store as it is, whatever the journal says.
