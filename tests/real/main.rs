@@ -7,7 +7,6 @@
 //! .ci/nightly upgrade                         # builds the last release, and runs `upgrade::` with it
 //! ```
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]
-#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on panics")]
 
 mod ext4;
 mod mount;
