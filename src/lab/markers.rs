@@ -61,7 +61,8 @@ macro_rules! __declare_marker {
             }
             // The loader calls it before `main`.
             #[used]
-            #[unsafe(link_section = ".init_array")]
+            #[cfg_attr(not(target_os = "macos"), unsafe(link_section = ".init_array"))]
+            #[cfg_attr(target_os = "macos", unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs"))]
             static DECLARE: extern "C" fn() = declare;
         };
     };
