@@ -120,6 +120,15 @@ fn a_mode_that_the_cache_has_not_seen_only_narrows() {
 }
 
 #[test]
+fn a_file_whose_mode_has_changed_in_the_store_is_copied() {
+    let cache = Mounted::after("mkdir store/d; echo one >store/d/a; echo two >store/d/b");
+    cache.run("ls -lR mnt; chmod -R go-r store/d");
+
+    assert_eq!(cache.run("cp -r mnt/d copy; cat copy/a copy/b; stat -c %a mnt/d/a"), "one\ntwo\n600\n");
+    cache.up.stop();
+}
+
+#[test]
 fn an_access_control_list_gives_nobody_more_after_an_edit() {
     let cache = Mounted::after(
         "mkdir store/plain; echo one >store/plain/shared; chmod 600 store/plain/shared

@@ -155,7 +155,7 @@ impl Posix {
         if is_current { Ok(()) } else { Err(self.stale()) }
     }
 
-    /// Whether changes of the file were lost since the last call. The kernel must then drop the pages that it has.
+    /// Whether the file may have got other bytes since the last call, as by lost changes. The kernel must then drop the pages that it has.
     pub fn take_dropped(&self, node: NodeId) -> bool {
         lock(&self.table).get(node).is_ok_and(|known| std::mem::take(&mut known.dropped))
     }

@@ -2,6 +2,7 @@
 //!
 //! A node stands for one file for as long as only this mount changes it, although each published version is a new inode of the
 //! masters. A file that another mount has replaced is another node, so the kernel may keep a node's pages.
+//! A stored file that has only another change time, as after a `chmod` in its store, keeps its node and loses its pages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +11,8 @@ use super::file::OpenFile;
 use super::{Kind, Owner, Stat};
 use crate::stack::fuse::{Errno, NodeId};
 use crate::stack::master::state::{NAME_MAX, PATH_MAX};
+use crate::stack::ufs::local::version::is_same_file;
+use crate::stack::ufs::writable::local_path;
 use crate::stack::wire::master::is_staged;
 use crate::stack::wire::{Attributes, FileInfo, InodeId};
 
@@ -36,11 +39,13 @@ pub(super) struct Node {
     pub size: u64,
     pub mtime_ms: u64,
     pub attributes: Attributes,
+    /// That of its file in a local store.
+    fingerprint: Option<String>,
     /// It has changes that are not published. Then the masters' size and time are out of date.
     pub changed: bool,
-    /// Changes were lost with its last handle, and the kernel may still have their pages.
+    /// The kernel may have pages that are not the file's, such as those of changes that were lost with its last handle.
     pub dropped: bool,
-    /// The kernel may still have their size too, until its next lookup.
+    /// The kernel may still have the size of lost changes too, until its next lookup.
     pub size_dropped: bool,
     /// While it is open, and how often.
     pub file: Option<(Arc<OpenFile>, u32)>,
@@ -61,6 +66,11 @@ pub(super) const fn node_of(inode: InodeId) -> NodeId {
     NodeId(inode.0 + NodeId::ROOT.0)
 }
 
+fn local_fingerprint(info: &FileInfo) -> Option<&str> {
+    let object = info.ufs.as_ref().filter(|object| !info.dir && local_path(&object.url).is_some())?;
+    Some(&object.fingerprint)
+}
+
 impl Node {
     fn new(place: Place, inode: InodeId, dir: bool) -> Self {
         let (size, mtime_ms, attributes, changed, dropped, file, lookups, children) = Default::default();
@@ -72,6 +82,7 @@ impl Node {
             size,
             mtime_ms,
             attributes,
+            fingerprint: None,
             changed,
             dropped,
             size_dropped: false,
@@ -110,8 +121,23 @@ impl Node {
             return;
         }
         (self.seen, self.size, self.mtime_ms) = ((info.id, info.version), info.length, info.mtime_ms);
+        self.fingerprint = local_fingerprint(info).map(str::to_owned);
         if let Some(attributes) = attributes {
             self.attributes = attributes;
+        }
+    }
+
+    /// Takes the inode that the masters have made for the same file in its store, whose bytes they could not compare. Programs such
+    /// as `cp` refuse a file that gets another inode number between their `stat` and their `open`.
+    fn follow_stored_file(&mut self, info: &FileInfo) {
+        let (Some(known), Some(found)) = (&self.fingerprint, local_fingerprint(info)) else { return };
+        let has_other_change_time = known != found && is_same_file(known, found);
+
+        // An open handle must go on with its own version.
+        if has_other_change_time && self.file.is_none() && !self.is(info.id) {
+            self.becomes(info.id);
+            self.seen = (info.id, info.version);
+            self.dropped = true;
         }
     }
 
@@ -192,6 +218,9 @@ impl Table {
 
     /// Counts a lookup of the inode that the masters have under a name.
     pub fn enter(&mut self, parent: NodeId, name: &str, info: &FileInfo, attributes: Attributes) -> NodeId {
+        if let Some(named) = self.at(parent, name).and_then(|node| self.nodes.get_mut(&node)) {
+            named.follow_stored_file(info);
+        }
         // Unpublished changes keep the name: they will replace whatever has it.
         let same = |node: &NodeId| self.nodes.get(node).is_some_and(|node| node.is(info.id) || node.changed);
         let node = self.at(parent, name).filter(same).unwrap_or_else(|| node_of(info.id));
