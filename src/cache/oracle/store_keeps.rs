@@ -84,10 +84,7 @@ struct Store<'a> {
 }
 
 pub(super) fn tally(run: Run<'_>) -> Tally {
-    let removes = |op: &&Operation| {
-        matches!(op.call, Call::Delete { .. } | Call::Rename { .. })
-            && (may_hold(op) || has_outlived_a_cluster(run, op))
-    };
+    let removes = |op: &&Operation| matches!(op.call, Call::Delete { .. } | Call::Rename { .. }) && may_hold(op);
     let of = |log| {
         let removals = run.record.history.iter().filter(removes).collect();
         let mut store = Store {
@@ -109,11 +106,6 @@ pub(super) fn tally(run: Run<'_>) -> Tally {
 
 pub(super) fn may_hold(op: &Operation) -> bool {
     op.acked_change() || op.answer().is_none()
-}
-
-/// Whether a new cluster has answered a later attempt. Its refusal does not tell what the first attempt did in the store.
-fn has_outlived_a_cluster(run: Run<'_>, op: &Operation) -> bool {
-    op.attempts > 1 && run.lives.iter().any(|begun| op.invoked <= *begun && Some(*begun) <= op.returned())
 }
 
 /// An upload before its rename, or a local copy before it gets its name.
@@ -289,8 +281,21 @@ impl<'a> Store<'a> {
             matches!(op.call, Call::Delete { .. }) && op.answer().is_none() && op.returned().is_some_and(faults)
         };
         let is_shown = !object.theirs && !self.is_unseen(object, at);
-        let is_late = is_shown && self.removals_until(at).any(|op| takes(op, path) && held_up(op));
-        is_late.then_some(Reason::Blocked)
+        if !is_shown {
+            return None;
+        }
+        if self.removals_until(at).any(|op| takes(op, path) && held_up(op)) {
+            return Some(Reason::Blocked);
+        }
+
+        // A new cluster has refused a later attempt, which does not tell what the first attempt did in the store.
+        let has_outlived_its_cluster = |op: &Operation| {
+            let is_begun_meanwhile = |begun: &SimTime| op.invoked <= *begun && Some(*begun) <= op.returned();
+            let is_under_way = op.invoked <= at && Some(at) <= op.returned();
+            op.attempts > 1 && is_under_way && self.run.lives.iter().any(is_begun_meanwhile)
+        };
+        let is_asked_before = self.run.history.iter().any(|op| takes(op, path) && has_outlived_its_cluster(op));
+        is_asked_before.then_some(Reason::OlderState)
     }
 
     /// At the end, each object that the cache wrote is a file. Conflict copies were judged when they were stored.

@@ -7,7 +7,6 @@ use crate::base::SimTime;
 use crate::cache::oracle::copies::{
     new_name, origin_of_restored, removes, restored_file, store_differs, written_since,
 };
-use crate::cache::oracle::deadlines::SHORT;
 use crate::cache::oracle::evidence::{Import, ImportKind};
 use crate::cache::oracle::{Call, Operation, Outcome, Reason, Violation};
 use crate::stack::master::CONFLICT_MARK;
@@ -107,7 +106,7 @@ impl<'a> Store<'a> {
             return self.tally.skip(Reason::NoReference);
         }
 
-        if self.is_known_again(path, restore, at) {
+        if self.run.evidence.is_sighted(path, restore.at, at) {
             return self.tally.check(None);
         }
 
@@ -176,17 +175,5 @@ impl<'a> Store<'a> {
 
     pub(super) fn last_restore(&self, at: SimTime) -> Option<&Import> {
         self.run.imports().rfind(|import| import.at <= at && matches!(import.kind, ImportKind::Restore { .. }))
-    }
-
-    /// Whether the cache has noticed the object since the restore.
-    fn is_known_again(&self, path: &str, restore: &Import, at: SimTime) -> bool {
-        if self.run.evidence.is_sighted(path, restore.at, at) {
-            return true;
-        }
-        // An import is noted at the end of its slice of time, so it can follow the upload.
-        self.run.imports().any(|import| {
-            let is_in_time = (restore.at..=at + SHORT).contains(&import.at);
-            is_in_time && import.path == path && matches!(import.kind, ImportKind::Revalidate { .. })
-        })
     }
 }

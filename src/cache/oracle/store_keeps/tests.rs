@@ -338,11 +338,7 @@ fn an_upload_after_a_restore_keeps_a_newer_object() {
     let renamed_over = |asked: &mut History| _ = asked.rename("/m/g", "/m/f").span(105, 115).acked(3);
     let renamed_before = || restored().asked(|asked| _ = asked.rename("/m/g", "/m/f").span(60, 70).acked(3));
     let resumed = |case: &mut Case| case.evidence.resumed.extend(case.history.ops.last().map(|op| (op.op, at(100))));
-    let noticed = |ms| {
-        let kind = ImportKind::Revalidate { url: "s3://b/f".into(), length: Some(5), directory: Vec::new() };
-        let import = Import { at: at(ms), index: 2, path: "/m/f".into(), kind };
-        restored().with(|case| case.evidence.imports.get_or_insert_default().push(import))
-    };
+    let noticed = |ms| restored().sighted(ms, "/m/f");
     // The second version is stored before its close has returned, so the object may be the first version's.
     let unordered = restored().with(|case| case.evidence.stores[0].changes[1].at = at(35));
     expect([

@@ -55,10 +55,6 @@ fn a_write_replaces_another_programs_file_only_in_the_version_that_is_shown() {
 #[test]
 fn a_delete_after_a_restore_spares_what_the_restore_has_forgotten() {
     let unlinked = |case: Case| case.deleted(200, "/m/f").removed(210, "/m/f");
-    let noticed = |case: &mut Case| {
-        let kind = ImportKind::Revalidate { url: "s3://b/f".into(), length: Some(5), directory: Vec::new() };
-        case.evidence.imports.get_or_insert_default().push(Import { at: at(150), index: 2, path: "/m/f".into(), kind });
-    };
     let forgotten = || {
         let restore = ImportKind::Restore { mounts: vec![("/m".into(), false)], entries: Vec::new() };
         store(&[]).put(10, "/m/d/f", 1).import(100, restore)
@@ -67,7 +63,6 @@ fn a_delete_after_a_restore_spares_what_the_restore_has_forgotten() {
 
     expect([
         (unlinked(restored_after_a_later_version(&[])), "NewerObjectOverwritten"),
-        (unlinked(restored_after_a_later_version(&[]).with(noticed)), ""),
         (unlinked(restored_after_a_later_version(&[]).sighted(150, "/m/f")), ""),
         (unlinked(restored_after_a_later_version(&[]).sighted(90, "/m/f")), "NewerObjectOverwritten"),
         (tree_removed(forgotten()), "ObjectDropped"),
@@ -98,7 +93,7 @@ fn a_delete_that_a_new_cluster_refuses_may_have_reached_the_store_before() {
     let begun_at = |ms| move |case: &mut Case| case.lives.push(at(ms));
 
     expect([
-        (refused(2).with(begun_at(500)), "NoReference"),
+        (refused(2).with(begun_at(500)), "OlderState NoReference"),
         (refused(2), "ObjectDropped"),
         (refused(1).with(begun_at(500)), "ObjectDropped NoReference"),
         (refused(2).with(begun_at(1_000)), "ObjectDropped NoReference"),
