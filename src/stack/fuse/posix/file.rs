@@ -155,9 +155,14 @@ impl Posix {
         if is_current { Ok(()) } else { Err(self.stale()) }
     }
 
-    /// Whether the file may have got other bytes since the last call, as by lost changes. The kernel must then drop the pages that it has.
+    /// Whether the kernel must drop its pages of a file that it has just opened, as after lost changes. That holds for each open
+    /// until the file is closed, since programs that open it together do not wait for each other.
     pub fn take_dropped(&self, node: NodeId) -> bool {
-        lock(&self.table).get(node).is_ok_and(|known| std::mem::take(&mut known.dropped))
+        let mut table = lock(&self.table);
+        let Ok(known) = table.get(node) else { return false };
+
+        known.is_dropping |= std::mem::take(&mut known.dropped);
+        known.is_dropping
     }
 
     async fn require_writable(&self, node: NodeId) -> Result<(), Errno> {

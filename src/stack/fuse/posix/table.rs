@@ -45,6 +45,8 @@ pub(super) struct Node {
     pub changed: bool,
     /// The kernel may have pages that are not the file's, such as those of changes that were lost with its last handle.
     pub dropped: bool,
+    /// One of its open handles has told the kernel to drop those pages. The kernel may not have done so yet.
+    pub is_dropping: bool,
     /// The kernel may still have the size of lost changes too, until its next lookup.
     pub size_dropped: bool,
     /// While it is open, and how often.
@@ -85,6 +87,7 @@ impl Node {
             fingerprint: None,
             changed,
             dropped,
+            is_dropping: false,
             size_dropped: false,
             file,
             lookups,
@@ -279,6 +282,7 @@ impl Table {
         let Ok(found) = self.get(node) else { return };
         found.file.iter_mut().for_each(|(_, users)| *users -= 1);
         if found.file.take_if(|(_, users)| *users == 0).is_some() {
+            found.is_dropping = false;
             self.drop_changes(node);
             self.open -= 1;
             self.forget(node, 0);
