@@ -288,14 +288,23 @@ impl<'a> Store<'a> {
             return Some(Reason::Blocked);
         }
 
-        // A new cluster has refused a later attempt, which does not tell what the first attempt did in the store.
-        let has_outlived_its_cluster = |op: &Operation| {
-            let is_begun_meanwhile = |begun: &SimTime| op.invoked <= *begun && Some(*begun) <= op.returned();
-            let is_under_way = op.invoked <= at && Some(at) <= op.returned();
-            op.attempts > 1 && is_under_way && self.run.lives.iter().any(is_begun_meanwhile)
+        let has_copy = || self.objects.values().any(|other| other.content == object.content);
+        let may_have_asked = |op: &Operation| {
+            takes(op, path)
+                && self.is_refused_by_a_new_cluster(op, at)
+                && (matches!(op.call, Call::Delete { .. }) || has_copy())
         };
-        let is_asked_before = self.run.history.iter().any(|op| takes(op, path) && has_outlived_its_cluster(op));
-        is_asked_before.then_some(Reason::OlderState)
+        self.run.history.iter().any(may_have_asked).then_some(Reason::OlderState)
+    }
+
+    /// Whether the cluster of the time `at` worked on the operation, and a later one has refused its retry. That refusal does not
+    /// tell what the first attempt did in the store.
+    fn is_refused_by_a_new_cluster(&self, op: &Operation, at: SimTime) -> bool {
+        let is_under_way = |time: SimTime| op.invoked <= time && Some(time) <= op.returned();
+        let is_first_cluster = self.restore_in_effect(at).is_none_or(|restore| restore.at < op.invoked);
+        let is_retried_later = op.attempts > 1 && self.run.lives.iter().any(|begun| is_under_way(*begun));
+
+        !may_hold(op) && is_under_way(at) && is_first_cluster && is_retried_later
     }
 
     /// At the end, each object that the cache wrote is a file. Conflict copies were judged when they were stored.

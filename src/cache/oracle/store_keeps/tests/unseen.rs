@@ -90,10 +90,18 @@ fn a_delete_that_a_new_cluster_refuses_may_have_reached_the_store_before() {
         let case = store(&[]).put(10, "/m/f", 1).removed(210, "/m/f");
         case.asked(|asked| _ = asked.delete("/m/f").span(200, 900).attempts(attempts).acked_with(1, answer))
     };
+    let refused_rename = |case: Case| {
+        let answer = Answer::Refused(Refusal::NotFound);
+        let case = case.removed(210, "/m/f");
+        case.asked(|asked| _ = asked.rename("/m/f", "/m/g").span(200, 900).attempts(2).acked_with(1, answer))
+    };
+    let stored = || store(&[]).put(10, "/m/f", 1);
     let begun_at = |ms| move |case: &mut Case| case.lives.push(at(ms));
 
     expect([
         (refused(2).with(begun_at(500)), "OlderState NoReference"),
+        (refused_rename(stored().put(205, "/m/g", 1)).with(begun_at(500)), "OlderState NoReference"),
+        (refused_rename(stored()).with(begun_at(500)), "ObjectDropped NoReference"),
         (refused(2), "ObjectDropped"),
         (refused(1).with(begun_at(500)), "ObjectDropped NoReference"),
         (refused(2).with(begun_at(1_000)), "ObjectDropped NoReference"),
