@@ -300,7 +300,8 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
         return Some(Reason::CopiesDestroyed);
     }
     // A write-through `close` waits less long for its blocks, on a master's clock that may run 10 % fast.
-    let undelivered = own.last().is_some_and(|op| {
+    // A program may make more calls before it reports that error.
+    let undelivered = own.iter().any(|op| {
         matches!(&op.outcome, Outcome::Unknown { returned, error, .. } if error.contains("no worker has a block") && returned.since(op.invoked) >= IN_FLIGHT * 9 / 10)
     });
     let whole_since = run.evidence.whole_since.filter(|whole| *whole <= from);

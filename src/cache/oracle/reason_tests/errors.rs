@@ -63,8 +63,11 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
     assert_eq!([unmounted("/f", 200_001), unmounted("/g", 200_001), unmounted("/f", 199_000)], [0, 1, 1]);
     let closed = |error: &str, ms: u64, faults: &[u64]| {
         let outcome = Outcome::Unknown { returned: at(200_000 + ms), error: error.into(), documented: true };
-        let close =
-            |history: &mut History| _ = history.complete("/f", 99, 5).span(200_000, 200_000 + ms).outcome(outcome);
+        let close = |history: &mut History| {
+            history.complete("/f", 99, 5).span(200_000, 200_000 + ms).outcome(outcome);
+            // The program cleans up before it reports the error.
+            history.delete("/staged").span(200_000 + ms, 200_000 + ms).acked(4);
+        };
         let link = || Effect::Blocked { layer: Layer::Network, member: "worker".into(), host: HostId(3) };
         let mut case = faults.iter().fold(failed(Errno::EAGAIN, ms).asked(close), |case, ms| case.fault(*ms, link()));
         case.evidence.client_errors.as_mut().unwrap().timeout = Duration::from_secs(25);
