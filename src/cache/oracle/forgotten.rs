@@ -8,7 +8,7 @@ use super::deadlines::IN_FLIGHT;
 use super::evidence::{Import, ImportKind, Run};
 use super::fault_ledger::before;
 use super::model::within;
-use super::store_keeps::may_hold;
+use super::store_keeps::{StoreLog, conflict_of, may_hold};
 use super::{Call, Operation, Reason};
 use crate::base::SimTime;
 use crate::stack::wire::master::is_staged;
@@ -89,9 +89,33 @@ impl Inventory {
         self.entries.iter().any(|entry| {
             let is_in_the_way =
                 |name: &String| obstacle.is_met(name, entry.is_dir, path) && self.remains(run, entry, name, span);
-            possible_names(&entry.path, &renames, *span.start()).iter().any(is_in_the_way)
-                && self.is_forgotten(run, entry)
+            let names = possible_names(&entry.path, &renames, *span.start());
+            let copies = self.conflict_copies(run, entry, &names);
+
+            names.iter().chain(copies).any(is_in_the_way) && self.is_forgotten(run, entry)
         })
+    }
+
+    fn log<'a>(&self, run: Run<'a>) -> Option<&'a StoreLog> {
+        run.evidence.stores.iter().find(|log| log.point == self.point)
+    }
+
+    /// The content of an inherited file. The log lacks the files that the store had from the start.
+    fn content(&self, log: &StoreLog, entry: &Inherited) -> Option<u64> {
+        last_change(log, &entry.path, self.at)?.object
+    }
+
+    /// The conflict copies that keep a file since an upload has taken one of its `names`. No listing has shown them either.
+    fn conflict_copies<'a>(&self, run: Run<'a>, entry: &Inherited, names: &BTreeSet<String>) -> Vec<&'a String> {
+        let Some(log) = self.log(run).filter(|_| !entry.is_dir) else { return Vec::new() };
+        let content = self.content(log, entry);
+
+        let keeps_it = |change: &&StoreChange| match (conflict_of(&change.path), content) {
+            (None, _) => false,
+            (Some(_), Some(_)) => change.object == content,
+            (Some(original), None) => names.contains(original),
+        };
+        log.changes.iter().filter(|change| change.at >= self.at).filter(keeps_it).map(|change| &change.path).collect()
     }
 
     /// Whether the operation is a rename that may have changed the store since this inventory.
@@ -131,17 +155,18 @@ impl Inventory {
             return !run.imports().any(|import| (self.at..*span.start()).contains(&import.at) && finds_it(import));
         }
 
-        let Some(log) = run.evidence.stores.iter().find(|log| log.point == self.point) else { return true };
-        let last_change = |path: &str, at| log.changes.iter().rfind(|change| change.path == path && change.at <= at);
-
-        // The log lacks the files that the store had from the start.
-        let content = last_change(&entry.path, self.at).and_then(|change| change.object);
+        let Some(log) = self.log(run) else { return true };
+        let content = self.content(log, entry);
         let puts_it = |change: &StoreChange| change.object.is_some() && (content.is_none() || change.object == content);
 
-        let was_there = last_change(name, self.at.max(*span.start())).map_or(name == entry.path, puts_it);
+        let was_there = last_change(log, name, self.at.max(*span.start())).map_or(name == entry.path, puts_it);
         was_there
             || log.changes.iter().any(|change| change.path == name && span.contains(&change.at) && puts_it(change))
     }
+}
+
+fn last_change<'a>(log: &'a StoreLog, path: &str, until: SimTime) -> Option<&'a StoreChange> {
+    log.changes.iter().rfind(|change| change.path == path && change.at <= until)
 }
 
 /// Where a forgotten name may be from `since` on. It moves with its directory.

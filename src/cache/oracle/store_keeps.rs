@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::conflicts::conflict_of;
+pub(super) use self::conflicts::conflict_of;
 use super::deadlines::{IN_FLIGHT, REACTION};
 use super::evidence::{Import, ImportKind, Run, Window};
 use super::fault_ledger::{Effect, Entry, Layer, before};

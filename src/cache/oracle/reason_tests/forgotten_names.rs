@@ -137,6 +137,27 @@ fn erofs_is_reported_once_the_forgotten_file_is_gone() {
 }
 
 #[test]
+fn a_forgotten_file_is_in_the_way_as_a_conflict_copy_too() {
+    const COPY: &str = "/e/g/h.conflict-d4ef4442";
+
+    // An upload has taken the forgotten file's name, and a delete has then removed all that the cache showed.
+    let is_excused_after = |copy_changes: &[_]| {
+        let mut changes = vec![(1_000, "/e/g/h", Some(1)), (7_000, "/e/g/h", Some(2)), (8_000, "/e/g/h", None)];
+        changes.extend(copy_changes);
+
+        let create = Call::Create { path: "/e/g".into() };
+        is_excused(&logged(refused(create, Errno::EROFS, forgotten("/e/g/h")), &changes))
+    };
+
+    assert!(is_excused_after(&[(7_000, COPY, Some(1))]));
+
+    assert!(!is_excused_after(&[]), "nothing is left in the store");
+    assert!(!is_excused_after(&[(7_000, COPY, Some(1)), (9_000, COPY, None)]), "the copy is gone");
+    assert!(!is_excused_after(&[(7_000, COPY, Some(2))]), "the copy keeps a file that the masters knew");
+    assert!(!is_excused_after(&[(7_000, "/e/h.conflict-d4ef4442", Some(1))]), "the copy is elsewhere");
+}
+
+#[test]
 fn a_forgotten_file_may_replace_only_a_directory_of_its_name() {
     let is_reported = |call: Call, invoked: u64, inventory| {
         let kind = ImportKind::Revalidate { url: "s3://b/e/g".into(), length: Some(1), directory: Vec::new() };

@@ -13,7 +13,7 @@ use crate::stack::master::CONFLICT_MARK;
 use crate::world::store_log::StoreChange;
 
 /// The path whose conflict the object at `path` keeps, if it is a conflict copy.
-pub(super) fn conflict_of(path: &str) -> Option<&str> {
+pub(crate) fn conflict_of(path: &str) -> Option<&str> {
     let (original, tag) = path.rsplit_once(CONFLICT_MARK)?;
     (tag.len() == 8 && tag.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(original)
 }
