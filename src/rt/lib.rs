@@ -13,7 +13,6 @@ pub mod rt;
 #[doc(hidden)]
 pub mod erased;
 
-mod compat;
 mod credentials;
 
 /// What only the packages of Stormglass share. It is not API, and may change in any release.

@@ -113,19 +113,8 @@ pub trait Engine {
     /// Frees a lookup that nobody waits for any more.
     fn dns_cancel(&self, lookup: SocketKey);
 
-    /// Adds an event to the trace, at the calling host. Implement this, or the older `log`.
-    fn tell(&self, kind: Kind) {
-        if let Kind::Log { level, target, message } = kind {
-            #[expect(deprecated, reason = "for engines that were written before `tell`")]
-            self.log(level, &target, &message);
-        }
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "use `tell(Kind::Log { .. })`")]
-    fn log(&self, level: &'static str, target: &str, message: &str) {
-        self.tell(Kind::Log { level, target: target.into(), message: message.into() });
-    }
+    /// Adds an event to the trace, at the calling host.
+    fn tell(&self, kind: Kind);
 }
 
 /// How to open a file; std's `OpenOptions`.

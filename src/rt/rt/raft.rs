@@ -355,6 +355,6 @@ mod tests {
     #[test]
     fn the_seam_passes_openrafts_suite() {
         Suite::<Seam>::test_all();
-        assert!(!Seam::is_panic(&task::JoinError::Cancelled));
+        assert!(!Seam::is_panic(&task::JoinError::CANCELLED));
     }
 }

@@ -9,7 +9,7 @@ use std::future::Future;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use futures_util::FutureExt;
@@ -20,32 +20,43 @@ use super::wait::note;
 use crate::base::{TaskId, lock};
 
 /// Why a task gave no output.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum JoinError {
-    /// Aborted, or its process died.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct JoinError(Failure);
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
     #[error("task was cancelled")]
     Cancelled,
-    /// Panicked, with the panic's message.
-    #[error("task panicked: {0}")]
-    Panicked(String),
+    /// The mutex makes the error `Sync`, as tokio's is.
+    #[error("task panicked: {message}")]
+    Panicked { message: String, payload: Mutex<Box<dyn Any + Send>> },
 }
 
 impl JoinError {
+    pub(super) const CANCELLED: Self = Self(Failure::Cancelled);
+
+    fn panicked(message: String, payload: Box<dyn Any + Send>) -> Self {
+        Self(Failure::Panicked { message, payload: Mutex::new(payload) })
+    }
+
     /// Whether the task panicked.
     pub fn is_panic(&self) -> bool {
-        matches!(self, Self::Panicked(_))
+        matches!(self.0, Failure::Panicked { .. })
     }
 
     /// Whether the task was aborted, or died with its process.
     pub fn is_cancelled(&self) -> bool {
-        matches!(self, Self::Cancelled)
+        matches!(self.0, Failure::Cancelled)
     }
-}
 
-/// Why a task gave no output, with the message and the payload of its panic. A join of the task returns it as a [`JoinError`].
-pub(crate) enum TaskFailure {
-    Cancelled,
-    Panicked(String, Box<dyn Any + Send>),
+    /// What the task panicked with. A cancelled task gives this error's message.
+    pub fn into_panic(self) -> Box<dyn Any + Send> {
+        match self.0 {
+            Failure::Panicked { payload, .. } => payload.into_inner().unwrap_or_else(PoisonError::into_inner),
+            Failure::Cancelled => Box::new(self.to_string()),
+        }
+    }
 }
 
 impl From<JoinError> for io::Error {
@@ -59,13 +70,13 @@ struct State<T> {
 }
 
 struct Slot<T> {
-    output: Option<Result<T, TaskFailure>>,
+    output: Option<Result<T, JoinError>>,
     finished: bool,
     joiner: Option<Waker>,
 }
 
 impl<T> State<T> {
-    fn finish(&self, output: Result<T, TaskFailure>) {
+    fn finish(&self, output: Result<T, JoinError>) {
         let mut slot = lock(&self.slot);
         if !slot.finished {
             slot.finished = true;
@@ -92,7 +103,7 @@ struct FinishOnDrop<T>(Arc<State<T>>);
 
 impl<T> Drop for FinishOnDrop<T> {
     fn drop(&mut self) {
-        self.0.finish(Err(TaskFailure::Cancelled));
+        self.0.finish(Err(JoinError::CANCELLED));
     }
 }
 
@@ -164,7 +175,7 @@ where
     let finish = FinishOnDrop(state.clone());
     // No `async` block: it would keep room for the future twice, where it is captured and where it runs.
     let body: BoxFuture = Box::pin(AssertUnwindSafe(future).catch_unwind().map(move |output| {
-        finish.0.finish(output.map_err(|panic| TaskFailure::Panicked(report_panic(&*panic), panic)));
+        finish.0.finish(output.map_err(|panic| JoinError::panicked(report_panic(&*panic), panic)));
     }));
     let task = with_engine(|e| e.spawn(name, body)).flatten();
     JoinHandle(Handle::World { state, task })
@@ -220,7 +231,7 @@ impl<T> Future for JoinHandle<T> {
                 let mut slot = lock(&state.slot);
                 if let Some(output) = slot.output.take() {
                     drop(slot);
-                    return Poll::Ready(output.map_err(JoinError::from));
+                    return Poll::Ready(output);
                 }
                 slot.joiner = Some(cx.waker().clone());
                 note("a task's end");
@@ -232,8 +243,8 @@ impl<T> Future for JoinHandle<T> {
 
 fn live_error(error: tokio::task::JoinError) -> JoinError {
     match error.try_into_panic() {
-        Ok(panic) => TaskFailure::Panicked(panic_message(&*panic), panic).into(),
-        Err(_) => JoinError::Cancelled,
+        Ok(panic) => JoinError::panicked(panic_message(&*panic), panic),
+        Err(_) => JoinError::CANCELLED,
     }
 }
 

@@ -39,7 +39,7 @@ fn a_sleep_that_is_reset_after_its_poll_wakes_its_task() {
 fn a_panic_keeps_its_payload() {
     in_both(|| async {
         let error = spawn(std::future::poll_fn::<(), _>(|_| std::panic::panic_any(7u8))).await.unwrap_err();
-        assert!(error.clone().into_panic().is::<String>());
+        assert!(error.is_panic());
         assert_eq!(error.into_panic().downcast_ref(), Some(&7u8));
     });
 }

@@ -325,7 +325,7 @@ mod tests {
                 }
                 sender.send_modify(|now| *now = 1);
                 drop(sender);
-                assert_eq!(watcher.await, Ok(1), "round {round}");
+                assert_eq!(watcher.await.unwrap(), 1, "round {round}");
             }
         };
         on_threads(program);

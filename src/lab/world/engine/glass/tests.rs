@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use super::*;
 use crate::base::lock;
 use crate::rt::chan::{Notify, mpsc, watch};
-use crate::rt::task::{JoinError, Scope, spawn};
+use crate::rt::task::{Scope, spawn};
 use crate::rt::time::{Duration, Instant, interval, sleep, timeout};
 use crate::rt::{Either, select2};
 use crate::trace::Digest;
@@ -172,13 +172,13 @@ fn aborted_and_scoped_tasks_are_dropped_and_joiners_told() {
     let program = async move {
         let task = spawn("sleeper", sleep(MS * 100));
         task.abort();
-        assert_eq!(task.await, Err(JoinError::Cancelled));
+        assert!(task.await.unwrap_err().is_cancelled());
         let scope = Scope::new();
         let scoped = scope.spawn("sleeper", sleep(MS * 100));
         drop(scope);
-        assert_eq!(scoped.await, Err(JoinError::Cancelled));
+        assert!(scoped.await.unwrap_err().is_cancelled());
         let panics = spawn("panics", async { panic!("on purpose") });
-        assert_eq!(panics.await, Err(JoinError::Panicked("on purpose".into())));
+        assert_eq!(panics.await.unwrap_err().to_string(), "task panicked: on purpose");
     };
     let p = lab.world.start(host, "p", Box::pin(program)).unwrap();
     lab.world.run_until(SimTime::from_millis(50));
