@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use stormglass_kernel::container::Peer;
-use stormglass_lab::__private::Staging;
 use stormglass_lab::Sim;
 use stormglass_lab::harness::inject::ledger::Layer;
 

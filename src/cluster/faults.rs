@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::{Act, Carrier, Detail, Staging, TaintEffect, Targets, Volumes};
+use stormglass_lab::__private::{Act, Carrier, Detail, TaintEffect, Targets, Volumes};
 use stormglass_lab::Sim;
 use stormglass_lab::rt::chan::oneshot;
 use stormglass_lab::rt::select2;

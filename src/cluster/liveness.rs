@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding};
 use stormglass_lab::Sim;
 
 use crate::plane::{Plane, list};

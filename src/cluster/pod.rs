@@ -15,9 +15,7 @@ use stormglass_kube::kube::machine::{FUSE_DEVICE, NodeMounts};
 use stormglass_kube::kube::runtime::{
     self, ContainerId, ContainerMount, ContainerSpec, ExecOutput, ExitReason, MountKind,
 };
-use stormglass_lab::__private::{
-    EndCause, Ended, Evidence, Excuse, Failure, FailureKind, ProcessEnd, Reporting, Staging,
-};
+use stormglass_lab::__private::{EndCause, Ended, Evidence, Excuse, Failure, FailureKind, ProcessEnd};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, ProcessId};
 use stormglass_lab::rt::backend;

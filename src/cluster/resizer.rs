@@ -8,7 +8,6 @@ use stormglass_kube::kube::client::{self, Patch};
 use stormglass_kube::kube::csi::disk::DISK_DRIVER;
 use stormglass_kube::kube::machine::plane::API;
 use stormglass_kube::kube::volume::matching::requested;
-use stormglass_lab::__private::Staging;
 use stormglass_lab::Sim;
 use stormglass_lab::sim::Client;
 

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::{Act, ApiAnswer, ClusterStorm, Detail, Staging, StepKind, TaintEffect, Targets};
+use stormglass_lab::__private::{Act, ApiAnswer, ClusterStorm, Detail, StepKind, TaintEffect, Targets};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;
 use stormglass_lab::harness::inject::kinds::freeze::Freeze;

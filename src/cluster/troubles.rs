@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stormglass_kube::kube::trouble::{Trouble, Troubles};
 use stormglass_kube::kube::volume::cloud::AttachFailure;
-use stormglass_lab::__private::{Act, ApiAnswer, AttachAnswer, Staging};
+use stormglass_lab::__private::{Act, ApiAnswer, AttachAnswer};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;
 use stormglass_lab::harness::value::Odds;

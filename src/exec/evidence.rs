@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_kernel::reports::OLD_REGISTERS;
 use stormglass_kernel::runtime::matches;
 use stormglass_lab::__private::steps::Class;
-use stormglass_lab::__private::{Findings, Lack, Needs, Planned, Reporting, Restore, StepKind, StepResult, masked};
+use stormglass_lab::__private::{Lack, Needs, Planned, Restore, StepKind, StepResult, masked};
 use stormglass_lab::Sim;
 use stormglass_lab::harness::search::failures::dashed;
 use stormglass_lab::session::Answer;

@@ -5,7 +5,6 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use stormglass_lab::__private::Findings;
 use stormglass_lab::__private::driver::{Canary, NeedsClockStep, OnExt4, Verdict, counted, counter};
 use stormglass_lab::base::visible;
 use stormglass_lab::session::Answer;

@@ -9,7 +9,7 @@ use stormglass_kernel::ending::plain;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_kernel::{Executable, run_as_client};
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, ProcessEnd, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, ProcessEnd};
 use stormglass_lab::Sim;
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::sim::{Client, mistake};

@@ -13,7 +13,7 @@ use stormglass_lab::__private::driver::{
     Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, NeedsClockStep, OnExt4, Readme, Run,
     RunRecord, Small, Start, SystemUnderTest, Tolerance, Try,
 };
-use stormglass_lab::__private::{Act, Detail, Findings, Planned};
+use stormglass_lab::__private::{Act, Detail, Planned};
 use stormglass_lab::FileSystemKind;
 use stormglass_lab::base::{Seed, lock};
 use stormglass_lab::harness::search::child::Surroundings;

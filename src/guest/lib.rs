@@ -80,7 +80,7 @@ use serde::de::DeserializeOwned;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Settings;
 pub use stormglass_kernel::{Executable, Exit, Image, Output};
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind};
 use stormglass_lab::sim::mistake;
 pub use stormglass_lab::{self as lab, FileSystemKind, Seeds, Sim, seeds};
 

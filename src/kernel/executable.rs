@@ -4,7 +4,7 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::{EndCause, Ended, Excuse, ProcessEnd, Reporting};
+use stormglass_lab::__private::{EndCause, Ended, Excuse, ProcessEnd};
 use stormglass_lab::Sim;
 use stormglass_lab::base::ProcessId;
 use stormglass_lab::rt::backend::{calling_process, world_now};

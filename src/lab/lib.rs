@@ -189,7 +189,7 @@ pub mod __private {
     pub use stormglass_rt::__private::*;
 
     pub use crate::history::shown::{linearize, mark_evidence, show_history};
-    pub use crate::seeds::steering::{Findings, Listeners, Reporting, Steering};
+    pub use crate::seeds::steering::Listeners;
     pub use crate::sim::course::{Carrier, StepResult};
     pub use crate::sim::covered::{Covered, Lack};
     pub use crate::sim::effects::{REMOUNT, TRIAL_RESTART};
@@ -201,7 +201,6 @@ pub mod __private {
     pub use crate::sim::pod_storm::ClusterStorm;
     pub use crate::sim::process_end::{CORRUPTIONS, EndCause, ProcessEnd, Site, Status, names_disk_error};
     pub use crate::sim::shapes::Role;
-    pub use crate::sim::staging::Staging;
     pub use crate::sim::step::{
         Act, ApiAnswer, AttachAnswer, CACHE_ONLY, Damage, Detail, Moment, Needs, Planned, StepKind, TaintEffect,
         Targets, Words,

@@ -76,7 +76,7 @@ fn a_step_of_a_users_plan_is_a_step_of_a_scenario() {
         json!({"reset_connections": {"from": "a", "to": "b"}}),
         json!({"disk_stall": {"target": "a", "for": "1s"}}),
     ] {
-        let users: stormglass_lab::harness::fault::Step = serde_json::from_value(step.clone()).unwrap();
+        let users: stormglass_lab::__private::Planned = serde_json::from_value(step.clone()).unwrap();
         let scenario = |step| serde_json::from_value::<Step>(step).unwrap();
         assert_eq!(scenario(serde_json::to_value(users).unwrap()), scenario(step));
     }

@@ -19,7 +19,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use stormglass_kernel::{Image, runtime};
-use stormglass_lab::__private::{Findings, Words, keep_secret, masked};
+use stormglass_lab::__private::{Words, keep_secret, masked};
 use stormglass_lab::base::visible_line;
 
 use self::faults::Fault;

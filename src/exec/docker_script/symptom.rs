@@ -1,7 +1,5 @@
 //! What a script looks for, as read from the report of the simulated failure.
 
-use stormglass_lab::__private::Findings;
-
 use crate::scenario::System;
 use crate::{Outcome, Verdict};
 

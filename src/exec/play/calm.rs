@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use stormglass_cluster::{API_SERVER, CalmRuns, Cluster, Deletion, Snapshot, USER};
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::session::MOST_CUTS;
 use stormglass_lab::sim::mistake;

@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Reporting, Staging, TRIAL_RESTART};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, TRIAL_RESTART};
 use stormglass_lab::base::SimTime;
 
 use super::Play;

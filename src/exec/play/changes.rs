@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stormglass_cluster::{CalmRuns, Cluster, Condition, Snapshot, USER};
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding};
 use stormglass_lab::sim::mistake;
 
 use super::Play;

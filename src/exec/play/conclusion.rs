@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use stormglass_cluster::Cluster;
 use stormglass_kernel::linux::Kernel;
 use stormglass_lab::__private::driver::Canary;
-use stormglass_lab::__private::{FailureKind, Findings, Reporting, masked};
+use stormglass_lab::__private::{FailureKind, masked};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::session::{Answer, MISTAKE, Panic};
 

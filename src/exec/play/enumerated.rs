@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use stormglass_lab::__private::driver::Small;
-use stormglass_lab::__private::{Needs, Planned, Steering, StepKind, steps_of};
+use stormglass_lab::__private::{Needs, Planned, StepKind, steps_of};
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::sim::mistake;
 

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_kernel::runtime::matches;
-use stormglass_lab::__private::{Lack, Needs, Planned, Reporting, Role, Staging, Steering, StepKind};
+use stormglass_lab::__private::{Lack, Needs, Planned, Role, StepKind};
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::sim::mistake;
 

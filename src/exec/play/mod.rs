@@ -17,9 +17,7 @@ use std::time::Duration;
 
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::reports::Stall;
-use stormglass_lab::__private::{
-    Evidence, Failure, FailureKind, Finding, Lack, Listeners, REMOUNT, Reporting, Staging, Steering, keep_secret,
-};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Listeners, REMOUNT, keep_secret};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{Seed, SimTime};
 use stormglass_lab::session::{Panic, Session};

@@ -5,8 +5,8 @@ use std::io;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use stormglass_lab::__private::Planned;
 use stormglass_lab::__private::driver::version;
-use stormglass_lab::__private::{Findings, Planned};
 use stormglass_lab::session::Machine;
 use stormglass_lab::trace::Rolling;
 

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use serde_json::Value;
 use stormglass_kernel::inspect::{Found, ProcessInfo};
 use stormglass_kernel::settings::Capture;
-use stormglass_lab::__private::{Planned, Staging, Words, masked};
+use stormglass_lab::__private::{Planned, Words, masked};
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::{Sim, erased};
 

@@ -11,7 +11,6 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use stormglass_kernel::Exit;
 use stormglass_kernel::settings::Capture;
-use stormglass_lab::__private::Staging;
 use stormglass_lab::Sim;
 use stormglass_lab::base::{ProcessId, lock};
 use stormglass_lab::session::Panic;

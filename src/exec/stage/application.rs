@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use stormglass_lab::__private::{Reporting, Staging};
 use stormglass_lab::Sim;
 
 use super::{Stage, kernel};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stormglass_kernel::Exit;
 use stormglass_kernel::settings::{Capture, Settings};
-use stormglass_lab::__private::{Staging, Words};
+use stormglass_lab::__private::Words;
 use stormglass_lab::Sim;
 use stormglass_lab::base::ProcessId;
 use stormglass_lab::harness::value::Span;

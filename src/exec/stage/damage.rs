@@ -5,7 +5,7 @@ use std::io;
 use stormglass_kernel::container::Source;
 use stormglass_kernel::inspect::Inspector;
 use stormglass_kernel::runtime::matches;
-use stormglass_lab::__private::{Damage, Staging, masked};
+use stormglass_lab::__private::{Damage, masked};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;
 use stormglass_lab::trace::Kind as Event;

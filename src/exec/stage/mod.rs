@@ -25,7 +25,7 @@ use stormglass_kernel::inspect::Inspector;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Settings;
 use stormglass_lab::__private::steps::{Class, OnProcess, Properties};
-use stormglass_lab::__private::{Act, Detail, Staging, keep_secret};
+use stormglass_lab::__private::{Act, Detail, keep_secret};
 use stormglass_lab::Sim;
 use stormglass_lab::base::ProcessId;
 use stormglass_lab::sim::mistake;

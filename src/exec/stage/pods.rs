@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stormglass_cluster::{Cluster, GROUPS, PROGRAMS, Program, Programs};
 use stormglass_kernel::runtime::{Reference, matches};
-use stormglass_lab::__private::{Planned, Staging, Targets};
+use stormglass_lab::__private::{Planned, Targets};
 use stormglass_lab::Sim;
 use stormglass_lab::sim::mistake;
 

@@ -8,7 +8,6 @@ use stormglass_cluster::{Cluster, KUBECONFIG};
 use stormglass_kernel::container::{Container, Gateway};
 use stormglass_kernel::settings::Settings;
 use stormglass_kernel::{Executable, Image, runtime, serve_changing};
-use stormglass_lab::__private::Staging;
 use stormglass_lab::Sim;
 use stormglass_lab::sim::mistake;
 

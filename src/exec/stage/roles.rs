@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_kernel::Exit;
 use stormglass_kernel::runtime::matches;
 use stormglass_kernel::settings::Capture;
-use stormglass_lab::__private::{Reporting, Words};
+use stormglass_lab::__private::Words;
 use stormglass_lab::Sim;
 use stormglass_lab::base::{ProcessId, SimTime};
 use stormglass_lab::sim::{Client, mistake};

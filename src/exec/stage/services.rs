@@ -10,7 +10,7 @@ use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::{Capture, Input, Settings};
 use stormglass_kernel::{Exit, report_end_of_server, runtime};
-use stormglass_lab::__private::{EndCause, Excuse, ProcessEnd, Staging};
+use stormglass_lab::__private::{EndCause, Excuse, ProcessEnd};
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::rt::backend::world_now;

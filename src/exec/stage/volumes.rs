@@ -7,7 +7,7 @@ use std::io;
 use stormglass_kernel::container::volumes::{self, OPEN_TO_ALL, SHARED_MEMORY, SHARED_MEMORY_SIZE};
 use stormglass_kernel::container::{self, Source as Backing};
 use stormglass_kernel::{Image, runtime};
-use stormglass_lab::__private::{PageCache, Staging};
+use stormglass_lab::__private::PageCache;
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::world::disk::{DiskConfig, DiskId, Disks};

@@ -1,6 +1,5 @@
 //! The canary of a hunt: all servers lose all their data. Checks that do not notice that would notice no smaller loss.
 
-use stormglass_lab::__private::Staging;
 use stormglass_lab::Sim;
 use stormglass_lab::world::disk::{DiskId, DiskImage};
 

@@ -8,7 +8,7 @@ use stormglass_cluster::expected::Strictness;
 use stormglass_cluster::{Condition, Printed, Setback, USER, User};
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Settings;
-use stormglass_lab::__private::{Failure, Reporting};
+use stormglass_lab::__private::Failure;
 use stormglass_lab::Sim;
 use stormglass_lab::rt::time::{Instant, sleep, sleep_until};
 use stormglass_lab::sim::Reporter;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use http::Response;
 use serde_json::Value;
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::rt::time::sleep;

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, SimTime};
 use stormglass_lab::rt::time::sleep;

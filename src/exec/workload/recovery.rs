@@ -9,7 +9,6 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::Reporting;
 use stormglass_lab::Sim;
 use stormglass_lab::base::SimTime;
 use stormglass_lab::sim::Reporter;

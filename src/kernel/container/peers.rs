@@ -9,7 +9,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use stormglass_lab::__private::steps::OnLink;
-use stormglass_lab::__private::{EndCause, ProcessEnd, Reporting, Staging, StepKind};
+use stormglass_lab::__private::{EndCause, ProcessEnd, StepKind};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, SimTime};
 use stormglass_lab::harness::inject::ledger::Layer;

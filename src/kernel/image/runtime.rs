@@ -1,4 +1,4 @@
-//! What a container runtime needs of an image, beyond its released methods.
+//! What a container runtime needs of an image.
 
 use std::collections::BTreeMap;
 use std::io;

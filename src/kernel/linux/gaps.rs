@@ -8,7 +8,7 @@
 #![expect(non_upper_case_globals, reason = "the calls have libc's names")]
 
 use libc::*;
-use stormglass_lab::__private::{Gap, Reporting};
+use stormglass_lab::__private::Gap;
 
 use super::names::call_name;
 use super::process::Process;

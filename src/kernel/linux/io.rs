@@ -4,7 +4,6 @@ use std::future::poll_fn;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use stormglass_lab::__private::Reporting;
 use stormglass_lab::rt::time::sleep;
 
 use super::descriptor::Description;

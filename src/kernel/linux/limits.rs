@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Reporting};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding};
 
 use super::{Kernel, Process};
 use crate::real::machine_time;

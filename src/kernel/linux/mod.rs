@@ -32,7 +32,6 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use stormglass_lab::__private::Reporting;
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::sim::Reporter;

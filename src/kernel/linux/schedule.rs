@@ -4,7 +4,6 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::Reporting;
 use stormglass_lab::base::{SimTime, Stream};
 use stormglass_lab::rt::time::sleep;
 

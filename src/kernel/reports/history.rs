@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::Value;
-use stormglass_lab::__private::{FailureKind, Finding, Reporting, mark_evidence, show_history};
+use stormglass_lab::__private::{FailureKind, Finding, mark_evidence, show_history};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::history::{History, NoOrder, Open};
 use stormglass_lab::rt::backend::world_now;

@@ -3,17 +3,14 @@
 //! | module | job |
 //! |---|---|
 //! | [`value`], [`link`] | durations, probabilities and link properties as plans write them |
-//! | [`fault`], [`layers`] | faults on named hosts, as data; link rules that overlap |
+//! | [`layers`] | link rules that overlap |
 //! | [`inject`] | the registry of faults, their injector and their ledger |
 //! | `step_kinds` | the table with every property of each fault and command |
 //! | [`storm`], [`variation`] | the storm generator, and storms that share their beginning |
 //! | [`search`] | what the driver is built from: child processes, logs, the corpus, the failure store, shrinking and explaining |
 //! | `sites` | the calls of a run at which the enumeration puts its faults |
 //! | [`report`] | the HTML reports of a run and of a hunt, and JUnit XML |
-//!
-//! Its items are released, and hidden from the documentation. New items for our own packages go into `__private`.
 
-pub mod fault;
 pub mod inject;
 pub mod layers;
 pub mod link;

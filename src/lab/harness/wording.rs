@@ -8,7 +8,7 @@ pub fn counted(count: impl TryInto<u64>, one: &str, several: &str) -> String {
     }
 }
 
-/// How a report names a key of a run's `counts`. The keys are released, and some have older terms.
+/// How a report names a key of a run's `counts`. The keys are fields of the JSON, and some have older terms.
 pub fn counter_label(key: &str) -> String {
     key.replace(" excused from being ", " not required to be ")
         .replace(" excused ", " tolerated ")

@@ -94,12 +94,6 @@ impl Seeds {
         self
     }
 
-    /// The older name of [`Self::timeout`].
-    #[doc(hidden)]
-    pub const fn patience(self, time: Duration) -> Self {
-        self.timeout(time)
-    }
-
     /// The wall-clock time for shrinking and explaining each failure. The default is one minute.
     pub const fn shrink_for(mut self, time: Duration) -> Self {
         self.shrink = time;

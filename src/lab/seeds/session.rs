@@ -229,7 +229,7 @@ impl Session {
             known: sim.known.take().seen,
             results: storms.results,
             named_kinds: storms.named_kinds,
-            covered: sim.reporter.cover(std::mem::take),
+            covered: sim.reporter.note_covered(std::mem::take),
             gaps: sim.reporter.gaps(),
             has_used_posix: sim.lab().disks.has_used_posix(),
             failure: message.map(|message| (at, message)),

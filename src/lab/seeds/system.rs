@@ -14,7 +14,6 @@ use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE, VARIATION};
 use super::plan::Plan;
 use super::replay;
 use super::session::Answer;
-use super::steering::Findings;
 use crate::base::{ByteSize, SimTime};
 use crate::driver::{
     Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, Run, Start, SystemUnderTest,

@@ -80,10 +80,11 @@ struct Findings {
 impl Reporter {
     /// Fails the test, even on a host that may crash.
     pub fn fail(&self, what: String) {
-        self.add_failure(Failure::new(FailureKind::Violation, Evidence::Said(what)));
+        self.report_failure(Failure::new(FailureKind::Violation, Evidence::Said(what)));
     }
 
-    pub(crate) fn add_failure(&self, failure: Failure) {
+    /// Fails the test.
+    pub fn report_failure(&self, failure: Failure) {
         self.0.borrow_mut().failures.push(failure);
     }
 
@@ -101,7 +102,8 @@ impl Reporter {
         fault.from
     }
 
-    pub(crate) fn all_past_faults(&self) -> Vec<PastFault> {
+    /// The faults and the commands that have come.
+    pub fn past_faults(&self) -> Vec<PastFault> {
         self.0.borrow().past_faults.clone()
     }
 
@@ -109,11 +111,13 @@ impl Reporter {
         self.0.borrow_mut().restores.push(restore);
     }
 
-    pub(crate) fn all_restores(&self) -> Vec<Restore> {
+    /// The restores that have put a volume back.
+    pub fn restores(&self) -> Vec<Restore> {
         self.0.borrow().restores.clone()
     }
 
-    pub(crate) fn set_has_processors(&self) {
+    /// Says that programs make system calls, so that storms draw `slow_cpu`.
+    pub fn note_processors(&self) {
         self.0.borrow_mut().has_processors = true;
     }
 
@@ -135,8 +139,8 @@ impl Reporter {
         slowness.calls
     }
 
-    /// Counts a call of a host, and returns the mean time that faults add to it.
-    pub(crate) fn count_slow_call(&self, host: HostId) -> Duration {
+    /// Counts a system call of a host, and returns the mean time that `slow_cpu` adds to it.
+    pub fn slowness_of_call(&self, host: HostId) -> Duration {
         let mut added = Duration::ZERO;
         for slowness in self.0.borrow_mut().slownesses.iter_mut().filter(|slowness| slowness.host == Some(host)) {
             slowness.calls += 1;
@@ -145,11 +149,13 @@ impl Reporter {
         added
     }
 
-    pub(crate) fn add_end(&self, ended: Ended) {
+    /// Has the end of a process under test judged.
+    pub fn report_end(&self, ended: Ended) {
         self.0.borrow_mut().ends.push(ended);
     }
 
-    pub(crate) fn cover<R>(&self, change: impl FnOnce(&mut Covered) -> R) -> R {
+    /// Adds to what the run has covered.
+    pub fn note_covered<R>(&self, change: impl FnOnce(&mut Covered) -> R) -> R {
         change(&mut self.0.borrow_mut().covered)
     }
 
@@ -159,20 +165,23 @@ impl Reporter {
         findings.last_start_of_fault = findings.last_start_of_fault.max(began);
     }
 
-    pub(crate) fn last_start_of_fault(&self) -> SimTime {
+    /// When the latest of those faults began.
+    pub fn start_of_last_fault(&self) -> SimTime {
         self.0.borrow().last_start_of_fault
     }
 
-    pub(crate) fn last_fault(&self) -> Option<SimTime> {
+    /// When a fault has last done something to its target.
+    pub fn time_of_last_fault(&self) -> Option<SimTime> {
         self.0.borrow().last_fault
     }
 
     /// Ends the test as one that cannot be carried out. That is no find for `catch`.
     pub fn mistake(&self, what: String) {
-        self.end_as_void(FailureKind::Mistake, what);
+        self.void(FailureKind::Mistake, what);
     }
 
-    pub(crate) fn end_as_void(&self, kind: FailureKind, what: String) {
+    /// Ends the test as one that shows nothing, for a reason of this kind.
+    pub fn void(&self, kind: FailureKind, what: String) {
         self.0.borrow_mut().void.get_or_insert((kind, what));
     }
 
@@ -230,7 +239,8 @@ impl Reporter {
         cuts
     }
 
-    pub(crate) fn any_cut(&self, among: std::ops::Range<u64>) -> bool {
+    /// Whether this run has any of these cuts of spin loops.
+    pub fn has_cut_among(&self, among: std::ops::Range<u64>) -> bool {
         self.0.borrow().cuts.range(among).next().is_some()
     }
 
@@ -244,7 +254,8 @@ impl Reporter {
         (findings.used_cuts.clone(), findings.needed_cut)
     }
 
-    pub(crate) fn add_gap(&self, gap: Gap, call: String) {
+    /// Lists a call in the result.
+    pub fn note_gap(&self, gap: Gap, call: String) {
         self.0.borrow_mut().gaps.insert(gap, call);
     }
 
@@ -262,10 +273,11 @@ impl Reporter {
 
     /// Whether a fault may wait for a disk call.
     pub fn is_aiming(&self) -> bool {
-        self.0.borrow().aiming || self.has_moments()
+        self.0.borrow().aiming || self.is_watching()
     }
 
-    pub(crate) fn has_moments(&self) -> bool {
+    /// Whether a fault waits for a line of the trace. A process then yields after each line of its output.
+    pub fn is_watching(&self) -> bool {
         let findings = self.0.borrow();
         findings.watching || findings.keeps_watching
     }
@@ -308,7 +320,7 @@ impl Sim {
     pub(super) fn check_assertions(&self) {
         for (at, host, message) in markers::with(|notes| std::mem::take(&mut notes.violated)).unwrap_or_default() {
             let host = host.map_or_else(|| TEST.into(), |host| self.lab.world.host_name(host));
-            self.fail_unless_known(Failure::on(&host, FailureKind::Violation, Evidence::Said(message)).at(at));
+            self.report(Failure::on(&host, FailureKind::Violation, Evidence::Said(message)).at(at));
         }
     }
 
@@ -337,9 +349,9 @@ impl Sim {
         for failure in failures {
             // No run goes on beyond a limit.
             if failure.kind == FailureKind::Stopped {
-                self.fail_with(failure);
+                self.end_with(failure);
             }
-            self.fail_unless_known(failure);
+            self.report(failure);
         }
 
         // A violation says more than a history that shows too little. A known bug does not.
@@ -385,7 +397,7 @@ impl Sim {
         let may_be_excused = !is_client || self.with(&host, |host| host.may_crash);
         match may_be_excused.then(|| self.excuse_of_program(&host, &failure.evidence)).flatten() {
             Some(excuse) => self.note_excused(excuse, &failure),
-            None => self.fail_unless_known(failure),
+            None => self.report(failure),
         }
         self.restart_after_crash(host, at);
     }
@@ -405,7 +417,7 @@ impl Sim {
         let failure = |message| Failure::on(&host, FailureKind::Crash, Evidence::Panic(message)).at(at);
 
         if message.contains(NO_RUNTIME) && task != GUEST_TASK {
-            self.fail_with(failure(format!("{message}\n  The lab has no tokio runtime: {AS_GUEST}")));
+            self.end_with(failure(format!("{message}\n  The lab has no tokio runtime: {AS_GUEST}")));
         }
         failure(message)
     }

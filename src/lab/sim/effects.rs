@@ -39,8 +39,9 @@ impl Sim {
         Origin { kind, step: self.striking.get() }
     }
 
-    /// As [`Self::fault`]. `count` is asked for its effects at the end of the run.
-    pub(super) fn fault_with_late_effects(
+    /// Notes a fault that has begun, and whose effects may show only after its end. `count` is asked for them at the end of the run.
+    #[doc(hidden)]
+    pub fn late_fault(
         &self,
         kind: &'static str,
         target: &str,
@@ -59,7 +60,7 @@ impl Sim {
 
     /// The faults that have begun by this time, each with its start.
     pub(crate) fn faults_until(&self, time: SimTime) -> Vec<(SimTime, String)> {
-        let mut all = self.reporter.all_past_faults();
+        let mut all = self.reporter.past_faults();
         all.retain(|fault| fault.from <= time && Origin { kind: fault.kind, step: None }.is_fault());
         all.into_iter().map(|fault| (fault.from, fault.text)).collect()
     }
@@ -70,7 +71,7 @@ impl Sim {
         }
         let is_fault = origin.is_fault();
         if is_fault {
-            self.reporter.cover(|covered| covered.add_fault(origin.kind));
+            self.reporter.note_covered(|covered| covered.add_fault(origin.kind));
         }
 
         match origin.step {

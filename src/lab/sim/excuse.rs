@@ -177,7 +177,7 @@ impl Sim {
 
         let may_exit = self.storms.borrow().may_exit_after_peer.clone();
         if ended.excuse == Some(Excuse::PeerDown) && may_exit.is_some_and(|may_exit| !may_exit(&ended.host)) {
-            self.fail_unless_known(ended.into_failure());
+            self.report(ended.into_failure());
             return false;
         }
 
@@ -193,7 +193,7 @@ impl Sim {
         match excuse {
             Some(excuse) => self.note_excused(excuse, &ended.into_failure()),
             None if is_child => self.crashed_children.borrow_mut().push(ended),
-            None => self.fail_unless_known(ended.into_failure()),
+            None => self.report(ended.into_failure()),
         }
         starts_again
     }
@@ -232,7 +232,7 @@ impl Sim {
         let due: Vec<Ended> = self.crashed_children.borrow_mut().extract_if(.., is_due).collect();
 
         for child in due {
-            self.fail_unless_known(child.into_failure());
+            self.report(child.into_failure());
         }
     }
 
@@ -242,7 +242,7 @@ impl Sim {
         }
 
         let signature = self.signatures_of(failure).own;
-        self.reporter.cover(|covered| covered.add_excused(signature, excuse));
+        self.reporter.note_covered(|covered| covered.add_excused(signature, excuse));
     }
 
     /// Whether a process has stopped because a storm's disk error hit one of its own calls. If so, that is counted.

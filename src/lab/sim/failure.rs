@@ -183,17 +183,19 @@ pub(crate) struct KnownBugs {
 
 impl Sim {
     /// Ends the test. The payload of the panic is the message alone, since tests may catch it.
-    pub(crate) fn fail_with(&self, failure: Failure) -> ! {
+    #[doc(hidden)]
+    pub fn end_with(&self, failure: Failure) -> ! {
         let message = failure.message();
         self.failure.replace(Some(failure));
         fail(&message)
     }
 
     /// Ends the test, unless the failure is a known bug.
-    pub(crate) fn fail_unless_known(&self, failure: Failure) {
+    #[doc(hidden)]
+    pub fn report(&self, failure: Failure) {
         let is_diagnosing = self.known.borrow().is_diagnosing;
         if !is_diagnosing && !self.is_known(&failure) {
-            self.fail_with(failure);
+            self.end_with(failure);
         }
     }
 

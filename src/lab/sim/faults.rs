@@ -179,7 +179,8 @@ impl Sim {
     }
 
     /// The faults that block something now, by the ledger.
-    pub(super) fn in_force(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn faults_in_force(&self) -> Vec<String> {
         let ledger = self.ledger.borrow();
         ledger
             .entries
@@ -333,7 +334,7 @@ impl Sim {
     /// Stops a host's program in order. It starts again at an address that no host has had.
     pub(super) fn restart_at_new_address(&self, name: &str) -> Fault<'_> {
         self.with(name, |host| host.needs_new_address = true);
-        self.restart_for("new_address", name)
+        self.restart_as("new_address", name)
     }
 
     /// Call it before a host's program starts. The old address must have sent the ends of its connections by then.
@@ -354,7 +355,8 @@ impl Sim {
     }
 
     /// As [`Self::terminate`], under the name of what the restart is for.
-    pub(super) fn restart_for(&self, kind: &'static str, name: &str) -> Fault<'_> {
+    #[doc(hidden)]
+    pub fn restart_as(&self, kind: &'static str, name: &str) -> Fault<'_> {
         self.inject(kind, &[name], &Terminate { grace: None })
     }
 }

@@ -48,7 +48,6 @@ pub use checks::Reporter;
 pub use draw::Kind;
 pub use faults::Fault;
 #[doc(hidden)]
-pub use pod_storm::PodStorm;
 pub use program::Ending;
 #[doc(hidden)]
 pub use program::Gives;
@@ -530,7 +529,7 @@ impl Sim {
                 Stop::Reached | Stop::Idle => {}
                 stop => {
                     let why = format!("the simulation stopped: {stop:?}{}", self.waiting());
-                    self.fail_with(Failure::new(FailureKind::Stopped, Evidence::Said(why)))
+                    self.end_with(Failure::new(FailureKind::Stopped, Evidence::Said(why)))
                 }
             }
             if due.is_some_and(|due| due <= world.world_now()) {
@@ -541,7 +540,7 @@ impl Sim {
                 && (stop == Stop::Idle || world.world_now() >= until)
             {
                 let evidence = Evidence::NoEnd { is_deadlock: stop == Stop::Idle, waits: self.waiting() };
-                self.fail_with(Failure::on(name, FailureKind::Stuck, evidence));
+                self.end_with(Failure::on(name, FailureKind::Stuck, evidence));
             }
         }
     }
@@ -549,7 +548,7 @@ impl Sim {
     /// What tasks wait for, a line each, and the faults in force.
     fn waiting(&self) -> String {
         let tasks = self.lab.world.pending().into_iter().take(20).map(|task| task.to_string());
-        let faults = self.in_force().into_iter().map(|fault| format!("fault in force: {fault}"));
+        let faults = self.faults_in_force().into_iter().map(|fault| format!("fault in force: {fault}"));
         tasks
             .chain(self.reporter.threads().into_iter().take(20))
             .chain(faults)

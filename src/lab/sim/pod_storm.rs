@@ -1,4 +1,4 @@
-//! Storms on the pods of a cluster, and the released forms in which a caller draws and injects faults itself.
+//! Storms on the pods of a cluster.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -9,9 +9,7 @@ use super::step::{Act, Targets};
 use super::storm::{Aim, Draw, Storm};
 use super::{Sim, TEST};
 use crate::base::Stream;
-use crate::harness::fault::Step;
 use crate::harness::inject::kinds::{Entry, Hits};
-use crate::harness::value::Span;
 
 /// The host on which a cluster runs `kubectl`. It has no connection to a pod.
 const KUBECTL: &str = "kubectl";
@@ -34,72 +32,10 @@ pub struct ClusterStorm<'a> {
     pub carrier: Carrier,
 }
 
-/// Injects the steps that it knows, and gives the others back.
-type Injector = Rc<dyn Fn(&Sim, Step) -> Option<Step>>;
-
-/// A storm on the pods of a cluster, in terms of the released [`Step`].
-pub struct PodStorm<'a> {
-    /// Names of the cluster's own kinds and of the registry's.
-    pub kinds: &'a [&'static str],
-    /// All its faults end within this time.
-    pub lasts: Duration,
-    /// Faults come so many times as often.
-    pub density: u32,
-    /// Draws a fault of one of the cluster's own kinds.
-    pub draw: &'a dyn Fn(&str, &mut Stream, Span) -> Option<Step>,
-    /// The pods that such a fault names. The registry of steps knows them too, and is asked in its place.
-    pub pods_of: fn(&mut Step) -> [Option<&mut String>; 2],
-    /// The names of the nodes.
-    pub nodes: Vec<String>,
-    /// The names of the pods now.
-    pub pods: Rc<dyn Fn() -> Vec<String>>,
-    /// Injects the cluster's own kinds.
-    pub injector: Injector,
-}
-
-fn carrier_of(injector: Injector) -> Carrier {
-    Rc::new(move |sim, act| {
-        let Some(step) = act.as_released() else { return false };
-        let Some(given_back) = injector(sim, step).and_then(|step| Act::of_released(&step)) else { return true };
-
-        *act = given_back;
-        false
-    })
-}
-
 impl Sim {
-    /// A storm whose faults the caller draws and injects.
+    /// Starts a storm on the pods of a cluster.
     #[doc(hidden)]
-    pub fn storm_by(
-        &self,
-        kinds: &[&'static str],
-        lasts: Duration,
-        density: u32,
-        draw: impl Fn(&str, &mut Stream, Span) -> Option<Step>,
-        injector: Injector,
-    ) {
-        let draw: Draw<'_> = &|kind, rng, lasting| Act::of_released(&draw(kind, rng, lasting)?);
-        let carrier = Some(carrier_of(injector));
-        let aim = Rc::new(|_: &Self, _: &mut Act, _: &mut Stream| {});
-        self.start_storm(Storm { kinds, lasts, density, draw, aim, carrier, on_pods: false, cast: None });
-    }
-
-    /// As [`Self::storm_by`], on pods.
-    #[doc(hidden)]
-    pub fn storm_on_pods(&self, PodStorm { kinds, lasts, density, draw, nodes, pods, injector, .. }: PodStorm<'_>) {
-        let draw: Draw<'_> = &|kind, rng, lasting| Act::of_released(&draw(kind, rng, lasting)?);
-        self.start_cluster_storm(ClusterStorm {
-            kinds,
-            lasts,
-            density,
-            draw,
-            nodes,
-            pods,
-            carrier: carrier_of(injector),
-        });
-    }
-
-    pub(super) fn start_cluster_storm(&self, storm: ClusterStorm<'_>) {
+    pub fn storm_on_cluster(&self, storm: ClusterStorm<'_>) {
         let ClusterStorm { kinds, lasts, density, draw, nodes, pods, carrier } = storm;
 
         let drawn = pods();

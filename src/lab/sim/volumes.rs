@@ -63,14 +63,17 @@ impl Sim {
         restored
     }
 
-    /// Takes a snapshot now, and restores it when the fault ends.
-    pub(super) fn restore_at_end(&self, target: &str, volumes: Volumes) -> Fault<'_> {
+    /// Takes a snapshot of these volumes now, and restores it when the fault ends.
+    #[doc(hidden)]
+    pub fn restore_volumes(&self, target: &str, volumes: Volumes) -> Fault<'_> {
         let snapshot = self.snapshot(target, &volumes.disks);
         let name = target.to_owned();
         self.fault("restore_volumes", &[target], move |sim| sim.restore(&name, &snapshot, &volumes.stop_users))
     }
 
-    pub(super) fn snapshot_or_restore(&self, act: &Act, volumes: Volumes) {
+    /// Carries out `snapshot_volumes` or `restore_volumes` on these volumes.
+    #[doc(hidden)]
+    pub fn carry_out_on_volumes(&self, act: &Act, volumes: Volumes) {
         let key = |name: &String| (act.target.clone(), name.clone());
 
         let effects = match &act.detail {
@@ -83,7 +86,7 @@ impl Sim {
                 let snapshot = self.snapshots.borrow().get(&key(name)).cloned();
                 self.restore(&act.target, &snapshot.unwrap_or_default(), &volumes.stop_users)
             }
-            _ => return self.restore_at_end(&act.target, volumes).lasts(act.lasting.unwrap_or_default().0),
+            _ => return self.restore_volumes(&act.target, volumes).lasts(act.lasting.unwrap_or_default().0),
         };
         self.fault(act.kind.name, &[&act.target], move |_| effects).end();
     }
@@ -92,7 +95,7 @@ impl Sim {
     pub(super) fn snapshot_or_restore_host(&self, act: &Act) {
         let disks =
             self.with(&act.target, |host| if host.volumes.is_empty() { host.disks() } else { host.volumes.clone() });
-        self.snapshot_or_restore(act, Volumes { disks, stop_users: Rc::new(Self::restart_hosts_with) });
+        self.carry_out_on_volumes(act, Volumes { disks, stop_users: Rc::new(Self::restart_hosts_with) });
     }
 
     fn restart_hosts_with(&self, disk: DiskId) {

@@ -14,7 +14,7 @@ const RUNS_PER_NAMED_KIND: u64 = 5;
 /// The rules that differ between systems.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Rules {
-    /// The verdicts that outrank all others, the most severe first. Scripts rely on each system's released order.
+    /// The verdicts that outrank all others, the most severe first. Scripts rely on each system's documented order.
     severity: &'static [Verdict],
     /// A kind of fault that so many runs have injected must have acted once.
     chances: u64,

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stormglass_kernel::lab::__private::{FailureKind, Findings, Listeners, Steering};
+use stormglass_kernel::lab::__private::{FailureKind, Listeners};
 use stormglass_kernel::lab::session::{MISTAKE, MOST_CUTS, Panic, Session};
 use stormglass_kernel::lab::sim::{Client, Sim};
 use stormglass_kernel::linux::TimeStampTrap;

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use stormglass_kernel::lab::__private::{Listeners, Steering};
+use stormglass_kernel::lab::__private::Listeners;
 use stormglass_kernel::linux::Kernel;
 
 use super::parts::Parts;
@@ -76,7 +76,7 @@ pub fn run(
     };
 
     let mut play = |place: &mut dyn Place, clock, pods| {
-        let (probe, surveyor) = place.session().map(Steering::listeners).unwrap_or_default();
+        let (probe, surveyor) = place.session().map(|session| session.listeners()).unwrap_or_default();
         let mut probing = probe.clone().map_or_else(silent, |probe| Box::new(Probing(probe)));
         let mut surveying = surveyor.clone().map_or_else(silent, |surveyor| Box::new(Surveying(surveyor)));
         let mut listening = Both(&mut *probing, &mut *surveying);

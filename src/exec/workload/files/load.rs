@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use stormglass_kernel::agent::Opening;
 use stormglass_kernel::settings::Settings;
-use stormglass_lab::__private::Reporting;
 use stormglass_lab::base::{Seed, Stream};
 use stormglass_lab::rt::time::sleep;
 

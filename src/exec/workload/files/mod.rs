@@ -22,7 +22,7 @@ use std::time::Duration;
 use stormglass_kernel::agent::Opening;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Settings;
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Reporting};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, Seed};
 use stormglass_lab::rt::time::{sleep, timeout};

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_kernel::settings::Settings;
-use stormglass_lab::__private::Reporting;
 use stormglass_lab::base::{Seed, Stream};
 use stormglass_lab::rt::time::sleep;
 

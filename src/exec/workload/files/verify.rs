@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use stormglass_kernel::settings::Settings;
 use stormglass_lab::__private::driver::counted;
-use stormglass_lab::__private::{Finding, Lack, Reporting};
+use stormglass_lab::__private::{Finding, Lack};
 use stormglass_lab::rt::time::sleep;
 
 use super::model::{Damage, File, Seen};

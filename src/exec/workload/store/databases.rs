@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::{Failure, Reporting, StepKind};
+use stormglass_lab::__private::{Failure, StepKind};
 use stormglass_lab::Sim;
 use stormglass_lab::rt::time::sleep;
 

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use stormglass_lab::__private::Reporting;
 use stormglass_lab::base::SimTime;
 
 use super::StoreWorkload;

@@ -8,7 +8,6 @@ use stormglass_cluster::Service;
 use stormglass_kernel::Exit;
 use stormglass_kernel::inspect::Listener;
 use stormglass_kernel::runtime::matches;
-use stormglass_lab::__private::Staging;
 use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, SimTime};
 

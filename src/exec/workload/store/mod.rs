@@ -35,7 +35,7 @@ use std::time::Duration;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::reports::Begun;
 use stormglass_kernel::settings::Settings;
-use stormglass_lab::__private::{Act, Detail, Failure, Reporting, Staging};
+use stormglass_lab::__private::{Act, Detail, Failure};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{Seed, SimTime};
 use stormglass_lab::rt::chance;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_lab::__private::driver::counted;
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Reporting};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::base::SimTime;
 
 use super::StoreWorkload;

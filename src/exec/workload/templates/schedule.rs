@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stormglass_kernel::settings::Settings;
 use stormglass_kernel::{Executable, run_as_client};
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, ProcessEnd, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, ProcessEnd};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;
 use stormglass_lab::sim::Client;

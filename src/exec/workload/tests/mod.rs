@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use stormglass_kernel::Exit;
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Reporting, Staging};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::Sim;
 use stormglass_lab::sim::{Reporter, mistake};
 

@@ -3,7 +3,7 @@
 //! The place is the innermost frame of the program's own code. A crash in `memcpy` or `abort` belongs to the caller.
 
 use gimli::{BaseAddresses, CfaRule, EhFrame, LittleEndian, RegisterRule, UnwindContext, UnwindSection, X86_64};
-use stormglass_lab::__private::{EndCause, Ended, Excuse, Reporting};
+use stormglass_lab::__private::{EndCause, Ended, Excuse};
 
 use crate::Exit;
 use crate::ending::{

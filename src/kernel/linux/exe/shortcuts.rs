@@ -10,8 +10,6 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_lab::__private::Reporting;
-
 use super::spin::cuts_near;
 use super::thread::Thread;
 use crate::linux::Result;

@@ -5,7 +5,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use stormglass_lab::__private::steps::{OnProcess, StepKind};
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, PastFault, Reporting};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, PastFault};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::rt::signal::terminated;
 use stormglass_lab::rt::time::sleep;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, ProcessEnd, Reporting};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, ProcessEnd};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::sim::Reporter;
 

@@ -13,7 +13,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::rc::{Rc, Weak};
 
-use stormglass_lab::__private::{Gap, Reporting};
+use stormglass_lab::__private::Gap;
 use stormglass_lab::world::disk::FileId;
 
 use super::file::File;

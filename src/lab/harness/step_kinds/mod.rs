@@ -139,7 +139,7 @@ impl StepKind {
         Self::named(name).unwrap_or_else(|| panic!("`{name}` is not in the registry of steps"))
     }
 
-    /// The row of a fault of the injector. The released trait `Kind` has the first of its properties.
+    /// The row of a fault of the injector. The trait `Kind` has the first of its properties.
     const fn of_injector(name: &str, properties: Properties) -> Self {
         let mut index = 0;
         while !is_same_name(REGISTRY[index].name, name) {

@@ -12,7 +12,7 @@ use crate::names::net::{TcpListener, TcpStream};
 use crate::names::task::spawn;
 use crate::names::time::sleep;
 use crate::seeds::session::{Answer, Session};
-use crate::seeds::steering::{Findings, Listeners, Steering};
+use crate::seeds::steering::Listeners;
 use crate::sim::Sim;
 use crate::sim::enumerated::steps_of;
 use crate::sim::step::{Planned, StepKind};

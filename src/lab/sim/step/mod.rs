@@ -4,10 +4,8 @@
 //! |---|---|
 //! | `detail` | the keys that only some kinds have |
 //! | `written` | a step as files write it |
-//! | `released` | converts from and to the released [`Step`](crate::harness::fault::Step) |
 
 mod detail;
-mod released;
 pub(crate) mod written;
 
 use serde::{Deserialize, Serialize};

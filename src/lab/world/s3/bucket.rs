@@ -224,12 +224,6 @@ impl Bucket {
         };
     }
 
-    /// How many versions that hold bytes there are below a prefix.
-    pub fn versions_below(&self, prefix: &str) -> usize {
-        let below = self.versions.iter().flatten().filter(|(key, _)| key.starts_with(prefix));
-        below.flat_map(|(_, all)| all).filter(|(_, object)| object.is_some()).count()
-    }
-
     /// Lets anybody read it without a signature.
     pub fn make_public(&mut self) {
         self.public = true;

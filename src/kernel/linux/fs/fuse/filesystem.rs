@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use stormglass_lab::__private::{Gap, Reporting};
+use stormglass_lab::__private::Gap;
 
 use super::connection::Connection;
 use super::inode::{Child, Inode, WHOLE_FILE, WRITTEN};
