@@ -1,6 +1,6 @@
 //! Planted bugs: deliberate mistakes that prove the oracles bite.
 //!
-//! Every one of them is asked for through [`planted`] and listed in [`Bug`]. A build without the feature `planted` turns
+//! Every one of them is asked for through [`Bug::is_planted`]. A build without the feature `planted` turns
 //! the question into a constant `false`, and the compiler drops what stood behind it. A plant holds for the thread that
 //! runs a world and for as long as its guard lives.
 
@@ -10,7 +10,7 @@ use std::str::FromStr;
 /// Lists the bugs, each with its name in scenario files.
 macro_rules! registry {
     ($($(#[doc = $doc:literal])+ $bug:ident = $name:literal,)+) => {
-        /// The bugs of release 05d724f. Later ones are in [`Defect`].
+        /// A deliberate mistake in the cache, in Kubernetes or in Fluid.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Bug {
             $($(#[doc = $doc])+ $bug,)+
@@ -125,23 +125,6 @@ registry! {
     JobForgotten = "job-forgotten",
     /// A backup counts as complete before its name is synced.
     BackupNameUnsynced = "backup-name-unsynced",
-}
-
-macro_rules! defects {
-    ($($(#[doc = $doc:literal])+ $bug:ident = $name:literal,)+) => {
-        /// The planted bugs that came after [`Bug`], which cannot grow without breaking its users.
-        #[doc(hidden)]
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[non_exhaustive]
-        pub enum Defect {
-            $($(#[doc = $doc])+ $bug,)+
-        }
-
-        const DEFECTS: &[&str] = &[$($name),+];
-    };
-}
-
-defects! {
     /// Followers wait five times as long as configured before an election.
     SlowElection = "slow-election",
     /// A leader without a majority does not step down.
@@ -196,26 +179,25 @@ defects! {
     RmdirRemovesFile = "rmdir-removes-file",
 }
 
-impl Defect {
+impl Bug {
     /// Whether it is planted on this thread.
     #[inline]
     pub fn is_planted(self) -> bool {
-        switch::any(1 << (Bug::ALL.len() + self as usize))
+        switch::any(1 << self as u32)
     }
 }
 
 /// A set of planted bugs, written as names with commas between them.
-#[doc(hidden)]
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Bugs(u128);
 
 impl Bugs {
     /// Every bug.
-    pub const ALL: Self = Self((1 << (Bug::ALL.len() + DEFECTS.len())) - 1);
+    pub const ALL: Self = Self((1 << Bug::ALL.len()) - 1);
 
     /// Each bug alone, with its name.
     pub fn each(self) -> impl Iterator<Item = (Self, &'static str)> {
-        let names = Bug::ALL.into_iter().map(Bug::name).chain(DEFECTS.iter().copied());
+        let names = Bug::ALL.into_iter().map(Bug::name);
         names.enumerate().map(|(bit, name)| (Self(1 << bit), name)).filter(move |(one, _)| self.0 & one.0 != 0)
     }
 
@@ -267,29 +249,11 @@ pub fn plant(bugs: &[Bug]) -> Result<Plant, String> {
     bugs.iter().copied().map(Bugs::from).collect::<Bugs>().plant()
 }
 
-impl fmt::Display for Bug {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl FromStr for Bug {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let names = || Self::ALL.map(Self::name).join(", ");
-        Self::ALL
-            .into_iter()
-            .find(|bug| bug.name() == text)
-            .ok_or_else(|| format!("no such bug; use one of {}", names()))
-    }
-}
-
 #[cfg(feature = "planted")]
 mod switch {
     use std::cell::Cell;
 
-    use super::{Bug, Bugs};
+    use super::Bugs;
 
     thread_local! {
         static PLANTED: Cell<u128> = const { Cell::new(0) };
@@ -315,17 +279,11 @@ mod switch {
             PLANTED.set(self.before);
         }
     }
-
-    /// Whether `bug` is planted on this thread.
-    #[inline]
-    pub fn planted(bug: Bug) -> bool {
-        any(1 << bug as u32)
-    }
 }
 
 #[cfg(not(feature = "planted"))]
 mod switch {
-    use super::{Bug, Bugs};
+    use super::Bugs;
 
     /// Holds nothing: this build has no planted bugs.
     #[must_use = "for the same reason as in a build that has them"]
@@ -341,15 +299,9 @@ mod switch {
             Some((_, bug)) => Err(format!("this build has no planted bugs ({bug}); build with the feature `planted`")),
         }
     }
-
-    /// False.
-    #[inline(always)]
-    pub const fn planted(_: Bug) -> bool {
-        false
-    }
 }
 
-pub use switch::{Plant, planted};
+pub use switch::Plant;
 
 #[cfg(all(test, feature = "planted"))]
 mod tests {
@@ -364,18 +316,18 @@ mod tests {
 
     #[test]
     fn a_plant_lasts_as_long_as_its_guard() {
-        assert!(Bug::ALL.iter().all(|bug| !planted(*bug)));
+        assert!(Bug::ALL.iter().all(|bug| !bug.is_planted()));
         let guard = plant(&[Bug::StandbyReads]).unwrap();
-        assert!(planted(Bug::StandbyReads) && !planted(Bug::UnverifiedBlock));
+        assert!(Bug::StandbyReads.is_planted() && !Bug::UnverifiedBlock.is_planted());
         drop(guard);
-        assert!(!planted(Bug::StandbyReads));
+        assert!(!Bug::StandbyReads.is_planted());
     }
 
     #[test]
     fn a_set_plants_exactly_the_bugs_that_it_names() {
         let _guard = "leader-stays, late-pin".parse::<Bugs>().unwrap().plant().unwrap();
-        assert!(planted(Bug::LatePin) && Defect::LeaderStays.is_planted());
-        assert!(!planted(Bug::StandbyReads) && !Defect::SlowElection.is_planted());
+        assert!(Bug::LatePin.is_planted() && Bug::LeaderStays.is_planted());
+        assert!(!Bug::StandbyReads.is_planted() && !Bug::SlowElection.is_planted());
         assert_eq!(Bugs::ALL.to_string().parse(), Ok(Bugs::ALL));
         assert!("late-pin,".parse::<Bugs>().is_err());
     }
@@ -383,8 +335,8 @@ mod tests {
     #[test]
     fn names_read_back() {
         for bug in Bug::ALL {
-            assert_eq!(bug.name().parse(), Ok(bug));
+            assert_eq!(bug.name().parse(), Ok(Bugs::from(bug)));
         }
-        assert!("leap-second".parse::<Bug>().unwrap_err().contains("ack-before-durable"));
+        assert!("leap-second".parse::<Bugs>().unwrap_err().contains("ack-before-durable"));
     }
 }

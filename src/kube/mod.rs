@@ -3,8 +3,6 @@
 //! Components are programs on the seam, one module each. They meet only through the API server, so that each can be
 //! killed, partitioned and restarted like any other program.
 
-mod compat;
-
 pub mod quantity;
 
 pub mod matching;

@@ -334,6 +334,22 @@ pub struct HttpGet {
     pub path: String,
     /// Headers in order.
     pub headers: Vec<(String, String)>,
+    /// What the connection speaks.
+    pub protocol: ProbeProtocol,
+}
+
+/// How a probe asks its container.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ProbeProtocol {
+    /// HTTP/1.1.
+    Http,
+    /// HTTP/1.1 over TLS.
+    Https,
+    /// gRPC's health check, which counts as the status 200 if it passes.
+    Grpc {
+        /// The service to check, or an empty name for the whole server.
+        service: String,
+    },
 }
 
 /// An image on the node.

@@ -3,8 +3,6 @@
 //!
 //! Everything waits, connects and stores through [`crate::rt`]; nothing here knows whether the world is simulated.
 
-mod compat;
-
 pub mod journal;
 pub mod client;
 pub mod fuse;

@@ -79,7 +79,7 @@ pub use kubernetes::KubernetesSpec;
 pub use load::{LoadError, load};
 pub use manifest::ManifestSource;
 pub use params::Parameters;
-pub use planted::Planted;
+
 pub use runtime::RuntimeManifest;
 pub use step::{Expect, LeaderExpect, Moment, Run, ServiceExpect, Step};
 pub use storm::{MinimumCoverage, Storm, Vary};
@@ -169,7 +169,6 @@ pub struct Spec {
     pub verdict: ExpectedVerdict,
     /// Planted (deliberate) bug to enable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Planted>")]
     pub planted: Option<PlantedBugs>,
     /// With `--upstream` or a profile: the signatures of known bugs. They are counted, and do not fail a run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

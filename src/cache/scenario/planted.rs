@@ -1,46 +1,13 @@
-//! The planted bug of a scenario, by its name in the registry.
-//!
-//! The registry is [`crate::base::planted`]; here is only how files write it.
+//! The planted bugs of a scenario, as files write them. Their registry is [`crate::base::planted`].
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::base::planted::{Bug, Bugs};
+use crate::base::planted::Bugs;
 use crate::kube::quantity::from_text;
-
-/// A deliberate bug that is switched on for a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Planted(pub Bug);
 
 /// Whether this build can plant bugs.
 pub const POSSIBLE: bool = cfg!(feature = "planted");
-
-impl Serialize for Planted {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.0.name())
-    }
-}
-
-impl<'de> Deserialize<'de> for Planted {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        from_text(deserializer, "the name of a planted bug").map(Self)
-    }
-}
-
-impl JsonSchema for Planted {
-    fn schema_name() -> std::borrow::Cow<'static, str> {
-        "Planted".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let names: Vec<&str> = Bugs::ALL.each().map(|(_, name)| name).collect();
-        json_schema!({
-            "type": "string",
-            "anyOf": [{ "enum": names }, { "pattern": "," }],
-            "description": "A deliberate bug by its name, or several with commas between them."
-        })
-    }
-}
 
 /// The deliberate bugs that are switched on for a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,5 +22,20 @@ impl Serialize for PlantedBugs {
 impl<'de> Deserialize<'de> for PlantedBugs {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         from_text(deserializer, "the name of a planted bug").map(Self)
+    }
+}
+
+impl JsonSchema for PlantedBugs {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "Planted".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let names: Vec<&str> = Bugs::ALL.each().map(|(_, name)| name).collect();
+        json_schema!({
+            "type": "string",
+            "anyOf": [{ "enum": names }, { "pattern": "," }],
+            "description": "A deliberate bug by its name, or several with commas between them."
+        })
     }
 }

@@ -53,11 +53,6 @@ impl ApiError {
         self.status().is_some_and(|status| status.code == 410)
     }
 
-    /// The object breaks a rule of its kind.
-    pub fn is_invalid(&self) -> bool {
-        self.reason() == "Invalid"
-    }
-
     /// The server did not answer; it may have done what it was asked, unless this is [`ApiError::Connect`].
     pub fn is_transport(&self) -> bool {
         matches!(self, Self::Connect(_) | Self::Exchange(_) | Self::Deadline(_))

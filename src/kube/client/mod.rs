@@ -187,7 +187,7 @@ impl Client {
     /// Makes an object, in the namespace that its metadata names. Gives it as the server has it.
     ///
     /// # Errors
-    /// [`ApiError::is_already_exists`], [`ApiError::is_invalid`].
+    /// [`ApiError::is_already_exists`], or an invalid object.
     pub async fn create<K: ApiObject>(&self, object: &K) -> Result<Arc<K>, ApiError> {
         let namespace = object.meta().namespace.clone().unwrap_or_default();
         self.object(Method::POST, collection::<K>(&namespace), JSON, write(object)?).await
@@ -205,7 +205,7 @@ impl Client {
     /// Replaces an object. If it names a version, it must be the newest.
     ///
     /// # Errors
-    /// [`ApiError::is_conflict`], [`ApiError::is_not_found`], [`ApiError::is_invalid`].
+    /// [`ApiError::is_conflict`], [`ApiError::is_not_found`], or an invalid object.
     pub async fn replace<K: ApiObject>(&self, object: &K) -> Result<Arc<K>, ApiError> {
         self.put(object, "").await
     }

@@ -3,7 +3,7 @@
 //! The predicates are upstream's (`podutil`, `statefulset_utils`); none of them looks at a container.
 
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec, PodTemplateSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use k8s_openapi::jiff::Timestamp;
 
 use super::meta::{after, moment, seconds, terminating};
@@ -79,20 +79,4 @@ pub fn spec_mut(pod: &mut Pod) -> &mut PodSpec {
 /// Sets a label.
 pub fn set_label(meta: &mut ObjectMeta, key: &str, value: impl Into<String>) {
     meta.labels.get_or_insert_default().insert(key.into(), value.into());
-}
-
-/// Sets a condition, keeping the time of the last transition if the status stays. Tells whether anything changed.
-pub fn set_condition(conditions: &mut Vec<PodCondition>, mut new: PodCondition, now: Timestamp) -> bool {
-    let Some(old) = conditions.iter_mut().find(|old| old.type_ == new.type_) else {
-        new.last_transition_time = Some(Time(now));
-        conditions.push(new);
-        return true;
-    };
-    new.last_transition_time = Some(Time(now));
-    if old.status == new.status {
-        new.last_transition_time.clone_from(&old.last_transition_time);
-    }
-    let changed = *old != new;
-    *old = new;
-    changed
 }

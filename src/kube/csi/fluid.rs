@@ -15,7 +15,7 @@ use super::disk::{is_mounted, unmount_all};
 use super::driver::{CsiDriver, CsiError, CsiVolume, Done, Publish, Stage, TargetLocks, Unpublish, Unstage};
 use super::host::Host;
 use super::mount::{Mount, MountError, is_within};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::kube::client::EventType;
 use crate::rt::time::{Duration, Instant, sleep};
 
@@ -132,7 +132,7 @@ impl FluidPlugin {
     /// The table cannot be read. Errors of single mounts are only logged, as upstream swallows them.
     pub async fn recover(&self) -> Result<(), MountError> {
         for broken in plan_recovery(&self.host.mounts().await?, &self.config) {
-            let unlocked = planted(Bug::RecoveryWithoutLock);
+            let unlocked = Bug::RecoveryWithoutLock.is_planted();
             let guard = self.locks.try_lock(&broken.target);
             if guard.is_none() && !unlocked {
                 continue;
@@ -147,7 +147,7 @@ impl FluidPlugin {
 
     async fn mend(&self, broken: Broken) {
         let Broken { volume, source, target, read_only, mounts } = broken;
-        if mounts > self.config.stack_most && !planted(Bug::RecoveryEndless) {
+        if mounts > self.config.stack_most && !Bug::RecoveryEndless.is_planted() {
             let message = format!("Mountpoint {target} has been mounted {mounts} times, unmount duplicate mountpoint");
             self.tell(&volume, EventType::Warning, "UnmountDuplicateMountpoint", message).await;
             for _ in 1..mounts {
@@ -229,7 +229,7 @@ pub fn plan_recovery(mounts: &[(Mount, bool)], config: &FluidPluginConfig) -> Ve
         }
         for (target, stack) in targets {
             let Some(top) = stack.last() else { continue };
-            if top.peer_group != global.peer_group || planted(Bug::RecoveryEndless) {
+            if top.peer_group != global.peer_group || Bug::RecoveryEndless.is_planted() {
                 plan.push(Broken {
                     volume: volume.clone(),
                     source: format!("{}{}", global.target, top.place.path.trim_end_matches('/')),
@@ -287,7 +287,7 @@ impl CsiDriver for FluidPlugin {
         Box::pin(async move {
             let aborted = || rpc("Aborted", format!("an operation on {} is under way", request.target));
             let _guard = self.locks.try_lock(&request.target).ok_or_else(aborted)?;
-            if planted(Bug::UnpublishNeedsFuse) {
+            if Bug::UnpublishNeedsFuse.is_planted() {
                 let mounts = self.host.mounts().await?;
                 if mounts.iter().any(|(mount, answers)| mount.target == request.target && !answers) {
                     return Err(MountError::NotConnected(request.target).into());

@@ -233,11 +233,6 @@ impl MountTable {
         let at = |target: &str| self.mounts.iter().filter(|mount| mount.target == target).count();
         self.mounts.iter().map(|mount| at(&mount.target)).max().unwrap_or(0)
     }
-
-    /// Whether a device is mounted anywhere: it must not be detached.
-    pub fn device_in_use(&self, device: &str) -> bool {
-        self.mounts.iter().any(|m| m.place.fs == FileSystem::Device(device.into()))
-    }
 }
 
 #[cfg(test)]

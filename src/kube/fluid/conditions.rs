@@ -1,9 +1,6 @@
 //! Conditions of datasets and runtimes, with upstream's reasons and messages: scripts wait for them.
 
 #[doc(hidden)]
-#[expect(deprecated, reason = "its old path")]
-pub use crate::kube::compat::holds;
-
 use super::api::{Condition, DatasetPhase, RuntimePhase};
 use crate::kube::clock;
 

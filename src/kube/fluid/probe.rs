@@ -11,7 +11,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use super::flavor::Flavor;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 
 /// What a probe gives, later.
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ProbeError>> + Send + 'a>>;
@@ -70,7 +70,7 @@ pub struct UnderStoreMount {
 
 impl fmt::Debug for UnderStoreMount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if planted(Bug::KeysInLog) {
+        if Bug::KeysInLog.is_planted() {
             return write!(f, "{} at {} {:?} and secrets {:?}", self.location, self.path, self.options, self.secrets);
         }
         let names: Vec<_> = self.secrets.keys().collect();

@@ -3,7 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{ConfigMap, Container, HTTPGetAction, LifecycleHandler, Pod, Secret, VolumeMount};
+use k8s_openapi::api::core::v1::{
+    ConfigMap, Container, GRPCAction, HTTPGetAction, LifecycleHandler, Pod, Secret, VolumeMount,
+};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::admission::resources;
@@ -15,7 +17,8 @@ use super::volumes::manager::VolumeManager;
 use super::worker::reference;
 use crate::kube::client::{ApiError, Client, EventRecorder, EventType};
 use crate::kube::runtime::{
-    ContainerId, ContainerMount, ContainerSpec, EnvValue, HttpGet, PodId, Propagation, Runtime, RuntimeError, Sandbox,
+    ContainerId, ContainerMount, ContainerSpec, EnvValue, HttpGet, PodId, ProbeProtocol, Propagation, Runtime,
+    RuntimeError, Sandbox,
 };
 use crate::rt::chan::Mutex;
 use crate::rt::net::lookup_host;
@@ -206,6 +209,10 @@ impl Launcher {
                     Ok(status) => Probed::Failure(format!("HTTP probe failed with statuscode: {status}")),
                     Err(why) => Probed::Failure(why),
                 },
+                ProbeAction::Grpc(grpc) => match self.grpc_check(grpc, ip).await {
+                    Ok(()) => Probed::Success,
+                    Err(why) => Probed::Failure(why),
+                },
                 ProbeAction::TcpSocket(tcp) => {
                     let Some(port) = port(&tcp.port, of) else { return Probed::Unknown };
                     let to = match address_to_probe(tcp.host.as_deref(), ip).await {
@@ -232,16 +239,25 @@ impl Launcher {
 
         let written = get.path.as_deref().unwrap_or_default().split('#').next().unwrap_or_default();
         let path = format!("/{}", written.strip_prefix('/').unwrap_or(written)).replace(' ', "%20");
-        let mut headers = Vec::from_iter(get.http_headers.iter().flatten().map(|h| (h.name.clone(), h.value.clone())));
+        let headers = Vec::from_iter(get.http_headers.iter().flatten().map(|h| (h.name.clone(), h.value.clone())));
 
         let has_tls = get.scheme.as_deref() == Some("HTTPS");
-        if has_tls {
-            headers.push((super::probe::OVER_TLS.into(), String::new()));
-        }
+        let protocol = if has_tls { ProbeProtocol::Https } else { ProbeProtocol::Http };
 
         let url = format!("{}://{to}:{port}{path}", if has_tls { "https" } else { "http" });
-        let answer = self.runtime.http_get(HttpGet { ip: to, port, path, headers }).await;
+        let answer = self.runtime.http_get(HttpGet { ip: to, port, path, headers, protocol }).await;
         answer.map_err(|error| format!("Get \"{url}\": {error}"))
+    }
+
+    async fn grpc_check(&self, grpc: &GRPCAction, ip: IpAddr) -> Result<(), String> {
+        let port = u16::try_from(grpc.port).map_err(|_| "couldn't find port")?;
+        let protocol = ProbeProtocol::Grpc { service: grpc.service.clone().unwrap_or_default() };
+
+        let request = HttpGet { ip, port, path: "/".into(), headers: Vec::new(), protocol };
+        match self.runtime.http_get(request).await {
+            Ok(_) => Ok(()),
+            Err(error) => Err(format!("gRPC probe of {ip}:{port}: {error}")),
+        }
     }
 
     /// Runs a lifecycle hook.

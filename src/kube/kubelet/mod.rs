@@ -42,6 +42,3 @@ pub mod worker;
 pub mod server;
 
 pub mod run;
-
-#[doc(hidden)]
-pub use super::compat::events;

@@ -4,8 +4,7 @@
 //! answer; after a failed startup or liveness probe the probe holds until a new container runs.
 //! Pure: time comes as an argument. Differs: the first probe comes right after its delay, without upstream's phase.
 
-use k8s_openapi::api::core::v1::{ExecAction, HTTPGetAction, HTTPHeader, Probe, TCPSocketAction};
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use k8s_openapi::api::core::v1::{ExecAction, GRPCAction, HTTPGetAction, Probe, TCPSocketAction};
 
 use crate::rt::time::Duration;
 
@@ -31,11 +30,6 @@ impl ProbeKind {
     }
 }
 
-/// Names the service of a gRPC probe.
-pub(crate) const GRPC_SERVICE: &str = ":grpc";
-/// In the same way, this header without a value marks a request as one over TLS.
-pub(crate) const OVER_TLS: &str = ":tls";
-
 /// What a probe does.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ProbeAction {
@@ -43,6 +37,8 @@ pub enum ProbeAction {
     Exec(ExecAction),
     /// An HTTP GET; 200 to 399 is good.
     HttpGet(HTTPGetAction),
+    /// A call of gRPC's health service.
+    Grpc(GRPCAction),
     /// A TCP connection.
     TcpSocket(TCPSocketAction),
 }
@@ -76,17 +72,9 @@ impl ProbeSpec {
     /// The probe of a container's spec; `None` if it has no action that is known here.
     pub fn new(probe: &Probe) -> Option<Self> {
         let exec = probe.exec.clone().map(ProbeAction::Exec);
-        // `ProbeAction` is released and cannot grow, so a gRPC probe is a request with a header that no real one has.
-        let grpc = probe.grpc.as_ref().map(|grpc| HTTPGetAction {
-            port: IntOrString::Int(grpc.port),
-            http_headers: Some(vec![HTTPHeader {
-                name: GRPC_SERVICE.into(),
-                value: grpc.service.clone().unwrap_or_default(),
-            }]),
-            ..HTTPGetAction::default()
-        });
-        let http = probe.http_get.clone().or(grpc).map(ProbeAction::HttpGet);
-        let action = exec.or(http).or_else(|| probe.tcp_socket.clone().map(ProbeAction::TcpSocket))?;
+        let http = probe.http_get.clone().map(ProbeAction::HttpGet);
+        let grpc = probe.grpc.clone().map(ProbeAction::Grpc);
+        let action = exec.or(http).or(grpc).or_else(|| probe.tcp_socket.clone().map(ProbeAction::TcpSocket))?;
         let count = |value: Option<i32>, default| {
             value.and_then(|v| u32::try_from(v).ok()).filter(|v| *v > 0).unwrap_or(default)
         };

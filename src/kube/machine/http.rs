@@ -9,8 +9,7 @@ use http_body_util::Empty;
 use hyper::client::conn::http1;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::kube::kubelet::probe::{GRPC_SERVICE, OVER_TLS};
-use crate::kube::runtime::HttpGet;
+use crate::kube::runtime::{HttpGet, ProbeProtocol};
 use crate::kube::tls;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
@@ -47,8 +46,8 @@ fn redirected(from: &HttpGet, location: &str) -> Option<HttpGet> {
         let uri: Uri = format!("http://{rest}").parse().ok()?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str()).into();
         let is_same_host = uri.host()?.parse() == Ok(from.ip);
-        let headers = from.headers.iter().filter(|(name, _)| name != OVER_TLS).cloned().collect();
-        return is_same_host.then(|| HttpGet { port: uri.port_u16().unwrap_or(80), path, headers, ..from.clone() });
+        let port = uri.port_u16().unwrap_or(80);
+        return is_same_host.then(|| HttpGet { port, path, protocol: ProbeProtocol::Http, ..from.clone() });
     }
     if location.split(['/', '?']).next()?.contains(':') {
         return None;
@@ -81,17 +80,19 @@ fn without_dots(target: &str) -> String {
 async fn ask(get: &HttpGet) -> Result<(u16, Option<String>), String> {
     let to = SocketAddr::new(get.ip, get.port);
     let stream = TcpStream::connect(to).await.map_err(|error| format!("dial tcp {to}: connect: {error}"))?;
-    if let Some((_, service)) = get.headers.iter().find(|(name, _)| name == GRPC_SERVICE) {
-        let serving =
-            super::grpc::is_serving(stream, &to.to_string(), service).await.map_err(|error| error.to_string())?;
-        return serving.then_some((200, None)).ok_or_else(|| "service unhealthy".into());
-    }
 
-    if get.headers.iter().any(|(name, _)| name == OVER_TLS) {
-        let secured = tls::connect(get.ip, stream).await.map_err(|error| format!("tls: {error}"))?;
-        return exchange(get, secured).await;
+    match &get.protocol {
+        ProbeProtocol::Http => exchange(get, stream).await,
+        ProbeProtocol::Https => {
+            let secured = tls::connect(get.ip, stream).await.map_err(|error| format!("tls: {error}"))?;
+            exchange(get, secured).await
+        }
+        ProbeProtocol::Grpc { service } => {
+            let serving =
+                super::grpc::is_serving(stream, &to.to_string(), service).await.map_err(|error| error.to_string())?;
+            serving.then_some((200, None)).ok_or_else(|| "service unhealthy".into())
+        }
     }
-    exchange(get, stream).await
 }
 
 async fn exchange(
@@ -127,7 +128,13 @@ mod tests {
 
     #[test]
     fn a_redirection_is_followed_on_the_same_host_only() {
-        let from = HttpGet { ip: [10, 0, 0, 7].into(), port: 8080, path: "/a/b?x=1".into(), headers: Vec::new() };
+        let from = HttpGet {
+            ip: [10, 0, 0, 7].into(),
+            port: 8080,
+            path: "/a/b?x=1".into(),
+            headers: Vec::new(),
+            protocol: ProbeProtocol::Http,
+        };
 
         for (location, want) in [
             ("/login#top", Some((8080, "/login"))),

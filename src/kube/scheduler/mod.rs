@@ -39,8 +39,5 @@ pub mod bind;
 
 mod run;
 
-#[doc(hidden)]
-pub use super::compat::tell;
-
 pub use config::SchedulerConfig;
 pub use run::run;

@@ -133,16 +133,6 @@ impl Disks {
         self.machines.insert(machine.into(), zone.into());
     }
 
-    /// The machine is gone for good; its disks are free.
-    pub fn remove_machine(&mut self, machine: &str, now: SimTime) {
-        self.settle(now);
-        self.machines.remove(machine);
-        for disk in self.disks.values_mut().filter(|disk| disk.attached.as_deref() == Some(machine)) {
-            disk.attached = None;
-            disk.history.push((now, None));
-        }
-    }
-
     /// Accepts a request that takes until `due`; gives the ticket for its outcome.
     pub fn accept(&mut self, request: Request, due: SimTime) -> u64 {
         self.tickets += 1;

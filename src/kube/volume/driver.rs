@@ -19,7 +19,7 @@ use super::provision::{NoZone, to_delete, volume, volume_name_for, wanted, zone}
 use super::wake::{Wake, by_key, by_name};
 use crate::base::SimTime;
 use crate::base::boxed::boxed_call;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch};
 use crate::kube::clock::time_now;
 use crate::kube::scheduler::queue::backoff;
@@ -311,7 +311,7 @@ impl Hands {
         if attachment_work(&attachment, &self.config) != Some(Work::Detach(name.into())) {
             return Ok(());
         }
-        let early = planted(Bug::DanglingAttachment);
+        let early = Bug::DanglingAttachment.is_planted();
         if early {
             self.let_go(name, &attachment).await?;
             // The detach waits for its turn.

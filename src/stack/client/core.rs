@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::leader::{Leader, LeaderFinder, LeaderTimes};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::{Stream, lock, sometimes};
 use crate::rt::chance;
 use crate::rt::time::{Duration, Instant, sleep_until};
@@ -196,7 +196,7 @@ impl FileSystemClient {
             *attempts += 1;
             sometimes!(*attempts > 1 && matches!(request, MasterRequest::Change { .. }), ChangeRetried);
             let anew = match request {
-                MasterRequest::Change { change, .. } if *attempts > 1 && planted(Bug::RetryAsNew) => {
+                MasterRequest::Change { change, .. } if *attempts > 1 && Bug::RetryAsNew.is_planted() => {
                     Some(MasterRequest::Change { op: self.next_op(), change: change.clone() })
                 }
                 _ => None,

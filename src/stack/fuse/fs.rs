@@ -18,7 +18,7 @@ use super::reader::{Piece, Reader};
 use super::workers::Workers;
 use super::writer::Writer;
 use crate::base::lock;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::stack::client::FileSystemClient;
 use crate::stack::ufs::{Mounted, UnderStore, writable};
@@ -253,7 +253,7 @@ impl Fuse {
             return self.create_at(path).await;
         }
         let (mut info, blocks) = self.data.client.blocks(&path, self.deadline()).await?;
-        if planted(Bug::ListingNotRevalidated)
+        if Bug::ListingNotRevalidated.is_planted()
             && let Some(listed) = lock(&self.attrs).get(&path, Instant::now()).filter(|listed| listed.completed)
         {
             info = listed.clone();

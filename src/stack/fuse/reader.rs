@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::data::{CHUNK, DataPath, Pause};
 use super::direct::DirectBlock;
 use crate::base::lock;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, timeout_at};
 use crate::stack::imitation;
@@ -84,7 +84,7 @@ impl Reader {
         }
         let known = blocks.iter().fold(0u64, |sum, block| sum.saturating_add(block.length));
         // Who takes the length from elsewhere does not notice.
-        let known = if planted(Bug::ListingNotRevalidated) { info.length } else { known };
+        let known = if Bug::ListingNotRevalidated.is_planted() { info.length } else { known };
         if known != info.length || blocks.iter().any(|block| block.length == 0) {
             return Err(FsError::Io(format!("{path} has {} bytes and blocks for {known}", info.length)));
         }
@@ -102,7 +102,7 @@ impl Reader {
         let mut at = offset;
         while at < end {
             let Some(part) = self.part(at, end) else {
-                if planted(Bug::ListingNotRevalidated) {
+                if Bug::ListingNotRevalidated.is_planted() {
                     let data = vec![0; (end - at) as usize].into();
                     pieces.push(Piece { offset: at, data, source: Source::UnderStore });
                     break;

@@ -11,8 +11,8 @@ use crate::base::seed::mix;
 use crate::rt::chan;
 use crate::rt::time::{Duration, Instant};
 use crate::stack::client::FileSystemClient;
-use crate::stack::wire::rpc::{Channel, WorkerCalls};
-use crate::stack::wire::worker::{WorkerAnswer, WorkerCall, WorkerRequest};
+use crate::stack::wire::rpc::{Channel, WorkerProtocol};
+use crate::stack::wire::worker::{WorkerAnswer, WorkerRequest};
 use crate::stack::wire::{BlockId, BlockInfo, FsError, FsResult, WorkerAddress};
 
 /// A worker that failed is asked last for so long.
@@ -36,7 +36,7 @@ pub struct Workers {
 
 #[derive(Default)]
 struct Known {
-    channels: BTreeMap<WorkerAddress, Channel<WorkerCalls>>,
+    channels: BTreeMap<WorkerAddress, Channel<WorkerProtocol>>,
     suspects: BTreeMap<WorkerAddress, Instant>,
     live: Vec<WorkerAddress>,
     fresh_until: Option<Instant>,
@@ -94,14 +94,6 @@ impl Workers {
         self.order(locations.to_vec(), block)
     }
 
-    /// One request to one worker. A worker that does not answer is suspected.
-    ///
-    /// # Errors
-    /// The worker's own, or `Unavailable` if there was no answer.
-    pub async fn call(&self, to: &WorkerAddress, request: WorkerRequest, within: Duration) -> FsResult<WorkerAnswer> {
-        self.send(to, request.into(), within).await
-    }
-
     /// Has every holder of these blocks pin them. Returns whether each block is pinned now, wherever it is.
     pub(super) async fn keep(&self, blocks: &[BlockInfo], within: Duration) -> bool {
         let mut held = BTreeMap::<&WorkerAddress, Vec<BlockId>>::new();
@@ -113,7 +105,7 @@ impl Workers {
                 return false;
             }
             for blocks in blocks.chunks(KEEP_MAX) {
-                if let Err(error) = self.send(worker, WorkerCall::Keep { blocks: blocks.to_vec() }, within).await {
+                if let Err(error) = self.call(worker, WorkerRequest::Keep { blocks: blocks.to_vec() }, within).await {
                     tracing::debug!(%worker, %error, "shared blocks are not kept");
                     return false;
                 }
@@ -122,7 +114,11 @@ impl Workers {
         blocks.iter().all(|block| !block.locations.is_empty())
     }
 
-    async fn send(&self, to: &WorkerAddress, request: WorkerCall, within: Duration) -> FsResult<WorkerAnswer> {
+    /// One request to one worker. A worker that does not answer is suspected.
+    ///
+    /// # Errors
+    /// The worker's own, or `Unavailable` if there was no answer.
+    pub async fn call(&self, to: &WorkerAddress, request: WorkerRequest, within: Duration) -> FsResult<WorkerAnswer> {
         let channel = self.channel(to);
         match channel.call(request, within).await {
             Ok(reply) => {
@@ -151,7 +147,7 @@ impl Workers {
         lock(&self.known).fresh_until = None;
     }
 
-    fn channel(&self, to: &WorkerAddress) -> Channel<WorkerCalls> {
+    fn channel(&self, to: &WorkerAddress) -> Channel<WorkerProtocol> {
         let mut known = lock(&self.known);
         known.channels.entry(to.clone()).or_insert_with(|| Channel::new(to.0.clone())).clone()
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::data::{CHUNK, DataPath, Pause};
 use super::errno::Errno;
-use crate::base::planted::{Bug, Defect, planted};
+use crate::base::planted::Bug;
 use crate::base::thresholds::Threshold;
 use crate::rt::chan;
 use crate::rt::time::{Duration, Instant};
@@ -85,7 +85,7 @@ impl Writer {
         if let Some(ended) = &state.ended {
             return ended.clone();
         }
-        let early = planted(Bug::CompletedEarly);
+        let early = Bug::CompletedEarly.is_planted();
         if !state.buffer.is_empty() && !early {
             self.put(data, &mut state, deadline).await?;
         }
@@ -202,7 +202,7 @@ async fn put_block(
                     data.counters.written.fetch_add(bytes.len() as u64, Ordering::Relaxed);
                     return Ok(worker.clone());
                 }
-                Err(error) if Defect::WriteNotRetried.is_planted() => return Err(error),
+                Err(error) if Bug::WriteNotRetried.is_planted() => return Err(error),
                 Err(error) => {
                     tracing::debug!(%worker, block = block.0, %error, "block not written");
                     again |= error.retryable();

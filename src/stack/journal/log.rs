@@ -11,7 +11,7 @@ use super::JournalError;
 use super::layout::{Layout, Place};
 use super::record::{self, Batch, Entry, HEADER, Slot};
 use super::recover;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::{always, lock, reachable};
 use crate::rt::fs::{self, File, OpenOptions};
 
@@ -279,7 +279,7 @@ pub(super) async fn create_segment(
     let mut frame = Vec::new();
     start.frame(batch, &mut frame)?;
     append(&file, &path, 0, &frame).await?;
-    if !planted(Bug::SegmentNameUnsynced) {
+    if !Bug::SegmentNameUnsynced.is_planted() {
         fs::sync_dir(dir).await.map_err(JournalError::io(dir, "sync the directory"))?;
     }
     reachable!(SegmentBegun);

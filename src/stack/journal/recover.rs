@@ -13,7 +13,7 @@ use super::layout::Layout;
 use super::log::{Active, Journal, JournalConfig, Recovered, Segment, Shared, append, create_segment, segment_number};
 use super::record::{Batch, Record, records};
 use super::scan::{Frame, Tail, scan};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::reachable;
 use crate::rt::fs::{self, FileKind, OpenOptions};
 
@@ -261,7 +261,7 @@ async fn carry_out(dir: &str, config: JournalConfig, plan: Plan) -> Result<(Jour
         segment.file.set_len(at as u64).await.map_err(JournalError::io(&last.path, "cut"))?;
     }
     let Some(frame) = last.frames.last() else { unreachable!("a segment of the chain has a frame") };
-    if !planted(Bug::TailTrusted) {
+    if !Bug::TailTrusted.is_planted() {
         append(&segment.file, &last.path, frame.start() as u64, &last.bytes[frame.start()..frame.body.end]).await?;
     }
     remove(plan.unborn.into_iter().chain(plan.left_over), &mut recovered).await?;

@@ -9,7 +9,7 @@
 //! ```
 
 use super::JournalError;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::rt::fs::{self, File, FileKind};
 
 const MAGIC: &[u8; 4] = b"SGS1";
@@ -70,12 +70,12 @@ impl SnapshotStore {
         let io = |what| JournalError::io(&aside, what);
         let file = File::create(&aside).await.map_err(io("create"))?;
         file.write_all_at(0, &encode(tag, data)).await.map_err(io("write"))?;
-        if !planted(Bug::SnapshotUnsynced) {
+        if !Bug::SnapshotUnsynced.is_planted() {
             file.sync_all().await.map_err(io("sync"))?;
         }
         drop(file);
         fs::rename(&aside, &path).await.map_err(io("rename"))?;
-        if !planted(Bug::SnapshotNameUnsynced) {
+        if !Bug::SnapshotNameUnsynced.is_planted() {
             fs::sync_dir(&self.dir).await.map_err(JournalError::io(&self.dir, "sync the directory"))?;
         }
         self.retire().await;

@@ -7,7 +7,7 @@ use super::members::{NodeId, Peer};
 use super::service::Service;
 use super::state::{Command, Part};
 use super::term::Term;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::stack::wire::master::Admin;
 use crate::stack::wire::{FsError, FsResult, MountInfo};
 
@@ -46,7 +46,7 @@ impl Service {
             Admin::UpdateMount { path, options } => {
                 self.journal(term, Command::UpdateMount { path, options }).await?.result?;
                 // The operator may revoke the old key next, under an upload that has begun with it.
-                if !Defect::UploadsKeepOldKey.is_planted() {
+                if !Bug::UploadsKeepOldKey.is_planted() {
                     self.tell_store_of_mounts();
                 }
                 Ok(())

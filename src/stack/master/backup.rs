@@ -7,7 +7,7 @@ use std::io;
 
 use super::service::Service;
 use super::state::{Command, Part, State};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::rt::{chance, fs};
 use crate::stack::wire::rpc::FRAME_MAX;
 use crate::stack::wire::{FsError, HiddenBytes};
@@ -60,7 +60,7 @@ pub async fn save(path: &str, content: &[u8]) -> io::Result<()> {
     fs::write(&aside, content).await?;
     fs::File::open(&aside).await?.sync_all().await?;
     fs::rename(&aside, path).await?;
-    if planted(Bug::BackupNameUnsynced) {
+    if Bug::BackupNameUnsynced.is_planted() {
         return Ok(());
     }
     fs::sync_dir(path.rsplit_once('/').map(|(dir, _)| dir).filter(|dir| !dir.is_empty()).unwrap_or("/")).await
@@ -94,7 +94,7 @@ pub(super) async fn begin(service: &Service) -> Result<(), BackupError> {
     }
     let mut state = match path {
         Some(path) => read(path).await?,
-        None if numbered || planted(Bug::FilesRenumbered) => return Ok(()),
+        None if numbered || Bug::FilesRenumbered.is_planted() => return Ok(()),
         None => State::new(service.config.retry_cache),
     };
     // An older master could not decode the image, and would go on without the metadata.

@@ -17,8 +17,8 @@ use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::stack::path_locks::within;
 use crate::stack::ufs::{REQUESTS_AT_ONCE, UfsEntry};
 use crate::stack::wire::master::{Lack, MissingFile, Page};
-use crate::stack::wire::rpc::{Channel, WorkerCalls};
-use crate::stack::wire::worker::WorkerCall;
+use crate::stack::wire::rpc::{Channel, WorkerProtocol};
+use crate::stack::wire::worker::WorkerRequest;
 use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, UfsRef, WorkerAddress};
 
 /// Between two rounds, while a file is missing or its store does not answer.
@@ -259,14 +259,14 @@ impl Service {
         }
 
         for (worker, blocks) in by_worker {
-            let channel = Channel::<WorkerCalls>::new(worker.0.clone());
+            let channel = Channel::<WorkerProtocol>::new(worker.0.clone());
             if !channel.version(Instant::now() + ANSWER_WITHIN).await.is_ok_and(|version| version >= 2) {
                 continue;
             }
 
             for batch in blocks.chunks(KEEP_MAX) {
                 // The next round repeats what has failed.
-                let keep = WorkerCall::Keep { blocks: batch.to_vec() };
+                let keep = WorkerRequest::Keep { blocks: batch.to_vec() };
                 let Ok(reply) = channel.call(keep, ANSWER_WITHIN).await else { break };
 
                 if reply.result.is_ok() {

@@ -7,7 +7,7 @@ use super::members::{NodeId, Peer};
 use super::registry::RegistryTimes;
 use super::shared::SharedJournal;
 use super::state::RETRY_CACHE_SIZE;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::time::Duration;
 use crate::stack::journal::JournalConfig;
 
@@ -139,7 +139,7 @@ impl MasterConfig {
         let tick = (raft.heartbeat * 13 / 64).max(Duration::from_millis(1));
         let next = raft.heartbeat + tick + Duration::from_millis(1);
         let answered = shortest.saturating_sub(next).min(raft.heartbeat);
-        let slower = if Defect::SlowElection.is_planted() { 5 } else { 1 };
+        let slower = if Bug::SlowElection.is_planted() { 5 } else { 1 };
         openraft::Config {
             cluster_name: "masters".into(),
             heartbeat_interval: ms(raft.heartbeat),

@@ -9,7 +9,7 @@ use super::persist::step;
 use super::service::{Service, wall_ms};
 use super::state::{Command, Digest, NAME_MAX, Part, Replaceable, UfsEntry};
 use super::term::Term;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::chance;
 use crate::stack::ufs::bucket::KEY_BYTES_MAX;
 use crate::stack::ufs::local::modes::shown_mode;
@@ -146,7 +146,7 @@ impl Service {
         if object.dir {
             return Err(FsError::IsADirectory(target.into()));
         }
-        if Defect::UploadReplacesAnyObject.is_planted() {
+        if Bug::UploadReplacesAnyObject.is_planted() {
             return Ok(Resolution::Replace);
         }
 

@@ -11,7 +11,7 @@ use std::sync::{Mutex, OnceLock};
 
 use super::state::State;
 use crate::base::lock;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::chan::Notify;
 use crate::stack::ufs::UfsEntry;
 use crate::stack::ufs::local::version::identity_in;
@@ -53,7 +53,7 @@ impl Holds {
 
     /// Holds these files until they have been compared with their under-store.
     pub fn doubt(&self, files: impl IntoIterator<Item = InodeId>) {
-        if !Defect::MissingObjectUnnoticed.is_planted() {
+        if !Bug::MissingObjectUnnoticed.is_planted() {
             lock(&self.files).unchecked.extend(files);
             self.changed.notify_one();
         }

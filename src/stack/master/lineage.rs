@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use super::persist::read;
 use super::service::Service;
 use super::term::Term;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::reachable;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, sleep, timeout};
@@ -41,7 +41,7 @@ pub(super) async fn run(service: &Service, term: &Term) {
             continue;
         }
         let mut files = lost(service, term);
-        files.retain(|(file, _)| !planted(Bug::JobForgotten) || begun.insert(*file));
+        files.retain(|(file, _)| !Bug::JobForgotten.is_planted() || begun.insert(*file));
         let (jobs, mut remade) = (Threshold::RecomputeBatch.limit(JOBS, files.len()), Vec::new());
         for some in files.chunks(jobs) {
             let made = join_all(some.iter().map(|(file, inputs)| make(service, term, *file, inputs))).await;

@@ -9,7 +9,7 @@ use super::same_content::Likeness;
 use super::service::Service;
 use super::state::{Command, PERSISTENCE_DIR, Part, Reply, UfsEntry, UfsListing, Unloaded};
 use super::term::Term;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::sometimes;
 use crate::rt::time::{Duration, timeout};
 use crate::stack::path_locks::Mode;
@@ -181,7 +181,7 @@ impl Service {
         let found = timeout(self.config.ufs_timeout, self.ufs.list_dated_with_hidden(&unloaded.url)).await;
         sometimes!(!matches!(found, Ok(Ok(_))), ListingFailed);
         let found = match found {
-            Err(_) | Ok(Err(_)) if planted(Bug::ListingErrorIsEmpty) => Vec::new(),
+            Err(_) | Ok(Err(_)) if Bug::ListingErrorIsEmpty.is_planted() => Vec::new(),
             Ok(found) => found?,
             Err(_) => return Err(FsError::Unavailable(format!("{} does not answer", unloaded.url))),
         };

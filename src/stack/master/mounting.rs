@@ -7,7 +7,7 @@
 use super::service::{Service, wall_ms};
 use super::state::{Command, Part, Reply};
 use super::term::Term;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::stack::path_locks::Mode;
 use crate::stack::ufs::overlap::overlap;
 use crate::stack::ufs::{redact, writable};
@@ -69,7 +69,7 @@ impl Service {
         let whole = wanted.into_iter().filter(|(_, blocks)| !blocks.iter().any(|block| term.workers.is_gone(*block)));
         let pending: Vec<InodeId> = whole.map(|(file, _)| file).collect();
         pending.iter().for_each(|file| term.hurry(*file));
-        let Some(first) = pending.first().filter(|_| !Defect::UnmountDropsFiles.is_planted()) else { return Ok(()) };
+        let Some(first) = pending.first().filter(|_| !Bug::UnmountDropsFiles.is_planted()) else { return Ok(()) };
         Err(FsError::Unavailable(format!(
             "{} files are not in the under-store yet, such as {}; repair the store or remove them, and unmount again",
             pending.len(),

@@ -19,7 +19,7 @@ use super::service::{Service, paths};
 use super::state::{Command, Digest, Part, Replaceable, Wanted};
 use super::term::Term;
 use crate::base::lock;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::base::thresholds::Threshold;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::rt::{Either, select2};
@@ -150,7 +150,7 @@ impl Service {
         }
         while owed() {
             if since.elapsed() >= CLOSE_WITHIN {
-                if Defect::CloseBeforeUpload.is_planted() {
+                if Bug::CloseBeforeUpload.is_planted() {
                     break;
                 }
                 let blocks = self.replica.read(|state, _| state.needed_blocks(file));

@@ -5,7 +5,7 @@
 use std::sync::Mutex;
 
 use super::group::Group;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::{lock, sometimes};
 use crate::rt::chan::{Notify, oneshot};
 use crate::stack::wire::{FsError, FsResult};
@@ -21,7 +21,7 @@ impl Reads {
     /// Ready once a confirmation that began after this call has ended: what is applied now includes everything that was
     /// acknowledged before the call.
     pub(super) async fn confirm(&self) -> FsResult<()> {
-        if planted(Bug::ReadsUnconfirmed) {
+        if Bug::ReadsUnconfirmed.is_planted() {
             return Ok(());
         }
         let (tx, rx) = oneshot::channel();

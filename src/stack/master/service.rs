@@ -13,7 +13,7 @@ use super::group::Group;
 use super::replica::Replica;
 use super::state::{Command, Reply, Standing, State};
 use super::term::Term;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::{lock, reachable, sometimes};
 use crate::rt::time::{self, Duration, Instant};
 use crate::stack::imitation;
@@ -54,7 +54,7 @@ impl Service {
         sometimes!(leading.is_err(), StandbyAsked);
         let term = match leading {
             Ok(term) => term,
-            Err(_) if planted(Bug::StandbyReads) && reads(&request) => return self.answer_as_standby(request),
+            Err(_) if Bug::StandbyReads.is_planted() && reads(&request) => return self.answer_as_standby(request),
             Err(refused) => return MasterReply { index: 0, term: self.group.standing().term, result: Err(refused) },
         };
         match self.dispatch(&term, request).await {
@@ -202,7 +202,7 @@ impl Service {
     /// now on nothing is answered, for whatever was would contradict what was acknowledged.
     async fn heard(&self, term: &Term, seen: Option<Mark>) -> FsResult<()> {
         let Some(seen) = seen else { return Ok(()) };
-        let serves_any_journal = planted(Bug::JournalRollbackUnnoticed) || imitation::product().is_some();
+        let serves_any_journal = Bug::JournalRollbackUnnoticed.is_planted() || imitation::product().is_some();
         if serves_any_journal || self.judge(seen) != Standing::Lost {
             return Ok(());
         }
@@ -345,7 +345,7 @@ impl Service {
         // A leader that was deposed unawares must not make a worker drop what the new leader knows.
         let unknown = !term.workers.knows_all(changes.0);
         sometimes!(unknown, UnknownBlocksTold);
-        if unknown && !planted(Bug::FreedByDeposed) {
+        if unknown && !Bug::FreedByDeposed.is_planted() {
             self.confirm(term).await?;
         }
         Ok((0, MasterAnswer::Command(term.workers.heartbeat(worker, tiers, changes), self.mark())))

@@ -3,7 +3,7 @@
 use super::persist::step;
 use super::service::Service;
 use super::term::Term;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::time::{Duration, sleep};
 use crate::stack::ufs::Temporary;
 use crate::stack::wire::{FsResult, InodeId};
@@ -16,7 +16,7 @@ pub(super) async fn run(service: &Service, term: &Term) {
     loop {
         let mut done = true;
         for temporaries in service.replica.read(|state, _| state.temporaries()) {
-            done &= Defect::TemporariesStay.is_planted() || service.sweep(term, &temporaries).await.is_ok();
+            done &= Bug::TemporariesStay.is_planted() || service.sweep(term, &temporaries).await.is_ok();
         }
         if done { term.uploads.given_up.notified().await } else { sleep(RETRY).await }
     }

@@ -11,7 +11,7 @@ use super::service::{Service, paths, wall_ms};
 use super::state::{Command, Effect, Intent, Outcome, Part, Reply, Stage, Wanted};
 use super::term::Term;
 use super::transfer::{Copies, would_replace};
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::time::{Duration, Instant, sleep, timeout, timeout_at};
 use crate::stack::path_locks::{Mode, PathGuard, within};
 use crate::stack::ufs::local::is_away;
@@ -277,7 +277,7 @@ impl Service {
     /// Works on a change until it is finished or undone. The caller has the turn. The client is answered after the first attempt.
     pub(super) async fn through(&self, term: &Term, mut work: Work, answer: impl FnOnce(FsResult<Reply>)) {
         let (op, began) = (work.intent.op, Instant::now());
-        let forgotten = work.resumed && Defect::IntentForgotten.is_planted();
+        let forgotten = work.resumed && Bug::IntentForgotten.is_planted();
         let mut done = if forgotten { Err(FsError::Busy("/".into())) } else { self.attempt(term, &mut work).await };
         let mut tidied = if forgotten { Ok(()) } else { self.tidy(term, &work, &done).await };
         answer(done.clone());
@@ -358,7 +358,7 @@ impl Service {
                 Ok(())
             }
             Effect::Rename { from, dir: false, .. }
-                if Defect::RotationDeletesObject.is_planted()
+                if Bug::RotationDeletesObject.is_planted()
                     && self.replica.read(|state, _| state.stored_files(source).is_empty()) =>
             {
                 self.remove_shown(term, source, from, false).await

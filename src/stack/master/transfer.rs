@@ -14,7 +14,7 @@ use super::renames::Move;
 use super::service::Service;
 use super::state::{Command, Part, Replaceable};
 use super::term::Term;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::stack::ufs::{
     Expendable, Modes, REQUESTS_AT_ONCE, Target, UfsEntry, UfsError, UfsResult, child_url, writable,
 };
@@ -244,7 +244,7 @@ impl Service {
         copied: Option<&Versions>,
     ) -> FsResult<()> {
         let (old, new) = self.in_time(self.both_sides(moving, expected)).await?;
-        let by_name = Defect::RenameComparesNames.is_planted();
+        let by_name = Bug::RenameComparesNames.is_planted();
         let copied = match copied {
             Some(copied) => copied.clone(),
             None => self.with_equal_copies(moving, &old, &new).await?,

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use crate::base::lock;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::chan::Notify;
 use crate::rt::time::{Duration, Instant};
 use crate::stack::wire::rpc::{Channel, WorkerProtocol};
@@ -65,7 +65,7 @@ impl Uploads {
     }
 
     pub fn may_have_landed(&self, file: InodeId) -> bool {
-        lock(&self.doubtful).contains(&file) && !Defect::LandingForgotten.is_planted()
+        lock(&self.doubtful).contains(&file) && !Bug::LandingForgotten.is_planted()
     }
 
     /// An upload has ended, and may have left a temporary object.
@@ -109,7 +109,7 @@ impl Uploads {
     /// `new` is about to replace `old`, as its next version.
     pub fn succeeds(&self, old: InodeId, new: InodeId) {
         for (own, upload) in lock(&self.running).iter_mut() {
-            if (*own == old || upload.successors.contains(&old)) && !Defect::BusyFileStarves.is_planted() {
+            if (*own == old || upload.successors.contains(&old)) && !Bug::BusyFileStarves.is_planted() {
                 upload.successors = vec![old, new];
             }
         }

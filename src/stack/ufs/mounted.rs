@@ -12,7 +12,7 @@ use super::{
     Dated, Expendable, Modes, Removal, Target, Temporary, TermFolder, UfsEntry, UfsError, UfsFuture, UfsResult,
     UfsWriter, UnderStore, WritableStore,
 };
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::stack::master::state::PERSISTENCE_DIR;
 use crate::stack::wire::master::HiddenEntry;
 use crate::stack::wire::{Attributes, MountInfo, UfsRef};
@@ -64,7 +64,7 @@ impl Mounted {
 
     /// A writer's failures do not pass through here.
     async fn begin<'a, T>(&'a self, create: impl FnOnce() -> UfsFuture<'a, T>) -> UfsResult<T> {
-        if !Defect::UploadsKeepOldKey.is_planted() || self.changes.load(Ordering::Relaxed) == 0 {
+        if !Bug::UploadsKeepOldKey.is_planted() || self.changes.load(Ordering::Relaxed) == 0 {
             self.refresh().await?;
         }
         create().await
@@ -75,7 +75,7 @@ impl Mounted {
         if !self.store.knows(url) {
             self.refresh().await?;
         }
-        if Defect::UploadsKeepOldKey.is_planted() && url.contains(PERSISTENCE_DIR) {
+        if Bug::UploadsKeepOldKey.is_planted() && url.contains(PERSISTENCE_DIR) {
             return call().await;
         }
         for _ in 1..TRIES {

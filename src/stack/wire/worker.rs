@@ -22,45 +22,8 @@ pub enum WorkerRequest {
     Commit { block: BlockId, length: u64 },
     /// Drops a block being written, or a cached one.
     Discard { block: BlockId },
-}
-
-/// A request of any protocol version. [`WorkerRequest`] is released and cannot grow; its variants have the same encoding here.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum WorkerCall {
-    Read {
-        block: BlockId,
-        offset: u64,
-        length: u32,
-        ufs: Option<UfsBlock>,
-    },
-    Write {
-        block: BlockId,
-        offset: u64,
-        #[serde(with = "super::raw")]
-        data: Vec<u8>,
-    },
-    Commit {
-        block: BlockId,
-        length: u64,
-    },
-    Discard {
-        block: BlockId,
-    },
     /// Pins whole blocks as if they had just been written. Since version 2.
-    Keep {
-        blocks: Vec<BlockId>,
-    },
-}
-
-impl From<WorkerRequest> for WorkerCall {
-    fn from(request: WorkerRequest) -> Self {
-        match request {
-            WorkerRequest::Read { block, offset, length, ufs } => Self::Read { block, offset, length, ufs },
-            WorkerRequest::Write { block, offset, data } => Self::Write { block, offset, data },
-            WorkerRequest::Commit { block, length } => Self::Commit { block, length },
-            WorkerRequest::Discard { block } => Self::Discard { block },
-        }
-    }
+    Keep { blocks: Vec<BlockId> },
 }
 
 /// Where the bytes of a block lie in the under-store.
@@ -94,23 +57,4 @@ pub enum WorkerAnswer {
         /// Whether they were cached before this request.
         cached: bool,
     },
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_released_request_is_encoded_as_its_call() {
-        let block = BlockId(7);
-        let source = UfsRef { url: "s3://b/k".into(), fingerprint: "etag".into() };
-        for request in [
-            WorkerRequest::Read { block, offset: 1, length: 2, ufs: Some(UfsBlock { source, offset: 3, length: 4 }) },
-            WorkerRequest::Write { block, offset: 1, data: vec![2, 3] },
-            WorkerRequest::Commit { block, length: 1 },
-            WorkerRequest::Discard { block },
-        ] {
-            assert_eq!(postcard::to_vec(&request), postcard::to_vec(&WorkerCall::from(request.clone())));
-        }
-    }
 }

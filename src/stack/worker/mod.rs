@@ -31,8 +31,8 @@ use self::store::{Found, Store};
 use self::writes::Writes;
 use super::observe::WorkerFacts;
 use super::ufs::{Mounted, Stores, UnderStore};
-use super::wire::rpc::{self, Context, WorkerCalls};
-use super::wire::worker::{UfsBlock, WorkerAnswer, WorkerCall, WorkerReply};
+use super::wire::rpc::{self, Context, WorkerProtocol};
+use super::wire::worker::{UfsBlock, WorkerAnswer, WorkerReply, WorkerRequest};
 use super::wire::{BlockId, FsError, FsResult};
 use crate::base::boxed::boxed_call;
 use crate::rt::net::TcpListener;
@@ -112,26 +112,26 @@ impl Worker {
         let writes = worker.writes.clone();
         scope.spawn("worker-expire", async move { writes.expire().await });
         let handler = move |request, context| worker.clone().answer(request, context);
-        scope.spawn("worker-serve", rpc::serve::<WorkerCalls>(listener, handler));
+        scope.spawn("worker-serve", rpc::serve::<WorkerProtocol>(listener, handler));
         session.run(&facts).await
     }
 
-    async fn answer(self: Arc<Self>, request: WorkerCall, context: Context) -> WorkerReply {
+    async fn answer(self: Arc<Self>, request: WorkerRequest, context: Context) -> WorkerReply {
         let result = timeout_at(context.deadline, self.serve(request, context)).await;
         WorkerReply { result: result.unwrap_or_else(|_| Err(FsError::Unavailable("no answer in time".to_owned()))) }
     }
 
-    async fn serve(&self, request: WorkerCall, context: Context) -> FsResult<WorkerAnswer> {
+    async fn serve(&self, request: WorkerRequest, context: Context) -> FsResult<WorkerAnswer> {
         match request {
-            WorkerCall::Read { block, offset, length, ufs } => self.read(block, offset, length, ufs).await,
-            WorkerCall::Write { block, offset, data } => {
+            WorkerRequest::Read { block, offset, length, ufs } => self.read(block, offset, length, ufs).await,
+            WorkerRequest::Write { block, offset, data } => {
                 self.writes.write(block, offset, &data).await.map(|()| WorkerAnswer::Done)
             }
-            WorkerCall::Commit { block, length } => {
+            WorkerRequest::Commit { block, length } => {
                 self.writes.commit(block, length, context.deadline).await.map(|()| WorkerAnswer::Done)
             }
-            WorkerCall::Keep { blocks } => self.writes.keep(&blocks).await.map(|()| WorkerAnswer::Done),
-            WorkerCall::Discard { block } => {
+            WorkerRequest::Keep { blocks } => self.writes.keep(&blocks).await.map(|()| WorkerAnswer::Done),
+            WorkerRequest::Discard { block } => {
                 self.writes.discard(block);
                 Ok(WorkerAnswer::Done)
             }

@@ -12,7 +12,7 @@ use super::config::WorkerConfig;
 use super::store::{Keeps, Store};
 use super::unanswered::Unanswered;
 use crate::base::lock;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::thresholds::Threshold;
 use crate::rt::chan::{Notify, watch};
 use crate::rt::time::{Duration, Instant, sleep, timeout};
@@ -202,7 +202,7 @@ impl Session {
                     let end = end_of_full_batch(&command);
                     more_to_free = std::mem::replace(&mut freed_up_to, end) != end && end.is_some();
                     self.obey(command, keeps);
-                    if planted(Bug::LatePin) {
+                    if Bug::LatePin.is_planted() {
                         self.store.pin_late();
                     }
                     if self.full.swap(false, Ordering::Relaxed) || more_to_unpin || beats % PINS_EVERY == 0 {

@@ -358,7 +358,7 @@ impl ContainerRuntime for Double {
 
     fn tcp_connect(&self, ip: IpAddr, port: u16) -> Answer<'_, ()> {
         Box::pin(async move {
-            let request = HttpGet { ip, port, path: "/".into(), headers: Vec::new() };
+            let request = HttpGet { ip, port, path: "/".into(), headers: Vec::new(), protocol: ProbeProtocol::Http };
             self.http_get(request).await.map(drop)
         })
     }

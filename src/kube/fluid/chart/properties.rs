@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::blueprint::{Blueprint, Part};
 use super::pods::{metadata, tier_dir};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::kube::fluid::api::MediumType;
 use crate::kube::fluid::flavor::Flavor;
 use crate::kube::quantity::Fraction;
@@ -91,7 +91,7 @@ fn common(b: &Blueprint) -> Properties {
     let mut all = Properties::new();
     let mut set = |name: &str, value: String| all.insert(format!("{prefix}{name}"), value);
     // PR #3281: left at its default, three masters were three clusters of one.
-    let embedded = b.embedded() && !planted(Bug::JournalLeftLocal);
+    let embedded = b.embedded() && !Bug::JournalLeftLocal.is_planted();
     set("master.journal.type", if embedded { "EMBEDDED" } else { "UFS" }.into());
     set("master.journal.folder", JOURNAL.into());
     set("master.rpc.port", b.ports.master_rpc.to_string());

@@ -8,7 +8,7 @@ use kube::core::params::ListParams;
 use serde_json::Value;
 
 use super::{Controller, RoundError, RuntimeKind};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::kube::client::{ApiError, Client};
 use crate::kube::fluid::chart::{Blueprint, PortSet};
 use crate::kube::kind::{ApiObject, ObjectKey, strict};
@@ -44,7 +44,7 @@ impl<K: RuntimeKind> Controller<K> {
     /// Creates the objects of the release that are not there. One that was installed half is completed.
     pub(super) async fn install(&self, blueprint: &Blueprint) -> Result<(), RoundError> {
         let values = blueprint.flavor.values(&blueprint.name);
-        if planted(Bug::HalfInstallTakenForWhole)
+        if Bug::HalfInstallTakenForWhole.is_planted()
             && self.client.find::<ConfigMap>(&blueprint.namespace, &values).await?.is_some()
         {
             return Ok(());

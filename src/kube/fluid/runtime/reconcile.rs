@@ -5,7 +5,7 @@ use kube::Resource;
 use serde_json::json;
 
 use super::{Controller, RoundError, RuntimeKind};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::kube::client::{EventType, Patch};
 use crate::kube::fluid::api::{Dataset, is_dns1035};
 use crate::kube::fluid::backup::{BackupLocation, Place};
@@ -66,7 +66,7 @@ impl<K: RuntimeKind> Controller<K> {
         }
         let Some(dataset) = found else {
             self.refuse(&runtime, PROCESS, "No dataset can be bound to the runtime, waiting.");
-            return Ok((!planted(Bug::RuntimeNotAskedAgain)).then_some(self.config.retry_no_dataset));
+            return Ok((!Bug::RuntimeNotAskedAgain.is_planted()).then_some(self.config.retry_no_dataset));
         };
         if let Some(why) = no_restore(K::FLAVOR, &dataset) {
             return Ok(self.refuse(&runtime, VALIDATE, why));

@@ -11,7 +11,7 @@ use super::health::{Sets, judge};
 use super::mounts::outdated;
 use super::row::{cache_states, hit_ratio};
 use super::{Controller, RoundError, RuntimeKind};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::{ByteSize, reachable};
 use crate::kube::fluid::api::{CALCULATING, Dataset, DatasetPhase, RuntimePhase};
 use crate::kube::fluid::chart::Blueprint;
@@ -81,7 +81,7 @@ impl<K: RuntimeKind> Controller<K> {
         let sets = Sets { masters: self.masters(b).await?, workers: self.workers(b).await?, lacks_fuses };
 
         let health = judge(b.flavor, &b.profile, sets);
-        if let Some(error) = health.error.clone().filter(|_| planted(Bug::StatusWriteSkipped)) {
+        if let Some(error) = health.error.clone().filter(|_| Bug::StatusWriteSkipped.is_planted()) {
             return Err(RoundError::Unhealthy(error));
         }
         if health.error.is_some() && health.counts_pods && b.profile.unhealthy_written {
@@ -156,7 +156,7 @@ impl<K: RuntimeKind> Controller<K> {
 
     /// Makes the mounts again if master 0 began anew since they were made, or if the dataset asks for others.
     async fn remount(&self, key: &ObjectKey, dataset: &Dataset, b: &Blueprint) -> Result<(), RoundError> {
-        let began_anew = self.began_anew(key).await? && !planted(Bug::MountsOnlyInSetup);
+        let began_anew = self.began_anew(key).await? && !Bug::MountsOnlyInSetup.is_planted();
         // A round that ended on its way has left the phase, and nobody else takes it away.
         let unfinished = dataset.status.as_ref().is_some_and(|status| status.phase == DatasetPhase::Updating);
         if !began_anew && !unfinished && self.status(key).await?.mounts == dataset.spec.mounts {

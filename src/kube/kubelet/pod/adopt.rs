@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, PodS
 use super::container::{ContainerMachine, RestartPolicy, State, terminated};
 use super::status::wall;
 use super::{Life, Moment, Net, PodMachine, Volumes};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::sometimes;
 use crate::kube::runtime::{ContainerRecord, SandboxStatus};
 use crate::rt::time::Duration;
@@ -18,7 +18,7 @@ impl PodMachine {
     /// Takes over what the runtime holds for the pod, oldest sandbox first. Give the plan's watches to the worker.
     pub fn adopt(mut self, found: &[SandboxStatus], now: Moment) -> (Self, super::Plan) {
         let mut plan = super::Plan::default();
-        let found = if planted(Bug::KubeletForgetsContainers) { &[] } else { found };
+        let found = if Bug::KubeletForgetsContainers.is_planted() { &[] } else { found };
         sometimes!(!found.is_empty(), ContainersAdopted);
         let before = self.pod.status.clone().unwrap_or_default();
         self.sandboxes = found.iter().map(|s| s.sandbox.attempt.saturating_add(1)).max().unwrap_or(0);
@@ -102,7 +102,7 @@ fn take_record(
         }
         None => {
             let same = |row: &&ContainerStatus| row.container_id.as_deref() == Some(&latest.id.0);
-            let row = row.filter(|row| same(row) || planted(Bug::InheritedReadiness));
+            let row = row.filter(|row| same(row) || Bug::InheritedReadiness.is_planted());
             let started = Moment { mono: mono(latest.started, now), wall: latest.started };
             container.runs(latest.id.clone(), started, row.map(|row| row.ready));
         }

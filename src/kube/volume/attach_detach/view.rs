@@ -6,7 +6,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::kube::controllers::taints::OUT_OF_SERVICE;
 use crate::kube::volume::matching::{is_bound, refers_to, volume_name};
 use crate::trace::Rolling;
@@ -102,7 +102,7 @@ impl View {
 pub fn pod_is_done(pod: &Pod) -> bool {
     let status = pod.status.as_ref();
     if matches!(status.and_then(|status| status.phase.as_deref()), Some("Succeeded" | "Failed")) {
-        return !planted(Bug::FinishedPodKeepsDisk);
+        return !Bug::FinishedPodKeepsDisk.is_planted();
     }
     let mut states = status.iter().flat_map(|status| status.container_statuses.iter().flatten());
     let over =

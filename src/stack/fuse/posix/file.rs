@@ -10,7 +10,7 @@ use super::source::Source;
 use super::spool::Spool;
 use super::{Kind, Owner, Posix, Stat};
 use crate::base::lock;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::errno;
 
 use crate::rt::chan::{self, SharedLock, SharedLockGuard};
@@ -112,7 +112,7 @@ impl Posix {
             if changes && std::mem::take(&mut lock(&self.table).get(node)?.size_dropped) {
                 return Err(self.stale());
             }
-            let is_published = content.due == Due::Never && !Defect::SpoolNotRevalidated.is_planted();
+            let is_published = content.due == Due::Never && !Bug::SpoolNotRevalidated.is_planted();
             if flags & libc::O_TRUNC != 0 && (content.spool.is_none() || is_published && self.known(node)?.linked) {
                 self.require_current(node).await?;
             } else if content.spool.is_none() && flags & (libc::O_ACCMODE | libc::O_APPEND) == libc::O_WRONLY {
@@ -341,7 +341,7 @@ impl Posix {
         let small = self.known(node).is_ok_and(|stat| stat.size <= KEPT_MAX);
         if keep
             && small
-            && !Defect::UnlinkDropsOpenFile.is_planted()
+            && !Bug::UnlinkDropsOpenFile.is_planted()
             && let Err(errno) = self.spool(node, &mut content, 0..u64::MAX).await
         {
             tracing::warn!(%errno, "an open file that is being removed cannot be kept");

@@ -10,7 +10,7 @@ use super::spool::Spool;
 use super::table::Place;
 use super::{Kind, Posix};
 use crate::base::lock;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::chance;
 use crate::rt::task::Scope;
 use crate::rt::time::{Instant, sleep};
@@ -54,7 +54,7 @@ impl Staged {
 impl Posix {
     pub(super) async fn publish(&self, node: NodeId, file: &OpenFile, content: &mut Content) -> Result<(), Errno> {
         let _named = file.name.shared().await;
-        if Defect::FailedSyncForgotten.is_planted() {
+        if Bug::FailedSyncForgotten.is_planted() {
             content.due = Due::Never;
         }
         if lock(&self.table).get(node)?.place == Place::Unlinked {
@@ -92,7 +92,7 @@ impl Posix {
             Ok((path, guard)) => (Ok(path), Some(guard)),
             Err(errno) => (Err(errno), None),
         };
-        if Defect::PublishedByPath.is_planted() {
+        if Bug::PublishedByPath.is_planted() {
             return Ok((own?, guard));
         }
         if let Some(path) = self.client().locate(inode).await? {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::Posix;
 use crate::base::lock;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::time::{Duration, Instant};
 use crate::stack::fuse::NodeId;
 use crate::stack::path_locks::within;
@@ -51,7 +51,7 @@ impl Recent {
 
     /// A file has changed, and no directory.
     pub fn drop_entries(&mut self) {
-        if !Defect::OwnChangeUnseen.is_planted() {
+        if !Bug::OwnChangeUnseen.is_planted() {
             *self = Self { round: self.round + 1, dir: self.dir, ..Self::default() };
         }
     }

@@ -20,7 +20,7 @@ use super::upkeep::Upkeep;
 use super::versions::Versions;
 use super::{LogReader, LogStore, Machine, Network, NodeId, Peer, Peers, Raft, TypeConfig, joining, membership};
 use crate::base::lock;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::rt::chan::{oneshot, watch};
 use crate::rt::net::TcpListener;
 use crate::rt::task::{JoinHandle, Scope};
@@ -130,8 +130,9 @@ impl Group for RaftGroup {
         let metrics = self.metrics.borrow();
         let alone = self.config.members.len() == 1;
         let acked = metrics.last_quorum_acked.map(|at| openraft::Instant::elapsed(&*at));
-        let fresh =
-            alone || planted(Bug::ReadsUnconfirmed) || acked.is_some_and(|age| age <= self.config.raft.election_max);
+        let fresh = alone
+            || Bug::ReadsUnconfirmed.is_planted()
+            || acked.is_some_and(|age| age <= self.config.raft.election_max);
         Standing {
             term: metrics.current_term,
             leads: metrics.state == ServerState::Leader,

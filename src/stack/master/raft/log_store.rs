@@ -21,7 +21,7 @@ use super::NodeId;
 use super::disk_reads::DiskReads;
 use super::types::{LogId, TypeConfig, Vote};
 use crate::base::lock;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::thresholds::Threshold;
 use crate::rt::chan::{Notify, oneshot};
 use crate::rt::task::{Scope, yield_now};
@@ -455,7 +455,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     /// Durable on return; queued behind what was asked before.
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        if planted(Bug::VoteNotDurable) {
+        if Bug::VoteNotDurable.is_planted() {
             return self.shared.change(false, |state| {
                 state.vote = Some(*vote);
                 state.put(VOTE, vote)
@@ -491,7 +491,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         self.shared.change(true, |state| {
             entries.into_iter().try_for_each(|entry| state.append(entry))?;
-            match planted(Bug::AckBeforeDurable) {
+            match Bug::AckBeforeDurable.is_planted() {
                 true => callback.io_completed(Ok(())),
                 false => state.queue.waiting.push(Waiting::Append(callback)),
             }

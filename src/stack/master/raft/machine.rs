@@ -14,7 +14,7 @@ use openraft::{EntryPayload, RaftSnapshotBuilder};
 
 use super::disk_reads::DiskReads;
 use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::{lock, reachable, sometimes};
 use crate::stack::journal::{self, SnapshotStore};
 use crate::stack::master::replica::Entry;
@@ -99,7 +99,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, data: Bytes) -> io::Result<()> {
         let snapshot = Snapshot { meta: meta.clone(), snapshot: data };
         // Durable before it counts as installed: openraft purges the journal up to it next.
-        if !planted(Bug::InstalledUnsaved) {
+        if !Bug::InstalledUnsaved.is_planted() {
             self.shared.save(&snapshot).await?;
         }
         self.shared.restore(snapshot)?;
@@ -170,7 +170,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         self.shared.save(&self.snapshot).await?;
-        if planted(Bug::SnapshotAhead) {
+        if Bug::SnapshotAhead.is_planted() {
             self.snapshot.meta.last_log_id = lock(&self.shared.covered).last_log_id;
         }
         sometimes!(lock(&self.shared.covered).last_log_id > self.snapshot.meta.last_log_id, SnapshotOvertaken);

@@ -10,7 +10,7 @@ use openraft::{ChangeMembers, RaftMetrics};
 use super::types::{Membership, Raft, TypeConfig};
 use super::versions::Versions;
 use super::{NodeId, Peer};
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::time::{Duration, timeout};
 use crate::stack::wire::{FsError, FsResult};
 
@@ -44,7 +44,7 @@ pub(super) async fn remove(raft: &Raft, id: NodeId) -> FsResult<()> {
         return Err(FsError::Invalid("a quorum keeps at least two masters".into()));
     }
     let removal = change(raft, ChangeMembers::RemoveVoters(ids));
-    if Defect::RemoveUnconfirmed.is_planted() {
+    if Bug::RemoveUnconfirmed.is_planted() {
         return timeout(Duration::from_micros(100), removal).await.unwrap_or(Ok(()));
     }
     removal.await?;
@@ -100,7 +100,7 @@ async fn admit(raft: &Raft, versions: &Versions, id: NodeId, peer: Peer) -> FsRe
         let _admission = versions.admit(id, &peer).await?;
         change(raft, ChangeMembers::AddNodes([(id, peer)].into())).await?;
     }
-    if Defect::LearnerNotPromoted.is_planted() {
+    if Bug::LearnerNotPromoted.is_planted() {
         return Ok(());
     }
     let mut metrics = raft.metrics();

@@ -5,7 +5,7 @@ use openraft::{RaftMetrics, ServerState};
 
 use super::types::Vote;
 use super::{NodeId, Raft, TypeConfig};
-use crate::base::planted::{Bug, Defect, planted};
+use crate::base::planted::Bug;
 use crate::rt::time::{Duration, Instant};
 use crate::stack::master::config::MasterConfig;
 
@@ -83,8 +83,8 @@ impl Upkeep {
         now.last_quorum_acked.is_none_or(|at| openraft::Instant::elapsed(&*at) > self.silence)
             && since.elapsed() > self.silence
             && now.membership_config.voter_ids().count() > 1
-            && !Defect::LeaderStays.is_planted()
-            && !planted(Bug::ReadsUnconfirmed)
+            && !Bug::LeaderStays.is_planted()
+            && !Bug::ReadsUnconfirmed.is_planted()
     }
 
     /// A leader that cannot read the entries that its followers lack commits nothing, but its heartbeats prevent an election.

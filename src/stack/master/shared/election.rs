@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use super::SharedJournal;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::rt::chan::{Notify, watch};
 use crate::rt::time::{Duration, sleep};
 use crate::rt::{Either, chance, select2};
@@ -101,7 +101,7 @@ impl Candidate {
             let mut names = zookeeper.children(root, false).await?;
             names.sort_by(|a, b| number(a).cmp(number(b)));
             let Some(place) = names.iter().position(|name| name.starts_with(&own)) else {
-                let stays = planted(Bug::ElectionNodeStays);
+                let stays = Bug::ElectionNodeStays.is_planted();
                 let kind = if stays { Create::Sequential } else { Create::EphemeralSequential };
                 zookeeper.create(&format!("{root}/{own}"), self.address.as_bytes(), kind).await?;
                 continue;

@@ -21,7 +21,7 @@ use std::fmt;
 use bytes::Bytes;
 
 use super::SharedJournal;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::reachable;
 use crate::base::thresholds::Threshold;
 use crate::rt::chance;
@@ -217,7 +217,7 @@ impl Folder {
         let contents = loop {
             let contents = self.look().await?;
             let open: Vec<&Log> = contents.logs.values().filter(|log| log.stage == Stage::Open).collect();
-            if planted(Bug::DeposedWriter) || contents.claims.is_empty() && open.is_empty() {
+            if Bug::DeposedWriter.is_planted() || contents.claims.is_empty() && open.is_empty() {
                 break contents;
             }
             for claim in &contents.claims {
@@ -229,7 +229,7 @@ impl Folder {
             // What was a claim may be a log by now.
         };
         let last = contents.logs.last_key_value().map(|(_, last)| last);
-        if let Some(last) = last.filter(|_| !planted(Bug::LastWriteMissed) && !planted(Bug::DeposedWriter)) {
+        if let Some(last) = last.filter(|_| !Bug::LastWriteMissed.is_planted() && !Bug::DeposedWriter.is_planted()) {
             let since = Instant::now();
             // A write that found the file under its old name goes on. HDFS lets nobody else append before it has ended.
             while let Err(error) = self.hdfs.append(&self.place(last, Stage::Log), Bytes::new()).await {
@@ -264,7 +264,7 @@ impl Folder {
 
     /// Writes a checkpoint aside, gives it its name, and then removes what it covers.
     pub(super) async fn save(&self, before: u64, checkpoint: Bytes, mark: &Mark) -> Result<(), HdfsError> {
-        if planted(Bug::CheckpointLast) {
+        if Bug::CheckpointLast.is_planted() {
             self.purge(before).await?;
         }
         let aside = self.dir.child(&format!("{before:010}-{:016x}.aside", chance::stream("checkpoint").bits()));

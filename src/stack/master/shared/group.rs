@@ -10,7 +10,7 @@ use super::SharedJournal;
 use super::election::{Ballot, Candidate};
 use super::folder::{Folder, Log, Mark};
 use super::reader::{Reader, Trouble, checkpoint};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::thresholds::Threshold;
 use crate::base::{lock, reachable, sometimes};
 use crate::rt::chan::{Notify, mpsc, oneshot, watch};
@@ -262,7 +262,7 @@ impl SharedGroup {
         }
         let frame = Bytes::from(encode_frame(reader.frame, &batch)?);
         let mut written = self.folder.append(own, frame.clone()).await;
-        if planted(Bug::AppendRepeated) && matches!(written, Err(HdfsError::Silent(_))) {
+        if Bug::AppendRepeated.is_planted() && matches!(written, Err(HdfsError::Silent(_))) {
             written = self.folder.append(own, frame.clone()).await;
         }
         // Whether it is there is not known after an error: the journal is read anew then.

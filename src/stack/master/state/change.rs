@@ -10,7 +10,7 @@ use super::command::Outcome;
 use super::mounts::Mount;
 use super::path::{FsPath, PATH_MAX};
 use super::tree::{Inode, Kind, Stamp, block_count, block_length, blocks_fit};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::stack::ufs::access::{ANONYMOUS, is_key};
 use crate::stack::wire::master::{Change, is_staged};
 use crate::stack::wire::{BlockId, FsError, FsResult, InodeId, MountOptions, UfsRef};
@@ -104,7 +104,7 @@ impl State {
         let count = block_count(own, block_size);
         let whole = |(block, held): &(BlockId, u64)| *held == block_length(own, block_size, block.sequence());
         let committed = self.blocks.of(file, 0).take_while(|(b, _)| b.sequence() < count).filter(whole).count() as u64;
-        if committed != count && !planted(Bug::CompletedEarly) {
+        if committed != count && !Bug::CompletedEarly.is_planted() {
             return Err(FsError::Invalid(format!("{} has {committed} of {count} blocks committed", path())));
         }
         self.blocks.free(file, count, freed);

@@ -9,7 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Intent, Observation, Replaceable};
-use crate::stack::wire::master::{Change, MasterAnswer, MasterReply, PosixChange};
+use crate::stack::wire::master::{Change, MasterAnswer, PosixChange};
 use crate::stack::wire::{Attributes, BlockId, FileInfo, FsResult, HiddenBytes, InodeId, MountOptions, OpId, UfsRef};
 
 /// One entry of the journal.
@@ -273,12 +273,7 @@ impl From<Outcome> for MasterAnswer {
     }
 }
 
-impl Reply {
-    /// The reply as the client gets it from a master in `term`.
-    pub fn into_wire(self, term: u64) -> MasterReply {
-        MasterReply { index: self.index, term, result: self.result.map(MasterAnswer::from) }
-    }
-}
+impl Reply {}
 
 /// One line for the log.
 impl fmt::Display for Command {

@@ -21,7 +21,7 @@ use super::shares::{Head, Shares};
 use super::through::WantedFiles;
 use super::tree::{Inode, Kind, Tree};
 use super::{Broken, State};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::stack::wire::{BlockId, InodeId, OpId, UfsRef};
 
 const MAGIC: [u8; 4] = *b"SGst";
@@ -113,7 +113,7 @@ impl State {
             retries: self
                 .retries
                 .iter()
-                .filter(|_| !planted(Bug::RetriesNotInSnapshot))
+                .filter(|_| !Bug::RetriesNotInSnapshot.is_planted())
                 .map(|(op, recorded)| (op, Cow::Borrowed(recorded)))
                 .collect(),
             offices: OfficesImage {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::command::Outcome;
 use super::hash::SetHash;
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::sometimes;
 use crate::stack::wire::{FsResult, OpId};
 
@@ -54,7 +54,7 @@ impl RetryCache {
     pub fn recall(&self, op: OpId) -> Option<&Recorded> {
         let recorded = self.entries.get(self.position(op)?).map(|(_, recorded)| recorded);
         sometimes!(recorded.is_some(), RetryAnswered);
-        recorded.filter(|_| !planted(Bug::RetryCacheForgets))
+        recorded.filter(|_| !Bug::RetryCacheForgets.is_planted())
     }
 
     /// Remembers a new operation and forgets the oldest beyond the capacity.

@@ -12,7 +12,7 @@ use super::command::Outcome;
 use super::hash::SetHash;
 use super::tree::Kind;
 use crate::base::always;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::stack::wire::{BlockId, FsError, FsResult, InodeId};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -207,7 +207,7 @@ impl State {
         // A staged version may be a dead mount's, and must not pin what was stored once.
         let was_stored = |file: &InodeId| stored(*file) == Some(true) || self.stored_head(*file).is_some();
         stored(block.file()).unwrap_or_else(|| users.iter().any(was_stored)) && users.iter().all(spares)
-            || !users.is_empty() && Defect::SharedBlockEvicted.is_planted()
+            || !users.is_empty() && Bug::SharedBlockEvicted.is_planted()
     }
 
     /// Frees the blocks of a file that is gone, except those that another file has.

@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::chance;
 use crate::rt::errno;
 use crate::rt::fs;
@@ -57,7 +57,7 @@ pub(super) async fn sync_dir(dir: &str) -> io::Result<()> {
 
 /// Makes the name `path` durable, or its absence. It syncs every directory up to `root`, because a crash may have left a new one unsynced.
 pub(super) async fn settle(mut path: &str, root: &str) -> io::Result<()> {
-    while path.len() > root.len() && !Defect::StoredNameUnsynced.is_planted() {
+    while path.len() > root.len() && !Bug::StoredNameUnsynced.is_planted() {
         path = parent(path);
         sync_dir(path).await?;
     }

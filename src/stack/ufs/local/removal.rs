@@ -10,7 +10,7 @@ use super::folder::Folder;
 use super::names::{parent, settle, sync_dir};
 use super::version::{fingerprint, identity, is_version};
 use super::{LocalStore, describe};
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::fs::unix::{self, Status, Type};
 use crate::rt::fs::{self, FileKind};
 use crate::stack::ufs::Removal;
@@ -50,7 +50,7 @@ impl Folder {
             ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty | ErrorKind::NotADirectory => Ok(()),
             _ => Err(error),
         })?;
-        if Defect::RmdirRemovesFile.is_planted() {
+        if Bug::RmdirRemovesFile.is_planted() {
             let _usually_gone = fs::remove_file(&path).await;
         }
         Ok(())

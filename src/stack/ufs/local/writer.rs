@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::folder::Folder;
 use super::{changed, describe};
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::fs::{self, File, OpenOptions};
 use crate::stack::reserve;
 use crate::stack::ufs::{TermFolder, UfsEntry, UfsError, UfsFuture, UfsWriter};
@@ -32,7 +32,7 @@ impl Writer {
     }
 
     async fn finish(&self) -> io::Result<UfsEntry> {
-        if !Defect::StoredFileUnsynced.is_planted() {
+        if !Bug::StoredFileUnsynced.is_planted() {
             self.file.sync_all().await?;
         }
         fs::rename(&self.part, &self.path).await?;

@@ -38,7 +38,7 @@ use serde::de::DeserializeOwned;
 
 use super::FsError;
 use super::master::{Admin, Change, MasterReply, MasterRequest, Query};
-use super::worker::{WorkerCall, WorkerReply, WorkerRequest};
+use super::worker::{WorkerReply, WorkerRequest};
 use crate::stack::old_release;
 
 /// Longest frame that either side accepts, in bytes, without its length field.
@@ -153,20 +153,8 @@ impl Protocol for WorkerProtocol {
     const NAME: &'static str = "worker";
     const PLAIN_ON_LOOPBACK: bool = true;
     const VERSION: u16 = 1;
-    type Request = WorkerRequest;
-    type Response = WorkerReply;
-}
-
-/// [`WorkerProtocol`] with the requests of later versions.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct WorkerCalls;
-
-impl Protocol for WorkerCalls {
-    const NAME: &'static str = WorkerProtocol::NAME;
-    const PLAIN_ON_LOOPBACK: bool = WorkerProtocol::PLAIN_ON_LOOPBACK;
-    const VERSION: u16 = WorkerProtocol::VERSION;
     const NEWEST: u16 = 2;
-    type Request = WorkerCall;
+    type Request = WorkerRequest;
     type Response = WorkerReply;
 
     /// Version 2 came with version 3 of the masters' protocol.
@@ -174,17 +162,17 @@ impl Protocol for WorkerCalls {
         if old_release::version() >= 3 { Self::NEWEST } else { Self::VERSION }
     }
 
-    fn version_of(request: &WorkerCall) -> u16 {
-        if matches!(request, WorkerCall::Keep { .. }) { 2 } else { 1 }
+    fn version_of(request: &WorkerRequest) -> u16 {
+        if matches!(request, WorkerRequest::Keep { .. }) { 2 } else { 1 }
     }
 
-    fn traced_as(request: &WorkerCall) -> Option<&'static str> {
+    fn traced_as(request: &WorkerRequest) -> Option<&'static str> {
         Some(match request {
-            WorkerCall::Read { .. } => "worker read",
-            WorkerCall::Write { .. } => "worker write",
-            WorkerCall::Commit { .. } => "worker commit",
-            WorkerCall::Discard { .. } => "worker discard",
-            WorkerCall::Keep { .. } => "worker keep",
+            WorkerRequest::Read { .. } => "worker read",
+            WorkerRequest::Write { .. } => "worker write",
+            WorkerRequest::Commit { .. } => "worker commit",
+            WorkerRequest::Discard { .. } => "worker discard",
+            WorkerRequest::Keep { .. } => "worker keep",
         })
     }
 }

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::stack::imitation;
 use crate::stack::wire::BlockId;
 
@@ -115,7 +115,7 @@ fn seed(block: BlockId, chunk: u64) -> u32 {
 /// Checks `data`, which begins at chunk `first`, chunk by chunk: the one place where bytes from a disk are believed.
 pub fn verify(block: BlockId, table: &[u32], first: u64, data: &[u8]) -> Result<(), Corrupt> {
     // Alluxio keeps no checksums of its blocks.
-    if planted(Bug::UnverifiedBlock) || imitation::is_on() {
+    if Bug::UnverifiedBlock.is_planted() || imitation::is_on() {
         return Ok(());
     }
     matches(block, table, first, data)

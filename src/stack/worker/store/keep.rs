@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::format::{Header, Origin, encode_table};
 use super::{Meta, Store, StoreError, block_path};
 use crate::base::lock;
-use crate::base::planted::Defect;
+use crate::base::planted::Bug;
 use crate::rt::fs::OpenOptions;
 use crate::stack::wire::BlockId;
 
@@ -31,7 +31,7 @@ impl Store {
             inner.plan.set_pinned(block, true);
         }
         // A crash may have left the header of an adopted block unsynced.
-        if (meta.origin != Origin::Written || meta.adopted) && !Defect::SharedBlockStaysCached.is_planted() {
+        if (meta.origin != Origin::Written || meta.adopted) && !Bug::SharedBlockStaysCached.is_planted() {
             let table_crc = crc32c::crc32c(&encode_table(&meta.table));
             let header = Header { block, length: meta.length, origin: Origin::Written, table_crc };
             let file = OpenOptions::new().write(true).open(&block_path(&self.paths[in_use.dir], block)).await?;

@@ -32,7 +32,7 @@ use self::format::{CHUNK_BYTES, Corrupt, HEADER_BYTES, Origin};
 use self::plan::{Dir, Leaving, Level, NoPlace, Plan};
 use super::report::{Delta, Report};
 use super::unanswered::Claim;
-use crate::base::planted::{Bug, Defect, planted};
+use crate::base::planted::Bug;
 use crate::base::{always, lock, reachable};
 use crate::rt::chan::{self, Notify, watch};
 use crate::rt::fs::{self, File};
@@ -155,8 +155,8 @@ impl Store {
         };
         for (dir, path) in paths.iter().enumerate() {
             for (block, meta) in recover::scan(path).await? {
-                let is_forgotten = meta.origin != Origin::Written && Defect::SharedBlockStaysCached.is_planted();
-                let pinned = !is_forgotten && !planted(Bug::AdoptedUnpinned);
+                let is_forgotten = meta.origin != Origin::Written && Bug::SharedBlockStaysCached.is_planted();
+                let pinned = !is_forgotten && !Bug::AdoptedUnpinned.is_planted();
                 if inner.plan.adopt(block, dir, meta.length, pinned) {
                     inner.report.add(block);
                     inner.metas.insert(block, Arc::new(meta));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::format::{HEADER_BYTES, Header, Origin, Summer, encode_table};
 use super::{InUse, Meta, StoreError, block_path, blocks_dir, temp_path};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::{always, lock};
 use crate::rt::fs::{self, File, OpenOptions};
 
@@ -107,7 +107,7 @@ impl NewBlock {
         let header = Header { block, length, origin, table_crc: crc32c::crc32c(&sums) };
         let head = header.encode().ok_or(StoreError::Fingerprint)?;
         let (pieces, durable) =
-            ([(HEADER_BYTES as u64 + length, &sums[..]), (0, &head[..])], !planted(Bug::UnsyncedBlock));
+            ([(HEADER_BYTES as u64 + length, &sums[..]), (0, &head[..])], !Bug::UnsyncedBlock.is_planted());
         if durable {
             self.file.write_synced(&pieces).await.map_err(|error| self.claim.failed(error, length))??;
         } else {
@@ -116,11 +116,11 @@ impl NewBlock {
             }
         }
         fs::rename(&temp_path(&root, block), &block_path(&root, block)).await?;
-        if durable && !planted(Bug::BlockNameUnsynced) {
+        if durable && !Bug::BlockNameUnsynced.is_planted() {
             fs::sync_dir(&blocks_dir(&root)).await?;
         }
         let mut inner = lock(&self.claim.place.store.inner);
-        let pinned = header.origin == Origin::Written && !planted(Bug::LatePin);
+        let pinned = header.origin == Origin::Written && !Bug::LatePin.is_planted();
         if !inner.plan.seal(block, pinned) {
             return Err(StoreError::Gone);
         }

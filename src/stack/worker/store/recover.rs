@@ -6,7 +6,7 @@
 use std::io;
 
 use super::{BlockFile, Meta, block_named, blocks_dir, temp_dir};
-use crate::base::planted::{Bug, planted};
+use crate::base::planted::Bug;
 use crate::base::sometimes;
 use crate::rt::fs::{self, File, FileKind};
 use crate::stack::wire::BlockId;
@@ -20,7 +20,7 @@ pub(super) async fn scan(root: &str) -> io::Result<Vec<(BlockId, Meta)>> {
         fs::create_dir_all(&dir).await?;
     }
     let names = fs::read_dir(&blocks_dir(root)).await?;
-    if !planted(Bug::BlockNamesTrusted) {
+    if !Bug::BlockNamesTrusted.is_planted() {
         sync_names(root).await?;
         // A worker that was killed between a rename and its sync has left a block that the masters are about to hear of.
         if !names.is_empty() {
