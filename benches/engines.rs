@@ -15,10 +15,10 @@ use common::CpuTime;
 use criterion::measurement::Measurement;
 use criterion::{BenchmarkId, Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
 use stormglass::base::Seed;
-use stormglass::oracle::Verdict;
-use stormglass::sim::progress::Silent;
-use stormglass::sim::scenario::Scenario;
-use stormglass::sim::{Options, run};
+use stormglass::cache::oracle::Verdict;
+use stormglass::cache::outcome::progress::Silent;
+use stormglass::cache::runner::{Options, run};
+use stormglass::cache::scenario::Scenario;
 use stormglass::world::engine::EngineKind;
 use workload::{WRITE, scenario};
 

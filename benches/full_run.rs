@@ -13,11 +13,11 @@ use std::hint::black_box;
 use common::CpuTime;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use stormglass::base::Seed;
-use stormglass::oracle::Verdict;
-use stormglass::sim::outcome::Outcome;
-use stormglass::sim::progress::Silent;
-use stormglass::sim::scenario::Scenario;
-use stormglass::sim::{Options, run};
+use stormglass::cache::oracle::Verdict;
+use stormglass::cache::outcome::Outcome;
+use stormglass::cache::outcome::progress::Silent;
+use stormglass::cache::runner::{Options, run};
+use stormglass::cache::scenario::Scenario;
 use workload::{WRITE, scenario, scenario_with};
 
 #[path = "common/cpu_time.rs"]

@@ -12,16 +12,13 @@
 //! }
 //! ```
 //!
-//! For every detail of one run, load a [`Scenario`](sim::scenario::Scenario), call [`sim::run`], and read the
-//! [`Outcome`](sim::outcome::Outcome). To test a service of your own, use the package `stormglass-guest`.
-//!
-//! The modules that this documentation hides are internals. They stay compatible, but new code should not need them.
+//! To test a service of your own, use the package `stormglass-guest`.
 #![cfg_attr(
     all(test, not(feature = "all-tests")),
     allow(dead_code, reason = "the slow tests are plain functions without that feature")
 )]
 
-#[doc(inline)]
+#[doc(hidden)]
 pub use stormglass_base::base;
 #[doc(hidden)]
 pub use stormglass_kube::kube;
@@ -32,14 +29,10 @@ pub use stormglass_lab::{rt, trace, world};
 #[doc(hidden)]
 pub use stormglass_stack::stack;
 
-mod cache;
-// `cli` is a released path.
-#[path = "cli/mod.rs"]
-mod command_line;
-mod compat;
+#[doc(hidden)]
+pub mod cache;
+#[doc(hidden)]
+pub mod cli;
 mod test;
 
-#[doc(hidden)]
-pub use compat::{cli, hunt};
-pub use compat::{oracle, report, sim};
 pub use test::{Enumerated, Finding, Report, Test};

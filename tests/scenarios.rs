@@ -15,9 +15,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use libtest_mimic::{Arguments, Failed, Trial};
-use stormglass::report::snapshot::snapshot;
-use stormglass::sim::outcome::Outcome;
-use stormglass::sim::scenario::{ExpectedVerdict, Scenario, load};
+use stormglass::cache::outcome::Outcome;
+use stormglass::cache::report::snapshot::snapshot;
+use stormglass::cache::scenario::{ExpectedVerdict, Scenario, load};
 use stormglass::world::engine::EngineKind;
 
 /// Where what fails is kept, with a page for the browser.
@@ -120,7 +120,7 @@ fn test(path: &Path) -> Result<(), Failed> {
             .collect::<Result<_, _>>()?
     };
     if chosen.is_none() && engine() == EngineKind::Glass {
-        compare(path, &snapshot(&outcomes));
+        compare(path, &outcomes.iter().map(snapshot).collect::<String>());
     }
     Ok(())
 }

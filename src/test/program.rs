@@ -23,7 +23,7 @@ static BEFORE_MAIN: extern "C" fn() = before_main;
 
 extern "C" fn before_main() {
     if variable(AS_PROGRAM).is_some() {
-        std::process::exit(crate::command_line::exit_code().into());
+        std::process::exit(crate::cli::exit_code().into());
     }
 }
 

@@ -3,8 +3,8 @@
 
 use std::fs;
 
-use stormglass::oracle::Verdict;
-use stormglass::sim::outcome::Outcome;
+use stormglass::cache::oracle::Verdict;
+use stormglass::cache::outcome::Outcome;
 
 use crate::cli::{stormglass, text};
 

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
-use stormglass::oracle::Verdict;
-use stormglass::sim::outcome::Outcome;
+use stormglass::cache::oracle::Verdict;
+use stormglass::cache::outcome::Outcome;
 use stormglass::world::engine::EngineKind;
 
 /// The built program.
@@ -117,7 +117,7 @@ fn every_scenario_in_the_folder_is_listed_and_sound() {
 
 #[test]
 fn the_manual_has_the_table_of_engines() {
-    let table = stormglass::report::engines::capabilities();
+    let table = stormglass::cache::report::engines::capabilities();
     let output = stormglass(&["engines"]);
     assert!(text(&output.stdout).starts_with(&table));
     let (manual, (table, _remarks)) =

@@ -6,8 +6,8 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use stormglass::sim::outcome::{Outcome, Phase};
-use stormglass::sim::scenario::Span;
+use stormglass::cache::outcome::{Outcome, Phase};
+use stormglass::cache::scenario::Span;
 
 use crate::cli::{stormglass, text, variant};
 

@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use stormglass::base::{Seed, SimTime};
-use stormglass::oracle::{RunRecord, Verdict, Violation, judge};
+use stormglass::cache::oracle::{RunRecord, Verdict, Violation, judge};
+use stormglass::cache::workload::Recorder;
 use stormglass::rt::backend::world_now;
 use stormglass::rt::chan::Mutex;
 use stormglass::rt::net::{TcpListener, TcpStream};
 use stormglass::rt::task;
-use stormglass::sim::workload::Recorder;
 use stormglass::stack::wire::OpId;
 use stormglass::stack::wire::master::{MasterAnswer, MasterReply, MasterRequest};
 use stormglass::world::engine::Stop;

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use stormglass::sim::scenario::load;
+use stormglass::cache::scenario::load;
 
 mod generated;
 

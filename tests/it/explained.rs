@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test reads what the program wrote")]
 
 use serde_json::{Value, json};
-use stormglass::sim::scenario::Step;
+use stormglass::cache::scenario::Step;
 
 use crate::cli::{stormglass, text};
 

@@ -5,8 +5,8 @@
 use std::fs;
 use std::process::Output;
 
-use stormglass::hunt::campaign::Record;
-use stormglass::oracle::Verdict;
+use stormglass::cache::oracle::Verdict;
+use stormglass::cache::outcome::campaign::Record;
 
 use crate::cli::{program, stormglass, text, variant};
 use crate::corpus::short_storm;

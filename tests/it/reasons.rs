@@ -3,8 +3,8 @@
 
 use std::fs;
 
-use stormglass::oracle::{Reason, Verdict, Violation};
-use stormglass::sim::outcome::Outcome;
+use stormglass::cache::oracle::{Reason, Verdict, Violation};
+use stormglass::cache::outcome::Outcome;
 
 use crate::cli::{stormglass, text};
 

@@ -3,9 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "these tests write scenarios")]
 
 use serde_json::Value;
-use stormglass::oracle::Verdict;
-use stormglass::oracle::coverage::RestoredFiles;
-use stormglass::sim::outcome::Outcome;
+use stormglass::cache::oracle::Verdict;
+use stormglass::cache::oracle::coverage::RestoredFiles;
+use stormglass::cache::outcome::Outcome;
 
 use crate::cli::{program, text};
 

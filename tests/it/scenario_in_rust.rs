@@ -8,12 +8,12 @@ use std::ops::Range;
 use std::process::Command;
 
 use stormglass::base::{Seed, SimTime};
-use stormglass::oracle::Verdict;
+use stormglass::cache::oracle::Verdict;
+use stormglass::cache::outcome::progress::{HostState, Progress};
+use stormglass::cache::outcome::{Failover, Phase};
+use stormglass::cache::runner::{self, Options};
+use stormglass::cache::scenario::{Scenario, load};
 use stormglass::rt::time::Duration;
-use stormglass::sim::outcome::{Failover, Phase};
-use stormglass::sim::progress::{HostState, Progress};
-use stormglass::sim::scenario::{Scenario, load};
-use stormglass::sim::{self, Options};
 
 const ROUNDS: usize = 3;
 
@@ -21,7 +21,7 @@ const ROUNDS: usize = 3;
 fn leaders_that_are_killed_in_turn_are_replaced_in_time() {
     for_seeds("scenario_in_rust::leaders_that_are_killed_in_turn_are_replaced_in_time", 0..3, |seed| {
         let mut watch = Watch::default();
-        let outcome = sim::run(&rolling_kills(), Options { seed, ..Options::default() }, &mut watch);
+        let outcome = runner::run(&rolling_kills(), Options { seed, ..Options::default() }, &mut watch);
 
         assert_eq!(outcome.verdict, Verdict::Pass, "{:?}", outcome.violations);
         assert_eq!(watch.phases, [Boot, Safety, Heal, Converge, Serve, Settle]);

@@ -6,11 +6,9 @@ use super::site::{Site, part};
 use crate::base::{Seed, Stream};
 use crate::cache::deployment::cluster::Cluster;
 use crate::cache::deployment::kubernetes::Barrier;
-use crate::cache::scenario::{Direction, Odds, Span, Targets};
-use crate::harness::inject::{self, Aim, Lasts, Meter, Part, Way};
+use crate::cache::scenario::Odds;
+use crate::harness::inject::{Meter, Part};
 use crate::kube::trouble::{Trouble, Troubles};
-use crate::world::disk::DiskFault;
-use crate::world::engine::LinkCounters;
 use crate::world::lab::Lab;
 
 /// What a fault has at hand when it begins.
@@ -68,46 +66,5 @@ impl Strike<'_> {
             part(member, move |site| site.cluster.kubernetes.iter_mut().for_each(|own| own.open(node, barrier)))
         };
         nodes.into_iter().map(shut).collect()
-    }
-
-    /// The harness's strike with these peers.
-    fn shared<R>(&mut self, to: (&Targets, Direction), act: impl FnOnce(&inject::Strike<'_>) -> R) -> R {
-        let (site, members, direction) = (&mut self.site, self.members.to_vec(), to.1);
-        let peers = site.cluster.resolve(to.0, self.leader, &site.faults.victim, self.chance);
-        let aim = Aim { text: String::new(), blocks: None, members, peers, direction, lasts: Lasts::UntilHealed };
-        act(&inject::Strike { subject: site, number: self.number, aim: &aim })
-    }
-}
-
-/// Released, and no longer used: the registry's kinds have [`inject::Strike`].
-impl Strike<'_> {
-    /// Members are started again after so long, unless somebody did it before.
-    pub fn restarts(&self, members: &[usize], after: Option<Span>) -> Vec<Part> {
-        let Some(after) = after else { return Vec::new() };
-        let restart = |&member: &usize| Part::restart(&self.site, member, Some(self.site.lab.now() + after.0));
-        members.iter().map(restart).collect()
-    }
-
-    /// The directions between the members and `to`.
-    pub fn ways(&mut self, to: &Targets, direction: Direction) -> Vec<Way> {
-        self.shared((to, direction), |strike| strike.ways())
-    }
-
-    /// Does something to each direction between the members and others until it is undone. `counter` tells what came of it.
-    pub fn on_links(
-        &mut self,
-        to: (&Targets, Direction),
-        counter: fn(&LinkCounters) -> u64,
-        begin: impl Fn(&mut Site<'_>, Way),
-        end: impl Fn(&mut Site<'_>, Way) + Copy + 'static,
-    ) -> Vec<Part> {
-        let ways = self.shared(to, |strike| strike.metered_ways(counter));
-        ways.iter().for_each(|(way, _)| begin(&mut self.site, *way));
-        ways.into_iter().map(|(way, meter)| part(way.member, move |site| end(site, way)).metered(meter)).collect()
-    }
-
-    /// Puts a fault on the disks of the members.
-    pub fn on_disks(&mut self, fault: impl Fn() -> DiskFault) -> Vec<Part> {
-        self.shared((&Targets(Vec::new()), Direction::Both), |strike| strike.on_disks(&fault()))
     }
 }

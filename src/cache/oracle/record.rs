@@ -8,8 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::ClusterRecord;
-use super::history::{Call, Operation};
-use super::model::within;
+use super::history::Operation;
 use super::observation::{
     Damage, FaultEffect, FinalTree, Goal, Gone, MasterObservation, UfsVersion, WorkerObservation,
 };
@@ -76,19 +75,7 @@ pub struct RunRecord {
     pub trace_difference: Option<String>,
 }
 
-impl RunRecord {
-    /// Whether a file below a mount may have gone from the under-store alone: masters remove and rename there first and write their
-    /// journal then, as upstream's do, and nobody heard how a change of that file or of one above it ended.
-    #[deprecated(note = "no oracle uses it: only an operation that a fault interrupted excuses a missing object")]
-    pub fn may_be_half_gone(&self, lost: &str) -> bool {
-        let unheard = |op: &Operation| match &op.call {
-            Call::Delete { path, .. } => op.answer().is_none() && within(lost, path),
-            Call::Rename { from, to } => op.answer().is_none() && (within(lost, from) || within(lost, to)),
-            _ => false,
-        };
-        self.setup.external.iter().any(|mount| within(lost, mount)) && self.history.iter().any(unheard)
-    }
-}
+impl RunRecord {}
 
 /// The namespace before the history begins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

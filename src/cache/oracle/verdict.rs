@@ -64,37 +64,10 @@ impl Verdict {
         Self::Pass,
     ];
 
-    /// [`Self::BY_SEVERITY`] without a pass and data loss.
-    #[deprecated(note = "lacks `DataLoss`; use `BY_SEVERITY`")]
-    pub const GRAVEST_FIRST: [Self; 8] = [
-        Self::Safety,
-        Self::Crash,
-        Self::Nondeterministic,
-        Self::OverBudget,
-        Self::Liveness,
-        Self::Vacuous,
-        Self::Skipped,
-        Self::ExpectedUnavailability,
-    ];
-
     /// Its place in [`Self::BY_SEVERITY`].
     pub fn gravity(self) -> usize {
         Self::BY_SEVERITY.iter().take_while(|verdict| **verdict != self).count()
     }
-
-    /// All but data loss, by exit code.
-    #[deprecated(note = "lacks `DataLoss`; use `BY_SEVERITY`")]
-    pub const ALL: [Self; 9] = [
-        Self::Pass,
-        Self::Safety,
-        Self::Liveness,
-        Self::ExpectedUnavailability,
-        Self::Vacuous,
-        Self::Nondeterministic,
-        Self::Crash,
-        Self::OverBudget,
-        Self::Skipped,
-    ];
 
     /// The process exit code; stable.
     pub const fn exit_code(self) -> u8 {

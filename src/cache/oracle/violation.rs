@@ -8,14 +8,17 @@ mod moment;
 use std::fmt;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::history::{Content, Operation};
 use super::observation::LogId;
 use super::verdict::Verdict;
 use crate::base::SimTime;
 use crate::stack::wire::BlockId;
 
-/// One broken promise. Its JSON is a released format, so `compat` has the code for that.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// One broken invariant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "violation")]
 pub enum Violation {
     /// S2: a change was acknowledged and its effect is gone.
     LostAckedWrite { write: Box<Operation>, path: String, evidence: String },
@@ -303,7 +306,32 @@ impl Violation {
 
     /// Whether a scenario that declares `name` means this violation.
     pub fn is_called(&self, name: &str) -> bool {
-        name == self.name() || self.had_name(name)
+        name == self.name() || self.former_names().contains(&name)
+    }
+
+    /// The wider names that earlier releases reported it under. Stored scenarios and plans declare those.
+    fn former_names(&self) -> &'static [&'static str] {
+        match self {
+            Self::ExpectNotMet { .. } | Self::NotRecovered { .. } => &["GoalNotReached"],
+            Self::FinalCheckFailed { .. } => &["NotRecovered", "GoalNotReached"],
+            Self::InvalidApiObject { .. } => &["RowImpossible"],
+            Self::UnexplainedExit { .. }
+            | Self::UnexplainedPodRemoval { .. }
+            | Self::UnexplainedVoterRemoval { .. } => &["Crashed"],
+            Self::UnexplainedClientError { .. }
+            | Self::SuccessWithoutEffect { .. }
+            | Self::InodeChanged { .. }
+            | Self::NotDurable { .. }
+            | Self::ObjectDropped { .. }
+            | Self::ForeignObjectDestroyed { .. }
+            | Self::NewerObjectOverwritten { .. }
+            | Self::NeedlessConflict { .. }
+            | Self::ObjectLeftBehind { .. }
+            | Self::TemporaryObjectLeft { .. }
+            | Self::UploadLate { .. }
+            | Self::UnmountDroppedFile { .. } => &["ProgramBroken"],
+            _ => &[],
+        }
     }
 
     /// Key for deduplication: violations that agree in it are reported once, with a count.
@@ -377,6 +405,30 @@ impl fmt::Display for Violation {
         match self.verdict() {
             Verdict::Safety => self.explain_safety(f),
             _ => self.explain_rest(f),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_has_the_name_of_the_finding_and_stored_scenarios_may_have_a_wider_one() {
+        let at = SimTime::from_secs(1);
+        let text = || "x".to_owned();
+
+        for (found, former_name) in [
+            (Violation::UnexplainedExit { event: text(), at }, "Crashed"),
+            (Violation::ForeignObjectDestroyed { seen: text() }, "ProgramBroken"),
+            (Violation::FinalCheckFailed { script: text(), seen: text(), since: at, at }, "NotRecovered"),
+        ] {
+            let json = serde_json::json!(found);
+            assert_eq!(json["violation"], found.name());
+            assert_eq!(serde_json::from_value::<Violation>(json).unwrap(), found);
+
+            assert!(found.is_called(found.name()) && found.is_called(former_name), "{found}");
+            assert!(!found.is_called("StaleRead"), "{found}");
         }
     }
 }

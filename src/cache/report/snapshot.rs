@@ -5,12 +5,14 @@
 
 use std::fmt::Write;
 
+use crate::cache::oracle::Violation;
 use crate::cache::outcome::Outcome;
 
-/// The paragraph of one run. `names` are those of its violations.
-pub fn snapshot(outcome: &Outcome, mut names: Vec<&str>) -> String {
+/// The paragraph of one run.
+pub fn snapshot(outcome: &Outcome) -> String {
     let declared = if outcome.as_declared() { "as declared" } else { "NOT as declared" };
     let mut out = format!("seed {}: {}, {declared}\n", outcome.seed, outcome.verdict);
+    let mut names = Vec::from_iter(outcome.violations.iter().map(Violation::name));
     names.sort_unstable();
     names.dedup();
     if !names.is_empty() {
@@ -50,21 +52,16 @@ pub fn snapshot(outcome: &Outcome, mut names: Vec<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::oracle::Violation;
     use crate::cache::outcome::tests::sample;
-
-    fn named(outcome: &Outcome) -> String {
-        snapshot(outcome, outcome.violations.iter().map(Violation::name).collect())
-    }
 
     #[test]
     fn a_snapshot_is_short_and_leaves_moving_counts_out() {
         let mut moved = sample();
         moved.events += 17;
         moved.trace_hash.0 += 1;
-        assert_eq!(named(&sample()), named(&moved));
+        assert_eq!(snapshot(&sample()), snapshot(&moved));
         insta::with_settings!({ snapshot_path => "../../../snapshots/report", prepend_module_to_snapshot => false }, {
-            insta::assert_snapshot!("snapshot", named(&sample()));
+            insta::assert_snapshot!("snapshot", snapshot(&sample()));
         });
     }
 }

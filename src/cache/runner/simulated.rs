@@ -217,12 +217,6 @@ impl<'a> Runner<'a> {
         runner.outcome.notes.extend(notes);
         runner
     }
-
-    /// Takes its steps from `prompt`, if there is one.
-    pub fn with_prompt(mut self, prompt: Option<&'a mut dyn Prompt>) -> Self {
-        self.system.prompt = prompt;
-        self
-    }
 }
 
 impl Runner<'_, Simulated<'_>> {

@@ -6,8 +6,8 @@ use crate::cache::outcome::Outcome;
 use crate::cache::report::{run as report, sweep};
 use crate::cache::scenario::Scenario;
 use crate::cache::search::system::Cache;
-use crate::command_line::check::{Args, run_twice};
-use crate::command_line::{BAD_INPUT, os, run};
+use crate::cli::check::{Args, run_twice};
+use crate::cli::{BAD_INPUT, os, run};
 use crate::driver::Run;
 
 /// Checks; gives the exit code.

@@ -13,11 +13,11 @@ use crate::cache::search::canary;
 use crate::cache::search::results::{Logged, Results};
 use crate::cache::search::system::Cache;
 use crate::cache::storm;
-use crate::command_line::hunt::{Args, FailOn, Searching, Watcher};
-use crate::command_line::run::Format;
-use crate::command_line::summary::Style;
-use crate::command_line::system::Ended;
-use crate::command_line::{BAD_INPUT, os, scenario};
+use crate::cli::hunt::{Args, FailOn, Searching, Watcher};
+use crate::cli::run::Format;
+use crate::cli::summary::Style;
+use crate::cli::system::Ended;
+use crate::cli::{BAD_INPUT, os, scenario};
 use crate::driver::{self, Enumeration, Event, Execution, Hunt, REPEAT_EVERY, Share, SystemKind, counted, shell_word};
 
 /// The storms that come with the program.

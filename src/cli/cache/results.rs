@@ -10,10 +10,10 @@ use crate::cache::oracle::Verdict;
 use crate::cache::outcome::upstream_flag;
 use crate::cache::report::{Paint, campaign, ci};
 use crate::cache::search::results::{FailOn, Logged, Results};
-use crate::command_line::run::Format;
-use crate::command_line::summary::{Style, print_problems};
-use crate::command_line::system::Ended;
-use crate::command_line::{hunt, merge, os};
+use crate::cli::run::Format;
+use crate::cli::summary::{Style, print_problems};
+use crate::cli::system::Ended;
+use crate::cli::{hunt, merge, os};
 use crate::driver::{self, LoggedHunt, Replays, counted};
 use crate::harness::search::failures::REPORT;
 

@@ -11,10 +11,10 @@ use crate::cache::report::{ci, run as report, sweep};
 use crate::cache::scenario::Scenario;
 use crate::cache::search::results::Results;
 use crate::cache::search::system::Cache;
-use crate::command_line::os;
-use crate::command_line::run::{Args, Format, bar};
-use crate::command_line::seeds::Seeds;
-use crate::command_line::summary::print_problems;
+use crate::cli::os;
+use crate::cli::run::{Args, Format, bar};
+use crate::cli::seeds::Seeds;
+use crate::cli::summary::print_problems;
 use crate::driver::{self, Execution, Input, Summary, SystemUnderTest};
 
 /// An outcome as one line of JSON, with the command that shows it again.

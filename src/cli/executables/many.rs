@@ -7,12 +7,12 @@ use stormglass_exec::{Coverage, Verdict};
 
 use super::{Judged, Named, Results, each};
 use crate::cache::report::ci;
-use crate::command_line::hunt::{FailOn, Watcher};
-use crate::command_line::run::Format;
-use crate::command_line::seeds::Seeds;
-use crate::command_line::summary::{Style, print_problems, write_page};
-use crate::command_line::system::Ended;
-use crate::command_line::{hunt, merge, os, run};
+use crate::cli::hunt::{FailOn, Watcher};
+use crate::cli::run::Format;
+use crate::cli::seeds::Seeds;
+use crate::cli::summary::{Style, print_problems, write_page};
+use crate::cli::system::Ended;
+use crate::cli::{hunt, merge, os, run};
 use crate::driver::{
     self, Enumeration, Event, Execution, Hunt, Input, LoggedHunt, REPEAT_EVERY, Record as _, Replays, Rules, RunRecord,
     Share, Summary, SystemKind, Tolerance, counted, shell_word,

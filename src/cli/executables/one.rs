@@ -6,9 +6,9 @@ use stormglass_exec::{Executables, Outcome, Outputs, Scenario, Verbosity, Verdic
 
 use super::{Named, Results};
 use crate::cache::report::page;
-use crate::command_line::os;
-use crate::command_line::run::{Args, Format, TraceFormat, read_variation};
-use crate::command_line::system::Ended;
+use crate::cli::os;
+use crate::cli::run::{Args, Format, TraceFormat, read_variation};
+use crate::cli::system::Ended;
 use crate::driver::{Folders, Input, Run, Small, SystemUnderTest};
 use crate::harness::search::files;
 

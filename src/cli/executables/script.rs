@@ -7,8 +7,8 @@ use stormglass_exec::{DockerScript, Scenario};
 
 use super::{OnExecutables, require_platform};
 use crate::base::visible_line;
-use crate::command_line::os;
-use crate::command_line::system::Ended;
+use crate::cli::os;
+use crate::cli::system::Ended;
 use crate::driver::shell_word;
 use crate::harness::search::files;
 

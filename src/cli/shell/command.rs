@@ -16,10 +16,10 @@ use crate::cache::runner::{self, Options};
 use crate::cache::scenario::Scenario;
 use crate::cache::search::children::Trial;
 use crate::cache::storm;
-use crate::command_line::progress::Lines;
-use crate::command_line::run::{available, guarded, trace_file};
-use crate::command_line::system::Ended;
-use crate::command_line::{BAD_INPUT, os, scenario, upstream};
+use crate::cli::progress::Lines;
+use crate::cli::run::{available, guarded, trace_file};
+use crate::cli::system::Ended;
+use crate::cli::{BAD_INPUT, os, scenario, upstream};
 use crate::driver;
 use crate::harness::search::failures;
 use crate::world::engine::EngineKind;
@@ -99,7 +99,7 @@ pub fn run(args: &Args) -> u8 {
 }
 
 fn on_executables(path: &Path, args: &Args) -> Ended {
-    crate::command_line::executables::require_platform(&path.to_string_lossy())?;
+    crate::cli::executables::require_platform(&path.to_string_lossy())?;
     if args.trace.is_some() || args.engine != EngineKind::default() || args.upstream.directory()?.is_some() {
         return Err("--trace, --engine and --upstream do not apply to a shell on executables; leave them out".into());
     }

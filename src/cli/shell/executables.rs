@@ -6,8 +6,8 @@ use stormglass_exec::shell::{Output, Shell};
 
 use super::input::Input;
 use crate::base::visible_line;
-use crate::command_line::os;
-use crate::command_line::system::Ended;
+use crate::cli::os;
+use crate::cli::system::Ended;
 
 pub fn show(output: Output<'_>) {
     match output {

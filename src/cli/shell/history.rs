@@ -121,7 +121,7 @@ mod tests {
     use super::*;
     use crate::base::SimTime;
     use crate::cache::outcome::Screen;
-    use crate::command_line::shell::Line;
+    use crate::cli::shell::Line;
 
     const BASE: &str = include_str!("../../../scenarios/goosefs-leader-crash.yaml");
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use super::typist::{Complete, Typist};
-use crate::command_line::os;
+use crate::cli::os;
 
 enum Source {
     Commands(VecDeque<String>),

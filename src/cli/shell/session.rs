@@ -15,8 +15,8 @@ use crate::base::SimTime;
 use crate::cache::runner::prompt::{Answer, Ask, Prompt};
 use crate::cache::scenario::{Scenario, Span, Spec, Step, check, load};
 use crate::cache::search::moved::moved;
-use crate::command_line::progress::stamp;
-use crate::command_line::{BAD_INPUT, os};
+use crate::cli::progress::stamp;
+use crate::cli::{BAD_INPUT, os};
 use crate::driver::counted;
 
 /// How long `until` waits if it is not told.

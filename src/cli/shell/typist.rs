@@ -13,7 +13,7 @@ use rustyline::history::FileHistory;
 use rustyline::validate::Validator;
 use rustyline::{Behavior, CompletionType, Config, Context, Editor, Helper};
 
-use crate::command_line::os;
+use crate::cli::os;
 
 /// Somebody at a terminal.
 pub struct Typist {

@@ -9,12 +9,12 @@ use kube::core::params::DeleteParams;
 use serde_json::json;
 use stormglass::base::planted::{Bug, plant};
 use stormglass::base::{SimTime, lock};
+use stormglass::cache::oracle::cluster::{CacheTruth, Ledger, SetTruth};
+use stormglass::cache::oracle::{RunRecord, Violation, rows};
 use stormglass::kube::client::Client;
 use stormglass::kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase};
 use stormglass::kube::fluid::flavor::Flavor;
 use stormglass::kube::fluid::profile::Profile;
-use stormglass::oracle::cluster::{CacheTruth, Ledger, SetTruth};
-use stormglass::oracle::{RunRecord, Violation, rows};
 use stormglass::rt::time::{Instant, sleep};
 
 use super::stage::{Cache, SECOND, hbase, object, of_the_document, row, status, tell};

@@ -8,11 +8,11 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 
 use stormglass::base::lock;
+use stormglass::cache::oracle::cluster::Running as Process;
 use stormglass::kube::csi::host::{FileBytes, Mounted, VolumeHost};
 use stormglass::kube::csi::mount::{Mount, MountError, MountTable};
 use stormglass::kube::runtime::*;
 use stormglass::kube::volume::cloud::MemoryCloud;
-use stormglass::oracle::cluster::Running as Process;
 use stormglass::rt::chan::watch;
 use stormglass::rt::time::{Duration, Instant, sleep, timeout, wall};
 

@@ -8,9 +8,9 @@ use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::core::params::{DeleteParams, ListParams};
 use stormglass::base::SimTime;
 use stormglass::base::planted::{Bug, plant};
+use stormglass::cache::oracle::cluster::{Ledger, Placement};
+use stormglass::cache::oracle::{RunRecord, converge, identity};
 use stormglass::kube::csi::mount::FileSystem;
-use stormglass::oracle::cluster::{Ledger, Placement};
-use stormglass::oracle::{RunRecord, converge, identity};
 use stormglass::rt::time::Duration;
 
 use super::cluster::Cluster;

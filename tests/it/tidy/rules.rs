@@ -39,14 +39,12 @@ const LAYERS: &[(&str, usize)] = &[
     ("assess", 14),
     ("report", 15),
     ("search", 16),
-    ("command_line", 17),
+    ("cli", 17),
     ("sim", 18),
     // The cache reaches it through `driver`.
     ("summary", 19),
     ("seeds", 20),
     ("test", 20),
-    // Only `lib.rs` imports it.
-    ("compat", 21),
     ("main", 22),
 ];
 
@@ -121,10 +119,7 @@ fn layer(path: &str) -> Option<(&str, usize)> {
     }
     let inside = [RT, LAB, CACHE, "src/"].iter().find_map(|root| path.strip_prefix(root))?.strip_suffix(".rs")?;
     let names: Vec<&str> = inside.split('/').filter(|name| *name != "mod").collect();
-    names
-        .first()
-        .filter(|_| names.last() != Some(&"lib"))
-        .map(|name| (if *name == "cli" { "command_line" } else { *name }, names.len()))
+    names.first().filter(|_| names.last() != Some(&"lib")).map(|name| (*name, names.len()))
 }
 
 /// The names right after a path's beginning: one, or several in braces; empty for anything else, such as `*`.
@@ -319,7 +314,7 @@ mod tests {
             ("src/cache/oracle/judge.rs", "use crate::*;", &[1]),
             ("src/cache/oracle/judge.rs", "pub(crate) use a_crate::sim;", &[]),
             ("src/cli/mod.rs", "use crate::helper;", &[1]),
-            ("src/cli/mod.rs", "use crate::compat::Fault;", &[1]),
+            ("src/cli/mod.rs", "use crate::test::Test;", &[1]),
             ("src/cli/mod.rs", "use crate::cache::{oracle, runner};", &[]),
             ("src/extra/mod.rs", "", &[1]),
             ("src/stack/ufs/web.rs", "use super::super::super::world::Lab;", &[1]),
@@ -335,8 +330,7 @@ mod tests {
 
     #[test]
     fn layers_know_each_other_as_the_design_says() {
-        let order =
-            ["base", "trace", "rt", "stack", "kube", "world", "oracle", "scenario", "runner", "report", "compat"];
+        let order = ["base", "trace", "rt", "stack", "kube", "world", "oracle", "scenario", "runner", "report", "cli"];
         for (left, a) in order.iter().enumerate() {
             for (right, b) in order.iter().enumerate() {
                 let peers = (3..6).contains(&left) && (3..6).contains(&right);

@@ -265,12 +265,6 @@ impl Kubernetes {
         }
     }
 
-    /// Kills a component. Gives whether it ran.
-    pub fn kill_component(&mut self, lab: &Lab, component: Component) -> bool {
-        let process = self.components.remove(&component).filter(|process| lab.world.running(*process));
-        process.inspect(|process| lab.world.kill(*process)).is_some()
-    }
-
     /// Starts a node's kubelet, unless it runs or has no power.
     pub fn start_kubelet(&mut self, lab: &Lab, node: usize) {
         let node = &mut self.nodes[node];
@@ -278,12 +272,6 @@ impl Kubernetes {
             return;
         }
         node.kubelet = lab.world.start(node.machine.id.host, "kubelet", node.kubelet_program()).ok();
-    }
-
-    /// Kills a node's kubelet; its containers go on. Gives whether it ran.
-    pub fn kill_kubelet(&mut self, lab: &Lab, node: usize) -> bool {
-        let process = self.nodes[node].kubelet.take().filter(|process| lab.world.running(*process));
-        process.inspect(|process| lab.world.kill(*process)).is_some()
     }
 
     /// The node on a host.

@@ -44,7 +44,7 @@ use serde::de::{EnumAccess, Error, VariantAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
-pub use kind::{Draw, Hits};
+pub use kind::Hits;
 
 pub use api_fails::ApiFails;
 pub use attach_fails::AttachFails;

@@ -20,6 +20,7 @@ use crate::kube::fluid::node::OwnNode;
 use crate::kube::fluid::operation::{OperationConfig, program};
 use crate::kube::fluid::probe::CacheProbe;
 use crate::kube::fluid::runtime::RuntimeConfig;
+use crate::kube::machine;
 use crate::rt::task::Scope;
 use crate::rt::{Either, select2, signal};
 
@@ -87,7 +88,7 @@ async fn work(images: Arc<Images>, kind: Kind, launch: Launch) -> Option<Ended> 
 async fn plugin(images: Arc<Images>, launch: Launch) -> i32 {
     let Some(setup) = images.fluid() else { return 1 };
     let api = Arc::new(OwnNode::new(Client::new(API), &launch.machine.id.node));
-    let plugin = FluidPlugin::new(setup.plugin.clone(), Arc::new(launch.machine.clone()), api);
+    let plugin = FluidPlugin::new(setup.plugin.clone(), Arc::new(machine::Machine(launch.machine.clone())), api);
     launch.machine.drivers.register(Arc::new(plugin.clone()));
     let scope = Scope::new();
     scope.spawn("fuse-recovery", plugin.run_recovery());

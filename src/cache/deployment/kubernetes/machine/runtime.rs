@@ -1,6 +1,5 @@
 //! The machine as the executor of a node: containers are processes of the node's host, and devices and memory are disks of the world.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
@@ -8,12 +7,11 @@ use super::{Container, Lived, Log, Machine, Own, Spot};
 use crate::base::lock;
 use crate::cache::deployment::kubernetes::desk::{KillOnDrop, Medium, Order};
 use crate::cache::deployment::kubernetes::images::{Launch, app};
-use crate::kube::csi::host::{FileBytes, Mounted, VolumeHost};
-use crate::kube::csi::mount::{FileSystem, Mount, MountError};
-use crate::kube::machine::{self, Base, Executor, Listed, State};
+use crate::kube::csi::host::Mounted;
+use crate::kube::csi::mount::{FileSystem, MountError};
+use crate::kube::machine::{Base, Executor, Listed, State};
 use crate::kube::runtime::{
-    Answer, ContainerId, ContainerRecord, ContainerRuntime, ContainerSpec, ExecOutput, Exit, HttpGet, Image, PodId,
-    RuntimeError, Sandbox, SandboxId, SandboxSpec, SandboxStatus, Signal,
+    Answer, ContainerId, ContainerRecord, ContainerSpec, ExecOutput, HttpGet, PodId, RuntimeError, Signal,
 };
 use crate::rt::backend::world_now;
 use crate::rt::chan::oneshot;
@@ -228,43 +226,4 @@ impl Executor for Machine {
             }
         })
     }
-}
-
-/// The released type has the traits of the shared machine.
-macro_rules! as_shared {
-    ($trait:ident, $future:ident: $($name:ident($($argument:ident: $type:ty),*) -> $output:ty;)+) => {
-        impl $trait for Machine {
-            $(fn $name(&self, $($argument: $type),*) -> $future<'_, $output> {
-                Box::pin(async move { $trait::$name(&machine::Machine(self.clone()), $($argument),*).await })
-            })+
-        }
-    };
-}
-
-as_shared! { ContainerRuntime, Answer:
-    list() -> Vec<SandboxStatus>;
-    run_sandbox(spec: SandboxSpec) -> Sandbox;
-    stop_sandbox(id: SandboxId) -> ();
-    remove_sandbox(id: SandboxId) -> ();
-    images() -> Vec<Image>;
-    pull_image(name: String) -> Image;
-    start_container(spec: ContainerSpec) -> ContainerId;
-    wait(id: ContainerId) -> Exit;
-    signal(id: ContainerId, signal: Signal) -> ();
-    exec(id: ContainerId, command: Vec<String>) -> ExecOutput;
-    http_get(request: HttpGet) -> u16;
-    tcp_connect(ip: IpAddr, port: u16) -> ();
-    logs(id: ContainerId, last: Option<usize>) -> String;
-}
-
-as_shared! { VolumeHost, Mounted:
-    mounts() -> Vec<(Mount, bool)>;
-    mount_device(device: String, target: String, read_only: bool) -> ();
-    mount_tmpfs(target: String, limit: Option<u64>) -> ();
-    bind(source: String, target: String, read_only: bool) -> ();
-    unmount(target: String) -> ();
-    make_dir(path: String) -> ();
-    exists(path: String) -> bool;
-    remove_tree(path: String) -> ();
-    write_files(dir: String, files: BTreeMap<String, FileBytes>) -> ();
 }
