@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn help_names_every_exit_code() {
-        for verdict in Verdict::BY_SEVERITY {
+        for verdict in Verdict::OF_RUNS {
             let line = format!("\n  {:>2}  {verdict}", verdict.exit_code());
             assert!(EXIT_CODES.contains(&line), "{line}");
         }

@@ -102,7 +102,7 @@ pub fn sweep(
     let status = ended.status.map_err(|_| format!("{} took longer than {timeout:?}", path.display()))?;
     let outcomes = serde_json::Deserializer::from_slice(&ended.out).into_iter().collect::<Result<Vec<Outcome>, _>>();
     // Any other end may have cut the sweep short.
-    let judged = Verdict::BY_SEVERITY.iter().any(|verdict| Some(verdict.exit_code().into()) == status.code());
+    let judged = Verdict::OF_RUNS.iter().any(|verdict| Some(verdict.exit_code().into()) == status.code());
     match outcomes {
         Ok(outcomes) if judged && !outcomes.is_empty() => {
             ended.err.lines().for_each(say);

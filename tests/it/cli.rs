@@ -296,7 +296,7 @@ fn a_session_that_misses_what_it_asked_for_exits_as_a_run_does() {
         ["step 5", "fault kill: leader", "until live_workers: 0, within: 2s", "save Cargo.toml", "kubectl get pod"];
     let output = typed(&["goosefs-leader-crash", "--seed", "5", "--quiet"], &lines);
     let (out, err) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(i32::from(Verdict::Liveness.exit_code())), "{out}\n{err}");
+    assert_eq!(output.status.code(), Some(i32::from(Verdict::LivenessViolation.exit_code())), "{out}\n{err}");
     assert!(out.contains(" condition not met after 2.000 s\n") && out.contains(" events\n"), "{out}");
     assert!(err.contains("Cargo.toml already exists") && err.contains("kubectl without Kubernetes"), "{err}");
     shows_again(&out, output.status.code());

@@ -44,7 +44,7 @@ async fn ask(server: SocketAddr, hops: u8) {
 #[test]
 fn servers_that_wait_for_each_other_are_a_deadlock_and_the_verdict_names_who_waits_for_what() {
     // With two hops the first server is asked while it answers.
-    for (hops, want) in [(1, None), (2, Some(Verdict::Liveness))] {
+    for (hops, want) in [(1, None), (2, Some(Verdict::LivenessViolation))] {
         for seed in 0..8 {
             let lab = Lab::new(Seed(seed), Glass::plain(Seed(seed)));
             let hosts = [1, 2, 3].map(|n| lab.world.add_host(&format!("h{n}"), [10, 0, 0, n].into()));

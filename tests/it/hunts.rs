@@ -116,7 +116,7 @@ fn the_shortest_hunt_catches_a_canary_and_runs_its_seed_without_one() {
     let records =
         text(&hunt.stdout).lines().map(|line| serde_json::from_str(line).expect("a record")).collect::<Vec<Record>>();
     let (canaries, runs): (Vec<_>, Vec<_>) = records.iter().partition(|record| record.canary);
-    assert!(canaries.iter().any(|canary| canary.verdict == Verdict::Safety), "{canaries:?}");
+    assert!(canaries.iter().any(|canary| canary.verdict == Verdict::SafetyViolation), "{canaries:?}");
     assert_eq!((runs.len(), hunt.status.code()), (1, Some(0)));
 }
 

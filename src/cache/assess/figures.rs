@@ -13,6 +13,7 @@ use crate::cache::oracle::{LossKind, Verdict};
 use crate::cache::outcome::Outcome;
 use crate::cache::outcome::outage::{Access, Outage, Spread};
 use crate::cache::scenario::profile::{LostClose, Profile};
+use crate::driver::Rules;
 
 /// So many files are named of each fate in a restore.
 const FILES_NAMED: usize = 3;
@@ -91,6 +92,7 @@ pub struct Lost {
 #[derive(Debug, Serialize)]
 pub struct Problem {
     /// Decides the exit code.
+    #[serde(with = "crate::cache::oracle::verdict")]
     pub verdict: Verdict,
     pub what: String,
     pub replay: String,
@@ -188,8 +190,7 @@ impl Assessment {
     /// The code of the most severe problem, or 0.
     pub fn exit_code(&self) -> u8 {
         let rows = self.configurations.iter().flat_map(|configuration| &configuration.failures);
-        let found: Vec<Verdict> = rows.flat_map(Row::failures).map(|problem| problem.verdict).collect();
-        Verdict::BY_SEVERITY.iter().find(|verdict| found.contains(verdict)).map_or(0, |verdict| verdict.exit_code())
+        Rules::CACHE.most_severe(rows.flat_map(Row::failures).map(|problem| problem.verdict)).exit_code()
     }
 }
 
@@ -290,7 +291,7 @@ impl Row {
                 format!("a client stalled for {stall:.1?}")
             };
             let what = format!("{seen}, and --max-outage is {most:?}");
-            row.exceeded.push(Problem { verdict: Verdict::Liveness, what, replay: replay.clone() });
+            row.exceeded.push(Problem { verdict: Verdict::LivenessViolation, what, replay: replay.clone() });
         }
         if limits.outage.is_some() && !conclusion::has_stalls(&row) {
             let what = "no client made a call during the failure, so --max-outage cannot be checked".into();

@@ -3,6 +3,8 @@
 //! An oracle that found nothing to check says so in the report; for those that every run must feed, that makes the run
 //! vacuous. Nothing here decides what is right: see the oracle's own file.
 
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 
 use super::coverage::{Coverage, LossKind};
@@ -14,6 +16,7 @@ use super::verdict::Verdict;
 use super::violation::Violation;
 use super::{incarnations, liveness};
 use crate::base::SimTime;
+use crate::driver::Rules;
 
 /// What one oracle found.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -67,6 +70,7 @@ pub struct OracleReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Judgement {
     /// The one word.
+    #[serde(with = "crate::cache::oracle::verdict")]
     pub verdict: Verdict,
     /// The violations, the most severe first. Of those with one cause, only the first is listed.
     pub violations: Vec<Violation>,
@@ -148,7 +152,7 @@ pub(crate) fn assess_reviewed(run: Run<'_>, review: Review<'_>) -> (Judgement, C
     coverage.restore.clone_from(&run.evidence.restore);
     coverage.losses.sort_by_key(|loss| (loss.kind, loss.at));
     judgement.verdict = verdict(record, &judgement.violations, !coverage.losses.is_empty());
-    judgement.violations.sort_by_key(|found| verdict_of(record, found).gravity());
+    judgement.violations.sort_by_key(|found| Reverse(Rules::CACHE.rank(verdict_of(record, found))));
     (judgement.violations, judgement.counts) = by_cause(judgement.violations);
     (judgement, coverage)
 }
@@ -184,7 +188,8 @@ fn verdict(record: &RunRecord, violations: &[Violation], lost: bool) -> Verdict 
         Core::Beyond(_) => Verdict::ExpectedUnavailability,
         Core::Kept => Verdict::Pass,
     };
-    let found = violations.iter().map(|found| verdict_of(record, found)).min_by_key(|verdict| verdict.gravity());
+    let found =
+        violations.iter().map(|found| verdict_of(record, found)).max_by_key(|verdict| Rules::CACHE.rank(*verdict));
     let skipped = record.faults.iter().any(|fault| fault.skipped.is_some());
     match found.unwrap_or(calm) {
         // What a storm that was not let loose would have shown, nobody knows.
@@ -256,13 +261,16 @@ mod tests {
         let back = Core::Beyond(vec![outage(50, Some(60))]);
         let beyond = Core::Beyond(vec![outage(50, None)]);
         for (record, want) in [
-            (RunRecord { crashes: crash.clone(), ..lossy }, Verdict::Safety),
-            (RunRecord { crashes: crash, trace_hashes: vec![1, 2], ..good() }, Verdict::Crash),
-            (RunRecord { trace_hashes: vec![1, 2], ..good() }, Verdict::Nondeterministic),
-            (RunRecord { over_budget: Some("events".into()), deadlock: Some(vec![]), ..good() }, Verdict::OverBudget),
-            (RunRecord { deadlock: Some(vec![]), ..good() }, Verdict::Liveness),
-            (RunRecord { core: back, ..good() }, Verdict::ExpectedUnavailability),
-            (RunRecord { core: beyond, ..good() }, Verdict::ExpectedUnavailability),
+            (RunRecord { crashes: crash.clone(), ..lossy }, Verdict::SafetyViolation),
+            (RunRecord { crashes: crash, trace_hashes: vec![1, 2], ..is_good() }, Verdict::Crash),
+            (RunRecord { trace_hashes: vec![1, 2], ..is_good() }, Verdict::Nondeterministic),
+            (
+                RunRecord { over_budget: Some("events".into()), deadlock: Some(vec![]), ..is_good() },
+                Verdict::OverBudget,
+            ),
+            (RunRecord { deadlock: Some(vec![]), ..is_good() }, Verdict::LivenessViolation),
+            (RunRecord { core: back, ..is_good() }, Verdict::ExpectedUnavailability),
+            (RunRecord { core: beyond, ..is_good() }, Verdict::ExpectedUnavailability),
         ] {
             let judgement = judge(&record);
             assert_eq!(judgement.verdict, want);
@@ -279,7 +287,7 @@ mod tests {
             // Asked of the one, answered by the other.
             h.stat("/e").span(3_000, 5_004).acked_with(index, Answer::Refused(Refusal::NotFound));
             let lives = again.then(|| at(4_000)).into_iter().collect();
-            judge(&RunRecord { history: h.ops, lives, ..good() }).violations
+            judge(&RunRecord { history: h.ops, lives, ..is_good() }).violations
         };
         assert!(later(1, false).iter().any(|found| found.name() == "StaleRead"));
         assert_eq!(later(1, true), []);
@@ -287,7 +295,7 @@ mod tests {
         let mut h = History { ops: good().history };
         h.mkdir("/e").span(5_000, 5_001).acked(2);
         h.stat("/e").span(5_002, 5_003).acked_with(1, Answer::Refused(Refusal::NotFound));
-        let found = judge(&RunRecord { history: h.ops, lives: vec![at(4_000)], ..good() }).violations;
+        let found = judge(&RunRecord { history: h.ops, lives: vec![at(4_000)], ..is_good() }).violations;
         assert!(found.iter().any(|found| found.name() == "StaleRead"), "{found:?}");
     }
 
@@ -303,10 +311,10 @@ mod tests {
         let goals = vec![Goal { name: "a new leader".into(), reached: 0 }];
         let faults = vec![skipped];
         for (record, want) in [
-            (RunRecord { faults: faults.clone(), ..good() }, Verdict::Skipped),
-            (RunRecord { faults: faults.clone(), goals, ..good() }, Verdict::Skipped),
-            (RunRecord { faults: faults.clone(), deadlock: Some(vec![]), ..good() }, Verdict::Liveness),
-            (RunRecord { faults, crashes: vec!["x".into()], ..good() }, Verdict::Crash),
+            (RunRecord { faults: faults.clone(), ..is_good() }, Verdict::Skipped),
+            (RunRecord { faults: faults.clone(), goals, ..is_good() }, Verdict::Skipped),
+            (RunRecord { faults: faults.clone(), deadlock: Some(vec![]), ..is_good() }, Verdict::LivenessViolation),
+            (RunRecord { faults, crashes: vec!["x".into()], ..is_good() }, Verdict::Crash),
         ] {
             assert_eq!(judge(&record).verdict, want);
         }
@@ -345,14 +353,14 @@ mod tests {
             needs_core: true,
         };
         for (faults, want) in [
-            (vec![], Verdict::Liveness),
-            (vec![fault(1, 5)], Verdict::Liveness),
+            (vec![], Verdict::LivenessViolation),
+            (vec![fault(1, 5)], Verdict::LivenessViolation),
             (vec![fault(1, 5), fault(0, 6)], Verdict::Vacuous),
-            (vec![fault(0, 60)], Verdict::Liveness),
+            (vec![fault(0, 60)], Verdict::LivenessViolation),
         ] {
             for step in [Some("step 2, `expect another leader`"), None] {
                 let (due, faults) = (vec![due(step)], faults.clone());
-                let judgement = judge(&RunRecord { due, faults, healed: Some(at(10)), ..good() });
+                let judgement = judge(&RunRecord { due, faults, healed: Some(at(10)), ..is_good() });
                 assert_eq!(judgement.verdict, want, "{:?}", judgement.violations);
                 let declared = |found: &Violation| found.is_called("GoalNotReached");
                 assert!(judgement.violations.iter().any(declared), "as files of before declare it");
@@ -363,7 +371,7 @@ mod tests {
     #[test]
     fn a_run_that_crashed_or_was_cut_short_says_so() {
         let names = |record| judge(&record).violations.iter().map(Violation::name).collect::<Vec<_>>();
-        assert_eq!(names(RunRecord { crashes: vec!["boom".into()], ..good() }), ["Crashed"]);
-        assert_eq!(names(RunRecord { over_budget: Some("events".into()), ..good() }), ["BudgetExhausted"]);
+        assert_eq!(names(RunRecord { crashes: vec!["boom".into()], ..is_good() }), ["Crashed"]);
+        assert_eq!(names(RunRecord { over_budget: Some("events".into()), ..is_good() }), ["BudgetExhausted"]);
     }
 }

@@ -384,7 +384,7 @@ impl Violation {
             | Self::NotRecovered { .. }
             | Self::FinalCheckFailed { .. }
             | Self::ExpectNotMet { .. }
-            | Self::Deadlock { .. } => Verdict::Liveness,
+            | Self::Deadlock { .. } => Verdict::LivenessViolation,
             Self::TraceDiffers { .. } => Verdict::Nondeterministic,
             Self::FaultWithoutEffect { .. } | Self::GoalNotReached { .. } | Self::NothingChecked { .. } => {
                 Verdict::Vacuous
@@ -394,7 +394,7 @@ impl Violation {
             | Self::UnexplainedPodRemoval { .. }
             | Self::UnexplainedVoterRemoval { .. } => Verdict::Crash,
             Self::Undecided { .. } | Self::BudgetExhausted { .. } => Verdict::OverBudget,
-            _ => Verdict::Safety,
+            _ => Verdict::SafetyViolation,
         }
     }
 }
@@ -403,7 +403,7 @@ impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.name())?;
         match self.verdict() {
-            Verdict::Safety => self.explain_safety(f),
+            Verdict::SafetyViolation => self.explain_safety(f),
             _ => self.explain_rest(f),
         }
     }

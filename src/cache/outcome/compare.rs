@@ -22,6 +22,7 @@ pub struct Opinion {
     /// The engine.
     pub engine: EngineKind,
     /// How the run ended.
+    #[serde(with = "crate::cache::oracle::verdict")]
     pub verdict: Verdict,
     /// Times from a fault to the next leader, in milliseconds.
     pub failovers_ms: Vec<u64>,
@@ -194,7 +195,7 @@ pub(crate) mod tests {
         let oracle = |oracle: &str, broken_on: &[EngineKind]| {
             Some(Disagreement::Oracle { oracle: oracle.into(), broken_on: broken_on.into() })
         };
-        let (pass, safety, skipped) = (Verdict::Pass, Verdict::Safety, Verdict::Skipped);
+        let (pass, safety, skipped) = (Verdict::Pass, Verdict::SafetyViolation, Verdict::Skipped);
         for (opinions, want) in [
             (vec![opinion(M, pass, &[]), opinion(G, pass, &[])], None),
             (vec![opinion(G, safety, &["S1", "S7"]), opinion(T, safety, &["S1", "S7"])], None),

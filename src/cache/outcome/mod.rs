@@ -42,6 +42,7 @@ pub struct Outcome {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plant: Option<String>,
     /// The actual verdict.
+    #[serde(with = "crate::cache::oracle::verdict")]
     pub verdict: Verdict,
     /// The verdict that the scenario declares.
     pub expected: ExpectedVerdict,
@@ -232,7 +233,7 @@ impl Outcome {
         match &self.expected {
             ExpectedVerdict::Pass => self.verdict == Verdict::Pass,
             ExpectedVerdict::Unavailable => self.verdict == Verdict::ExpectedUnavailability,
-            ExpectedVerdict::ByBudget => self.verdict.good() || self.verdict == Verdict::DataLoss,
+            ExpectedVerdict::ByBudget => self.verdict.is_good() || self.verdict == Verdict::DataLoss,
             ExpectedVerdict::DataLoss => self.verdict == Verdict::DataLoss,
             ExpectedVerdict::Violation(names) => {
                 let lost = |name: &str| {

@@ -1,11 +1,14 @@
 //! Adds up what the runs of a hunt or a sweep checked, skipped and lost, per scenario and per oracle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::cache::oracle::Coverage;
+use super::campaign::Record;
+use crate::base::Seed;
+use crate::base::points::{Part, Point};
 use crate::cache::oracle::coverage::{Fraction, LossKind, Reason, Skipped};
+use crate::cache::oracle::{Coverage, Verdict};
 use crate::cache::outcome::{LEADER_CHANGES, Outcome, STATUS_COMPARED};
 use crate::cache::scenario::MinimumCoverage;
 
@@ -109,11 +112,16 @@ impl Sum {
     }
 }
 
-/// The sums by scenario.
+/// The sums by scenario, and what only the cache's reports say of a hunt.
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
     pub scenarios: BTreeMap<String, Sum>,
     pub pairs: super::pairs::Pairs,
+    pub verdicts: BTreeMap<Verdict, u64>,
+    /// By signature: the scenario and the seed of the first run that failed so.
+    pub first_failures: BTreeMap<String, (String, Seed)>,
+    /// By coverage marker: the runs that reached it, and how often they did.
+    pub reached: BTreeMap<String, (u64, u64)>,
 }
 
 impl Totals {
@@ -126,6 +134,29 @@ impl Totals {
 
     pub fn add(&mut self, scenario: &str, run: &Sum) {
         self.scenarios.entry(scenario.to_owned()).or_default().add(run);
+    }
+
+    /// Counts a run of a hunt that is no canary.
+    pub fn add_record(&mut self, record: &Record) {
+        *self.verdicts.entry(record.verdict).or_default() += 1;
+
+        for (marker, times) in &record.reached {
+            let (runs, all_times) = self.reached.entry(marker.clone()).or_default();
+            *runs += 1;
+            *all_times += times;
+        }
+        if let Some(signature) = &record.failure {
+            self.first_failures.entry(signature.clone()).or_insert_with(|| (record.scenario.clone(), record.seed));
+        }
+    }
+
+    /// The coverage markers that no run has reached, of the parts that ran.
+    pub fn missed_markers(&self) -> Vec<&'static str> {
+        let is_reached = |point: &&Point| self.reached.contains_key(point.said());
+        let parts: BTreeSet<Part> = Point::ALL.iter().filter(is_reached).map(|point| point.part()).collect();
+
+        let missed = Point::ALL.iter().filter(|point| parts.contains(&point.part()) && !is_reached(point));
+        missed.map(|point| point.said()).collect()
     }
 
     pub fn overall(&self) -> Sum {

@@ -6,60 +6,48 @@ use std::time::Duration;
 use super::Paint;
 use super::table::{render, table};
 use crate::base::thresholds::Threshold;
-use crate::cache::outcome::campaign::Campaign;
 use crate::cache::outcome::totals::{SMALL_RUNS, Totals};
 use crate::cache::outcome::{Table, crossing};
-use crate::driver::{Length, Replays, Summary, Verdict, counted};
+use crate::driver::{Summary, Verdict, counted};
 use crate::harness::report::hunt::Section;
 
 /// From so many storms on it is worth a word what none of them reached.
 const MANY: u64 = 100;
 
 /// Points of the code that storms should have led it to, and none did.
-pub(super) fn never_reached(campaign: &Campaign) -> Vec<String> {
-    if campaign.runs < MANY { Vec::new() } else { missed(campaign) }
+pub(super) fn never_reached(summary: &Summary, totals: &Totals) -> Vec<String> {
+    if summary.runs < MANY { Vec::new() } else { missed(totals) }
 }
 
-fn missed(campaign: &Campaign) -> Vec<String> {
+fn missed(totals: &Totals) -> Vec<String> {
     let others = Threshold::ALL
         .iter()
         .copied()
         .map(crossing)
         .chain(crate::cache::scenario::features::all())
-        .filter(|name| !campaign.reached.contains_key(name));
-    campaign.missed().into_iter().map(str::to_owned).chain(others).collect()
+        .filter(|name| !totals.reached.contains_key(name));
+    totals.missed_markers().into_iter().map(str::to_owned).chain(others).collect()
 }
 
-/// The summary. `folder` is where the failures lie.
-pub fn summary(campaign: &Campaign, took: Duration, folder: &str, paint: Paint) -> String {
-    let summary = campaign.summary();
-    let totals = Totals::default();
-
-    let replays = Replays::new("stormglass", folder);
-    let headline = headline(&summary, campaign, &totals, took, paint);
-    format!("{}{}{headline}\n", summary.text(Length::Full, &replays), tables(campaign, &totals))
-}
-
-fn verdicts_and_markers(campaign: &Campaign) -> [Table; 2] {
-    let verdicts = campaign.verdicts.iter().map(|(verdict, runs)| vec![verdict.to_string(), runs.to_string()]);
+fn verdicts_and_markers(totals: &Totals) -> [Table; 2] {
     let row = |(point, (runs, times)): (&String, &(u64, u64))| vec![point.clone(), runs.to_string(), times.to_string()];
     [
-        table("Verdicts", &["VERDICT", "STORMS"], verdicts.collect()),
-        table("Markers reached", &["POINT", "STORMS", "TIMES"], campaign.reached.iter().map(row).collect()),
+        table("Verdicts", &["VERDICT", "STORMS"], super::sweep::verdict_rows(&totals.verdicts)),
+        table("Markers reached", &["POINT", "STORMS", "TIMES"], totals.reached.iter().map(row).collect()),
     ]
 }
 
 /// The tables that only the cache has, as text.
-pub(crate) fn tables(campaign: &Campaign, totals: &Totals) -> String {
+pub(crate) fn tables(summary: &Summary, totals: &Totals) -> String {
     let mut out = String::new();
-    for table in verdicts_and_markers(campaign).iter().filter(|table| !table.rows.is_empty()) {
+    for table in verdicts_and_markers(totals).iter().filter(|table| !table.rows.is_empty()) {
         let _ = write!(out, "\n{}", render(table, 0));
     }
 
-    for point in never_reached(campaign) {
+    for point in never_reached(summary, totals) {
         let _ = writeln!(out, "\nnever reached: {point}");
     }
-    if campaign.runs >= MANY {
+    if summary.runs >= MANY {
         for unmet in totals.pairs.unmet().iter().filter(|unmet| !unmet.in_one_scenario.is_empty()) {
             let _ = writeln!(out, "\nnever met: {} with {}", unmet.feature, unmet.in_one_scenario.join(", "));
         }
@@ -68,14 +56,14 @@ pub(crate) fn tables(campaign: &Campaign, totals: &Totals) -> String {
 }
 
 /// The tables that only the cache has, for the HTML report.
-pub(crate) fn sections(campaign: &Campaign, totals: &Totals) -> Vec<Section> {
+pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     let unmet = totals
         .pairs
         .unmet()
         .into_iter()
         .map(|unmet| vec![unmet.feature.into(), unmet.in_one_scenario.join(", "), unmet.elsewhere.join(", ")]);
     let mut sections = vec![
-        Section::new("Markers never reached", &["MARKER"], missed(campaign).into_iter().map(|marker| vec![marker])),
+        Section::new("Markers never reached", &["MARKER"], missed(totals).into_iter().map(|marker| vec![marker])),
         Section::new(
             "Pairs that never met",
             &["FEATURE", "IN OTHER RUNS OF ITS STORMS", "ONLY IN OTHER STORMS"],
@@ -83,7 +71,7 @@ pub(crate) fn sections(campaign: &Campaign, totals: &Totals) -> Vec<Section> {
         ),
     ];
 
-    let [verdicts, reached] = verdicts_and_markers(campaign);
+    let [verdicts, reached] = verdicts_and_markers(totals);
     for Table { title, columns, rows } in [verdicts].into_iter().chain(super::coverage::titled(totals)).chain([reached])
     {
         sections.push(Section { title, columns, rows });
@@ -92,26 +80,20 @@ pub(crate) fn sections(campaign: &Campaign, totals: &Totals) -> Vec<Section> {
 }
 
 /// The last line of a summary.
-pub(crate) fn headline(
-    summary: &Summary,
-    campaign: &Campaign,
-    totals: &Totals,
-    took: Duration,
-    paint: Paint,
-) -> String {
-    let (runs, failed, kinds) = (campaign.runs, campaign.failed(), campaign.failures.len());
+pub(crate) fn headline(summary: &Summary, totals: &Totals, took: Duration, paint: Paint) -> String {
+    let runs = summary.runs;
+    let failed = summary.failed();
+    let kinds = summary.failures.len();
+
     let word = match failed {
         0 if summary.verdict() == Verdict::DataLoss => paint.bad("failed on data loss"),
         0 if summary.verdict() != Verdict::Pass => paint.bad("vacuous"),
-        0 if campaign.faults.is_empty() => paint.bad("no failure, but no fault was injected"),
+        0 if summary.injected.is_empty() => paint.bad("no failure, but no fault was injected"),
         0 => paint.good("no failure"),
         _ => paint.bad(&format!("{failed} failed, with {}", counted(kinds, "failure signature", "failure signatures"))),
     };
-    let lost = campaign
-        .verdicts
-        .get(&crate::cache::oracle::Verdict::DataLoss)
-        .map(|runs| format!("; {runs} lost data by design"))
-        .unwrap_or_default();
+    let lost =
+        totals.verdicts.get(&Verdict::DataLoss).map(|runs| format!("; {runs} lost data by design")).unwrap_or_default();
 
     let storms = |count: u64| counted(count, "storm", "storms");
     let short_runs = |count: u64| counted(count, "short run", "short runs");
@@ -121,21 +103,4 @@ pub(crate) fn headline(
         Some(small) => format!("{} and {}", storms(runs.saturating_sub(small)), short_runs(small)),
     };
     format!("{runs} in {} s: {word}{lost}", took.as_secs())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_hunt_without_faults_says_so() {
-        let calm = Campaign { runs: 1, ..Campaign::default() };
-        let stormy = Campaign { runs: 1, faults: [("kill".into(), (1, 1))].into(), ..Campaign::default() };
-        for (campaign, end) in [(calm, "no fault was injected"), (stormy, "no failure")] {
-            assert!(
-                headline(&campaign.summary(), &campaign, &Totals::default(), Duration::ZERO, Paint::PLAIN)
-                    .ends_with(end)
-            );
-        }
-    }
 }

@@ -7,7 +7,6 @@ use std::fmt::Write;
 
 use super::campaign::never_reached;
 use crate::base::visible_line;
-use crate::cache::outcome::campaign::Campaign;
 use crate::cache::outcome::totals::Totals;
 use crate::cache::outcome::{Outcome, shell_word};
 use crate::driver::{Replays, Summary, Verdict, counted};
@@ -56,17 +55,13 @@ impl Case {
         Self { group: outcome.scenario.clone(), name: format!("seed {}", outcome.seed), failure }
     }
 
-    /// Of a hunt: one for each way to fail, and one for all storms that did not. `folder` is where the failures lie.
-    pub fn all_of(campaign: &Campaign, folder: &str, program: &str) -> Vec<Self> {
-        Self::of_hunt(&campaign.summary(), campaign, &Replays::new(program, folder))
-    }
-
-    pub(crate) fn of_hunt(summary: &Summary, campaign: &Campaign, replays: &Replays<'_>) -> Vec<Self> {
+    /// Of a hunt: one for each signature, and one for all storms that did not fail.
+    pub(crate) fn of_hunt(summary: &Summary, totals: &Totals, replays: &Replays<'_>) -> Vec<Self> {
         let Replays { program, flags, .. } = replays;
         let folder = replays.folder.map(|folder| folder.to_string_lossy()).unwrap_or_default();
         let case = |name: String, failure| Self { group: "hunt".into(), name, failure };
-        let failed = campaign.failures.iter().map(|(name, (count, scenario, seed))| {
-            let storms = counted(*count, "storm", "storms");
+        let failed = totals.first_failures.iter().map(|(name, (scenario, seed))| {
+            let storms = counted(summary.failures[name].runs, "storm", "storms");
             let text = format!("{storms} failed with this signature, first {scenario} with seed {seed}");
             let plan = shell_word(&format!("{folder}/{name}/{name}.yaml"));
             let again = format!("{program} run {plan}{flags}");
@@ -139,17 +134,12 @@ pub fn markdown(cases: &[Case]) -> String {
     told(cases, &rows)
 }
 
-/// A hunt as Markdown: each way to fail once, and all storms counted.
-pub fn markdown_of(campaign: &Campaign, folder: &str, program: &str) -> String {
-    markdown_with(&campaign.summary(), campaign, &Totals::default(), &Replays::new(program, folder))
-}
-
-/// [`markdown_of`], with what was checked, skipped and lost.
-pub(crate) fn markdown_with(summary: &Summary, campaign: &Campaign, totals: &Totals, replays: &Replays<'_>) -> String {
-    let cases = Case::of_hunt(summary, campaign, replays);
-    let mut out = told(&cases, &[("hunt", campaign.runs, campaign.failed())]);
+/// A hunt as Markdown: each signature once, all storms counted, and what was checked, skipped and lost.
+pub(crate) fn markdown_with(summary: &Summary, totals: &Totals, replays: &Replays<'_>) -> String {
+    let cases = Case::of_hunt(summary, totals, replays);
+    let mut out = told(&cases, &[("hunt", summary.runs, summary.failed())]);
     out += &coverage(totals);
-    for point in never_reached(campaign) {
+    for point in never_reached(summary, totals) {
         let _ = writeln!(out, "\nnever reached: {}", markup(&point));
     }
     out
@@ -188,8 +178,7 @@ fn told(cases: &[Case], rows: &[(&str, u64, u64)]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Seed;
-    use crate::cache::oracle::{Verdict, Violation};
+    use crate::cache::oracle::Violation;
     use crate::cache::outcome::tests::sample;
 
     fn cases() -> Vec<Case> {
@@ -213,26 +202,5 @@ mod tests {
             assert!(!text.contains("<b>\u{1b}") && !text.contains('\u{1b}'), "{text}");
             assert!(text.contains("]]&gt;&lt;/failure&gt;&lt;b&gt;\\u{1b}[2J\n \n&lt;/details&gt;"), "{text}");
         }
-    }
-
-    #[test]
-    fn a_hunt_that_proves_nothing_has_failed() {
-        let blind =
-            Campaign { runs: 9, canaries: (crate::cache::outcome::campaign::MOST_CANARIES, 0), ..Campaign::default() };
-        let (faults, chances) = ([("kill".to_owned(), (300, 0))].into(), [("kill".to_owned(), 90)].into());
-        let inert = Campaign { runs: 90, faults, chances, ..Campaign::default() };
-        for (campaign, fails) in [(blind, true), (inert, true), (Campaign { runs: 9, ..Campaign::default() }, false)] {
-            let all = Case::all_of(&campaign, "failures", "sg");
-            assert_eq!((all.len(), all[0].failure.is_some()), (1, fails), "{all:?}");
-            assert_eq!(markdown_of(&campaign, "failures", "sg").contains("no failure"), !fails);
-        }
-    }
-
-    #[test]
-    fn a_hunt_counts_its_storms_and_not_its_ways_to_fail() {
-        let failures = [("lost".to_owned(), (3, "storm.yaml".to_owned(), Seed(7)))].into();
-        let text = markdown_of(&Campaign { runs: 150, failures, ..Campaign::default() }, "failures", "sg");
-        assert!(text.starts_with("### stormglass: 3 failed\n"), "{text}");
-        assert!(text.contains("<tr><td>hunt</td><td>150</td><td>3</td></tr>"), "{text}");
     }
 }

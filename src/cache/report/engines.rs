@@ -136,7 +136,7 @@ mod tests {
         let good = text([Verdict::Pass, Verdict::Pass], &[]);
         assert!(good.ends_with("story: engines agree on 1 of 1 seeds compared\n"), "{good}");
         assert!(good.contains("13.50") && good.contains("1 failover, median 13.5 s"), "{good}");
-        let bad = text([Verdict::Pass, Verdict::Safety], &["S2"]);
+        let bad = text([Verdict::Pass, Verdict::SafetyViolation], &["S2"]);
         assert!(bad.contains("seed 3: S2 is broken on turmoil only"), "{bad}");
         assert!(bad.ends_with("story: engines disagree on 1 of 1 seeds\n"), "{bad}");
         let alone = text([Verdict::Pass, Verdict::Skipped], &[]);

@@ -130,7 +130,7 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
     let violations = outcome.violations.iter().enumerate().map(|(index, found)| {
         let at = outcome.violation_times.get(index).copied().or_else(|| found.shown_at());
         let shown = Violation::new(at, found.name(), &found.to_string());
-        if found.verdict() == Verdict::Liveness { shown.missed_deadline() } else { shown }
+        if found.verdict() == Verdict::LivenessViolation { shown.missed_deadline() } else { shown }
     });
     let losses = outcome.coverage.losses.iter().take(LOSSES);
     let losses = losses.map(|loss| Violation::new(Some(loss.at), "DataLoss", &format!("DataLoss: {loss}")));

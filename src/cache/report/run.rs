@@ -305,7 +305,7 @@ mod tests {
         let text = report(&outcome, "stormglass", Paint::PLAIN);
         assert_eq!(text.lines().last(), Some("trace 0000000000000000000000000000002a"));
         assert!(!text.contains("reproduce:") && !text.contains('\x1b'), "{text}");
-        outcome.verdict = Verdict::Safety;
+        outcome.verdict = Verdict::SafetyViolation;
         let text = report(&outcome, "stormglass", Paint::PLAIN);
         assert!(text.contains("reproduce: stormglass run 'a b/story.yaml' --seed 7\n"), "{text}");
         let planted = Outcome { plant: Some("late-pin".into()), ..outcome.clone() };
@@ -336,8 +336,11 @@ mod tests {
     #[test]
     fn no_text_of_an_outcome_speaks_to_the_terminal() {
         let what = "it ended".to_owned();
-        let sample =
-            Outcome { verdict: Verdict::Safety, violations: vec![Violation::NothingChecked { what }], ..sample() };
+        let sample = Outcome {
+            verdict: Verdict::SafetyViolation,
+            violations: vec![Violation::NothingChecked { what }],
+            ..sample()
+        };
         let mut value = serde_json::to_value(sample).unwrap();
         let mut count = 0;
         let mut hostile = 0;

@@ -18,14 +18,19 @@ use crate::driver::{Rules, counted};
 /// Failing seeds that are listed one by one.
 const LISTED: usize = 20;
 
+/// The runs by verdict, in the order of the exit codes.
+pub(super) fn verdict_rows(counts: &BTreeMap<Verdict, u64>) -> Vec<Vec<String>> {
+    let row = |verdict: &Verdict| Some(vec![verdict.to_string(), counts.get(verdict)?.to_string()]);
+    Verdict::OF_RUNS.iter().filter_map(row).collect()
+}
+
 /// Counts by verdict, failover times, client outages, and the seeds that did not end as declared.
 pub fn summary(outcomes: &[Outcome], program: &str, paint: Paint) -> String {
-    let mut counts: BTreeMap<Verdict, usize> = BTreeMap::new();
+    let mut counts = BTreeMap::new();
     for outcome in outcomes {
         *counts.entry(outcome.verdict).or_default() += 1;
     }
-    let rows = counts.iter().map(|(verdict, n)| vec![verdict.to_string(), n.to_string()]).collect();
-    let mut out = render(&table("verdicts", &["VERDICT", "SEEDS"], rows), 0);
+    let mut out = render(&table("verdicts", &["VERDICT", "SEEDS"], verdict_rows(&counts)), 0);
     out += &super::coverage::tables(&Totals::of(outcomes));
     failover_times(&mut out, outcomes);
     outages(&mut out, outcomes);
@@ -119,8 +124,8 @@ mod tests {
     #[test]
     fn a_sweep_exits_with_the_gravest_verdict_that_was_not_declared() {
         assert_eq!(exit_code(&[sample(), sample()]), 0);
-        assert_eq!(exit_code(&[sample(), with(Verdict::Liveness), with(Verdict::Safety)]), 10);
-        assert_eq!(exit_code(&[with(Verdict::Liveness), with(Verdict::Crash)]), 15);
+        assert_eq!(exit_code(&[sample(), with(Verdict::LivenessViolation), with(Verdict::SafetyViolation)]), 10);
+        assert_eq!(exit_code(&[with(Verdict::LivenessViolation), with(Verdict::Crash)]), 15);
         let uncaught = Outcome { expected: ExpectedVerdict::Violation(vec!["StaleRead".into()]), ..sample() };
         assert_eq!(exit_code(&[uncaught]), Verdict::Vacuous.exit_code());
     }
@@ -136,7 +141,7 @@ mod tests {
 
     #[test]
     fn failing_seeds_are_listed_with_their_command() {
-        let text = summary(&[sample(), with(Verdict::Liveness)], "sg", Paint::PLAIN);
+        let text = summary(&[sample(), with(Verdict::LivenessViolation)], "sg", Paint::PLAIN);
         assert!(text.contains("sg run 'a b/story.yaml' --seed 7"), "{text}");
         assert!(text.ends_with("story: 1 of 2 seeds as declared\n"), "{text}");
     }

@@ -261,7 +261,7 @@ mod tests {
             ),
         ] {
             let outcome = outcome("{clients: 1}", steps);
-            assert_eq!(outcome.verdict, Verdict::Liveness, "{:?}", outcome.violations);
+            assert_eq!(outcome.verdict, Verdict::LivenessViolation, "{:?}", outcome.violations);
             let [found @ Violation::ExpectNotMet { .. }] = &outcome.violations[..] else {
                 panic!("{:?}", outcome.violations)
             };

@@ -107,7 +107,7 @@ impl Runner<'_, Simulated<'_>> {
             }
 
             outcome.coverage.losses.push(Loss { kind: LossKind::File, what: path, fault: why.words().into(), at });
-            if outcome.verdict.good() {
+            if outcome.verdict.is_good() {
                 outcome.verdict = Verdict::DataLoss;
             }
         }
@@ -392,7 +392,7 @@ steps: {steps}
         runner.healed = Some(runner.now());
         let end = runner.slice(SimTime::from_secs(3)).unwrap_err();
         let outcome = runner.judged(Some(end));
-        assert_eq!(outcome.verdict, Verdict::Liveness);
+        assert_eq!(outcome.verdict, Verdict::LivenessViolation);
         let deadlock = |violation: &&Violation| matches!(violation, Violation::Deadlock { .. });
         let Some(Violation::Deadlock { pending, tasks }) = outcome.violations.iter().find(deadlock) else {
             panic!("{:?}", outcome.violations)

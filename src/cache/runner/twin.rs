@@ -179,7 +179,7 @@ fn difference(
 
     let (calm, twin) = run(&without_faults(plan), own.turns.clone());
     if let Some(violation) =
-        calm.violations.first().filter(|_| matches!(calm.verdict, Verdict::Safety | Verdict::Crash))
+        calm.violations.first().filter(|_| matches!(calm.verdict, Verdict::SafetyViolation | Verdict::Crash))
     {
         return Ok(Some(format!("the same steps fail without a fault: {violation}")));
     }
@@ -255,7 +255,7 @@ fn note_comparison(outcome: &mut Outcome, difference: Option<String>) {
     }
 
     if let Some(seen) = difference {
-        outcome.verdict = Verdict::Safety;
+        outcome.verdict = Verdict::SafetyViolation;
         outcome.violations = vec![Violation::ProgramBroken { program: TWIN.into(), seen }];
         outcome.violation_counts = vec![1];
         outcome.violation_times = vec![outcome.ended];

@@ -8,9 +8,12 @@ use crate::cache::scenario::Scenario;
 use crate::cache::scenario::workload::Workload;
 use crate::cache::storm;
 
+/// The most canaries that a hunt runs.
+pub const MOST: u64 = Rules::CACHE.most_canaries.unwrap();
+
 /// To catch it takes faults that move clients to a standby, clients that write and read, and an oracle that orders what they saw.
 pub const BUG: Bug = Bug::StandbyReads;
-pub use crate::cache::outcome::campaign::MOST_CANARIES as MOST;
+use crate::driver::Rules;
 /// Where they fly if no scenario of a hunt fits.
 pub const HOME: &str = "goosefs-storm";
 

@@ -99,7 +99,7 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
             Event::Ran(finished, run, spent) => {
                 found.add(&run, spent);
                 print_run(run, &finished.run.outcome, args, &watcher);
-                watcher.show(found.campaign.runs, found.campaign.failed(), spent);
+                watcher.show(found.summary.runs, found.summary.failed(), spent);
             }
             Event::Unwritten(..) | Event::Warning(_) => {}
         }
@@ -107,7 +107,7 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
     watcher.finish();
 
     let hunted = hunted?;
-    if !request.canaries.0.is_empty() && found.campaign.canaries.0 == 0 && found.campaign.failed() == 0 {
+    if !request.canaries.0.is_empty() && found.summary.canaries.is_empty() && found.summary.failed() == 0 {
         found.summary.warn("the hunt ended before its self-test with a planted bug".into());
     }
 

@@ -45,10 +45,7 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
 
     results.judge(hunts.iter().all(|hunt| hunt.header.is_enumeration));
     if losses > 0 && hunt::FailOn::of_cache(&args.fail_on).is_some() {
-        results
-            .summary
-            .problems
-            .push((driver::Verdict::DataLoss, format!("{} lost data", counted(losses, "run", "runs"))));
+        results.summary.problems.push((Verdict::DataLoss, format!("{} lost data", counted(losses, "run", "runs"))));
     }
 
     if let Some(into) = &args.into {
@@ -69,20 +66,20 @@ pub fn conclude(
     folder: &str,
     upstream: Option<&str>,
 ) -> u8 {
-    let Results { summary, campaign, totals } = results;
+    let Results { summary, totals } = results;
     let program = os::program();
     let flags = upstream_flag(upstream);
     let replays = Replays { flags: &flags, ..Replays::new(&program, folder) };
 
     match format {
         Format::Text => {
-            let tables = if style.is_full { campaign::tables(campaign, totals) } else { String::new() };
-            let headline = campaign::headline(summary, campaign, totals, took, os::out_paint());
+            let tables = if style.is_full { campaign::tables(summary, totals) } else { String::new() };
+            let headline = campaign::headline(summary, totals, took, os::out_paint());
             style.print(summary, &replays, &tables, &headline);
         }
         Format::Json => {}
-        Format::Junit => os::out(&ci::junit_with(&ci::Case::of_hunt(summary, campaign, &replays), totals)),
-        Format::Markdown => os::out(&ci::markdown_with(summary, campaign, totals, &replays)),
+        Format::Junit => os::out(&ci::junit_with(&ci::Case::of_hunt(summary, totals, &replays), totals)),
+        Format::Markdown => os::out(&ci::markdown_with(summary, totals, &replays)),
     }
 
     if format != Format::Text {
@@ -92,10 +89,10 @@ pub fn conclude(
 }
 
 /// Writes the HTML report beside the failure folders.
-pub fn write_page(Results { summary, campaign, totals }: &Results, took: Duration, folder: &Path) {
-    let headline = campaign::headline(summary, campaign, totals, took, Paint::PLAIN);
+pub fn write_page(Results { summary, totals }: &Results, took: Duration, folder: &Path) {
+    let headline = campaign::headline(summary, totals, took, Paint::PLAIN);
 
-    if let Err(error) = summary.page(headline, campaign::sections(campaign, totals)).write(folder) {
+    if let Err(error) = summary.page(headline, campaign::sections(totals)).write(folder) {
         os::err(&format!("warning: cannot write {}: {error}\n", folder.join(REPORT).display()));
     }
 }

@@ -44,7 +44,7 @@ impl Rules {
     }
 
     /// A more severe verdict has a higher rank.
-    pub(super) fn rank(&self, verdict: Verdict) -> (Option<usize>, Verdict) {
+    pub fn rank(&self, verdict: Verdict) -> (Option<usize>, Verdict) {
         (self.severity.iter().rev().position(|first| *first == verdict), verdict)
     }
 }

@@ -15,7 +15,6 @@ pub enum Verdict {
     Pass,
     ExpectedUnavailability,
     Skipped,
-    /// A restore has taken back what came after its snapshot.
     DataLoss,
     Vacuous,
     OverBudget,
@@ -28,6 +27,30 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// The verdicts that a run can have, by exit code.
+    pub const OF_RUNS: [Self; 10] = [
+        Self::Pass,
+        Self::SafetyViolation,
+        Self::LivenessViolation,
+        Self::ExpectedUnavailability,
+        Self::Vacuous,
+        Self::Nondeterministic,
+        Self::Crash,
+        Self::OverBudget,
+        Self::Skipped,
+        Self::DataLoss,
+    ];
+
+    /// Whether the system behaved as it should, and the run shows it.
+    pub const fn is_good(self) -> bool {
+        matches!(self, Self::Pass | Self::ExpectedUnavailability)
+    }
+
+    /// The verdict that a failed run gives to its hunt or sweep. A run that passes has missed what its scenario declares.
+    pub const fn as_failure(self) -> Self {
+        if matches!(self, Self::Pass) { Self::Vacuous } else { self }
+    }
+
     /// The exit code of a command with this verdict.
     pub const fn exit_code(self) -> u8 {
         match self {
@@ -74,5 +97,28 @@ impl fmt::Display for Verdict {
             Self::Crash => "crash",
             Self::OverBudget => "over budget",
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::summary::Rules;
+
+    #[test]
+    fn exit_codes_are_distinct_and_leave_one_and_two_alone() {
+        assert_eq!(Verdict::OF_RUNS.map(Verdict::exit_code), [0, 10, 11, 12, 13, 14, 15, 16, 17, 20]);
+    }
+
+    #[test]
+    fn each_system_ranks_the_verdicts_as_the_manual_says() {
+        for (rules, most_severe_first) in [
+            (Rules::CACHE, [10, 15, 14, 16, 11, 13, 20, 17, 12, 0]),
+            (Rules::PROGRAMS, [14, 10, 15, 11, 16, 13, 20, 17, 12, 0]),
+        ] {
+            let mut verdicts = Verdict::OF_RUNS;
+            verdicts.sort_by_key(|verdict| std::cmp::Reverse(rules.rank(*verdict)));
+            assert_eq!(verdicts.map(Verdict::exit_code), most_severe_first);
+        }
     }
 }

@@ -31,7 +31,7 @@ impl Runner<'_, Simulated<'_>> {
 
     /// Adds a note for each of the last processes that have exited with an error, unless a violation quotes that error.
     pub(in crate::cache::runner) fn note_error_exits(&self, outcome: &mut Outcome) {
-        if outcome.as_declared() || outcome.verdict.good() {
+        if outcome.as_declared() || outcome.verdict.is_good() {
             return;
         }
 

@@ -42,7 +42,7 @@ fn a_file_that_only_the_twin_has_is_a_violation() {
     done.tree.remove(&lost);
     compare(&plan, &mut outcome, Ending(Ok(done)), |twin, turns| play_in(twin, Some(turns)));
 
-    assert_eq!(outcome.verdict, Verdict::Safety, "{:?}", outcome.notes);
+    assert_eq!(outcome.verdict, Verdict::SafetyViolation, "{:?}", outcome.notes);
     assert!(outcome.violations[0].to_string().contains(&format!("{lost} is absent")), "{:?}", outcome.violations);
 }
 

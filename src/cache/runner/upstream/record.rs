@@ -228,7 +228,7 @@ impl Runner<'_, Upstream<'_>> {
             let (losses, files) = self.with_fates(losses);
             outcome.coverage.losses.splice(0..0, losses);
             outcome.coverage.restore = (!self.system.losses.restored_times().is_empty()).then_some(files);
-            if outcome.verdict.good() {
+            if outcome.verdict.is_good() {
                 outcome.verdict = Verdict::DataLoss;
             }
         }

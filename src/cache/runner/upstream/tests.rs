@@ -292,13 +292,13 @@ fn a_restore_loses_only_what_came_after_its_backup() {
     assert_eq!(restored.verdict, Verdict::DataLoss, "{:?}", restored.violations);
     assert!(restored.coverage.losses[0].what.starts_with("the changes after the backup"));
     assert!(restored.failovers[0].serving_at.is_some(), "{:?}", restored.failovers);
-    assert_eq!(judged(&steps("kill: masters", "-i $uri"), Bug::IncompleteBackup).verdict, Verdict::Safety);
+    assert_eq!(judged(&steps("kill: masters", "-i $uri"), Bug::IncompleteBackup).verdict, Verdict::SafetyViolation);
     for (stop, start, said) in
         [("kill: master/1", "-i $uri", "stop all masters"), ("kill: masters", "-i /a", "no backup at")]
     {
         let refused = judged(&steps(stop, start), Bug::None);
         assert!(refused.screens[1].text.contains(said), "{:?}", refused.screens);
-        assert_eq!((refused.screens[1].status, refused.verdict.good()), (1, false));
+        assert_eq!((refused.screens[1].status, refused.verdict.is_good()), (1, false));
     }
 }
 
@@ -366,7 +366,7 @@ fn the_fault_of_a_trigger_waits_for_its_line() {
     assert_eq!((came.verdict, came.faults[0].effects), (Verdict::Pass, 1), "{:?}", came.violations);
 
     let never_came = judged(&trigger("disk rename *"), Bug::None);
-    assert!(never_came.faults.is_empty() && !never_came.verdict.good(), "{:?}", never_came.faults);
+    assert!(never_came.faults.is_empty() && !never_came.verdict.is_good(), "{:?}", never_came.faults);
 }
 
 #[cfg_attr(feature = "all-tests", test)]
