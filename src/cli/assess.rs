@@ -186,7 +186,7 @@ pub fn run(args: &Args) -> u8 {
                 .filter(|table| table.title == "pending pods")
                 .for_each(|table| os::err(&render(table, 2)));
             os::err_painted(&run::ending(&outcome, &os::program(), os::err_paint()));
-            let mut case = ci::Case::of_run(&outcome, &os::program());
+            let mut case = ci::Case::of(&outcome, &os::program());
             let (kind, text) = (Verdict::Vacuous.to_string(), "the cache does not work even without a failure".into());
             case.failure.get_or_insert(ci::Failure { kind, text, again: outcome.reproduce(&os::program()) });
             match args.format {

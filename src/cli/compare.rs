@@ -112,7 +112,7 @@ fn opinions(scenario: &Scenario, engines: &[EngineKind], args: &Args) -> Vec<Com
     let one = |(seed, engine)| {
         let (outcome, _) =
             children::run(&Trial { scenario, engine, seed }, Vec::new(), None, &Surroundings::default(), limit);
-        (seed, Opinion::of_run(&outcome, &program))
+        (seed, Opinion::of(&outcome, &program))
     };
     os::each(trials, args.jobs.unwrap_or_else(os::cores), one, |opinion| {
         bar.inc(1);

@@ -6,7 +6,7 @@ use std::fs;
 use std::process::Output;
 
 use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::campaign::Record;
+use stormglass::cache::outcome::record::Record;
 
 use crate::cli::{program, stormglass, text, variant};
 use crate::corpus::short_storm;

@@ -42,7 +42,7 @@ pub struct Opinion {
 
 impl Opinion {
     /// What to compare of a run; `program` is how this program was called.
-    pub(crate) fn of_run(outcome: &Outcome, program: &str) -> Self {
+    pub(crate) fn of(outcome: &Outcome, program: &str) -> Self {
         let failover = |f: &crate::cache::outcome::Failover| f.new_leader_at.map(|at| at.since(f.killed_at));
         let ms = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX);
         let broken = outcome.oracles.iter().filter(|oracle| oracle.violations > 0);
@@ -177,7 +177,7 @@ pub(crate) mod tests {
     /// An opinion as one could be.
     pub(crate) fn opinion(engine: EngineKind, verdict: Verdict, broken: &[&str]) -> Opinion {
         let broken = broken.iter().map(ToString::to_string).collect();
-        Opinion { engine, verdict, broken, ..Opinion::of_run(&sample(), "sg") }
+        Opinion { engine, verdict, broken, ..Opinion::of(&sample(), "sg") }
     }
 
     const G: EngineKind = EngineKind::Glass;
@@ -186,7 +186,7 @@ pub(crate) mod tests {
 
     #[test]
     fn opinions_are_taken_from_outcomes() {
-        let opinion = Opinion::of_run(&sample(), "sg");
+        let opinion = Opinion::of(&sample(), "sg");
         assert_eq!((opinion.failovers_ms, opinion.acked, opinion.broken), (vec![13_500], 321, Vec::<String>::new()));
     }
 

@@ -3,7 +3,7 @@
 //! A child process passes it to its parent as JSON. It does not depend on the machine: the same scenario and seed give
 //! the same outcome, byte for byte.
 
-pub(crate) mod campaign;
+pub mod record;
 pub(crate) mod compare;
 pub(crate) mod outage;
 pub(crate) mod pairs;

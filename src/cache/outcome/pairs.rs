@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::campaign::Record;
+use super::record::Record;
 use crate::cache::scenario::features::{ALTERNATIVES, named_by};
 
 #[derive(Debug, Default)]
@@ -80,7 +80,7 @@ mod tests {
             pairs.add(&Record {
                 reached,
                 faults: [(fault.into(), (1, acted))].into(),
-                ..Record::of_run(scenario, &sample(), false)
+                ..Record::of(scenario, &sample(), false)
             });
         }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::campaign::Record;
+use super::record::Record;
 use crate::base::Seed;
 use crate::base::points::{Part, Point};
 use crate::cache::oracle::coverage::{Fraction, LossKind, Reason, Skipped};

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use super::campaign::never_reached;
+use super::hunt::never_reached;
 use crate::base::visible_line;
 use crate::cache::outcome::totals::Totals;
 use crate::cache::outcome::{Outcome, shell_word};
@@ -39,7 +39,7 @@ pub struct Failure {
 
 impl Case {
     /// Of one run.
-    pub(crate) fn of_run(outcome: &Outcome, program: &str) -> Self {
+    pub(crate) fn of(outcome: &Outcome, program: &str) -> Self {
         let found: Vec<String> = outcome
             .violations
             .iter()
@@ -185,7 +185,7 @@ mod tests {
         let what = "]]></failure><b>\u{1b}[2J\n\n</details>".to_owned();
         let failed =
             Outcome { verdict: Verdict::Crash, violations: vec![Violation::Crashed { message: what }], ..sample() };
-        vec![Case::of_run(&sample(), "sg"), Case::of_run(&failed, "sg")]
+        vec![Case::of(&sample(), "sg"), Case::of(&failed, "sg")]
     }
 
     #[test]

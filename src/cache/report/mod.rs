@@ -13,7 +13,7 @@ pub mod run;
 pub mod sweep;
 
 #[doc(hidden)]
-pub mod campaign;
+pub mod hunt;
 
 pub(crate) mod assess;
 pub(crate) mod assess_page;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::Seed;
 use crate::cache::oracle::Verdict;
 use crate::cache::outcome::Outcome;
-use crate::cache::outcome::campaign::Record;
+use crate::cache::outcome::record::Record;
 use crate::cache::outcome::totals::{SMALL_RUNS, Sum, Totals};
 use crate::cache::scenario::ExpectedVerdict;
 use crate::driver::{self, Canary, Duties, Lead, Rules, RunRecord, Small, Summary};
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
     use crate::base::points::Point;
     use crate::cache::report::ci::{self, Case};
-    use crate::cache::report::{Paint, campaign};
+    use crate::cache::report::{Paint, hunt};
     use crate::cache::search::canary;
     use crate::driver::Replays;
 
@@ -250,7 +250,7 @@ mod tests {
 
         for (record, end) in [(calm, "no fault was injected"), (pass(), "no failure")] {
             let Results { summary, totals } = judged(&[record]);
-            assert!(campaign::headline(&summary, &totals, Duration::ZERO, Paint::PLAIN).ends_with(end));
+            assert!(hunt::headline(&summary, &totals, Duration::ZERO, Paint::PLAIN).ends_with(end));
         }
     }
 }

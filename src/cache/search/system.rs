@@ -19,7 +19,7 @@ use crate::base::planted::Bugs;
 use crate::base::{Seed, SimTime, visible_line};
 use crate::cache::deployment::kubernetes::quoted_error;
 use crate::cache::oracle::{Verdict, Violation};
-use crate::cache::outcome::campaign::Record;
+use crate::cache::outcome::record::Record;
 use crate::cache::outcome::signature::{cause, signature, variant};
 use crate::cache::outcome::totals::Sum;
 use crate::cache::outcome::{Outcome, Phase};
@@ -223,7 +223,7 @@ impl SystemUnderTest for Cache {
         let minimum = scenario.spec.storm.as_ref().map(|storm| storm.coverage).filter(|_| input.small.is_none());
 
         Logged {
-            record: Record::of_run(&scenario.path, &run.outcome, input.is_canary),
+            record: Record::of(&scenario.path, &run.outcome, input.is_canary),
             coverage: Some(Sum::of(&run.outcome, minimum.unwrap_or_default())),
             variation: input.branches().to_vec(),
             small: input.small.clone(),

@@ -8,7 +8,7 @@ use clap::builder::PossibleValue;
 
 use crate::cache::oracle::Verdict;
 use crate::cache::outcome::upstream_flag;
-use crate::cache::report::{Paint, campaign, ci};
+use crate::cache::report::{self, Paint, ci};
 use crate::cache::search::results::{FailOn, Logged, Results};
 use crate::cli::run::Format;
 use crate::cli::summary::{Style, print_problems};
@@ -73,8 +73,8 @@ pub fn conclude(
 
     match format {
         Format::Text => {
-            let tables = if style.is_full { campaign::tables(summary, totals) } else { String::new() };
-            let headline = campaign::headline(summary, totals, took, os::out_paint());
+            let tables = if style.is_full { report::hunt::tables(summary, totals) } else { String::new() };
+            let headline = report::hunt::headline(summary, totals, took, os::out_paint());
             style.print(summary, &replays, &tables, &headline);
         }
         Format::Json => {}
@@ -90,9 +90,9 @@ pub fn conclude(
 
 /// Writes the HTML report beside the failure folders.
 pub fn write_page(Results { summary, totals }: &Results, took: Duration, folder: &Path) {
-    let headline = campaign::headline(summary, totals, took, Paint::PLAIN);
+    let headline = report::hunt::headline(summary, totals, took, Paint::PLAIN);
 
-    if let Err(error) = summary.page(headline, campaign::sections(totals)).write(folder) {
+    if let Err(error) = summary.page(headline, report::hunt::sections(totals)).write(folder) {
         os::err(&format!("warning: cannot write {}: {error}\n", folder.join(REPORT).display()));
     }
 }

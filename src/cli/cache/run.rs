@@ -194,7 +194,7 @@ fn carry_out(
 fn print(outcome: &Outcome, args: &Args) {
     let program = os::program();
     let paint = os::out_paint();
-    let cases = [ci::Case::of_run(outcome, &program)];
+    let cases = [ci::Case::of(outcome, &program)];
     let totals = Totals::of(std::slice::from_ref(outcome));
 
     // An outcome does not know the file of its known bugs.

@@ -111,7 +111,7 @@ pub fn run(scenarios: Vec<Scenario>, args: &Args) -> u8 {
 
 fn print_summary(outcomes: &[Outcome], summary: &Summary, format: Format) {
     let program = os::program();
-    let mut cases = Vec::from_iter(outcomes.iter().map(|outcome| ci::Case::of_run(outcome, &program)));
+    let mut cases = Vec::from_iter(outcomes.iter().map(|outcome| ci::Case::of(outcome, &program)));
     for (verdict, why) in &summary.problems {
         let failure = ci::Failure { kind: verdict.to_string(), text: why.clone(), again: String::new() };
         cases.push(ci::Case { group: "sweep".into(), name: "all seeds".into(), failure: Some(failure) });

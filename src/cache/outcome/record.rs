@@ -39,7 +39,7 @@ impl Record {
     }
 
     /// Of a run.
-    pub(crate) fn of_run(scenario: &str, outcome: &Outcome, canary: bool) -> Self {
+    pub(crate) fn of(scenario: &str, outcome: &Outcome, canary: bool) -> Self {
         let mut faults: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for effect in outcome.faults.iter().filter(|effect| effect.skipped.is_none()) {
             let kind = effect.fault.split(' ').next().unwrap_or_default();
