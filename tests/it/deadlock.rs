@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use stormglass::base::{Seed, SimTime};
-use stormglass::cache::oracle::{RunRecord, Verdict, Violation, judge};
+use stormglass::cache::oracle::judge::judge;
+use stormglass::cache::oracle::{RunRecord, Verdict, Violation};
 use stormglass::cache::workload::Recorder;
 use stormglass::rt::backend::world_now;
 use stormglass::rt::chan::Mutex;

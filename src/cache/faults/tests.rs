@@ -62,8 +62,11 @@ impl Bench {
     fn step(&mut self) -> Vec<usize> {
         let fault = self.steps.remove(0);
         let leader = self.cluster.of(Role::Master).next();
-        let aim = Aim { leader, chance: &mut self.chance };
-        self.faults.strike(&self.lab, &mut self.cluster, &fault, aim)
+        let resolved = self.faults.aim(&self.cluster, &fault, leader, &mut self.chance);
+
+        let choices = Aim { leader, chance: &mut self.chance };
+        self.faults.inject_at(&self.lab, &mut self.cluster, (&fault, &resolved), choices);
+        resolved.members
     }
 
     fn expire(&mut self) {

@@ -2,7 +2,7 @@
 
 /// The nodes, the pods and the dataset at one time.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Placement {
+pub struct Placement {
     pub nodes: Vec<NodeState>,
     /// Those in the dataset's namespace.
     pub pods: Vec<PodState>,
@@ -14,7 +14,7 @@ pub(crate) struct Placement {
 }
 
 #[derive(Debug, Default, Clone)]
-pub(crate) struct NodeState {
+pub struct NodeState {
     pub name: String,
     /// As `key=value:Effect`. The taints that only repeat the two fields below are left out.
     pub taints: Vec<String>,
@@ -23,7 +23,7 @@ pub(crate) struct NodeState {
 }
 
 #[derive(Debug, Default, Clone)]
-pub(crate) struct PodState {
+pub struct PodState {
     pub uid: String,
     pub name: String,
     pub purpose: Purpose,
@@ -41,7 +41,7 @@ pub(crate) struct PodState {
 
 /// What a pod is to the cache.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// A master, a worker or a FUSE process.
     Cache,
     /// It mounts the dataset.
@@ -51,7 +51,7 @@ pub(crate) enum Purpose {
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DatasetState {
+pub enum DatasetState {
     /// It or its runtime does not exist, or is being deleted.
     #[default]
     Absent,

@@ -9,7 +9,7 @@ use crate::base::{Seed, lock};
 use crate::cache::deployment::kubernetes::{Machine, Part};
 use crate::cache::outcome::progress::Silent;
 use crate::cache::scenario::{Scenario, load};
-use crate::kube::machine::Machine;
+use crate::kube::machine;
 use crate::kube::runtime::{ContainerRuntime, ExecOutput};
 use crate::world::engine::{Budget, EngineKind, Plan, Schedule, build};
 use crate::world::lab::Lab;
@@ -88,7 +88,7 @@ impl Runner<'_, Simulated<'_>> {
         let command = command.iter().map(|word| (*word).to_owned()).collect();
         let output = Arc::new(Mutex::new(None));
         let kept = output.clone();
-        let program = async move { *lock(&kept) = Some(Machine(machine).exec(id, command).await.unwrap()) };
+        let program = async move { *lock(&kept) = Some(machine::Machine(machine).exec(id, command).await.unwrap()) };
         let user = self.cluster.kubernetes.as_ref().unwrap().user;
         self.system.lab.world.start(user, "exec", Box::pin(program)).unwrap();
         assert!(self.wait_for(WITHIN, |_| lock(&output).is_some()).unwrap(), "exec does not end");
