@@ -17,6 +17,7 @@ use crate::cache::outcome::{Failover, Phase, Screen};
 use crate::cache::report::chronicle::is_instant;
 use crate::cache::report::{Paint, run::failover_line};
 use crate::cache::scenario::Step;
+use crate::harness::inject::ledger::Cause;
 
 /// Lines of the log that are shown.
 const LOG: usize = 6;
@@ -70,11 +71,11 @@ impl Live {
 }
 
 impl Model {
-    fn fault(&mut self, fault: &str, hosts: &[String], news: FaultNews) {
+    fn fault(&mut self, fault: &Cause, hosts: &[String], news: FaultNews) {
         match news {
             FaultNews::Begins if is_instant(fault) => {}
-            FaultNews::Begins => self.faults.push((fault.into(), hosts.into())),
-            FaultNews::Ends => self.faults.retain(|(name, on)| !(name == fault && on == hosts)),
+            FaultNews::Begins => self.faults.push((fault.step.clone(), hosts.into())),
+            FaultNews::Ends => self.faults.retain(|(name, on)| !(*name == fault.step && on == hosts)),
             FaultNews::Remedies => {
                 self.faults.iter_mut().for_each(|(_, on)| on.retain(|host| !hosts.contains(host)));
                 self.faults.retain(|(_, on)| !on.is_empty());
@@ -105,10 +106,10 @@ impl Progress for Live {
         self.write(at, |model| model.step = Some((index + 1, count, step)));
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews) {
         self.write(at, |model| {
             model.fault(fault, hosts, news);
-            model.log(news.line(fault, hosts));
+            model.log(news.line(&fault.step, hosts));
         });
     }
 
@@ -174,13 +175,13 @@ mod tests {
     fn a_fault_is_shown_until_it_ends_or_a_remedy_comes() {
         let (a, b) = (["a".to_owned()], ["b".to_owned()]);
         let mut model = Model::default();
-        model.fault("kill", &[a[0].clone(), b[0].clone()], FaultNews::Begins);
-        model.fault("freeze", &b, FaultNews::Begins);
-        model.fault("restart", &a, FaultNews::Remedies);
+        model.fault(&Cause::fault("kill", "kill"), &[a[0].clone(), b[0].clone()], FaultNews::Begins);
+        model.fault(&Cause::fault("freeze", "freeze"), &b, FaultNews::Begins);
+        model.fault(&Cause::fault("restart", "restart"), &a, FaultNews::Remedies);
         assert_eq!(model.faults, [("kill".to_owned(), b.to_vec()), ("freeze".to_owned(), b.to_vec())]);
-        model.fault("freeze", &b, FaultNews::Ends);
+        model.fault(&Cause::fault("freeze", "freeze"), &b, FaultNews::Ends);
         assert_eq!(model.faults, [("kill".to_owned(), b.to_vec())]);
-        model.fault("heal", &b, FaultNews::Remedies);
+        model.fault(&Cause::fault("heal", "heal"), &b, FaultNews::Remedies);
         assert_eq!(model.faults, []);
     }
 

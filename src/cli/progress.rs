@@ -8,6 +8,7 @@ use crate::cache::outcome::progress::{FaultNews, HostState, ProcessState, Progre
 use crate::cache::outcome::{Failover, Phase};
 use crate::cache::report::run::failover_line;
 use crate::cache::scenario::Step;
+use crate::harness::inject::ledger::Cause;
 
 /// A [`Progress`] that writes lines to standard error.
 #[derive(Debug, Default)]
@@ -33,8 +34,8 @@ impl Progress for Lines {
         line(at, &format!("step {}/{count}: {step}", index + 1));
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
-        line(at, &news.line(fault, hosts));
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews) {
+        line(at, &news.line(&fault.step, hosts));
     }
 
     fn on_roles(&mut self, at: SimTime, hosts: &[HostState]) {

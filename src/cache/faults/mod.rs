@@ -81,7 +81,7 @@ pub(crate) fn inject<S: Ledgered>(
 }
 
 /// Takes back what is due. Gives the texts of the faults and the members, for progress.
-pub(crate) fn end_due<S: Ledgered>(subject: &mut S) -> Vec<(String, Vec<String>)> {
+pub(crate) fn end_due<S: Ledgered>(subject: &mut S) -> Vec<inject::Ended> {
     let (injector, now) = (subject.injector().clone(), subject.now());
     injector.unblock(subject, now, false);
     injector.expire(subject, now)
@@ -143,13 +143,6 @@ fn begin_own(fault: &Fault, strike: &mut Strike<'_>) -> Begun {
 }
 
 impl Faults {
-    /// Injects a fault, or for a remedy takes faults back. Gives the members it was aimed at.
-    pub(crate) fn strike(&mut self, lab: &Lab, cluster: &mut Cluster, fault: &Fault, aim: Aim<'_>) -> Vec<usize> {
-        let resolved = self.aim(cluster, fault, aim.leader, aim.chance);
-        self.inject_at(lab, cluster, (fault, &resolved), aim);
-        resolved.members
-    }
-
     /// Why the fault cannot be injected as things are.
     pub(crate) fn refusal(&self, cluster: &Cluster, fault: &Fault, members: &[usize]) -> Option<&'static str> {
         let Fault::RestoreVolumes(image) = fault else { return None };
@@ -163,7 +156,7 @@ impl Faults {
         holders
     }
 
-    /// As [`Self::inject`], with the targets resolved.
+    /// Injects a fault whose targets are resolved. A remedy takes faults back.
     pub(crate) fn inject_at(
         &mut self,
         lab: &Lab,
@@ -171,7 +164,7 @@ impl Faults {
         (fault, aim): (&Fault, &inject::Aim),
         Aim { leader, chance }: Aim<'_>,
     ) {
-        self.ledger.note_peers(&aim.text, aim.peers.iter().map(|peer| cluster.members[*peer].host));
+        self.ledger.note_peers(&aim.cause.step, aim.peers.iter().map(|peer| cluster.members[*peer].host));
 
         inject(&mut Site { lab, cluster, faults: self }, fault, aim, |site, number| {
             let site = Site { lab, cluster: site.cluster, faults: site.faults };
@@ -202,7 +195,7 @@ impl Faults {
         if !fault.is_remedy() {
             self.victim.clone_from(&members);
         }
-        inject::Aim { text: fault.to_string(), blocks: fault.blocks(), members, peers, direction, lasts }
+        inject::Aim { cause: fault.into(), blocks: fault.blocks(), members, peers, direction, lasts }
     }
 
     /// How many faults there were: the number of the next.
@@ -233,7 +226,7 @@ impl Faults {
     }
 
     /// Takes back what is due. Gives the texts of the faults and the members, for progress.
-    pub fn expire(&mut self, lab: &Lab, cluster: &mut Cluster, now: SimTime) -> Vec<(String, Vec<String>)> {
+    pub fn expire(&mut self, lab: &Lab, cluster: &mut Cluster, now: SimTime) -> Vec<inject::Ended> {
         self.at(lab, cluster, |injector, site| {
             injector.unblock(site, now, false);
             injector.expire(site, now)
@@ -241,12 +234,12 @@ impl Faults {
     }
 
     /// Takes back what concerns `members`: cuts, disk faults, pauses. Stopped programs stay stopped.
-    pub fn heal(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<(String, Vec<String>)> {
+    pub fn heal(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<inject::Ended> {
         self.at(lab, cluster, |injector, site| injector.heal(site, members))
     }
 
     /// Lets frozen `members` go on, and mends nothing else.
-    pub fn thaw(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<(String, Vec<String>)> {
+    pub fn thaw(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<inject::Ended> {
         self.at(lab, cluster, |injector, site| injector.thaw(site, members))
     }
 
@@ -319,7 +312,7 @@ impl Faults {
 
     /// Notes a fault that the engine cannot express.
     pub(crate) fn leave_out(&mut self, fault: &Fault, at: SimTime, why: String) {
-        self.injector.skip(fault.to_string(), at, why);
+        self.injector.skip(fault.into(), at, why);
     }
 
     /// What became of each fault so far.
@@ -329,8 +322,9 @@ impl Faults {
 
     /// As [`Self::effects`], also for a live run.
     pub(crate) fn effects_in(&self, lab: Option<&Lab>) -> Vec<FaultEffect> {
-        let effect = |inject::Summary { text, at, counted, effects, skipped }| FaultEffect {
-            fault: text,
+        let effect = |inject::Summary { cause, at, counted, effects, skipped }| FaultEffect {
+            fault: cause.step,
+            kind: cause.kind,
             at,
             counted: counted.into(),
             effects,

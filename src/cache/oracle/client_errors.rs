@@ -19,8 +19,9 @@ use super::tally::Tally;
 use super::{Answer, Call, Core, Operation, Outcome, Reason, Refusal, Violation};
 use crate::base::{HostId, SimTime};
 use crate::stack::fuse::Errno;
+use crate::stack::wire::master::BLOCK_LOST;
 use crate::stack::wire::{BlockId, InodeId, OpId};
-use crate::steps::{OnDisk, StepKind};
+use crate::steps::OnDisk;
 
 /// A step of a workload that failed.
 #[derive(Debug, Clone)]
@@ -173,7 +174,7 @@ fn follows_from_the_namespace(error: &ClientError, own: &[&Operation]) -> bool {
 fn fails_at_once(run: Run<'_>, errors: &ClientErrors, entry: &Entry, error: &ClientError, own: &[&Operation]) -> bool {
     let Effect::Blocked { layer, member, host } = &entry.effect else { return false };
 
-    let can_cause = match StepKind::of_text(&entry.cause.step).map(|kind| kind.properties.disk) {
+    let can_cause = match entry.cause.step_kind().map(|kind| kind.properties.disk) {
         Some(OnDisk::Stalls) => false,
         Some(OnDisk::Fills) => error.is_outage() || error.errno == Errno::ENOSPC,
         Some(OnDisk::MakesReadOnly) => error.is_outage() || error.errno == Errno::EROFS,
@@ -302,7 +303,7 @@ fn cause(run: Run<'_>, errors: &ClientErrors, error: &ClientError, own: &[&Opera
     // A write-through `close` waits less long for its blocks, on a master's clock that may run 10 % fast.
     // A program may make more calls before it reports that error.
     let undelivered = own.iter().any(|op| {
-        matches!(&op.outcome, Outcome::Unknown { returned, error, .. } if error.contains("no worker has a block") && returned.since(op.invoked) >= IN_FLIGHT * 9 / 10)
+        matches!(&op.outcome, Outcome::Unknown { returned, error, .. } if error.ends_with(BLOCK_LOST) && returned.since(op.invoked) >= IN_FLIGHT * 9 / 10)
     });
     let whole_since = run.evidence.whole_since.filter(|whole| *whole <= from);
     let faults_since = whole_since.unwrap_or_else(|| before(from, lingers(run)));

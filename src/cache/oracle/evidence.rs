@@ -85,7 +85,7 @@ impl Evidence {
     pub fn of(record: &RunRecord) -> Self {
         let mut ledger = FaultLedger::default();
         for damage in &record.damage {
-            let cause = Cause::fault(format!("damage on {}", damage.worker));
+            let cause = Cause::other(format!("damage on {}", damage.worker));
             ledger.add(&cause, Effect::BlocksDestroyed([damage.block].into()), damage.at);
         }
         Self { ledger, ..Self::default() }

@@ -11,7 +11,7 @@ use crate::base::{HostId, SimTime};
 use crate::harness::inject::ledger::{self, Blocked, Ledger};
 pub(crate) use crate::harness::inject::ledger::{Cause, Layer};
 use crate::stack::wire::BlockId;
-use crate::steps::{OnDisk, OnLink, StepKind};
+use crate::steps::{OnDisk, OnLink};
 
 /// The harness's ledger, with the cache's effects.
 #[derive(Debug, Default, Clone)]
@@ -225,7 +225,7 @@ fn freezes(entry: &Entry) -> bool {
 
 /// What the fault of an entry does to links. An entry of another layer has none.
 fn on_link(entry: &Entry) -> Option<OnLink> {
-    let kind = StepKind::of_text(&entry.cause.step).filter(|_| entry.effect.layer() == Some(Layer::Network))?;
+    let kind = entry.cause.step_kind().filter(|_| entry.effect.layer() == Some(Layer::Network))?;
     Some(kind.properties.link)
 }
 
@@ -238,7 +238,7 @@ fn drops_segments(entry: &Entry) -> bool {
 }
 
 fn stalls_disk(entry: &Entry) -> bool {
-    let kind = StepKind::of_text(&entry.cause.step);
+    let kind = entry.cause.step_kind();
     entry.effect.layer() == Some(Layer::Disk) && kind.is_some_and(|kind| kind.properties.disk == OnDisk::Stalls)
 }
 
@@ -263,9 +263,9 @@ mod tests {
         let is_deferred = |fault, disk_host, disk_fails, exits| {
             let blocked = |layer, host| Effect::Blocked { layer, member: "m".into(), host: HostId(host) };
             let mut ledger = FaultLedger::default();
-            ledger.add(&Cause::fault(fault), blocked(Layer::Disk, disk_host), at(disk_fails));
+            ledger.add(&Cause::fault(fault, fault), blocked(Layer::Disk, disk_host), at(disk_fails));
 
-            let freeze = ledger.open(&Cause::fault("freeze"), blocked(Layer::Scheduling, 1), at(10_000));
+            let freeze = ledger.open(&Cause::fault("freeze", "freeze"), blocked(Layer::Scheduling, 1), at(10_000));
             ledger.entries[freeze].until = at(30_000);
             ledger.thaws_after_disk_fault("m", HostId(1), at(exits))
         };
@@ -285,9 +285,9 @@ mod tests {
             let disk = |host| Effect::Blocked { layer: Layer::Disk, member: "m".into(), host: HostId(host) };
             let mut ledger = FaultLedger::default();
             if let Some(ms) = error_ms {
-                ledger.add(&Cause::fault("disk_error m"), disk(1), at(ms));
+                ledger.add(&Cause::fault("disk_error", "disk_error m"), disk(1), at(ms));
             }
-            let stall = ledger.open(&Cause::fault("disk_stall m"), disk(stalled_host), at(50_000));
+            let stall = ledger.open(&Cause::fault("disk_stall", "disk_stall m"), disk(stalled_host), at(50_000));
             ledger.entries[stall].until = at(100_000);
 
             let since = ledger.running_since("m", HostId(1), at(101_000), Duration::from_secs(30));
@@ -308,7 +308,7 @@ mod tests {
             for &(kind, member, host, from, until) in faults {
                 let layer = if kind == "freeze" { Layer::Scheduling } else { Layer::Network };
                 let effect = Effect::Blocked { layer, member: member.into(), host };
-                let entry = ledger.open(&Cause::fault(kind), effect, SimTime::from_secs(from));
+                let entry = ledger.open(&Cause::fault(kind, kind), effect, SimTime::from_secs(from));
                 ledger.entries[entry].until = SimTime::from_secs(until);
             }
             ledger.held_until(HostId(1), "m", HostId(2), SimTime::from_secs(10)).elapsed().as_secs()
@@ -337,7 +337,7 @@ mod tests {
             for &(from, lasts, own) in &freezes {
                 let member = if own { "m" } else { "other" }.into();
                 let effect = Effect::Blocked { layer: Layer::Scheduling, member, host: HostId(1) };
-                let entry = ledger.open(&Cause::fault("freeze"), effect, at(from));
+                let entry = ledger.open(&Cause::fault("freeze", "freeze"), effect, at(from));
                 ledger.entries[entry].until = at(from + lasts);
             }
             let runs = |second: &u64| !freezes.iter().any(|&(from, lasts, own)| own && (from..from + lasts).contains(second));

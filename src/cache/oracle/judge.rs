@@ -262,15 +262,12 @@ mod tests {
         let beyond = Core::Beyond(vec![outage(50, None)]);
         for (record, want) in [
             (RunRecord { crashes: crash.clone(), ..lossy }, Verdict::SafetyViolation),
-            (RunRecord { crashes: crash, trace_hashes: vec![1, 2], ..is_good() }, Verdict::Crash),
-            (RunRecord { trace_hashes: vec![1, 2], ..is_good() }, Verdict::Nondeterministic),
-            (
-                RunRecord { over_budget: Some("events".into()), deadlock: Some(vec![]), ..is_good() },
-                Verdict::OverBudget,
-            ),
-            (RunRecord { deadlock: Some(vec![]), ..is_good() }, Verdict::LivenessViolation),
-            (RunRecord { core: back, ..is_good() }, Verdict::ExpectedUnavailability),
-            (RunRecord { core: beyond, ..is_good() }, Verdict::ExpectedUnavailability),
+            (RunRecord { crashes: crash, trace_hashes: vec![1, 2], ..good() }, Verdict::Crash),
+            (RunRecord { trace_hashes: vec![1, 2], ..good() }, Verdict::Nondeterministic),
+            (RunRecord { over_budget: Some("events".into()), deadlock: Some(vec![]), ..good() }, Verdict::OverBudget),
+            (RunRecord { deadlock: Some(vec![]), ..good() }, Verdict::LivenessViolation),
+            (RunRecord { core: back, ..good() }, Verdict::ExpectedUnavailability),
+            (RunRecord { core: beyond, ..good() }, Verdict::ExpectedUnavailability),
         ] {
             let judgement = judge(&record);
             assert_eq!(judgement.verdict, want);
@@ -287,7 +284,7 @@ mod tests {
             // Asked of the one, answered by the other.
             h.stat("/e").span(3_000, 5_004).acked_with(index, Answer::Refused(Refusal::NotFound));
             let lives = again.then(|| at(4_000)).into_iter().collect();
-            judge(&RunRecord { history: h.ops, lives, ..is_good() }).violations
+            judge(&RunRecord { history: h.ops, lives, ..good() }).violations
         };
         assert!(later(1, false).iter().any(|found| found.name() == "StaleRead"));
         assert_eq!(later(1, true), []);
@@ -295,7 +292,7 @@ mod tests {
         let mut h = History { ops: good().history };
         h.mkdir("/e").span(5_000, 5_001).acked(2);
         h.stat("/e").span(5_002, 5_003).acked_with(1, Answer::Refused(Refusal::NotFound));
-        let found = judge(&RunRecord { history: h.ops, lives: vec![at(4_000)], ..is_good() }).violations;
+        let found = judge(&RunRecord { history: h.ops, lives: vec![at(4_000)], ..good() }).violations;
         assert!(found.iter().any(|found| found.name() == "StaleRead"), "{found:?}");
     }
 
@@ -303,6 +300,7 @@ mod tests {
     fn a_run_without_one_of_its_faults_is_skipped_unless_something_is_wrong() {
         let skipped = FaultEffect {
             fault: "partition".into(),
+            kind: "partition".into(),
             at: at(1),
             counted: String::new(),
             effects: 0,
@@ -311,10 +309,10 @@ mod tests {
         let goals = vec![Goal { name: "a new leader".into(), reached: 0 }];
         let faults = vec![skipped];
         for (record, want) in [
-            (RunRecord { faults: faults.clone(), ..is_good() }, Verdict::Skipped),
-            (RunRecord { faults: faults.clone(), goals, ..is_good() }, Verdict::Skipped),
-            (RunRecord { faults: faults.clone(), deadlock: Some(vec![]), ..is_good() }, Verdict::LivenessViolation),
-            (RunRecord { faults, crashes: vec!["x".into()], ..is_good() }, Verdict::Crash),
+            (RunRecord { faults: faults.clone(), ..good() }, Verdict::Skipped),
+            (RunRecord { faults: faults.clone(), goals, ..good() }, Verdict::Skipped),
+            (RunRecord { faults: faults.clone(), deadlock: Some(vec![]), ..good() }, Verdict::LivenessViolation),
+            (RunRecord { faults, crashes: vec!["x".into()], ..good() }, Verdict::Crash),
         ] {
             assert_eq!(judge(&record).verdict, want);
         }
@@ -339,6 +337,7 @@ mod tests {
     fn what_did_not_come_in_time_is_a_failure_unless_a_fault_before_it_did_nothing() {
         let fault = |effects, ms| FaultEffect {
             fault: "kill leader".into(),
+            kind: "kill".into(),
             at: at(ms),
             counted: "processes killed".into(),
             effects,
@@ -360,7 +359,7 @@ mod tests {
         ] {
             for step in [Some("step 2, `expect another leader`"), None] {
                 let (due, faults) = (vec![due(step)], faults.clone());
-                let judgement = judge(&RunRecord { due, faults, healed: Some(at(10)), ..is_good() });
+                let judgement = judge(&RunRecord { due, faults, healed: Some(at(10)), ..good() });
                 assert_eq!(judgement.verdict, want, "{:?}", judgement.violations);
                 let declared = |found: &Violation| found.is_called("GoalNotReached");
                 assert!(judgement.violations.iter().any(declared), "as files of before declare it");
@@ -371,7 +370,7 @@ mod tests {
     #[test]
     fn a_run_that_crashed_or_was_cut_short_says_so() {
         let names = |record| judge(&record).violations.iter().map(Violation::name).collect::<Vec<_>>();
-        assert_eq!(names(RunRecord { crashes: vec!["boom".into()], ..is_good() }), ["Crashed"]);
-        assert_eq!(names(RunRecord { over_budget: Some("events".into()), ..is_good() }), ["BudgetExhausted"]);
+        assert_eq!(names(RunRecord { crashes: vec!["boom".into()], ..good() }), ["Crashed"]);
+        assert_eq!(names(RunRecord { over_budget: Some("events".into()), ..good() }), ["BudgetExhausted"]);
     }
 }

@@ -114,6 +114,7 @@ mod tests {
     fn a_fault_acts_or_says_that_it_was_skipped() {
         let fault = |effects, skipped: Option<&str>| FaultEffect {
             fault: "kill leader".into(),
+            kind: "kill".into(),
             at: at(1),
             counted: "processes killed".into(),
             effects,

@@ -193,6 +193,8 @@ pub struct UfsVersion {
 pub struct FaultEffect {
     /// The fault in the scenario's words.
     pub fault: String,
+    /// Its key, such as `kill`.
+    pub kind: String,
     /// When it was injected.
     pub at: SimTime,
     /// What its effect is counted in, such as `packets dropped` or `processes killed`.

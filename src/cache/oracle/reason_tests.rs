@@ -72,7 +72,7 @@ impl Case {
 
     fn fault(self, ms: u64, effect: Effect) -> Self {
         self.with(|case| {
-            case.evidence.ledger.add(&Cause::fault("a fault"), effect, at(ms));
+            case.evidence.ledger.add(&Cause::other("a fault"), effect, at(ms));
             case.evidence.audits.iter_mut().filter(|audit| audit.at >= at(ms)).for_each(|audit| audit.entries += 1);
         })
     }
@@ -223,7 +223,7 @@ fn a_journal_that_never_had_an_entry_need_not_be_destroyed() {
 
 #[test]
 fn deleted_by_user_hides_no_earlier_loss() {
-    let cause = Cause { step: "kubectl delete".into(), discards: true };
+    let cause = Cause { discards: true, ..Cause::other("kubectl delete") };
     let deleted =
         journal_gone().with(|case| case.evidence.ledger.add(&cause, Effect::JournalDestroyed("m".into()), at(5_000)));
     deleted.clone().excused("S6", Reason::DeletedByUser, Verdict::Pass);
@@ -298,7 +298,7 @@ fn blocked_covers_a_twin_only_after_a_deletion_by_force() {
         healthy().with(|case| {
             let processes = vec![process("new", 6_000, None), process("old", 7_000, Some(5_000))];
             case.record.cluster = Some(ClusterRecord { processes, ..ClusterRecord::default() });
-            case.evidence.ledger.add(&Cause::fault(step), Effect::PodRemoved("writer".into()), at(5_000));
+            case.evidence.ledger.add(&Cause::other(step), Effect::PodRemoved("writer".into()), at(5_000));
         })
     };
     twins("kubectl delete pod writer --force").excused("S11", Reason::Blocked, Verdict::Pass);
@@ -434,8 +434,14 @@ fn too_large_is_no_check_and_leaves_the_other_checks_on() {
 
 #[test]
 fn step_missed_explains_no_exit() {
-    let inert =
-        FaultEffect { fault: "kill m".into(), at: at(5_000), counted: "kills".into(), effects: 0, skipped: None };
+    let inert = FaultEffect {
+        fault: "kill m".into(),
+        kind: "kill".into(),
+        at: at(5_000),
+        counted: "kills".into(),
+        effects: 0,
+        skipped: None,
+    };
     let missed = healthy().with(|case| case.record.faults.push(inert));
     missed.clone().excused("M2", Reason::StepMissed, Verdict::Pass);
     missed.clone().with(|case| case.record.by_budget = false).caught("FaultWithoutEffect");

@@ -334,7 +334,7 @@ mod tests {
             let record = record(first.into_iter().chain(between).chain([journal(5, "d1", 2, last)]).collect());
             let mut evidence = Evidence { masters: vec!["m".into(); masters], ..Evidence::default() };
             if restored {
-                let cause = crate::cache::oracle::fault_ledger::Cause::fault("restore_volumes");
+                let cause = crate::cache::oracle::fault_ledger::Cause::fault("restore_volumes", "restore_volumes");
                 evidence.ledger.add(&cause, Effect::RolledBack(at(1)), at(4));
             }
             assert_eq!(tally(Run::new(&record, &evidence)).violations.len(), want, "{why}");
@@ -352,8 +352,8 @@ mod tests {
                 Evidence { masters: vec!["master".into()], workers: vec!["worker".into()], ..Evidence::default() };
 
             let freeze = Effect::Blocked { layer: Layer::Scheduling, member: frozen.into(), host: HostId(1) };
-            evidence.ledger.add(&Cause::fault("restore_volumes"), Effect::RolledBack(at(1)), at(3));
-            evidence.ledger.add(&Cause::fault("freeze"), freeze, at(4));
+            evidence.ledger.add(&Cause::fault("restore_volumes", "restore_volumes"), Effect::RolledBack(at(1)), at(3));
+            evidence.ledger.add(&Cause::fault("freeze", "freeze"), freeze, at(4));
 
             assert_eq!(tally(Run::new(&record, &evidence)).violations.len(), violations, "{frozen}");
         }
@@ -367,7 +367,11 @@ mod tests {
             let record = record(vec![journal(1, "d1", 1, 40), journal(5, "d1", 2, 20)]);
             let mut evidence = Evidence { masters: vec!["master".into()], serves_old_journals, ..Evidence::default() };
             if is_restored {
-                evidence.ledger.add(&Cause::fault("restore_volumes"), Effect::RolledBack(at(1)), at(3));
+                evidence.ledger.add(
+                    &Cause::fault("restore_volumes", "restore_volumes"),
+                    Effect::RolledBack(at(1)),
+                    at(3),
+                );
             }
 
             let found = &tally(Run::new(&record, &evidence)).violations;

@@ -7,10 +7,10 @@ pub mod record;
 pub(crate) mod compare;
 pub(crate) mod outage;
 pub(crate) mod pairs;
-pub(crate) mod placement;
-pub(crate) mod progress;
+pub mod placement;
+pub mod progress;
 pub(crate) mod redact;
-pub(crate) mod signature;
+pub mod signature;
 pub(crate) mod totals;
 
 use std::collections::BTreeMap;
@@ -361,6 +361,7 @@ pub(crate) mod tests {
             }],
             faults: vec![FaultEffect {
                 fault: "kill leader".into(),
+                kind: "kill".into(),
                 at: SimTime::from_secs(32),
                 counted: "processes killed".into(),
                 effects: 1,

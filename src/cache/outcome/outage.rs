@@ -100,7 +100,7 @@ impl Outage {
 
 /// The outages of many runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub(crate) struct Spread {
+pub struct Spread {
     pub runs: usize,
     pub median_ms: u64,
     pub p95_ms: u64,
@@ -368,7 +368,14 @@ mod tests {
             (Stalls::default(), ("c".to_owned(), Access::Read), [10, 15, 99].map(SimTime::from_secs));
         lock(&stalls.0).stalls.insert(key.clone(), Stall { since: start, pending: 1, failing: false });
         drop(Call { stalls: &stalls, key, now: &|| failed, served: Some(false) });
-        let fault = FaultEffect { fault: "kill".into(), at: start, counted: String::new(), effects: 1, skipped: None };
+        let fault = FaultEffect {
+            fault: "kill".into(),
+            kind: "kill".into(),
+            at: start,
+            counted: String::new(),
+            effects: 1,
+            skipped: None,
+        };
         assert_eq!(stalls.by_fault(&[fault], end).unwrap().rows[0][2], "5.0 s");
     }
 
@@ -401,7 +408,14 @@ mod tests {
             }
 
             let [at, end] = [10, 60].map(SimTime::from_secs);
-            let faults = [FaultEffect { fault: "kill".into(), at, counted: String::new(), effects: 1, skipped: None }];
+            let faults = [FaultEffect {
+                fault: "kill".into(),
+                kind: "kill".into(),
+                at,
+                counted: String::new(),
+                effects: 1,
+                skipped: None,
+            }];
             let outcome = Outcome { counters: stalls.counters(&faults, end), ..crate::cache::outcome::tests::sample() };
 
             assert_eq!(stalls.by_fault(&faults, end).unwrap().rows[0][2..], want, "{what}");

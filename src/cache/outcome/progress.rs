@@ -6,6 +6,7 @@ use crate::base::SimTime;
 use crate::cache::outcome::placement::Placement;
 use crate::cache::outcome::{Failover, Phase, Screen};
 use crate::cache::scenario::Step;
+use crate::harness::inject::ledger::Cause;
 
 /// Listens to a run. Every method has an empty default.
 pub trait Progress {
@@ -20,7 +21,7 @@ pub trait Progress {
     }
 
     /// A fault is injected or healed on `hosts`, or expires there.
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews) {
         let _ = (at, fault, hosts, news);
     }
 
@@ -147,7 +148,7 @@ impl Progress for Both<'_> {
         self.1.on_step(at, index, count, step);
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews) {
         self.0.on_fault(at, fault, hosts, news);
         self.1.on_fault(at, fault, hosts, news);
     }

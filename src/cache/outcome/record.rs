@@ -42,8 +42,7 @@ impl Record {
     pub(crate) fn of(scenario: &str, outcome: &Outcome, canary: bool) -> Self {
         let mut faults: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for effect in outcome.faults.iter().filter(|effect| effect.skipped.is_none()) {
-            let kind = effect.fault.split(' ').next().unwrap_or_default();
-            let (injected, acted) = faults.entry(kind.to_owned()).or_default();
+            let (injected, acted) = faults.entry(effect.kind.clone()).or_default();
             *injected += 1;
             *acted += u64::from(effect.effects > 0);
         }

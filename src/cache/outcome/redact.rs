@@ -15,6 +15,7 @@ use crate::base::SimTime;
 use crate::cache::outcome::{Failover, Outcome, Phase, Screen};
 use crate::cache::scenario::{Scenario, Step};
 use crate::erased;
+use crate::harness::inject::ledger::Cause;
 use crate::stack::ufs::redact::{self, Redactor};
 
 /// Knows the credentials in the scenario's Secrets, Datasets, runtimes, commands and transcripts.
@@ -120,8 +121,9 @@ impl<P: Progress + ?Sized> Progress for Redacted<&mut P> {
         self.inner.on_step(at, index, count, &step);
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
-        self.inner.on_fault(at, &self.redactor.text(fault), hosts, news);
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews) {
+        let redacted = Cause::fault(&fault.kind, self.redactor.text(&fault.step));
+        self.inner.on_fault(at, &redacted, hosts, news);
     }
 
     fn on_roles(&mut self, at: SimTime, hosts: &[HostState]) {

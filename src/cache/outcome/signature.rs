@@ -149,11 +149,8 @@ fn detail(violation: &Violation) -> Option<String> {
 /// What tells runs with one signature apart: the oracles that fired, and the last kind of fault before the failure.
 pub(crate) fn variant(outcome: &Outcome) -> String {
     let at = outcome.violation_times.first().copied().unwrap_or(outcome.ended);
-    let fault = outcome
-        .faults
-        .iter()
-        .rfind(|fault| fault.effects > 0 && fault.at <= at)
-        .and_then(|fault| fault.fault.split(' ').next());
+    let fault =
+        outcome.faults.iter().rfind(|fault| fault.effects > 0 && fault.at <= at).map(|fault| fault.kind.as_str());
     let oracles = outcome.oracles.iter().filter(|oracle| oracle.violations > 0).map(|oracle| oracle.id.as_str());
     format!("{}; {}", oracles.collect::<Vec<_>>().join(" "), fault.unwrap_or_default())
 }

@@ -14,6 +14,7 @@ use crate::cache::outcome::placement::Placement;
 use crate::cache::outcome::progress::{FaultNews, HostState, Progress};
 use crate::cache::outcome::{Failover, Outcome, Phase, Screen, Stuck};
 use crate::cache::scenario::{Scenario, Step};
+use crate::harness::inject::ledger::Cause;
 pub use crate::harness::report::page::is_page;
 use crate::harness::report::page::{self, Summary, Violation};
 use crate::harness::report::timeline::Timeline;
@@ -66,7 +67,7 @@ impl Progress for Film {
         self.timeline.step(at, &step.to_string());
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews) {
         self.chronicle.borrow_mut().on_fault(at, fault, hosts, news);
 
         let hosts: &[String] = &hosts.iter().map(|host| lane(host).to_owned()).collect::<Vec<_>>();
@@ -74,11 +75,11 @@ impl Progress for Film {
             // The chronicle marks a snapshot and a restore.
             FaultNews::Begins if is_volume_step(fault) => {}
             FaultNews::Begins if is_instant(fault) => {
-                self.timeline.fault(at, fault, hosts);
-                self.timeline.fault_ends(at, fault, hosts);
+                self.timeline.fault(at, &fault.step, hosts);
+                self.timeline.fault_ends(at, &fault.step, hosts);
             }
-            FaultNews::Begins => self.timeline.fault(at, fault, hosts),
-            FaultNews::Ends => self.timeline.fault_ends(at, fault, hosts),
+            FaultNews::Begins => self.timeline.fault(at, &fault.step, hosts),
+            FaultNews::Ends => self.timeline.fault_ends(at, &fault.step, hosts),
             FaultNews::Remedies => self.timeline.heal(at, Some(hosts)),
         }
     }

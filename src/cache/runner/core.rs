@@ -349,7 +349,7 @@ mod tests {
 
         let at = SimTime::from_secs;
         let mut ledger = FaultLedger::default();
-        ledger.add(&Cause::fault("restore"), Effect::RolledBack(at(10)), at(20));
+        ledger.add(&Cause::other("restore"), Effect::RolledBack(at(10)), at(20));
 
         let excuses = |ledger_length, served_s| {
             let core = CoreWatch { served: [(ledger_length, at(served_s))].into(), ..CoreWatch::default() };

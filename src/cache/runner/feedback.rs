@@ -6,6 +6,7 @@ use crate::base::{SimTime, points};
 use crate::cache::outcome::Phase;
 use crate::cache::outcome::progress::{FaultNews, HostState, Load, ProcessState, Progress};
 use crate::cache::scenario::Step;
+use crate::harness::inject::ledger::Cause;
 use crate::harness::search::probe::Probe;
 
 pub(crate) struct Probing(pub Probe);
@@ -30,9 +31,9 @@ impl Progress for Probing {
         }
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, _: &[String], news: FaultNews) {
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, _: &[String], news: FaultNews) {
         if news == FaultNews::Begins {
-            self.0.fault(at, fault.split(' ').next().unwrap_or_default());
+            self.0.fault(at, &fault.kind);
         }
     }
 

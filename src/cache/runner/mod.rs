@@ -74,6 +74,7 @@ use crate::cache::outcome::progress::{FaultNews, Progress};
 use crate::cache::outcome::{Outcome, Phase, PhaseTime};
 use crate::cache::scenario::{Fault, Scenario};
 use crate::cache::shell::Variables;
+use crate::harness::inject::ledger::Cause;
 
 /// Time between two looks at the cluster: the resolution of failover times.
 pub const SLICE: Duration = Duration::from_millis(20);
@@ -260,24 +261,24 @@ impl<'a, S: System> Runner<'a, S> {
     /// Reports a fault that was injected. One that hits the leader begins a failover.
     fn note_injected(&mut self, fault: &Fault, members: &[usize]) {
         let news = if fault.is_remedy() { FaultNews::Remedies } else { FaultNews::Begins };
-        self.note_fault(&fault.to_string(), &self.cluster.names(members), news);
+        self.note_fault(&fault.into(), &self.cluster.names(members), news);
         let hits_leader = self.watch.last_leader().is_some_and(|leader| members.contains(&leader));
         if !fault.is_remedy() && hits_leader && fault.ends_leadership() {
             self.watch.leader_hit(&self.cluster, &fault.to_string(), self.now());
         }
     }
 
-    fn note_ended(&mut self, faults: &[(String, Vec<String>)]) {
+    fn note_ended(&mut self, faults: &[(Cause, Vec<String>)]) {
         faults.iter().for_each(|(fault, hosts)| self.note_fault(fault, hosts, FaultNews::Ends));
     }
 
     /// Notes a step that this system cannot carry out.
     fn skip(&self, what: String, why: &str) {
-        self.faults.injector.skip(what, self.now(), why.into());
+        self.faults.injector.skip(Cause::other(what), self.now(), why.into());
     }
 
-    fn note_fault(&mut self, fault: &str, hosts: &[String], news: FaultNews) {
-        self.system.trace("fault", news.line(fault, hosts));
+    fn note_fault(&mut self, fault: &Cause, hosts: &[String], news: FaultNews) {
+        self.system.trace("fault", news.line(&fault.step, hosts));
         self.progress.on_fault(self.now(), fault, hosts, news);
     }
 }

@@ -326,7 +326,7 @@ impl Runner<'_, Simulated<'_>> {
         // First, so that a drain explains only the pods that it evicts.
         self.follow_pods(None);
         if self.cluster.kubernetes.as_mut().is_some_and(|kubernetes| kubernetes.retry_drains(now)) {
-            self.follow_pods(Some(&Cause::fault(Fault::Drain(Pause { target: Target::Nodes.into(), lasting: None }))));
+            self.follow_pods(Some(&Cause::from(&Fault::Drain(Pause { target: Target::Nodes.into(), lasting: None }))));
         }
         if self.healed.is_none() {
             self.follow_experiments();
@@ -387,7 +387,7 @@ impl Runner<'_, Simulated<'_>> {
             let members = self.faults.running_holders(&self.cluster, &image.name, &aim.members);
             if !members.is_empty() {
                 let kill = Fault::Kill(fault::Stop { target: image.target.clone(), restart_after: None });
-                let holders = inject::Aim { text: kill.to_string(), blocks: kill.blocks(), members, ..aim.clone() };
+                let holders = inject::Aim { cause: Cause::from(&kill), blocks: kill.blocks(), members, ..aim.clone() };
                 self.inject_at(&kill, &holders);
             }
         }

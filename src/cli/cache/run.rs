@@ -116,7 +116,7 @@ fn one(scenario: &Scenario, args: &Args) -> Ended {
 fn rerun_on_ext4(scenario: &Scenario, outcome: &Outcome) -> Option<OnExt4> {
     let is_simulated = scenario.upstream.is_none() && outcome.engine != EngineKind::Live;
     let is_posix = scenario.spec.filesystem != Some(FileSystemKind::Ext4);
-    let mut kinds = outcome.faults.iter().filter_map(|effect| StepKind::of_text(&effect.fault));
+    let mut kinds = outcome.faults.iter().filter_map(|effect| StepKind::of_any_form(&effect.kind));
     let can_lose_changes =
         kinds.any(|kind| matches!(kind.properties.disk, OnDisk::DropsUnsynced | OnDisk::TakesSnapshot));
     if !is_simulated || !is_posix || !can_lose_changes || outcome.violations.is_empty() || outcome.as_declared() {

@@ -18,6 +18,7 @@ use crate::harness::inject::kinds::power_loss::PowerLoss;
 use crate::harness::inject::kinds::reset_connections::ResetConnections;
 use crate::harness::inject::kinds::terminate::Terminate;
 use crate::harness::inject::kinds::{Hits, Kind};
+use crate::harness::inject::ledger::Cause;
 use crate::harness::inject::ledger::Layer;
 use crate::harness::inject::{Aim, Begun, Lasts, Part, Placed, Strike};
 use crate::harness::link::{Direction, Latency};
@@ -60,7 +61,7 @@ impl Sim {
     pub fn fault(&self, kind: &'static str, hosts: &[&str], end: impl FnOnce(&Self) -> u64 + 'static) -> Fault<'_> {
         let end: End = Box::new(end);
         // Its targets need not be hosts.
-        let aim = Aim { text: said(kind, hosts), ..self.aim(kind, &[], None) };
+        let aim = Aim { cause: Cause::fault(kind, said(kind, hosts)), ..self.aim(kind, &[], None) };
         self.begin(kind, hosts, &aim, |_| Begun::later("", vec![Part::own(usize::MAX, end)]))
     }
 
@@ -72,7 +73,14 @@ impl Sim {
     fn aim(&self, kind: &str, hosts: &[&str], blocks: Option<Layer>) -> Aim {
         let mut all = hosts.iter().map(|name| self.member(name));
         let (members, peers) = (Vec::from_iter(all.next()), all.collect());
-        Aim { text: said(kind, hosts), blocks, members, peers, direction: Direction::Both, lasts: Lasts::UntilEnded }
+        Aim {
+            cause: Cause::fault(kind, said(kind, hosts)),
+            blocks,
+            members,
+            peers,
+            direction: Direction::Both,
+            lasts: Lasts::UntilEnded,
+        }
     }
 
     fn begin(
@@ -95,14 +103,14 @@ impl Sim {
             self.disk_errors.borrow_mut().add(self.injector.errors_of(number), first_entry);
         }
         let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
-        self.timeline.fault(self.lab.now(), &aim.text, &hosts);
-        self.tell("fault", aim.text.clone());
+        self.timeline.fault(self.lab.now(), &aim.cause.step, &hosts);
+        self.tell("fault", aim.cause.step.clone());
 
-        let fault = PastFault { kind, text: aim.text.clone(), from: self.lab.now(), until: SimTime::NEVER };
+        let fault = PastFault { kind, text: aim.cause.step.clone(), from: self.lab.now(), until: SimTime::NEVER };
         let past = self.reporter.add_past_fault(fault);
         self.standing
             .borrow_mut()
-            .insert(number, Standing { origin, said: aim.text.clone(), hosts, open_aim: None, past });
+            .insert(number, Standing { origin, said: aim.cause.step.clone(), hosts, open_aim: None, past });
         Fault { sim: self, number }
     }
 

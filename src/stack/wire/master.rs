@@ -168,7 +168,7 @@ pub enum Lack {
 }
 
 /// Why a write-through `close` is unavailable and not worth a retry. The file is complete, so this is not a refusal.
-pub(crate) const BLOCK_LOST: &str = "no worker has a block of the file, so it cannot reach its under-store";
+pub const BLOCK_LOST: &str = "no worker has a block of the file, so it cannot reach its under-store";
 
 /// What an operator asks the leader to do. The answer is `Done` once the work has begun.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

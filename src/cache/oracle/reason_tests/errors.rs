@@ -3,6 +3,7 @@
 use super::*;
 use crate::cache::oracle::client_errors::{ClientError, ClientErrors, tally};
 use crate::stack::fuse::Errno;
+use crate::stack::wire::master::BLOCK_LOST;
 
 /// A step on `/f` fails with `errno` after 200 s, and took `ms`.
 pub(super) fn failed(errno: Errno, ms: u64) -> Case {
@@ -73,7 +74,7 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
         case.evidence.client_errors.as_mut().unwrap().timeout = Duration::from_secs(25);
         tally(Run::new(&case.record, &case.evidence)).violations.len()
     };
-    let lost = "unavailable: no worker has a block of the file";
+    let lost = &format!("unavailable: {BLOCK_LOST}");
     assert_eq!(
         [
             closed(lost, 20_000, &[201_000]),
@@ -139,9 +140,9 @@ fn a_client_error_needs_a_cause_that_can_reach_the_client() {
         failed(errno, 10_000).fault(199_000, cut()).caught("UnexplainedClientError");
         failed(errno, 1).fault(199_000, service(1)).caught("UnexplainedClientError");
     }
-    let by = |step: &'static str| move |case: &mut Case| case.evidence.ledger.entries[0].cause.step = step.into();
-    blocked(failed(Errno::ENOSPC, 1).fault(199_000, disk("worker")).with(by("disk_full worker")));
-    failed(Errno::EIO, 1).fault(199_000, disk("worker")).with(by("disk_stall worker")).caught("UnexplainedClientError");
+    let by = |kind: &'static str| move |case: &mut Case| case.evidence.ledger.entries[0].cause.kind = kind.into();
+    blocked(failed(Errno::ENOSPC, 1).fault(199_000, disk("worker")).with(by("disk_full")));
+    failed(Errno::EIO, 1).fault(199_000, disk("worker")).with(by("disk_stall")).caught("UnexplainedClientError");
 
     let lingered = |case: &mut Case| case.evidence.client_errors.as_mut().unwrap().all[0].idle = Duration::from_secs(9);
     failed(Errno::EIO, 10_000).fault(199_000, cut()).with(lingered).caught("UnexplainedClientError");

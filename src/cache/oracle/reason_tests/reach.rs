@@ -45,8 +45,14 @@ fn a_cut_explains_a_timeout_only_on_a_link_that_the_client_needs() {
 #[test]
 fn a_fault_that_has_met_nothing_explains_nothing() {
     let with_effects = |effects| {
-        let effect =
-            FaultEffect { fault: "a fault".into(), at: at(199_000), counted: "".into(), effects, skipped: None };
+        let effect = FaultEffect {
+            fault: "a fault".into(),
+            kind: "a".into(),
+            at: at(199_000),
+            counted: "".into(),
+            effects,
+            skipped: None,
+        };
         timed_out().fault(199_000, blocked(Layer::Network, "m", 1)).with(|case| case.record.faults.push(effect))
     };
 

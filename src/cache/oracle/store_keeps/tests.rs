@@ -86,7 +86,7 @@ impl Case {
 
     fn fault(self, ms: u64, layer: Layer) -> Self {
         let effect = Effect::Blocked { layer, member: "m".into(), host: HostId(0) };
-        self.with(|case| case.evidence.ledger.add(&Cause::fault("a fault"), effect, at(ms)))
+        self.with(|case| case.evidence.ledger.add(&Cause::other("a fault"), effect, at(ms)))
     }
 
     /// The findings and the reasons to skip, in words.
@@ -125,7 +125,7 @@ fn an_object_goes_only_when_it_is_deleted_or_has_a_copy() {
     let given_up = || store(&[]).asked(|asked| _ = asked.delete("/m/f").span(0, 5));
     let rolled_back = |to| {
         let case = store(&[]).asked(|asked| _ = asked.delete("/m/f").span(0, 5).acked(1));
-        case.with(|case| case.evidence.ledger.add(&Cause::fault("a restore"), Effect::RolledBack(at(to)), at(8)))
+        case.with(|case| case.evidence.ledger.add(&Cause::other("a restore"), Effect::RolledBack(at(to)), at(8)))
     };
     expect([
         (given_up().put(10, "/m/f", 1).removed(200_000, "/m/f"), ""),

@@ -5,30 +5,25 @@ use crate::base::SimTime;
 use crate::cache::oracle::FaultEffect;
 use crate::cache::outcome::progress::FaultNews;
 use crate::cache::scenario::{Fault, Step};
-use crate::steps::{CACHE_ONLY, OnDisk, OnProcess, StepKind, Targets};
-
-/// The kind of a fault is the first word of its text.
-fn kind(fault: &str) -> &str {
-    fault.split(' ').next().unwrap_or_default()
-}
+use crate::harness::inject::ledger::Cause;
+use crate::steps::{CACHE_ONLY, OnDisk, OnProcess, Targets};
 
 /// Whether it takes or restores a snapshot.
-pub(crate) fn is_volume_step(fault: &str) -> bool {
-    StepKind::of_text(fault)
-        .is_some_and(|kind| matches!(kind.properties.disk, OnDisk::TakesSnapshot | OnDisk::Restores))
+pub(crate) fn is_volume_step(fault: &Cause) -> bool {
+    fault.step_kind().is_some_and(|kind| matches!(kind.properties.disk, OnDisk::TakesSnapshot | OnDisk::Restores))
 }
 
 /// Whether the fault is over as soon as it has acted, so that nothing ends it later.
-pub(crate) fn is_instant(fault: &str) -> bool {
-    match StepKind::of_text(fault) {
+pub(crate) fn is_instant(fault: &Cause) -> bool {
+    match fault.step_kind() {
         // A process that was stopped starts again later.
         Some(kind) => is_volume_step(fault) || kind.lasts.is_none() && !stops_a_process(fault),
-        None => CACHE_ONLY.iter().any(|step| step.name == kind(fault) && step.is_instant),
+        None => CACHE_ONLY.iter().any(|step| step.name == fault.kind && step.is_instant),
     }
 }
 
-fn stops_a_process(fault: &str) -> bool {
-    let Some(kind) = StepKind::of_text(fault).filter(|kind| kind.targets == Targets::Host) else { return false };
+fn stops_a_process(fault: &Cause) -> bool {
+    let Some(kind) = fault.step_kind().filter(|kind| kind.targets == Targets::Host) else { return false };
     matches!(kind.properties.process, OnProcess::Kills | OnProcess::KillsOne | OnProcess::StopsInOrder)
 }
 
@@ -37,7 +32,7 @@ pub(super) struct FaultLog {
     /// Each event, with the text of the fault that begins in it.
     events: Vec<(Event, Option<String>)>,
     /// The faults that last, with the hosts that they still affect.
-    lasting: Vec<(String, Vec<String>)>,
+    lasting: Vec<(Cause, Vec<String>)>,
     /// The name of the snapshot in the current step. The text of a fault leaves it out.
     snapshot: Option<String>,
 }
@@ -50,15 +45,15 @@ impl FaultLog {
         };
     }
 
-    pub fn note(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews, leader: Option<&str>) {
+    pub fn note(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews, leader: Option<&str>) {
         match news {
             FaultNews::Begins => {
                 if !is_instant(fault) {
-                    self.lasting.push((fault.to_owned(), hosts.to_vec()));
+                    self.lasting.push((fault.clone(), hosts.to_vec()));
                 }
                 let hits_leader = matches!(hosts, [host] if Some(host.as_str()) == leader);
                 let event = self.beginning(at, fault, hosts, hits_leader);
-                self.events.extend(event.map(|event| (event, Some(fault.to_owned()))));
+                self.events.extend(event.map(|event| (event, Some(fault.step.clone()))));
             }
             // The start of the process is the event.
             FaultNews::Ends if stops_a_process(fault) => {}
@@ -70,7 +65,8 @@ impl FaultLog {
         }
     }
 
-    fn beginning(&self, at: SimTime, fault: &str, hosts: &[String], hits_leader: bool) -> Option<Event> {
+    fn beginning(&self, at: SimTime, fault: &Cause, hosts: &[String], hits_leader: bool) -> Option<Event> {
+        let step = &fault.step;
         let snapshot = self.snapshot.as_ref().map_or("a snapshot".into(), |name| format!("snapshot `{name}`"));
         let of = |one: &str, several: &str| Event::of(at, Weight::Cause, hosts, one, several);
         let suffers = |one: &str, several: &str| {
@@ -78,8 +74,8 @@ impl FaultLog {
             of(&format!("{role}{{}} {one}"), &format!("{{}} {several}"))
         };
 
-        Some(match kind(fault) {
-            _ if hosts.is_empty() => Event::new(at, Weight::Cause, format!("`{fault}` is injected")),
+        Some(match fault.kind.as_str() {
+            _ if hosts.is_empty() => Event::new(at, Weight::Cause, format!("`{step}` is injected")),
             "kill" => suffers("is killed", "are killed"),
             "terminate" => suffers("gets SIGTERM", "get SIGTERM"),
             "out_of_memory" => suffers("is killed for lack of memory", "are killed for lack of memory"),
@@ -98,18 +94,18 @@ impl FaultLog {
             // The API server shows the deletion of a pod, and the taint of a node.
             "delete_pod" => return None,
             "taint" => return None,
-            _ => suffers(&format!("is hit by `{fault}`"), &format!("are hit by `{fault}`")),
+            _ => suffers(&format!("is hit by `{step}`"), &format!("are hit by `{step}`")),
         })
     }
 
     /// `restart` ends a loss of power, `thaw` a freeze, and `heal` the other faults.
-    fn remedy(&mut self, at: SimTime, remedy: &str, hosts: &[String]) {
+    fn remedy(&mut self, at: SimTime, remedy: &Cause, hosts: &[String]) {
         for (fault, affected) in &mut self.lasting {
-            let is_ended = match kind(remedy) {
+            let is_ended = match remedy.kind.as_str() {
                 _ if stops_a_process(fault) => false,
-                "restart" => kind(fault) == "power_loss",
-                "thaw" => kind(fault) == "freeze",
-                _ => kind(fault) != "power_loss",
+                "restart" => fault.kind == "power_loss",
+                "thaw" => fault.kind == "freeze",
+                _ => fault.kind != "power_loss",
             };
             let freed = Vec::from_iter(affected.extract_if(.., |host| is_ended && hosts.contains(host)));
             if !freed.is_empty() {
@@ -122,7 +118,7 @@ impl FaultLog {
     /// Notes that a host's process has started. Returns whether a fault had stopped that process.
     pub fn runs_again(&mut self, host: &str) -> bool {
         let mut was_stopped = false;
-        let was_on_the_process = |fault: &str| stops_a_process(fault) || kind(fault) == "freeze";
+        let was_on_the_process = |fault: &Cause| stops_a_process(fault) || fault.kind == "freeze";
         for (_, affected) in self.lasting.iter_mut().filter(|(fault, _)| was_on_the_process(fault)) {
             was_stopped |= affected.iter().any(|own| own == host);
             affected.retain(|own| own != host);
@@ -157,10 +153,10 @@ impl FaultLog {
     }
 }
 
-fn ending(at: SimTime, fault: &str, hosts: &[String]) -> Option<Event> {
+fn ending(at: SimTime, fault: &Cause, hosts: &[String]) -> Option<Event> {
     let of = |one: &str, several: &str| Event::of(at, Weight::Detail, hosts, one, several);
 
-    Some(match kind(fault) {
+    Some(match fault.kind.as_str() {
         "power_loss" => of("{} has power again", "{} have power again"),
         "freeze" => of("{} resumes", "{} resume"),
         "taint" => return None,

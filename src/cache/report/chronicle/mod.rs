@@ -21,6 +21,7 @@ use crate::cache::outcome::placement::Placement;
 use crate::cache::outcome::progress::{FaultNews, HostState, Load, ProcessState, Progress};
 use crate::cache::outcome::{Failover, Outcome, Phase, Screen};
 use crate::cache::scenario::Step;
+use crate::harness::inject::ledger::Cause;
 
 /// Events of one kind within this time share a sentence.
 const TOGETHER: Duration = Duration::from_secs(2);
@@ -190,7 +191,7 @@ impl Progress for Chronicle {
         self.faults.step_begins(step);
     }
 
-    fn on_fault(&mut self, at: SimTime, fault: &str, hosts: &[String], news: FaultNews) {
+    fn on_fault(&mut self, at: SimTime, fault: &Cause, hosts: &[String], news: FaultNews) {
         self.faults.note(at, fault, hosts, news, self.leader.current());
     }
 

@@ -57,11 +57,18 @@ fn the_pod_of_a_deployment_moves_under_another_name_and_only_a_long_wait_is_told
 fn a_restore_that_found_no_snapshot_is_not_told_as_done() {
     let fault = "restore_volumes masters";
     let mut chronicle = booted();
-    chronicle.on_fault(at(5), fault, &["m".into()], FaultNews::Begins);
+    chronicle.on_fault(at(5), &Cause::fault("restore_volumes", fault), &["m".into()], FaultNews::Begins);
     chronicle.on_phase(at(9), Phase::Heal);
 
     let told = |effects| {
-        let effect = FaultEffect { fault: fault.into(), at: at(5), counted: String::new(), effects, skipped: None };
+        let effect = FaultEffect {
+            fault: fault.into(),
+            kind: "restore_volumes".into(),
+            at: at(5),
+            counted: String::new(),
+            effects,
+            skipped: None,
+        };
         sentences(&chronicle, vec![effect])
     };
     assert_eq!(told(1), ["5: the volume of m is restored from a snapshot"]);

@@ -131,7 +131,7 @@ impl Runner<'_, Simulated<'_>> {
             };
             if call.program == "tachyon" && has("format") {
                 self.audit();
-                let cause = Cause { step: step.clone(), discards: true };
+                let cause = Cause { discards: true, ..Cause::other(&step) };
                 let masters = self.system.auditor.evidence.masters.iter().cloned();
                 entries.extend(
                     masters.map(|master| self.faults.ledger.open(&cause, Effect::JournalDestroyed(master), now)),
@@ -141,10 +141,10 @@ impl Runner<'_, Simulated<'_>> {
                 let masters = self.system.auditor.evidence.masters.iter().filter(named).cloned();
                 entries
                     .extend(masters.map(|master| {
-                        self.faults.ledger.open(&Cause::fault(&step), Effect::QuorumRemove(master), now)
+                        self.faults.ledger.open(&Cause::other(&step), Effect::QuorumRemove(master), now)
                     }));
             } else if call.program == "kubectl" && !has("exec") && REMOVING.into_iter().any(has) {
-                let entry = self.faults.ledger.open(&Cause::fault(&step), Effect::Reconfigured, now);
+                let entry = self.faults.ledger.open(&Cause::other(&step), Effect::Reconfigured, now);
                 let names = call.words.as_deref().and_then(|words| self.names_in(words));
                 self.system.auditor.causes.commands.push(Command { entry, deletes: has("delete"), names });
                 entries.push(entry);

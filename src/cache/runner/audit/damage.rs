@@ -64,7 +64,7 @@ pub(in crate::cache::runner) struct Before {
 impl Runner<'_, Simulated<'_>> {
     pub(in crate::cache::runner) fn before_fault(&mut self, fault: &Fault) -> Before {
         if let Fault::StoreFails(fails) = fault {
-            self.system.auditor.damage.failures.push((Cause::fault(fault), fails.answers));
+            self.system.auditor.damage.failures.push((Cause::from(fault), fails.answers));
         }
         match fault {
             Fault::Registered(_) if fault.blocks() != Some(Layer::Power) => Before::default(),
@@ -107,7 +107,7 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     pub(in crate::cache::runner) fn after_fault(&mut self, fault: &Fault, members: &[usize], before: Before) {
-        let (cause, now) = (Cause::fault(fault), self.now());
+        let (cause, now) = (Cause::from(fault), self.now());
         let hit = |place: &Place| members.iter().any(|member| self.cluster.members[*member].host == place.host);
         let effects: Vec<Effect> = match fault {
             Fault::DeletePod(_) | Fault::Drain(_) => return self.follow_pods(Some(&cause)),
@@ -165,7 +165,7 @@ impl Runner<'_, Simulated<'_>> {
     /// Call before the journals of all masters are erased.
     pub(in crate::cache::runner) fn note_format(&mut self) {
         self.audit();
-        let (cause, now) = (Cause::fault(MastersCommand::FORMAT), self.now());
+        let (cause, now) = (Cause::other(MastersCommand::FORMAT), self.now());
         for master in &self.system.auditor.evidence.masters {
             self.faults.ledger.add(&cause, Effect::JournalDestroyed(master.clone()), now);
         }
@@ -348,7 +348,7 @@ fn end_of_container(ledger: &FaultLedger, place: &Place, now: SimTime) -> Cause 
 
     match ledger.during(before(now, RESPONSE), now).find(ends_it) {
         Some(entry) => entry.cause.clone(),
-        None => Cause::fault(format!("the exit of {}", place.owner)),
+        None => Cause::other(format!("the exit of {}", place.owner)),
     }
 }
 

@@ -10,7 +10,7 @@ use crate::cache::outcome::Phase;
 use crate::cache::runner::Runner;
 use crate::cache::runner::Simulated;
 use crate::cache::scenario::target::Role;
-use crate::steps::{OnDisk, OnLink, StepKind};
+use crate::steps::{OnDisk, OnLink};
 
 /// What a window stands on. A change starts the next one, since it may cost another election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,7 +130,7 @@ impl Runner<'_, Simulated<'_>> {
 
         let masters = &self.cluster.members[self.cluster.of(Role::Master)];
         let mut others = masters.iter().filter(|other| other.host != master.host);
-        match StepKind::of_text(&entry.cause.step).map(|kind| (kind.properties.disk, kind.properties.link)) {
+        match entry.cause.step_kind().map(|kind| (kind.properties.disk, kind.properties.link)) {
             Some((OnDisk::Stalls, _)) => true,
             Some((_, OnLink::Cuts)) => others.all(|other| !self.faults.talk(master.host, other.host)),
             _ => false,

@@ -81,7 +81,7 @@ mod tests {
     fn after_removal(host: u32, created: u64, removed: u64) -> UnseenPods {
         let mut ledger = FaultLedger::default();
         let effect = Effect::Blocked { layer: Layer::Service, member: "any".into(), host: HostId(host) };
-        ledger.add(&Cause::fault("api_fails"), effect, at(100_000));
+        ledger.add(&Cause::fault("api_fails", "api_fails"), effect, at(100_000));
 
         let mut pods = UnseenPods::default();
         pods.note_removal("set", at(created), at(removed), HostId(1), &ledger);
@@ -107,7 +107,7 @@ mod tests {
             let mut ledger = FaultLedger::default();
             for second in seconds {
                 let effect = Effect::Blocked { layer: Layer::Service, member: "any".into(), host: HostId(1) };
-                ledger.add(&Cause::fault("api_fails"), effect, at(second * 1_000));
+                ledger.add(&Cause::fault("api_fails", "api_fails"), effect, at(second * 1_000));
             }
             broke_the_watch(&ledger, HostId(1), at(101_000), at(220_000)).is_some()
         };

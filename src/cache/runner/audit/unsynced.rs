@@ -90,8 +90,8 @@ mod tests {
 
         let mut ledger = FaultLedger::default();
         let host = HostId(1);
-        ledger.add(&Cause::fault("a fault"), Effect::Blocked { layer, member: member.into(), host }, at(millis));
-        ledger.add(&Cause::fault("bit_rot"), Effect::BlocksDestroyed([block(0)].into()), at(4_000));
+        ledger.add(&Cause::other("a fault"), Effect::Blocked { layer, member: member.into(), host }, at(millis));
+        ledger.add(&Cause::fault("bit_rot", "bit_rot"), Effect::BlocksDestroyed([block(0)].into()), at(4_000));
 
         let vanished = Vanished { worker: "w", host, blocks: [block(0), block(1)].into(), at: at(5_000) };
         vanished.blame_earlier_faults(&mut ledger, &history.ops);
@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn a_destroyed_copy_excuses_no_other_unsynced_block() {
         let mut ledger = FaultLedger::default();
-        ledger.add(&Cause::fault("bit_rot"), Effect::BlocksDestroyed([block(0)].into()), at(1_000));
+        ledger.add(&Cause::fault("bit_rot", "bit_rot"), Effect::BlocksDestroyed([block(0)].into()), at(1_000));
         let is_excused = |number| may_be_unacknowledged(("w", HostId(1)), block(number), at(2_000), &ledger, &[]);
 
         assert!(is_excused(0));

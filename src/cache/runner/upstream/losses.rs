@@ -137,7 +137,7 @@ impl Losses {
                 && let Some((fault, at)) = containers.get(&file).and_then(|own| self.exposed.get(own))
                 && op.invoked <= *at
             {
-                ledger.add(&Cause::fault(fault.clone()), Effect::BlocksDestroyed([BlockId::new(file, 0)].into()), *at);
+                ledger.add(&Cause::other(fault.clone()), Effect::BlocksDestroyed([BlockId::new(file, 0)].into()), *at);
             }
         }
         ledger

@@ -76,6 +76,7 @@ use crate::cache::scenario::check::FaultCheck;
 use crate::cache::scenario::{Odds, Span, Target, Targets};
 use crate::harness::inject::Placed;
 use crate::harness::inject::kinds::{Action, Entry, Hits as Aims};
+use crate::harness::inject::ledger::Cause;
 use crate::world::engine::Capability;
 
 kind::registry! {
@@ -163,6 +164,12 @@ impl<'de> Deserialize<'de> for Fault {
         }
 
         deserializer.deserialize_enum("Fault", &KEYS, ByKey)
+    }
+}
+
+impl From<&Fault> for Cause {
+    fn from(fault: &Fault) -> Self {
+        Self::fault(fault.name(), fault)
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::ledger::{Blocked, Cause, Layer, Ledger};
+use super::ledger::{Blocked, Layer, Ledger};
 use super::{Aim, Injector, Ledgered};
 use crate::base::{HostId, SimTime};
 use crate::world::lab::Lab;
@@ -37,7 +37,7 @@ impl Injector {
             }
             let (host, generation) = (subject.host(member), subject.generation(member));
             let effect = Blocked { layer, member: subject.name(member), host }.into();
-            let entry = subject.ledger(|ledger| ledger.open(&Cause::fault(&aim.text), effect, now));
+            let entry = subject.ledger(|ledger| ledger.open(&aim.cause, effect, now));
             self.0.borrow_mut().blocking.push(Blocking { entry, fault, member, layer, host, generation });
         }
     }

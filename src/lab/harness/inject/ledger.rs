@@ -3,6 +3,7 @@
 //! Only the harness writes it. Only an entry here excuses a crash, a loss or a delay, and only for its target and its time.
 
 use crate::base::{HostId, SimTime};
+use crate::harness::step_kinds::StepKind;
 
 /// What a fault blocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,14 +40,26 @@ pub struct Blocked {
 pub struct Cause {
     /// The fault or the command, as its plan has it.
     pub step: String,
+    /// The key of the fault, such as `kill`. It is empty if the step is no fault.
+    pub kind: String,
     /// Whether the step asks to discard data. Discarded data is not lost data.
     pub discards: bool,
 }
 
 impl Cause {
-    /// A step that discards nothing.
-    pub fn fault(step: impl ToString) -> Self {
-        Self { step: step.to_string(), discards: false }
+    /// A fault of this kind, as reports print it.
+    pub fn fault(kind: &str, step: impl ToString) -> Self {
+        Self { step: step.to_string(), kind: kind.into(), discards: false }
+    }
+
+    /// A command or an event that discards nothing.
+    pub fn other(step: impl ToString) -> Self {
+        Self::fault("", step)
+    }
+
+    /// The row of the fault in the table of steps. A fault that only the cache has lacks one.
+    pub fn step_kind(&self) -> Option<&'static StepKind> {
+        StepKind::of_any_form(&self.kind)
     }
 }
 

@@ -16,6 +16,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use self::blocking::{Blocking, Waiting};
+use self::ledger::Cause;
 use self::ledger::Layer;
 use self::overlaps::Overlaps;
 pub use self::overlaps::{Rule, Stacked};
@@ -42,8 +43,8 @@ pub enum Lasts {
 /// A fault whose targets are resolved.
 #[derive(Debug, Clone)]
 pub struct Aim {
-    /// The fault as reports print it.
-    pub text: String,
+    /// The kind of the fault, and its text.
+    pub cause: Cause,
     /// What it blocks on its members.
     pub blocks: Option<Layer>,
     /// Whom it hits.
@@ -59,8 +60,8 @@ pub struct Aim {
 /// What became of one fault.
 #[derive(Debug, Clone)]
 pub struct Summary {
-    /// The fault as reports print it.
-    pub text: String,
+    /// The kind of the fault, and its text.
+    pub cause: Cause,
     /// When it was injected.
     pub at: SimTime,
     /// The unit of `effects`.
@@ -71,11 +72,11 @@ pub struct Summary {
     pub skipped: Option<String>,
 }
 
-/// The text of a fault of which a part has ended, and the names of its members.
-pub type Ended = (String, Vec<String>);
+/// A fault of which a part has ended, and the names of its members.
+pub type Ended = (Cause, Vec<String>);
 
 struct Active {
-    text: String,
+    cause: Cause,
     names: Vec<String>,
     at: SimTime,
     blocks: Option<Layer>,
@@ -114,7 +115,7 @@ impl Injector {
         }
         let names = aim.members.iter().map(|member| subject.name(*member)).collect();
         self.0.borrow_mut().all.push(Active {
-            text: aim.text.clone(),
+            cause: aim.cause.clone(),
             names,
             at,
             blocks: aim.blocks,
@@ -125,9 +126,9 @@ impl Injector {
     }
 
     /// Records a fault that the engine cannot express.
-    pub fn skip(&self, text: String, at: SimTime, why: String) {
+    pub fn skip(&self, cause: Cause, at: SimTime, why: String) {
         let begun = Begun::default();
-        self.0.borrow_mut().all.push(Active { text, names: Vec::new(), at, blocks: None, begun, skipped: Some(why) });
+        self.0.borrow_mut().all.push(Active { cause, names: Vec::new(), at, blocks: None, begun, skipped: Some(why) });
     }
 
     /// The number of the next fault.
@@ -181,7 +182,7 @@ impl Injector {
         while let Some(number) = next(from) {
             self.end_of(subject, number, |part| due(number, part));
             let active = &self.0.borrow().all[number];
-            ended.push((active.text.clone(), active.names.clone()));
+            ended.push((active.cause.clone(), active.names.clone()));
             from = number + 1;
         }
         ended
@@ -201,7 +202,7 @@ impl Injector {
     /// What became of each fault so far.
     pub fn summaries(&self, lab: Option<&Lab>) -> Vec<Summary> {
         let summary = |active: &Active| Summary {
-            text: active.text.clone(),
+            cause: active.cause.clone(),
             at: active.at,
             counted: active.begun.counted,
             effects: active.effects(lab),

@@ -129,11 +129,6 @@ impl StepKind {
         Self::of_any_form(name).map_or(name, |kind| kind.name)
     }
 
-    /// The kind of a step that a log or a ledger quotes, such as `kill leader for 5s`.
-    pub fn of_text(step: &str) -> Option<&'static Self> {
-        Self::of_any_form(step.split(' ').next()?)
-    }
-
     /// A kind that is known to exist.
     pub(crate) fn of(name: &str) -> &'static Self {
         Self::named(name).unwrap_or_else(|| panic!("`{name}` is not in the registry of steps"))

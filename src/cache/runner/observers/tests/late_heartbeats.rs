@@ -46,7 +46,7 @@ fn a_fault_can_deliver_a_heartbeat_long_after_its_worker_has_ended() {
 fn a_leader_that_keeps_a_worker_for_longer_than_the_fault_explains_is_reported() {
     let shorten_in_the_ledger = |runner: &mut Runner<'_>| {
         let mut entries = runner.faults.ledger.entries.iter_mut();
-        let freeze = entries.find(|entry| entry.cause.step.starts_with("freeze")).unwrap();
+        let freeze = entries.find(|entry| entry.cause.kind == "freeze").unwrap();
         freeze.until = freeze.from + Duration::from_secs(30);
     };
 
