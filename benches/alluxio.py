@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records real Alluxio in the cases of tests/recordings/, and prints the table of tests/recordings/README.md.
+"""Records real Alluxio in the cases of tests/recordings/, and prints the table of docs/results/recordings.md.
 
 benches/alluxio.py PROGRAM [--upstream DIR --place live|simulated [CASE...]]
 """

@@ -74,7 +74,7 @@ impl std::fmt::Display for Address {
     }
 }
 
-/// Times in milliseconds, and sizes. src/serve/README.md explains each.
+/// Times in milliseconds, and sizes. docs/how-to/real-cache.md explains each.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[expect(missing_docs, reason = "the manual has them")]

@@ -89,7 +89,7 @@ fn long_isolation_has_a_group_for_each_order_of_the_leaders() {
         assert_near(|sorted| sorted[sorted.len() - 1], long);
     }
     assert_near(|sorted| sorted[0], &short_reads);
-    // The simulated writes spread more than the live ones; `tests/recordings/README.md` says by how much.
+    // The simulated writes spread more than the live ones; `docs/results/recordings.md` says by how much.
     let [model, _, live] = short_writes;
     assert_near(|sorted| sorted[0], &[model.clone(), model, live]);
 }

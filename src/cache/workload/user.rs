@@ -254,7 +254,7 @@ impl<'a> User<'a> {
         };
 
         // A client and the worker both retry until the new leader serves, and the worker usually reaches it first.
-        // The odds are fitted to the runs in `tests/recordings/README.md`.
+        // The odds are fitted to the runs in `docs/results/recordings.md`.
         let has_new_leader = first_term.is_some() && self.recorder().latest_term() != first_term;
         if has_new_leader && size > 0 && dice.ratio(1, 6) {
             self.recorder().note_lost_after_close(path, LostClose::UnregisteredWorker);

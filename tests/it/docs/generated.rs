@@ -143,6 +143,6 @@ fn assert_has_keys(page: &str, schema: &str) {
 
 #[test]
 fn the_tables_of_keys_are_those_of_the_schemas() {
-    assert_has_keys("scenarios/keys.md", include_str!("../../../scenarios/schema.json"));
-    assert_has_keys("scenarios/executables-keys.md", &output_of(&["schema", "executables"]));
+    assert_has_keys("docs/reference/scenario-keys.md", include_str!("../../../scenarios/schema.json"));
+    assert_has_keys("docs/reference/executables-keys.md", &output_of(&["schema", "executables"]));
 }

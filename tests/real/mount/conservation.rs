@@ -4,7 +4,7 @@
 //! store that goes away. Each sequence has a cluster of its own, and must keep the [`rules`]. The steps know nothing of the cache's
 //! state, so a seed always gives the same steps. Their timing is real, and can differ between runs.
 //!
-//! `tests/variables.md` has the variables that choose the seeds and the program.
+//! `docs/internals/test-variables.md` has the variables that choose the seeds and the program.
 
 mod bucket;
 mod cluster;
